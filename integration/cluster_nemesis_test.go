@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path"
 	"regexp"
 	"slices"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -108,7 +106,8 @@ func (c *cluster) nodeFaults(id int, pause func()) []fault {
 		{"loses power and all it can", func() { c.crash(loseAllUnsynced, id); pause(); c.begin(id) }},
 		{"loses its disk", func() {
 			c.copied() // the loss of one copy is made good before the next
-			c.loseDisks(id)
+			c.crash(loseAllUnsynced, id)
+			c.wipe(id)
 			pause()
 			c.begin(id)
 		}},
@@ -119,21 +118,6 @@ func (c *cluster) nodeFaults(id int, pause func()) []fault {
 		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
 		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
 		{allLosePower, func() { c.crash(loseSome, running...); pause(); c.begin(running...) }},
-	}
-}
-
-// loseDisks has a node lose power and its disks. Where there are other copies an operator gives the empty disk the identity
-// of the old one, so that the node's replicas belong there.
-func (c *cluster) loseDisks(id int) {
-	c.t.Helper()
-	name := path.Join(dataDir, "log", "meta.properties")
-	identity := try(vfs.ReadFile(c.members[id].disks.files, name)).orFail(c.t)
-	c.crash(loseAllUnsynced, id)
-	c.wipe(id)
-	if c.maxReplicas > 1 {
-		files := c.members[id].disks.files
-		must(c.t, vfs.MkdirAllDurable(files, path.Dir(name))) // or the next power cut takes it
-		must(c.t, vfs.WriteFileAtomic(files, name, identity))
 	}
 }
 

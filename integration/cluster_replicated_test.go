@@ -19,7 +19,6 @@ import (
 func inReplicated(t *testing.T, seed uint64, body func(c *cluster)) {
 	t.Helper()
 	inCluster(t, seed, 3, nil, func(c *cluster) {
-		c.maxReplicas = 3
 		c.begin(1, 2, 3)
 		body(c)
 	})

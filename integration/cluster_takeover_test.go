@@ -131,7 +131,6 @@ func TestHistory16WhatWasDeletedWhileANodeWasAwayStaysDeleted(t *testing.T) {
 // History 14: A has uploaded more than C has. C is elected uncleanly, and goes on where the bucket ends.
 func TestHistory14ALeaderWithLessThanTheBucketGoesOnWhereThatEnds(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.maxReplicas = 3
 		const a, b = 4, 5 // the others keep the metadata
 		c.begin(1, 2, 3, a, b)
 		c.createOn([]int{a, b}, "t", tiered(map[string]string{

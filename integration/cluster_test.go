@@ -35,12 +35,11 @@ import (
 // wants; the clients live on.
 type cluster struct {
 	bubble
-	voters      []int    // of the settings of nodes that are started from now on
-	settings    []string // of all nodes
-	bucket      *objectstore.Memory
-	members     map[int]*member
-	ended       sync.WaitGroup // nodes that have crashed, and still have to notice
-	maxReplicas int16          // of a partition; 0 means 1
+	voters   []int    // of the settings of nodes that are started from now on
+	settings []string // of all nodes
+	bucket   *objectstore.Memory
+	members  map[int]*member
+	ended    sync.WaitGroup // nodes that have crashed, and still have to notice
 	// syncs is how long the disks take for a sync, and logSyncs the same of logs alone: Pebble syncs with a lock held when it
 	// begins another file, which happens where much is written. Only where syncs of logs take time can disks become slow.
 	syncs, logSyncs time.Duration
@@ -245,8 +244,8 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 	return firn.Dependencies{
 		Logger: logger.With("on", host(m.id)), FS: files, PebbleFS: metadata,
 		Network: c.network.Host(host(m.id)), Bucket: asOpened(m.bucket), Features: m.features,
-		MaxReplicas: c.maxReplicas, Boot: [16]byte{byte(m.id), byte(m.powerCuts), 1},
-		Now: func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) },
+		Boot: [16]byte{byte(m.id), byte(m.powerCuts), 1},
+		Now:  func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) },
 	}
 }
 

@@ -29,7 +29,6 @@ func TestSimulate(t *testing.T) {
 				// A fault lasts for up to four seconds, in which others are to take over.
 				"broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=300", "replica.lag.time.max.ms=1500",
 			}, func(c *cluster) {
-				c.maxReplicas = 3
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
 					c.start(id + 1)

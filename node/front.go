@@ -136,8 +136,8 @@ func (f forwarder) Forward(ctx context.Context, request []byte) ([]byte, error) 
 func apiOptions(b *base.Base, p *partitions) api.Options {
 	return api.Options{
 		Forwarder: forwarder{b.Meta},
-		Logger:    b.Logger, Metadata: b.Meta, Replicas: p.replicas, MaxReplicas: b.MaxReplicas,
-		Placement:   placement{room: b.Logs.RoomForLogs, maxReplicas: int(b.MaxReplicas)},
+		Logger:    b.Logger, Metadata: b.Meta, Replicas: p.replicas,
+		Placement:   placement{room: b.Logs.RoomForLogs},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
 		Joiner:   p.coordinators.Joiner(),
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
@@ -175,15 +175,14 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 // placement places new partitions as long as there is room for them.
 type placement struct {
 	controller.Placement
-	room        func() error
-	maxReplicas int // of a partition
+	room func() error
 }
 
 // Place implements api.Placement.
 func (p placement) Place(img *image.Image, first, partitions int32, replicationFactor int16) (
 	[]command.NewPartition, error,
 ) {
-	if err := p.check(img, int(replicationFactor)); err != nil {
+	if err := p.room(); err != nil {
 		return nil, err
 	}
 	return p.Placement.Place(img, first, partitions, replicationFactor)
@@ -191,18 +190,8 @@ func (p placement) Place(img *image.Image, first, partitions int32, replicationF
 
 // Assign implements api.Placement.
 func (p placement) Assign(img *image.Image, brokers [][]kafka.BrokerID) ([]command.NewPartition, error) {
-	for _, replicas := range brokers {
-		if err := p.check(img, len(replicas)); err != nil {
-			return nil, err
-		}
+	if err := p.room(); err != nil {
+		return nil, err
 	}
 	return p.Placement.Assign(img, brokers)
-}
-
-func (p placement) check(img *image.Image, replicas int) error {
-	if replicas > p.maxReplicas && len(img.Brokers) >= replicas {
-		return fmt.Errorf("%d replicas are not possible: brokers do not copy records from each other, ask for 1: %w",
-			replicas, kafka.InvalidReplicationFactor)
-	}
-	return p.room()
 }

@@ -40,9 +40,9 @@ func newMembership(b *base.Base) *membership {
 			internalReplicas(kafka.GroupMetadataTopic, b.Config.OffsetsTopic),
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),
 		},
-		BalanceInterval: balanceInterval(&b.Config), MaxReplicas: b.MaxReplicas,
-		Minimum:  func(img *image.Image, topic *image.Topic) int32 { return topicConfig(b, img, topic).MinInsyncReplicas },
-		Recalled: recalled,
+		BalanceInterval: balanceInterval(&b.Config),
+		Minimum:         func(img *image.Image, topic *image.Topic) int32 { return topicConfig(b, img, topic).MinInsyncReplicas },
+		Recalled:        recalled,
 		Unclean: func(img *image.Image, topic *image.Topic) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},

@@ -43,8 +43,6 @@ type Dependencies struct {
 	// Boot is the run of the operating system: what was written in it is still there as long as it lasts. Zero asks the
 	// operating system. Its type is internal to this module: other modules leave it zero.
 	Boot kafka.UUID
-	// MaxReplicas is how many replicas a partition can have; 0 means 1. Only tests give more.
-	MaxReplicas int16
 	// Bucket takes the place of what Config.ObjectStore names.
 	Bucket objectstore.Bucket
 }
@@ -74,7 +72,6 @@ func (d Dependencies) withDefaults() Dependencies {
 	if d.Features == nil {
 		d.Features = registration.Features()
 	}
-	d.MaxReplicas = max(d.MaxReplicas, 1)
 	return d
 }
 
@@ -83,8 +80,7 @@ func BaseOptions(cfg config.Config, deps Dependencies) base.Options {
 	deps = deps.withDefaults()
 	return base.Options{
 		Config: cfg, Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, PebbleFS: deps.PebbleFS,
-		Network: deps.Network, Now: deps.Now, Features: deps.Features, MaxReplicas: deps.MaxReplicas,
-		Boot: deps.Boot,
+		Network: deps.Network, Now: deps.Now, Features: deps.Features, Boot: deps.Boot,
 	}
 }
 

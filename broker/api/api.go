@@ -39,8 +39,6 @@ type Options struct {
 	Metadata  Metadata
 	Replicas  *replica.Manager
 	Placement Placement
-	// MaxReplicas is how many replicas a partition can have.
-	MaxReplicas int16
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
 	Forwarder Forwarder
 	// ProducerIDs hands out ids for InitProducerId.

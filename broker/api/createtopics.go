@@ -159,8 +159,8 @@ func (h *Handlers) placeTopic(
 	}
 	if replicas == -1 {
 		replicas = h.options.DefaultReplicationFactor
-		if replicas > h.options.MaxReplicas && remembersReplicas(img) {
-			topic.ReplicationFactor, replicas = replicas, h.options.MaxReplicas
+		if possible := int16(len(img.Brokers)); replicas > possible && remembersReplicas(img) {
+			topic.ReplicationFactor, replicas = replicas, possible
 		}
 	}
 	topic.Partitions, err = h.options.Placement.Place(img, 0, partitions, replicas)

@@ -85,7 +85,7 @@ func newTestNodeOn(t *testing.T, files vfs.FS, static map[string]string, policy 
 		return block.(command.ProducerIDBlock).First, block.(command.ProducerIDBlock).End, nil
 	})
 	n.handlers = New(Options{
-		Logger: logger, Metadata: n.meta, Replicas: n.replicas, Placement: controller.Placement{}, MaxReplicas: 1,
+		Logger: logger, Metadata: n.meta, Replicas: n.replicas, Placement: controller.Placement{},
 		ProducerIDs: ids,
 		Groups:      group.New(group.Options{Logger: logger}), // it leads nothing
 		Transactions: txn.New(txn.Options{ // nor does it

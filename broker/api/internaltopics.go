@@ -117,7 +117,7 @@ func remembersReplicas(img *image.Image) bool { return img.FeatureLevel(command.
 
 func (h *Handlers) newInternalTopic(img *image.Image, name string) (command.NewTopic, error) {
 	asked := h.options.InternalTopics[name]
-	replicas := min(asked.ReplicationFactor, int16(len(img.AliveBrokers())), h.options.MaxReplicas)
+	replicas := min(asked.ReplicationFactor, int16(len(img.AliveBrokers())))
 	wanted := replicas
 	topic := command.NewTopic{Name: name, Internal: true, Configs: maps.Clone(asked.Configs)}
 	if remembersReplicas(img) {

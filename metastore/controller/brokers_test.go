@@ -108,7 +108,7 @@ func (p *play) step() {
 	case "balance":
 		p.apply(command.ChangePartitions{Changes: Balance(p.img, p.sessions)})
 	case "reassign":
-		p.apply(command.ChangePartitions{Changes: Reassign(p.img, int(p.number("replicas", 3)))})
+		p.apply(command.ChangePartitions{Changes: Reassign(p.img)})
 	case "testify":
 		p.testify(id)
 	case "wish":

@@ -12,15 +12,15 @@ import (
 // added ones are in sync, the others go.
 
 // Reassign takes the next steps that are due: it ends what can end, and adds replicas where a topic wants more than it
-// has and there are enough brokers by now. No partition gets more than limit.
-func Reassign(img *image.Image, limit int) []command.PartitionChange {
+// has and there are enough brokers by now.
+func Reassign(img *image.Image) []command.PartitionChange {
 	if img.FeatureLevel(command.Feature) == 0 {
 		return nil
 	}
 	var changes []command.PartitionChange
 	var directories *directories
 	for topic := range img.Topics() {
-		wanted := min(int(topic.ReplicationFactor), limit)
+		wanted := int(topic.ReplicationFactor)
 		for i, p := range topic.Partitions {
 			var change command.PartitionChange
 			switch {

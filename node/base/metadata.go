@@ -37,8 +37,6 @@ type Options struct {
 	Features   []command.FeatureRange // that this program knows
 	// Boot is the run of the operating system, in which nothing that was written is lost; zero if it is not known.
 	Boot kafka.UUID
-	// MaxReplicas is how many replicas a partition can have.
-	MaxReplicas int16
 	// Restoring says that a restore makes the directories: it may use them before they are finished.
 	Restoring bool
 	// NewCluster is the id that a cluster gets if it begins here; zero draws one.

@@ -36,8 +36,6 @@ type RegistrarOptions struct {
 	InternalTopics []controller.InternalTopic
 	// BalanceInterval is the time between two looks at leaders that are not the preferred ones; 0: they stay.
 	BalanceInterval time.Duration
-	// MaxReplicas is how many replicas a partition can have.
-	MaxReplicas int16
 	// Minimum tells how many replicas of a topic's partitions must be in sync, as its settings say; nil: one.
 	Minimum func(*image.Image, *image.Topic) int32
 	// Recalled are topics whose records are known from elsewhere: their partitions are led again if all logs are lost.
@@ -238,7 +236,7 @@ func (r *Registrar) settle() []command.Command {
 		})
 	}
 	if len(changes) == 0 {
-		changes = controller.Reassign(img, int(r.options.MaxReplicas))
+		changes = controller.Reassign(img)
 	}
 	for _, topic := range r.options.Recalled {
 		if len(changes) == 0 {
