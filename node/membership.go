@@ -97,7 +97,7 @@ const farewellPatience = 5 * time.Second
 // its partitions, which the controller is told last.
 func (m *membership) run(parts *lifecycle.Parts) {
 	parts.Run("registrations", m.registrar.Run)
-	if !isBroker(&m.base.Config) {
+	if !isBroker(&m.base.Config) || !m.base.Config.ControlledShutdown {
 		return
 	}
 	parts.Run("farewell", func(ctx context.Context) error {
@@ -111,6 +111,13 @@ func (m *membership) run(parts *lifecycle.Parts) {
 // changeISR asks the controller for other in-sync replicas of partitions that this broker leads.
 func (m *membership) changeISR(ctx context.Context, wishes []command.ISRWish) ([]error, error) {
 	return m.link.ChangeISR(ctx, m.base.Config.NodeID, m.member.Epoch(), wishes)
+}
+
+// inTouch tells whether this node is the controller, or has heard from it within the time after which it is fenced.
+func (m *membership) inTouch() bool {
+	b := m.base
+	return b.Meta.Image().Controller == b.Config.NodeID ||
+		time.Since(b.Meta.LeaderHeard()) < b.Config.Quorum.SessionTimeout
 }
 
 // say tells the controller something before a stop. A broker that nobody listens to stops all the same.

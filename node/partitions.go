@@ -57,6 +57,8 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
 		ChangeISR:            p.membership.changeISR,
 		ReplicaLagTimeMax:    func() time.Duration { return b.Config.ReplicaLagTimeMax },
+		ReadByRack:           b.Config.ReadByRack,
+		InTouch:              p.membership.inTouch,
 		Layers:               b.Layers,
 		Registerer:           b.Registerer,
 		MaxPartitionSeries:   b.Config.Metrics.MaxPartitions,

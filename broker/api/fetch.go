@@ -84,6 +84,8 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 		MaxBytes:  min(int(call.request.MaxBytes), h.options.FetchMaxBytes),
 		Isolation: replica.Isolation(call.request.IsolationLevel),
 		Follower:  followerOf(&call.request),
+		Rack:      call.request.Rack,
+		Listener:  req.Conn.Listener,
 	}
 	call.isolation, call.replicates = params.Isolation, params.Follower != nil
 	call.fetch = h.options.Replicas.Fetch(req.Conn.Context, params, call.partitions, call.results)
@@ -263,6 +265,9 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 		Cleaned:              result.Cleaned,
 		PreferredReadReplica: kafka.NoBroker,
 		Records:              wire.Chunk{Region: result.Region, Bytes: result.Data},
+	}
+	if result.Referral != replica.NoReferral {
+		answer.PreferredReadReplica = result.ReadReplica
 	}
 	if result.Hold != nil {
 		answer.Records.Hold = result.Hold

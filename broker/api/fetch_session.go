@@ -33,6 +33,7 @@ type fetchPartition struct {
 	leaderEpoch      kafka.LeaderEpoch
 	lastFetchedEpoch kafka.LeaderEpoch
 	cleaned          int64 // of a follower
+	logStartOffset   int64 // likewise
 }
 
 // fetch is what the replica manager is asked for, once it is known which partition that is.
@@ -40,7 +41,7 @@ func (f *fetchPartition) fetch(p *replica.Partition, err error) replica.FetchPar
 	return replica.FetchPartition{
 		Partition: p, Err: err, Offset: f.offset, MaxBytes: int(f.maxBytes),
 		CurrentLeaderEpoch: max(f.leaderEpoch, kafka.NoLeaderEpoch), LastFetchedEpoch: f.lastFetchedEpoch,
-		Cleaned: f.cleaned,
+		Cleaned: f.cleaned, LogStartOffset: f.logStartOffset,
 	}
 }
 
@@ -118,7 +119,7 @@ func (s *fetchSession) changed(entry *sessionEntry, result *replica.FetchResult)
 	}
 	changed := s.full || result.Size() > 0 || result.Err != nil || result.Diverging != nil ||
 		entry.highWatermark != result.HighWatermark || entry.logStartOffset != result.LogStartOffset ||
-		entry.cleaned != result.Cleaned
+		entry.cleaned != result.Cleaned || result.Referral != replica.NoReferral
 	entry.highWatermark, entry.logStartOffset = result.HighWatermark, result.LogStartOffset
 	entry.cleaned = result.Cleaned
 	if result.Err != nil {
@@ -196,6 +197,7 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 				leaderEpoch:      kafka.LeaderEpoch(p.CurrentLeaderEpoch),
 				lastFetchedEpoch: kafka.LeaderEpoch(p.LastFetchedEpoch),
 				cleaned:          wire.Cleaned(&p.UnknownTags),
+				logStartOffset:   p.LogStartOffset,
 			})
 		}
 	}

@@ -74,7 +74,7 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 			case one.Timestamp < 0 && request.Version < specialTimestampFrom(one.Timestamp):
 				topic.Partitions = append(topic.Partitions, notListed(one.Partition, kafka.UnsupportedVersion))
 			default:
-				answer := h.listOne(ctx, asked.Topic, one, replica.Isolation(request.IsolationLevel), written)
+				answer := h.listOne(ctx, asked.Topic, one, request, written)
 				if answer.ErrorCode == int16(kafka.OffsetNotAvailable) && request.Version < offsetNotAvailableFrom {
 					answer.ErrorCode = int16(kafka.LeaderNotAvailable)
 				}
@@ -87,7 +87,7 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 }
 
 func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOffsetsRequestTopicPartition,
-	isolation replica.Isolation, written *ownWrites,
+	request *kmsg.ListOffsetsRequest, written *ownWrites,
 ) kmsg.ListOffsetsResponseTopicPartition {
 	answer := notListed(asked.Partition, kafka.None)
 	p, err := h.partition(topic, asked.Partition)
@@ -101,7 +101,8 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 	found, err := p.FindOffset(ctx, replica.OffsetQuery{
 		Timestamp:          asked.Timestamp,
 		CurrentLeaderEpoch: kafka.LeaderEpoch(asked.CurrentLeaderEpoch),
-		Isolation:          isolation,
+		Isolation:          replica.Isolation(request.IsolationLevel),
+		Debugging:          request.ReplicaID == debuggingReplica,
 	})
 	if err != nil {
 		answer.ErrorCode = int16(kafka.CodeOf(err))
@@ -111,6 +112,9 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
 	return answer
 }
+
+// debuggingReplica is the replica id by which a tool asks a replica about its own log, whether it leads or not.
+const debuggingReplica = -2
 
 // offsetNotAvailableFrom is the version of ListOffsets from which on clients know OFFSET_NOT_AVAILABLE (KIP-207).
 const offsetNotAvailableFrom = 5

@@ -187,7 +187,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	previous := p.state.Load()
 	next := &leadership{
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
-		minimum: minimum(spec), tier: spec.Tier,
+		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 	}
 	defer func() {
 		if previous != nil && *previous != *next {

@@ -81,6 +81,9 @@ func (m *Manager) Run(ctx context.Context) error {
 		workers.Go(func() { m.askForISRs(ctx) })
 		workers.Go(func() { m.watchFollowers(ctx) })
 	}
+	if m.options.ReadByRack {
+		workers.Go(func() { m.watchTouch(ctx) })
+	}
 	<-ctx.Done()
 	return nil
 }

@@ -24,6 +24,8 @@ type FetchParams struct {
 	Isolation Isolation
 	// Follower is set where another broker copies the partitions that this one leads.
 	Follower *Follower
+	// Rack is where a consumer says it is (client.rack), and Listener the name of the one by which it has come.
+	Rack, Listener string
 }
 
 // Follower is the broker that a fetch comes from.
@@ -84,7 +86,7 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 	if len(cold) > 0 {
 		wait = max(wait, m.options.RemoteFetchMaxWait())
 	}
-	answered := complete(f.results, params.MinBytes)
+	answered := complete(f.results, params.MinBytes) || f.hasNews()
 	if !answered && wait <= 0 && params.Follower == nil {
 		f.flush = f.unseen()
 		if len(f.flush) > 0 {
@@ -213,6 +215,12 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 		if err := wanted.Partition.noteFetch(f.params.Follower, wanted); err != nil {
 			return failed(err), nil
 		}
+		if f.manager.options.ReadByRack {
+			wanted.Partition.noteStart(f.params.Follower.ID, wanted.LogStartOffset)
+		}
+	}
+	if f.params.Rack != "" && f.params.Follower == nil && wanted.Err == nil {
+		return f.manager.readByRack(wanted, &f.params, maxBytes, atLeastOne)
 	}
 	return f.manager.read(wanted, &f.params, maxBytes, atLeastOne)
 }
@@ -221,7 +229,7 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 func complete(results []FetchResult, minBytes int) bool {
 	size := 0
 	for i := range results {
-		if results[i].Err != nil || results[i].Diverging != nil {
+		if results[i].Err != nil || results[i].Diverging != nil || results[i].Referral == ToRack {
 			return true
 		}
 		size += results[i].Size()
@@ -266,7 +274,7 @@ func (f *Fetch) satisfied() bool {
 	}
 	cold := f.look()
 	defer releaseAll(f.results)
-	return complete(f.results, f.params.MinBytes) || f.coldArrived(cold)
+	return complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold)
 }
 
 // unseen lists the log end offsets that were not visible yet to a fetch that found too little. They are compared with

@@ -98,7 +98,7 @@ func (f *Fetch) addCold(results []FetchResult) {
 		delete(cold, f.partitions[i].Partition)
 		size := read.result.Size()
 		switch {
-		case results[i].Size() > 0 || results[i].Err != nil || size > left && !empty:
+		case results[i].Size() > 0 || results[i].Err != nil || results[i].Referral != NoReferral || size > left && !empty:
 			read.release() // it is there by now without it, or not at all, or too much
 		case read.err != nil:
 			results[i] = failed(read.err)

@@ -18,6 +18,7 @@ type followers struct {
 	// never reaches the log after the leadership is over.
 	mu     sync.Mutex
 	ledger *insync.Ledger
+	starts map[kafka.BrokerID]int64 // of their logs, where consumers are sent to them
 	over   bool
 }
 

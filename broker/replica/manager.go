@@ -39,6 +39,10 @@ type Options struct {
 	// ReplicaLagTimeMax is how long a follower may take to have all that the leader has before it is out of sync
 	// (replica.lag.time.max.ms). It goes with ChangeISR.
 	ReplicaLagTimeMax func() time.Duration
+	// ReadByRack sends consumers to a follower in their rack (replica.selector.class, KIP-392). InTouch goes with it, and
+	// tells whether this broker hears what the controller decides.
+	ReadByRack bool
+	InTouch    func() bool
 	// Registerer takes the metrics; nil registers nothing. Series per partition are left out while there are more
 	// than MaxPartitionSeries partitions (firn.metrics.partitions.max).
 	Registerer         prometheus.Registerer
@@ -66,6 +70,7 @@ type Manager struct {
 	wishes    *wishes
 	cold      *coldLane
 	draining  atomic.Bool
+	cutOff    atomic.Bool // by the last look at InTouch
 	led       leadersChanged
 	copied    atomic.Int64                   // bytes, by followers
 	counts    map[kafka.TopicID]*topicCounts // used by Apply only

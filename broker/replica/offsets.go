@@ -27,11 +27,28 @@ type OffsetQuery struct {
 	Timestamp          int64
 	CurrentLeaderEpoch kafka.LeaderEpoch
 	Isolation          Isolation
+	// Debugging has any replica answer, of all that its log has: committed or not.
+	Debugging bool
+}
+
+// limit is the exclusive upper bound of what the query may find.
+func (q OffsetQuery) limit(log *storage.Log) int64 {
+	if q.Debugging {
+		return log.EndOffset()
+	}
+	return limit(log, q.Isolation)
 }
 
 // FindOffset answers one partition of ListOffsets. Look-ups by time may have to ask the object store: they block until
 // ctx is done, so they belong into the waiting phase of a request.
 func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.TimestampOffset, error) {
+	if query.Debugging {
+		log, state, err := p.holding(query.CurrentLeaderEpoch)
+		if err != nil {
+			return notFound, err
+		}
+		return p.findOffset(ctx, log, state, query)
+	}
 	log, state, err := p.leading(query.CurrentLeaderEpoch)
 	if err != nil {
 		return notFound, err
@@ -58,7 +75,7 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 	switch query.Timestamp {
 	case TimestampLatest:
 		return storage.TimestampOffset{
-			Offset: limit(log, query.Isolation), Timestamp: noTimestamp, Epoch: log.LatestEpoch(),
+			Offset: query.limit(log), Timestamp: noTimestamp, Epoch: log.LatestEpoch(),
 		}, nil
 	case TimestampEarliest:
 		return at(log, log.LogStartOffset()), nil
@@ -75,7 +92,7 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 		}
 		return at(log, max(state.tier.End, log.LogStartOffset())), nil
 	case TimestampMax:
-		return p.maxTimestamp(ctx, log, query.Isolation)
+		return p.maxTimestamp(ctx, log, query.limit(log))
 	}
 	if query.Timestamp < 0 {
 		return notFound, fmt.Errorf("timestamp %d of %s means nothing: %w",
@@ -102,21 +119,21 @@ func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, qu
 			return notFound, fmt.Errorf("look up time %d of %s in the object store: %w",
 				query.Timestamp, p.topicPartition, err)
 		}
-		if ok && found.Offset < limit(log, query.Isolation) {
+		if ok && found.Offset < query.limit(log) {
 			return found, nil
 		}
 	}
-	found, ok, err := log.OffsetForTimestamp(query.Timestamp, limit(log, query.Isolation))
+	found, ok, err := log.OffsetForTimestamp(query.Timestamp, query.limit(log))
 	if err != nil || !ok {
 		return notFound, err
 	}
 	return found, nil
 }
 
-func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, isolation Isolation) (
+func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int64) (
 	storage.TimestampOffset, error,
 ) {
-	best, ok, err := log.MaxTimestamp(limit(log, isolation))
+	best, ok, err := log.MaxTimestamp(upTo)
 	if err != nil {
 		return notFound, err
 	}

@@ -49,6 +49,7 @@ type leadership struct {
 	isr      int
 	minimum  int // of isr, for acks=all
 	tier     *image.TierState
+	inSync   bool // this broker is in the ISR
 	deleted  bool
 	// begin is where the log ended when this broker began to lead, and followers what it knows of the other replicas:
 	// nil if there are none, or another broker leads.
@@ -115,12 +116,22 @@ func (p *Partition) leading(requested kafka.LeaderEpoch) (*storage.Log, *leaders
 		return nil, state, err
 	case state.leader != p.manager.options.BrokerID:
 		return nil, state, kafka.NotLeaderOrFollower
-	case requested != kafka.NoLeaderEpoch && requested < state.epoch:
-		return nil, state, fmt.Errorf("%s has leader epoch %d: %w", p.topicPartition, state.epoch, kafka.FencedLeaderEpoch)
-	case requested > state.epoch:
-		return nil, state, fmt.Errorf("%s has leader epoch %d: %w", p.topicPartition, state.epoch, kafka.UnknownLeaderEpoch)
+	}
+	if err := p.checkEpoch(state, requested); err != nil {
+		return nil, state, err
 	}
 	return log, state, nil
+}
+
+// checkEpoch compares the leader epoch that a client believes in with that of a leadership.
+func (p *Partition) checkEpoch(state *leadership, requested kafka.LeaderEpoch) error {
+	switch {
+	case requested != kafka.NoLeaderEpoch && requested < state.epoch:
+		return fmt.Errorf("%s has leader epoch %d: %w", p.topicPartition, state.epoch, kafka.FencedLeaderEpoch)
+	case requested > state.epoch:
+		return fmt.Errorf("%s has leader epoch %d: %w", p.topicPartition, state.epoch, kafka.UnknownLeaderEpoch)
+	}
+	return nil
 }
 
 // limit is the exclusive upper bound of what a reader of the given isolation may see.

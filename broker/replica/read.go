@@ -23,10 +23,13 @@ type FetchPartition struct {
 	LastFetchedEpoch kafka.LeaderEpoch
 	// Cleaned is how far the follower's log is cleaned.
 	Cleaned int64
+	// LogStartOffset is where the follower's log begins.
+	LogStartOffset int64
 
 	// Subscription is set for a partition of a session.
 	Subscription *Subscription
 	seen         uint64 // its changes when the look began
+	told         int64  // the high watermark of its last answer
 }
 
 // FetchResult is the answer for one partition. The offsets are filled whenever the partition could be read, with or
@@ -40,6 +43,9 @@ type FetchResult struct {
 	Cleaned int64
 	// AtEnd says that the reader has all it may have.
 	AtEnd bool
+	// Referral, if there is one, has the consumer ask ReadReplica.
+	Referral    Referral
+	ReadReplica kafka.BrokerID
 	// Diverging is set instead of records when the reader's log and ours disagree (KIP-595).
 	Diverging *storage.EpochEndOffset
 
@@ -97,13 +103,7 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if err != nil {
 		return failed(err), nil
 	}
-	// All that is answered is of the moment at which the high watermark is read, although that goes on.
-	highWatermark := log.HighWatermark()
-	result = FetchResult{
-		HighWatermark:    highWatermark,
-		LastStableOffset: min(log.LastStableOffset(), highWatermark),
-		LogStartOffset:   log.LogStartOffset(),
-	}
+	result = borders(log)
 	if params.Follower != nil && f.Partition.Config().CleanupCompact {
 		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
 	}
@@ -118,6 +118,24 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 			return result, nil
 		}
 	}
+	return m.readRecords(log, result, f, params, maxBytes, atLeastOne)
+}
+
+// borders is an answer without records. All that is answered is of the moment at which the high watermark is read,
+// although that goes on.
+func borders(log *storage.Log) FetchResult {
+	highWatermark := log.HighWatermark()
+	return FetchResult{
+		HighWatermark:    highWatermark,
+		LastStableOffset: min(log.LastStableOffset(), highWatermark),
+		LogStartOffset:   log.LogStartOffset(),
+	}
+}
+
+// readRecords adds to the borders of a log the records that a reader may have within them.
+func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPartition, params *FetchParams,
+	maxBytes int, atLeastOne bool,
+) (FetchResult, *coldRead) {
 	upTo, isolation := result.HighWatermark, params.Isolation
 	switch {
 	case params.Follower != nil:

@@ -43,7 +43,7 @@ type Subscription struct {
 func (s *Session) Want(sub *Subscription, wanted FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	wanted.Partition, wanted.Err = sub.wanted.Partition, sub.wanted.Err
+	wanted.Partition, wanted.Err, wanted.told = sub.wanted.Partition, sub.wanted.Err, sub.wanted.told
 	if sub.session == nil {
 		sub.session, wanted.Err = s, kafka.UnknownTopicOrPartition
 	}
@@ -115,6 +115,7 @@ func (s *Session) Settle(partitions []FetchPartition, results []FetchResult) {
 	defer s.mu.Unlock()
 	for i := range partitions {
 		sub := partitions[i].Subscription
+		sub.wanted.told = results[i].HighWatermark
 		switch {
 		case !sub.queued || sub.gone:
 		case results[i].Size() > 0:

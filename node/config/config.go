@@ -77,6 +77,10 @@ type Config struct {
 	// ReplicaLagTimeMax is how long a follower may lack something that its leader has before it is out of sync
 	// (replica.lag.time.max.ms, 30 s).
 	ReplicaLagTimeMax time.Duration
+	// ReadByRack sends consumers to a follower in their rack (replica.selector.class, false).
+	ReadByRack bool
+	// ControlledShutdown has others take over what this broker leads before it stops (controlled.shutdown.enable, true).
+	ControlledShutdown bool
 	// Tier is how history goes to the object store and comes back.
 	Tier TierConfig
 

@@ -321,3 +321,22 @@ func TestSensitiveValuesAreHidden(t *testing.T) {
 		}
 	}
 }
+
+func TestASelectorThatSendsNobodyToFollowersIsWarnedOf(t *testing.T) {
+	for _, test := range []struct{ class, rack, warning string }{
+		{rackSelector, "a", ""},
+		{leaderSelector, "", ""},
+		{rackSelector, "", "broker.rack is not set"},
+		{"com.example.Selector", "a", "consumers read from leaders"},
+	} {
+		cfg := load(t, Sources{Set: []string{"replica.selector.class=" + test.class, "broker.rack=" + test.rack}})
+		said := ""
+		for _, notice := range cfg.Settings.Notices() {
+			said += notice.Text
+		}
+		if !strings.Contains(said, test.warning) || (said == "") != (test.warning == "") ||
+			cfg.ReadByRack != (test.class == rackSelector) {
+			t.Errorf("%+v: by rack %v, with the warning %q", test, cfg.ReadByRack, said)
+		}
+	}
+}

@@ -47,7 +47,21 @@ func (r *reader) doubts(cfg *Config) {
 	if cfg.Cleaner.Enable && cfg.Cleaner.Threads == 0 {
 		r.settings.warn("log.cleaner.threads=0: compacted topics, those of committed offsets among them, only grow")
 	}
+	switch class := r.text("replica.selector.class"); {
+	case class != "" && class != rackSelector && class != leaderSelector:
+		r.settings.warn("replica.selector.class=%s: firn loads no Java classes, so consumers read from leaders; "+
+			"%s sends them to a replica in their rack", class, rackSelector)
+	case cfg.ReadByRack && cfg.Rack == "" && r.text("process.roles") != "controller":
+		r.settings.warn("replica.selector.class goes by racks, and broker.rack is not set: " +
+			"consumers read from this broker only what it leads")
+	}
 }
+
+// The values of replica.selector.class that firn knows.
+const (
+	rackSelector   = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
+)
 
 // usualCacheBytes is the size of the disk cache where firn.tier.cache.bytes is −1.
 const usualCacheBytes = 10 << 30

@@ -79,6 +79,7 @@ func replicationRows(c *Config) []row {
 	// A follower without these bounds would ask again and again, and keep two brokers busy with nothing.
 	rest := within(10*time.Millisecond, longest)
 	return []row{
+		{"controlled.shutdown.enable", into(&c.ControlledShutdown, settings.ParseBool)},
 		{"num.replica.fetchers", into(&c.Followers.Threads, integer)},
 		{"replica.fetch.backoff.ms", into(&c.Followers.Backoff, rest)},
 		{"replica.fetch.max.bytes", into(&c.Followers.MaxPartitionBytes, integer)},
@@ -86,6 +87,9 @@ func replicationRows(c *Config) []row {
 		{"replica.fetch.response.max.bytes", into(&c.Followers.MaxBytes, integer)},
 		{"replica.fetch.wait.max.ms", into(&c.Followers.MaxWait, rest)},
 		{"replica.lag.time.max.ms", into(&c.ReplicaLagTimeMax, milliseconds)},
+		{"replica.selector.class", into(&c.ReadByRack, func(text string) (bool, error) {
+			return text == rackSelector, nil
+		})},
 		{"replica.socket.timeout.ms", into(&c.Followers.Timeout, milliseconds)},
 	}
 }

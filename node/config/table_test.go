@@ -68,7 +68,8 @@ func changed() map[string]string {
 		"transaction.remove.expired.transaction.cleanup.interval.ms": "5", "transaction.state.log.min.isr": "5",
 		"transaction.state.log.num.partitions": "5", "transaction.state.log.replication.factor": "5",
 		"transaction.state.log.segment.bytes": "5", "transactional.id.expiration.ms": "5",
-		"unclean.leader.election.enable": "true",
+		"unclean.leader.election.enable": "true", "controlled.shutdown.enable": "false",
+		"replica.selector.class": rackSelector,
 	}
 }
 

@@ -1,0 +1,22 @@
+package insync
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// InSync yields the followers that consumers may be sent to, with the ends of their logs: they are in the ISR, have
+// fetched under this leadership, and are not about to go.
+func (l *Ledger) InSync(yield func(id kafka.BrokerID, endOffset int64) bool) {
+	for i := range l.followers {
+		if f := &l.followers[i]; l.inSync(f) && l.admissible(f) && !yield(f.ID, f.end) {
+			return
+		}
+	}
+}
+
+// Has tells whether a broker is one of the followers.
+func (l *Ledger) Has(broker kafka.BrokerID) bool {
+	return slices.ContainsFunc(l.followers, func(f follower) bool { return f.ID == broker })
+}

@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Referral says why a consumer is sent to another replica, and gets no records here (KIP-392).
+type Referral uint8
+
+const (
+	// NoReferral has the consumer stay.
+	NoReferral Referral = iota
+	// ToRack sends it from the leader to a follower in its rack, at once.
+	ToRack
+	// ToLeader sends it back. That does not end the wait of a fetch: two brokers that disagree about the ISR would pass
+	// the consumer to and fro as fast as it can ask.
+	ToLeader
+)
+
+// readByRack is read for a consumer that names its rack.
+func (m *Manager) readByRack(f *FetchPartition, params *FetchParams, maxBytes int, atLeastOne bool) (
+	FetchResult, *coldRead,
+) {
+	log, state, err := f.Partition.holding(f.CurrentLeaderEpoch)
+	switch {
+	case err != nil, state.leader == kafka.NoBroker:
+	case state.leader == m.options.BrokerID:
+		if near, found := m.nearFollower(log, state, f, params); found {
+			return referred(log, ToRack, near), nil
+		}
+	// Who knows the epoch knows the leader, and is here because that has sent it: brokers get the setting one by one.
+	case m.options.ReadByRack, f.CurrentLeaderEpoch == state.epoch:
+		return m.readAsFollower(log, state, f, params, maxBytes, atLeastOne)
+	}
+	return m.read(f, params, maxBytes, atLeastOne)
+}
+
+// holding is leading for a request that any replica answers.
+func (p *Partition) holding(requested kafka.LeaderEpoch) (*storage.Log, *leadership, error) {
+	state := p.state.Load()
+	if state.deleted {
+		return nil, state, kafka.UnknownTopicOrPartition
+	}
+	log, err := p.usableLog()
+	if err == nil {
+		err = p.checkEpoch(state, requested)
+	}
+	return log, state, err
+}
+
+func referred(log *storage.Log, why Referral, to kafka.BrokerID) FetchResult {
+	result := borders(log)
+	result.Referral, result.ReadReplica = why, to
+	return result
+}
+
+// nearFollower chooses as Kafka's RackAwareReplicaSelector does: unless the leader is in the consumer's rack, the
+// follower there that has come furthest, of those that are in sync and have the offset.
+func (m *Manager) nearFollower(log *storage.Log, state *leadership, f *FetchPartition, params *FetchParams) (
+	near kafka.BrokerID, found bool,
+) {
+	if !m.options.ReadByRack || state.followers == nil || m.cutOff.Load() || f.Offset < log.LogStartOffset() {
+		return 0, false
+	}
+	img := m.newest()
+	if isNear(img, state.leader, params) {
+		return 0, false
+	}
+	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
+		if _, differs := divergence(log, f); differs {
+			return 0, false
+		}
+	}
+	state.followers.mu.Lock()
+	defer state.followers.mu.Unlock()
+	furthest := f.Offset - 1
+	for id, end := range state.followers.ledger.InSync {
+		if end > furthest && state.followers.starts[id] <= f.Offset && isNear(img, id, params) {
+			near, furthest, found = id, end, true
+		}
+	}
+	return near, found
+}
+
+// isNear tells whether a broker is in the rack of a consumer, and has the listener by which that comes.
+func isNear(img *image.Image, id kafka.BrokerID, params *FetchParams) bool {
+	broker, known := img.Broker(id)
+	return known && broker.Rack != nil && *broker.Rack == params.Rack &&
+		slices.ContainsFunc(broker.Listeners, func(e image.Endpoint) bool { return e.Name == params.Listener })
+}
+
+// noteStart keeps where the log of a follower begins: after the leader's, if it has led and removed more.
+func (p *Partition) noteStart(follower kafka.BrokerID, start int64) {
+	f := p.state.Load().followers
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if start == f.starts[follower] || !f.ledger.Has(follower) {
+		return
+	}
+	if f.starts == nil {
+		f.starts = map[kafka.BrokerID]int64{}
+	}
+	f.starts[follower] = start
+}
+
+// readAsFollower gives a consumer what is known here to be committed. Whether an offset is out of range is for the
+// leader to say, since the consumer gives up its position then.
+func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPartition, params *FetchParams,
+	maxBytes int, atLeastOne bool,
+) (FetchResult, *coldRead) {
+	result, tier := borders(log), state.tier
+	if tier != nil {
+		result.LogStartOffset = max(result.LogStartOffset, tier.Start)
+	}
+	remote := tier != nil && f.Offset < tier.End
+	switch {
+	case f.Offset < result.LogStartOffset, m.cutOff.Load():
+	case !state.inSync && f.Partition.Config().CleanupCompact: // a hole before the remote end would hold the consumer
+	case remote && (!state.inSync || f.Offset >= result.LastStableOffset):
+		// What the bucket has is committed and decided, however far this log has come.
+		result.HighWatermark = max(result.HighWatermark, tier.End)
+		result.LastStableOffset = max(result.LastStableOffset, tier.End)
+		return result, &coldRead{partition: f.Partition, isolation: params.Isolation, request: storage.RemoteReadRequest{
+			Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: true, UpTo: tier.End,
+		}}
+	case !state.inSync:
+	case f.Offset <= log.EndOffset():
+		return m.readRecords(log, result, f, params, maxBytes, atLeastOne)
+	case f.Offset <= f.Partition.leaderHighWatermark.Load():
+		return failed(fmt.Errorf("%s is not copied up to offset %d yet: %w",
+			f.Partition.topicPartition, f.Offset, kafka.OffsetNotAvailable)), nil
+	}
+	return referred(log, ToLeader, state.leader), nil
+}
+
+// hasNews tells whether a follower would learn of a high watermark, for which its own consumers wait.
+func (f *Fetch) hasNews() bool {
+	if !f.manager.options.ReadByRack || f.params.Follower == nil || f.params.Session == nil {
+		return false
+	}
+	for i := range f.results {
+		if f.results[i].HighWatermark > f.partitions[i].told {
+			return true
+		}
+	}
+	return false
+}
+
+// touchLook is the time between two looks at whether this broker hears of its cluster: little beside the session
+// time-out that has passed when it does not.
+const touchLook = time.Second
+
+// watchTouch notes whether this broker is cut off, until ctx ends. It would not learn then that it has left an ISR, and
+// its consumers would wait for records that never come.
+func (m *Manager) watchTouch(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(touchLook):
+		}
+		if cutOff := !m.options.InTouch(); m.cutOff.Swap(cutOff) != cutOff {
+			m.WakeAll()
+		}
+	}
+}
