@@ -69,8 +69,10 @@ integration: build versitygw gopeers ## the built binary, an S3 server and other
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
 .PHONY: integration-long
-integration-long: $(CACHE)/release/$(RELEASE)/firn ## what takes too long for CI, to be run before an issue is done
-	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args -release $<
+integration-long: build $(CACHE)/release/$(RELEASE)/firn ## what takes too long for CI, to be run before an issue is done
+	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args -release $(CACHE)/release/$(RELEASE)/firn
+	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
+	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)

@@ -4,9 +4,9 @@ package process
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/firnlog/firn/integration/launch"
@@ -19,30 +19,64 @@ type Cluster struct {
 	t        testing.TB
 	settings [][]string // of each node
 	dirs     []string
+	proxy    *nodeProxy // nil if the nodes reach each other directly
 }
 
 // ServeCluster starts a cluster with the settings that Kafka's documents give for a quorum, and waits until it serves.
-func ServeCluster(t testing.TB, count int) *Cluster {
+// All nodes get the further settings KEY=VALUE.
+func ServeCluster(t testing.TB, count int, set ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, Nodes: make([]*Node, count)}
+	c := &Cluster{t: t}
 	ports, quorum := freePorts(t, 3*count), []string{}
 	for i := range count {
 		quorum = append(quorum, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3*i]))
+		c.settings = append(c.settings, append(nodeOfCluster(i+1, ports[3*i:]), set...))
 	}
-	for i := range count {
-		c.dirs = append(c.dirs, t.TempDir())
-		c.settings = append(c.settings, append(nodeOfCluster(i+1, ports[3*i:]),
-			"controller.quorum.voters="+strings.Join(quorum, ",")))
-	}
-	var starts sync.WaitGroup
-	for i := range count { // none of them is ready before most have met
-		starts.Go(func() { c.Start(i) })
-	}
-	starts.Wait()
-	if slices.Contains(c.Nodes, nil) {
-		t.FailNow()
-	}
+	c.serve(quorum)
 	return c
+}
+
+// serveProxiedCluster starts a cluster whose nodes reach each other through a proxy. Clients reach them directly.
+func serveProxiedCluster(t testing.TB, count int, set ...string) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, proxy: newNodeProxy(t)}
+	var fronts []net.Listener
+	for range 2 * count { // first, or they could get the ports that are meant for the nodes
+		fronts = append(fronts, c.proxy.listen())
+	}
+	all, quorum := freePorts(t, 4*count), []string{}
+	for i := range count {
+		const listeners = "listeners=PLAINTEXT://%s,CONTROLLER://%s,BROKERS://%s"
+		ports, toController, toBroker := all[4*i:], fronts[2*i], fronts[2*i+1]
+		controller, clients, broker := loopback(ports[0]), loopback(ports[1]), loopback(ports[3])
+		c.proxy.forward(toController, i, controller)
+		c.proxy.forward(toBroker, i, broker)
+		quorum = append(quorum, fmt.Sprintf("%d@%s", i+1, toController.Addr()))
+		c.settings = append(c.settings, slices.Concat(nodeOfCluster(i+1, ports), []string{
+			fmt.Sprintf(listeners, clients, controller, broker),
+			fmt.Sprintf("advertised."+listeners, clients, toController.Addr(), toBroker.Addr()),
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,BROKERS:PLAINTEXT",
+			"inter.broker.listener.name=BROKERS",
+		}, set))
+	}
+	c.serve(quorum)
+	return c
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+// serve starts all nodes on empty directories.
+func (c *Cluster) serve(quorum []string) {
+	c.t.Helper()
+	c.Nodes = make([]*Node, len(c.settings))
+	for i := range c.Nodes {
+		c.dirs = append(c.dirs, c.t.TempDir())
+		c.settings[i] = append(c.settings[i], "controller.quorum.voters="+strings.Join(quorum, ","))
+		c.begin(i)
+	}
+	for _, node := range c.Nodes { // none of them is ready before all have met
+		node.AwaitReady()
+	}
 }
 
 // nodeOfCluster are the settings of a node that listens on three ports: for other nodes, clients and HTTP.
@@ -57,7 +91,15 @@ func nodeOfCluster(id int, ports []int) []string {
 
 // Start starts a node, by its place in Nodes, and waits until it serves.
 func (c *Cluster) Start(i int) {
-	c.Nodes[i] = Serve(c.t, Options{Dir: c.dirs[i], Set: c.settings[i]})
+	c.begin(i)
+	c.Nodes[i].AwaitReady()
+}
+
+func (c *Cluster) begin(i int) {
+	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i]})
+	if c.proxy != nil {
+		c.proxy.admit(i, c.Nodes[i].running.cmd.Process.Pid)
+	}
 }
 
 // Follower gives the settings of one more node. It finds the cluster by the addresses of its controllers, and does not

@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Node is `firn serve`, running.
@@ -86,7 +87,8 @@ func (n *Node) AwaitReady() {
 	}
 	select {
 	case ready := <-n.log.ready:
-		n.Kafka, n.HTTP = ready.Kafka, ready.HTTP
+		n.Kafka, _, _ = strings.Cut(ready.Kafka, ",") // the first listener is for clients
+		n.HTTP = ready.HTTP
 	case <-n.running.done:
 		<-n.read
 		n.t.Fatalf("the node has ended with status %d", n.running.cmd.ProcessState.ExitCode())
@@ -190,6 +192,31 @@ func (n *Node) CLI(args ...string) Command {
 	return Command{Path: Firn(n.t), Args: args}
 }
 
+// AwaitPartitions waits until this node knows some topics, and something holds of each of their partitions.
+func (n *Node) AwaitPartitions(what string, holds func(kmsg.MetadataResponseTopicPartition) bool, topics ...string) {
+	n.t.Helper()
+	request := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	client := n.Client()
+	defer client.Close()
+	Eventually(n.t, what, func(ctx context.Context) bool {
+		metadata, err := request.RequestWith(ctx, client.SeedBrokers()[0])
+		if err != nil {
+			return false
+		}
+		all := true
+		for _, topic := range metadata.Topics {
+			all = all && len(topic.Partitions) > 0
+			for _, partition := range topic.Partitions {
+				all = all && holds(partition)
+			}
+		}
+		return all
+	})
+}
+
 // Client is a franz-go client of the node, closed at the end of the test.
 func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
@@ -204,13 +231,18 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 // CreateTopic creates a topic with settings KEY=VALUE.
 func (n *Node) CreateTopic(name string, partitions int32, settings ...string) {
 	n.t.Helper()
+	n.createReplicated(name, partitions, 1, settings...)
+}
+
+func (n *Node) createReplicated(name string, partitions int32, replicas int16, settings ...string) {
+	n.t.Helper()
 	values := map[string]*string{}
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
 		values[key] = &value
 	}
 	admin := kadm.NewClient(n.Client())
-	if _, err := admin.CreateTopic(n.t.Context(), partitions, 1, values, name); err != nil {
+	if _, err := admin.CreateTopic(n.t.Context(), partitions, replicas, values, name); err != nil {
 		n.t.Fatal(err)
 	}
 }

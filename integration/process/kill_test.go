@@ -28,17 +28,27 @@ type loader struct {
 }
 
 func startLoader(t testing.TB, node *Node, topic string, codec kgo.CompressionCodec) *loader {
-	l := &loader{t: t, topic: topic, reached: make(chan struct{}, 1), done: make(chan struct{})}
-	l.client = node.Client(
-		kgo.WithHooks(l), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec),
-		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(500), kgo.ProducerBatchMaxBytes(20_000),
-		kgo.MetadataMinAge(50*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-	)
-	ctx, stop := context.WithCancel(context.Background())
-	l.stop = stop
-	go l.run(ctx)
+	l := newLoader(t, node, topic, kgo.ProducerBatchCompression(codec))
+	l.start(func(i int) int { return i % 100 }, 0)
 	return l
+}
+
+func newLoader(t testing.TB, node *Node, topic string, options ...kgo.Opt) *loader {
+	l := &loader{t: t, topic: topic, reached: make(chan struct{}, 1), done: make(chan struct{})}
+	l.client = node.Client(append([]kgo.Opt{
+		kgo.WithHooks(l), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(500), kgo.ProducerBatchMaxBytes(20_000),
+		kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+	}, options...)...)
+	return l
+}
+
+// start begins the load, with a key for the number of each record and a pause after every few of them.
+func (l *loader) start(key func(int) int, pause time.Duration) {
+	ctx, stop := context.WithCancel(l.t.Context())
+	l.stop = stop
+	go l.run(ctx, key, pause)
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
@@ -48,14 +58,19 @@ func (l *loader) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, exchange kgo.Broke
 	}
 }
 
-func (l *loader) run(ctx context.Context) {
+func (l *loader) run(ctx context.Context, key func(int) int, pause time.Duration) {
 	defer close(l.done)
 	for i := 0; ctx.Err() == nil; i++ {
-		record := &kgo.Record{Key: fmt.Appendf(nil, "%d", i%100), Value: fmt.Appendf(make([]byte, 300), " %s %d", l.topic, i)}
+		if pause > 0 && i%5 == 0 {
+			<-time.After(pause)
+		}
+		record := &kgo.Record{Key: fmt.Appendf(nil, "%d", key(i)), Value: fmt.Appendf(make([]byte, 300), " %s %d", l.topic, i)}
 		l.sent = append(l.sent, record)
 		l.client.Produce(context.Background(), record, func(record *kgo.Record, err error) { // waits while many are buffered
 			if err != nil {
-				l.t.Errorf("record %d of %s was not acknowledged: %v", i, l.topic, err)
+				if l.t.Context().Err() == nil { // else the test has given up, and closed the client
+					l.t.Errorf("record %d of %s was not acknowledged: %v", i, l.topic, err)
+				}
 				return
 			}
 			l.acked.Add(1)

@@ -1,0 +1,176 @@
+//go:build integration
+
+package process
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// nodeProxy carries all connections between the nodes of a cluster, and cuts one node off from the others. Nodes are
+// named by their place in the cluster.
+type nodeProxy struct {
+	t       testing.TB
+	running sync.WaitGroup
+
+	mu   sync.Mutex  // guards the fields below
+	pids map[int]int // by node
+	cut  *cut        // nil while everything passes
+}
+
+// cut is a time in which nothing passes between one node and the others.
+type cut struct {
+	node int
+	// silent connections stay open, and what was sent arrives after the cut. Others end when they are used.
+	silent bool
+	over   chan struct{}
+}
+
+func newNodeProxy(t testing.TB) *nodeProxy {
+	p := &nodeProxy{t: t, pids: map[int]int{}}
+	t.Cleanup(p.running.Wait)
+	return p
+}
+
+// admit tells which process a node is.
+func (p *nodeProxy) admit(node, pid int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pids[node] = pid
+}
+
+// cutOff parts a node from the others until heal is called.
+func (p *nodeProxy) cutOff(node int, silent bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut = &cut{node: node, silent: silent, over: make(chan struct{})}
+}
+
+func (p *nodeProxy) heal() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.cut.over)
+	p.cut = nil
+}
+
+func (p *nodeProxy) listen() net.Listener {
+	p.t.Helper()
+	listener, err := net.Listen("tcp", loopback(0))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { _ = listener.Close() })
+	return listener
+}
+
+// forward connects those who come to a listener with the address of a node.
+func (p *nodeProxy) forward(listener net.Listener, to int, address string) {
+	p.running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			p.running.Go(func() { p.connect(conn, to, address) })
+		}
+	})
+}
+
+func (p *nodeProxy) connect(caller net.Conn, to int, address string) {
+	defer caller.Close()
+	from, found := p.dialler(caller)
+	if !found || !p.passes(from, to) {
+		return
+	}
+	called, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer called.Close()
+	ctx, end := context.WithCancel(p.t.Context())
+	defer end()
+	carry := func(source, sink net.Conn) {
+		defer end()
+		buffer := make([]byte, 32<<10)
+		for {
+			n, err := source.Read(buffer)
+			if !p.passes(from, to) || err != nil { // nor does the end of a connection pass a cut
+				return
+			}
+			if _, err := sink.Write(buffer[:n]); err != nil {
+				return
+			}
+		}
+	}
+	p.running.Go(func() { carry(caller, called) })
+	p.running.Go(func() { carry(called, caller) })
+	<-ctx.Done()
+}
+
+// passes tells whether something gets from one node to another. It waits for the end of a silent cut.
+func (p *nodeProxy) passes(from, to int) bool {
+	p.mu.Lock()
+	cut := p.cut
+	p.mu.Unlock()
+	if cut == nil || (cut.node == from) == (cut.node == to) {
+		return true
+	}
+	if !cut.silent {
+		return false
+	}
+	select {
+	case <-cut.over:
+		return true
+	case <-p.t.Context().Done():
+		return false
+	}
+}
+
+// dialler finds the node that has the other end of a connection among its descriptors: on loopback all come from the
+// same address.
+func (p *nodeProxy) dialler(conn net.Conn) (node int, found bool) {
+	socket, found := otherEnd(conn)
+	if !found {
+		return 0, false
+	}
+	p.mu.Lock()
+	pids := maps.Clone(p.pids)
+	p.mu.Unlock()
+	for node, pid := range pids {
+		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is well-formed
+		for _, descriptor := range descriptors {
+			if target, err := os.Readlink(descriptor); err == nil && target == socket {
+				return node, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// otherEnd is what /proc calls the socket at the other end of a connection on loopback.
+func otherEnd(conn net.Conn) (socket string, found bool) {
+	table, err := os.ReadFile("/proc/net/tcp")
+	if err != nil {
+		return "", false
+	}
+	port := func(address net.Addr) string {
+		return fmt.Sprintf(":%04X", netip.MustParseAddrPort(address.String()).Port())
+	}
+	theirs, ours := port(conn.RemoteAddr()), port(conn.LocalAddr())
+	const local, remote, inode = 1, 2, 9 // columns
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Fields(line)
+		if strings.HasSuffix(fields[local], theirs) && strings.HasSuffix(fields[remote], ours) {
+			return "socket:[" + fields[inode] + "]", true
+		}
+	}
+	return "", false
+}
