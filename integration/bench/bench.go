@@ -62,9 +62,13 @@ func (b *bench) rival(kind brokerKind) brokerKind {
 	return earlierOS
 }
 
-// running is a broker with a client of it.
+// running is a broker, or a cluster, with a client of it.
 type running struct {
-	*launch.Broker
+	*launch.Broker                  // the first of nodes
+	nodes          []*launch.Broker // by their ids, from 1
+	// startNode starts a node of a cluster again, by its place in nodes.
+	startNode func(ctx context.Context, i int) (*launch.Broker, error)
+
 	kind   brokerKind
 	client *kgo.Client
 	admin  *kadm.Client
@@ -136,37 +140,50 @@ func (b *bench) folder(name string) (string, error) {
 
 // broker is one that is shared between rows; it is started when it is first asked for.
 func (b *bench) broker(ctx context.Context, kind brokerKind) (*running, error) {
-	if r, ok := b.brokers[kind]; ok {
+	return b.shared(kind, func(dir string) (*running, error) { return b.start(ctx, kind, dir) })
+}
+
+// shared finds what runs under a name, or starts it in a new folder.
+func (b *bench) shared(name brokerKind, start func(dir string) (*running, error)) (*running, error) {
+	if r, ok := b.brokers[name]; ok {
 		return r, nil
 	}
-	dir, err := b.folder(string(kind))
+	dir, err := b.folder(string(name))
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.start(ctx, kind, dir)
+	r, err := start(dir)
 	if err != nil {
 		return nil, err
 	}
-	b.brokers[kind] = r
+	b.brokers[name] = r
 	return r, nil
 }
 
 // start starts a broker of a kind on the data in a folder.
 func (b *bench) start(ctx context.Context, kind brokerKind, dir string, settings ...string) (*running, error) {
-	var started *launch.Broker
-	var err error
-	switch kind {
-	case apacheKafka:
-		started, err = b.kafka(dir).Start(ctx)
-	case firnOS, earlierOS:
-		started, err = b.firn(kind, dir, append(settings, "firn.log.flush.policy=os")).Start(ctx)
-	default:
-		started, err = b.firn(kind, dir, settings).Start(ctx)
-	}
+	started, err := b.launch(ctx, kind, dir, launch.Member{}, settings...)
 	if err != nil {
 		return nil, err
 	}
-	return connect(started, kind)
+	return connect(kind, started)
+}
+
+// launch starts the process of a node.
+func (b *bench) launch(
+	ctx context.Context, kind brokerKind, dir string, member launch.Member, settings ...string,
+) (*launch.Broker, error) {
+	switch kind {
+	case apacheKafka:
+		kafka := b.kafka(dir)
+		kafka.Member, kafka.Settings = member, append(kafka.Settings, settings...)
+		return kafka.Start(ctx)
+	case firnOS, earlierOS:
+		settings = append(settings, "firn.log.flush.policy=os")
+	}
+	firn := b.firn(kind, dir, settings)
+	firn.Member = member
+	return firn.Start(ctx)
 }
 
 // deleteSoon makes the files of a topic go soon after the topic. Kafka asks itself that often what is to be deleted.
@@ -191,13 +208,15 @@ func (b *bench) kafka(dir string) launch.Kafka {
 	}
 }
 
-func connect(started *launch.Broker, kind brokerKind) (*running, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(started.Address))
+func connect(kind brokerKind, nodes ...*launch.Broker) (*running, error) {
+	r := &running{Broker: nodes[0], nodes: nodes, kind: kind}
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.addresses()...))
 	if err != nil {
-		started.Kill()
+		killAll(nodes)
 		return nil, err
 	}
-	return &running{Broker: started, kind: kind, client: client, admin: kadm.NewClient(client)}, nil
+	r.client, r.admin = client, kadm.NewClient(client)
+	return r, nil
 }
 
 // stop ends the broker; its data stays.
@@ -208,7 +227,7 @@ func (r *running) stop() error {
 
 func (r *running) kill() {
 	r.client.Close()
-	r.Kill()
+	killAll(r.nodes)
 }
 
 // stopAll ends the shared brokers and removes their data: rows that need the machine or the disk for themselves do so,
@@ -216,8 +235,10 @@ func (r *running) kill() {
 func (b *bench) stopAll() {
 	for kind, r := range b.brokers {
 		r.kill()
-		if err := os.RemoveAll(r.Dir); err != nil {
-			b.say("remove the data of %s: %v", kind, err)
+		for _, node := range r.nodes {
+			if err := os.RemoveAll(node.Dir); err != nil {
+				b.say("remove the data of %s: %v", kind, err)
+			}
 		}
 		delete(b.brokers, kind)
 	}
@@ -230,11 +251,19 @@ func (b *bench) close() {
 	}
 }
 
-// topic creates one with a name that was never used, and waits until the broker serves all of it.
+// topic creates one with a name that was never used, and waits until the broker serves all of it. The nodes of
+// a cluster lead its partitions in turn; settings are for a node alone.
 func (b *bench) topic(ctx context.Context, r *running, partitions int, settings map[string]string) (string, error) {
-	b.topics++
-	name := "bench-" + strconv.Itoa(b.topics)
+	name := b.topicName()
+	if len(r.nodes) > 1 {
+		return name, r.createReplicated(ctx, name, partitions, func(partition int) int { return partition % len(r.nodes) })
+	}
 	return name, r.createTopic(ctx, name, partitions, settings)
+}
+
+func (b *bench) topicName() string {
+	b.topics++
+	return "bench-" + strconv.Itoa(b.topics)
 }
 
 func (r *running) createTopic(ctx context.Context, name string, partitions int, settings map[string]string) error {
@@ -273,16 +302,25 @@ func (r *running) drop(ctx context.Context, topic string) error {
 	return r.sync()
 }
 
-// folders are those of a topic's partitions.
-func (r *running) folders(topic string) ([]string, error) {
-	return filepath.Glob(filepath.Join(r.logDir(), topic+"-*"))
+// folders are those of a topic's partitions, on all nodes.
+func (r *running) folders(topic string) (all []string, err error) {
+	for _, node := range r.nodes {
+		found, err := filepath.Glob(filepath.Join(r.logDirOf(node), topic+"-*"))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
 }
 
-func (r *running) logDir() string {
+func (r *running) logDir() string { return r.logDirOf(r.Broker) }
+
+func (r *running) logDirOf(node *launch.Broker) string {
 	if r.kind == apacheKafka {
-		return filepath.Join(r.Dir, "logs")
+		return filepath.Join(node.Dir, "logs")
 	}
-	return filepath.Join(r.Dir, "data", "log")
+	return filepath.Join(node.Dir, "data", "log")
 }
 
 // sync writes back all of the file system.
@@ -297,9 +335,14 @@ func (r *running) sync() error {
 
 // eventually asks again and again until there is no error, or a time is over: then it is the last one's.
 func eventually(ctx context.Context, within time.Duration, attempt func(context.Context) error) error {
+	return every(ctx, 10*time.Millisecond, within, attempt)
+}
+
+// every is eventually at a pace of the caller's.
+func every(ctx context.Context, pause, within time.Duration, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	again := time.NewTicker(10 * time.Millisecond)
+	again := time.NewTicker(pause)
 	defer again.Stop()
 	for {
 		err := attempt(ctx)

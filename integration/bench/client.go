@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/internal/latency"
 )
 
 // clientRecordBytes is the size of a record of the rows with real clients.
@@ -55,14 +56,15 @@ func clientRows() []entry {
 	}
 }
 
-// client is a real one: it does its work on a topic and returns how many records it moved and how fast.
+// client is a real one: it does its work on a topic and returns what it has measured, report.Messages at least.
 type client struct {
 	// reads says that the topic must be full before.
 	reads       bool
 	recordBytes int
+	partitions  int // that it writes to, if more than one
 	// least records make a run worth its start.
 	least int64
-	run   func(ctx context.Context, b *bench, r *running, topic string, count int64) (perSecond float64, err error)
+	run   func(ctx context.Context, b *bench, r *running, topic string, count int64) (report.Values, error)
 }
 
 // clientRow compares firn with Kafka as one client sees them.
@@ -100,18 +102,17 @@ func (b *bench) newClientSide(ctx context.Context, r *running, work client) (*cl
 	s := &clientSide{side: side{broker: r}}
 	var topic string
 	create := func(ctx context.Context) (err error) {
-		topic, err = b.topic(ctx, r, 1, nil)
+		topic, err = b.topic(ctx, r, max(work.partitions, 1), nil)
 		return err
 	}
 	s.run = func(ctx context.Context, bytes int64) (int64, report.Values, error) {
 		count := max(bytes/int64(work.recordBytes), work.least)
-		perSecond, err := work.run(ctx, b, r, topic, count)
+		values, err := work.run(ctx, b, r, topic, count)
 		if err != nil {
 			return 0, nil, err
 		}
-		return count * int64(work.recordBytes), report.Values{
-			report.Messages: perSecond, report.Rate: perSecond * float64(work.recordBytes) / 1e6,
-		}, nil
+		values[report.Rate] = values[report.Messages] * float64(work.recordBytes) / 1e6
+		return count * int64(work.recordBytes), values, nil
 	}
 	s.drop = func(ctx context.Context) error { return r.drop(ctx, topic) }
 	if !work.reads {
@@ -135,57 +136,71 @@ func (b *bench) newClientSide(ctx context.Context, r *running, work client) (*cl
 }
 
 func kgoIn(b *bench) client {
-	values := b.events.Values(rand.New(rand.NewPCG(1, clientRecordBytes)), 10_000, clientRecordBytes)
-	return client{recordBytes: clientRecordBytes, least: 1000, run: func(
+	return kgoProducer(b, clientRecordBytes, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+}
+
+// timedEvery says which records of a real client are timed: the clock would slow it down if all were.
+const timedEvery = 64
+
+func kgoProducer(b *bench, recordBytes int, options ...kgo.Opt) client {
+	values := b.events.Values(rand.New(rand.NewPCG(1, uint64(recordBytes))), 10_000, recordBytes)
+	return client{recordBytes: recordBytes, least: 1000, run: func(
 		ctx context.Context, _ *bench, r *running, topic string, count int64,
-	) (float64, error) {
-		producer, err := kgo.NewClient(kgo.SeedBrokers(r.Address), kgo.DefaultProduceTopic(topic),
-			kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	) (report.Values, error) {
+		producer, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.Address), kgo.DefaultProduceTopic(topic),
+			kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		defer producer.Close()
-		var mu sync.Mutex // guards the field below
-		var failure error
-		began := time.Now()
+		var failure error // promises are called one after the other, and before Flush returns
+		waits, began := latency.NewHistogram(), time.Now()
+		untimed := func(_ *kgo.Record, err error) { failure = cmp.Or(failure, err) }
 		for i := range count {
-			record := &kgo.Record{Value: values[i%int64(len(values))]}
-			producer.Produce(ctx, record, func(_ *kgo.Record, err error) {
-				if err != nil {
-					mu.Lock()
-					defer mu.Unlock()
-					failure = err
+			promise := untimed
+			if i%timedEvery == 0 {
+				handed := time.Now()
+				promise = func(record *kgo.Record, err error) {
+					waits.Record(time.Since(handed))
+					untimed(record, err)
 				}
-			})
+			}
+			producer.Produce(ctx, &kgo.Record{Value: values[i%int64(len(values))]}, promise)
 		}
 		if err := producer.Flush(ctx); err != nil {
-			return 0, err
+			return nil, err
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		return float64(count) / time.Since(began).Seconds(), failure
+		return report.Values{
+			report.Messages: float64(count) / time.Since(began).Seconds(),
+			report.P50:      milliseconds(waits.Quantile(0.5)), report.P99: milliseconds(waits.Quantile(0.99)),
+		}, failure
 	}}
+}
+
+// messages is what a client has measured that tells only its rate.
+func messages(perSecond float64, err error) (report.Values, error) {
+	return report.Values{report.Messages: perSecond}, err
 }
 
 func kgoOut(*bench) client {
 	return client{reads: true, recordBytes: clientRecordBytes, least: 1000, run: func(
 		ctx context.Context, _ *bench, r *running, topic string, count int64,
-	) (float64, error) {
+	) (report.Values, error) {
 		consumer, err := kgo.NewClient(kgo.SeedBrokers(r.Address), kgo.ConsumePartitions(
 			map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		defer consumer.Close()
 		began := time.Now()
 		for left := count; left > 0; {
 			fetches := consumer.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
-				return 0, err
+				return nil, err
 			}
 			left -= int64(fetches.NumRecords())
 		}
-		return float64(count) / time.Since(began).Seconds(), nil
+		return messages(float64(count)/time.Since(began).Seconds(), nil)
 	}}
 }
 
@@ -193,28 +208,28 @@ func producerPerformance(*bench) client {
 	const size = 1 << 10
 	return client{recordBytes: size, least: 200_000, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
-	) (float64, error) {
+	) (report.Values, error) {
 		output, err := b.tool(ctx, "org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", r.Address,
 			"--topic", topic, "--num-records", strconv.FormatInt(count, 10), "--record-size", strconv.Itoa(size),
 			"--throughput", "-1", "--warmup-records", strconv.FormatInt(count/3, 10),
 			"--command-property", "acks=1", "batch.size=131072", "linger.ms=5", "enable.idempotence=false")
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		return lastNumber(output, `([\d.]+) records/sec`)
+		return messages(lastNumber(output, `([\d.]+) records/sec`))
 	}}
 }
 
 func consumerPerformance(*bench) client {
 	return client{reads: true, recordBytes: clientRecordBytes, least: 200_000, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
-	) (float64, error) {
+	) (report.Values, error) {
 		output, err := b.tool(ctx, "org.apache.kafka.tools.ConsumerPerformance", "--bootstrap-server", r.Address,
 			"--topic", topic, "--num-records", strconv.FormatInt(count, 10), "--timeout", "10000")
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		return column(output, "fetch.nMsg.sec")
+		return messages(column(output, "fetch.nMsg.sec"))
 	}}
 }
 

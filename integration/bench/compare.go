@@ -83,20 +83,20 @@ func (b *bench) measured(ctx context.Context, s *side) (sample, error) {
 
 // watch adds to a sample what the broker uses while the work is done.
 func (r *running) watch(ctx context.Context, result *sample, work func() error) error {
-	before, err := sampler.Of(r.PID)
+	before, err := sampler.Of(r.pids()...)
 	if err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(ctx)
 	resident := make(chan int64, 1)
-	go func() { resident <- sampler.Watch(watching, r.PID, 100*time.Millisecond) }()
+	go func() { resident <- sampler.Watch(watching, 100*time.Millisecond, r.pids()...) }()
 	err = work()
 	stop()
 	most := <-resident
 	if err != nil {
 		return err
 	}
-	after, err := sampler.Of(r.PID)
+	after, err := sampler.Of(r.pids()...)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (b *bench) used() (time.Duration, error) {
 	}
 	total, others := own.CPU+own.Children, slices.Clone(b.beside)
 	for _, r := range b.brokers {
-		others = append(others, r.PID)
+		others = append(others, r.pids()...)
 	}
 	for _, pid := range others {
 		p, err := sampler.Of(pid)

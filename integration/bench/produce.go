@@ -52,14 +52,18 @@ func (b *bench) produceSide(ctx context.Context, kind brokerKind, load produceLo
 	if err != nil {
 		return nil, err
 	}
+	return b.produceOn(r, load, batch), nil
+}
+
+func (b *bench) produceOn(r *running, load produceLoad, batch replay.Batch) *side {
 	produce := replay.Produce{
-		Address: r.Address, Partitions: load.partitions, Acks: load.acks, Batch: batch, Connections: load.connections,
+		Leaders: r.addresses(), Partitions: load.partitions, Acks: load.acks, Batch: batch, Connections: load.connections,
 		InFlight: load.inFlight,
 	}
 	return &side{
 		broker: r,
 		before: func(ctx context.Context) (err error) {
-			produce.Topic, err = b.topic(ctx, r, load.partitions, topicSettings(kind, load.class))
+			produce.Topic, err = b.topic(ctx, r, load.partitions, topicSettings(r.kind, load.class))
 			return err
 		},
 		run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
@@ -76,7 +80,7 @@ func (b *bench) produceSide(ctx context.Context, kind brokerKind, load produceLo
 			}, nil
 		},
 		after: func(ctx context.Context) error { return r.drop(ctx, produce.Topic) },
-	}, nil
+	}
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

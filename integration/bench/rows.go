@@ -22,7 +22,7 @@ func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
 		produceRows(), consumeRows(), endToEndRows(), clientRows(), coordinatorRows(), resourceRows(), startRows(),
-		localLogRows(), compactionRows(), tierRows(), brokerRows(),
+		localLogRows(), compactionRows(), tierRows(), replicatedRows(), failoverRows(), brokerRows(),
 	} {
 		all = append(all, rows...)
 	}

@@ -171,7 +171,7 @@ func (b *bench) startTier(ctx context.Context, store storeIs) (*tier, error) {
 	node.Env = launch.S3Environment()
 	started, err := node.Start(ctx)
 	if err == nil {
-		t.running, err = connect(started, firnTiered)
+		t.running, err = connect(firnTiered, started)
 	}
 	if err != nil {
 		return nil, errors.Join(err, t.close(b))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -13,16 +14,19 @@ type Firn struct {
 	Binary   string
 	Dir      string // for its data and its log; it exists
 	CPU      int    // the only processor that it may use, or AnyCPU
+	Member   Member
 	Settings []string
 	Env      []string
 }
 
-// Start runs a node and waits until it is ready. The system picks its ports.
+// Start runs a node and waits until it is ready. The system picks the ports of one that is alone.
 func (f Firn) Start(ctx context.Context) (*Broker, error) {
 	args := []string{f.Binary, "serve", "--format", "json", "--data-dir", filepath.Join(f.Dir, "data")}
-	for _, setting := range append([]string{
-		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0",
-	}, f.Settings...) {
+	place := []string{"listeners=PLAINTEXT://127.0.0.1:0"}
+	if !f.Member.isAlone() {
+		place = f.Member.settings()
+	}
+	for _, setting := range slices.Concat(place, []string{"firn.http.listener=127.0.0.1:0"}, f.Settings) {
 		args = append(args, "--set", setting)
 	}
 	b, err := command{name: "firn", dir: f.Dir, cpu: f.CPU, args: args, env: f.Env}.start()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ type Kafka struct {
 	Lib      string // folder of its jars, as `make kafka-lib` fills it
 	Dir      string // for its data and its log; formatted at the first start
 	CPU      int    // the only processor that it may use, or AnyCPU
+	Member   Member
 	Java     []string
 	Settings []string
 }
@@ -34,16 +36,6 @@ func StartScript() []string {
 
 // clusterID is 16 zero bytes but for the last, as Kafka writes it.
 const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
-
-// properties are what a node of Kafka cannot do without.
-const properties = `process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:%[2]d
-controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://127.0.0.1:%[1]d,CONTROLLER://127.0.0.1:%[2]d
-log.dirs=%[3]s
-%[4]s
-`
 
 // KafkaVersion is the version of the jars in a folder. The error says how to get them.
 func KafkaVersion(lib string) (string, error) {
@@ -64,11 +56,7 @@ func KafkaVersion(lib string) (string, error) {
 
 // Format makes an empty folder one of Kafka's. Start does it where it has not been done.
 func (k Kafka) Format(ctx context.Context) error {
-	ports, err := FreePorts(ctx, 2)
-	if err != nil {
-		return err
-	}
-	if err := k.configure(ports); err != nil {
+	if _, err := k.configure(ctx); err != nil {
 		return err
 	}
 	format := k.java("kafka.tools.StorageTool", "format", "-t", clusterID, "-c", k.configFile())
@@ -82,32 +70,37 @@ func (k Kafka) configFile() string { return filepath.Join(k.Dir, "server.propert
 
 func (k Kafka) logDir() string { return filepath.Join(k.Dir, "logs") }
 
-// configure writes the configuration with the ports of a start.
-func (k Kafka) configure(ports []int) error {
-	text := fmt.Sprintf(properties, ports[0], ports[1], k.logDir(), strings.Join(k.Settings, "\n"))
-	return os.WriteFile(k.configFile(), []byte(text), 0o600)
+// configure writes the configuration of a start.
+func (k Kafka) configure(ctx context.Context) (Member, error) {
+	member := k.Member
+	if member.isAlone() {
+		one, err := Members(ctx, 1)
+		if err != nil {
+			return Member{}, err
+		}
+		member = one[0]
+	}
+	lines := slices.Concat(member.settings(), []string{"log.dirs=" + k.logDir()}, k.Settings)
+	return member, os.WriteFile(k.configFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
-// Start runs a node and waits until it has registered itself, which is when it serves.
+// Start runs a node and waits until all of its cluster have registered, which is when they serve.
 func (k Kafka) Start(ctx context.Context) (*Broker, error) {
 	if _, err := os.Stat(filepath.Join(k.logDir(), "meta.properties")); errors.Is(err, os.ErrNotExist) {
 		if err := k.Format(ctx); err != nil {
 			return nil, err
 		}
 	}
-	ports, err := FreePorts(ctx, 2)
+	member, err := k.configure(ctx)
 	if err != nil {
-		return nil, err
-	}
-	if err := k.configure(ports); err != nil {
 		return nil, err
 	}
 	b, err := command{name: "kafka", dir: k.Dir, cpu: k.CPU, args: k.java("kafka.Kafka", k.configFile())}.start()
 	if err != nil {
 		return nil, err
 	}
-	b.Address = fmt.Sprintf("127.0.0.1:%d", ports[0])
-	return b, b.await(ctx, func(ctx context.Context) bool { return registered(ctx, b.Address) })
+	b.Address = member.address
+	return b, b.await(ctx, func(ctx context.Context) bool { return registered(ctx, b.Address, len(member.voters)) })
 }
 
 func (k Kafka) java(args ...string) []string {
@@ -120,8 +113,8 @@ func (k Kafka) Tool(class string, args ...string) []string {
 	return k.java(append([]string{class}, args...)...)
 }
 
-// registered asks a broker for the brokers.
-func registered(ctx context.Context, address string) bool {
+// registered asks a broker whether it knows of so many brokers.
+func registered(ctx context.Context, address string, brokers int) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if conn, err := new(net.Dialer).DialContext(ctx, "tcp", address); err != nil {
@@ -137,7 +130,7 @@ func registered(ctx context.Context, address string) bool {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
 	answer, err := request.RequestWith(ctx, client)
-	return err == nil && len(answer.Brokers) == 1
+	return err == nil && len(answer.Brokers) == brokers
 }
 
 // FreePorts are different ports that nobody listens on.

@@ -20,7 +20,10 @@ import (
 // Produce is what is sent to a topic that exists. Request i goes to partition i modulo Partitions, over connection i
 // modulo Connections.
 type Produce struct {
-	Address    string
+	Address string
+	// Leaders take the place of Address in a cluster. They lead the partitions in turn, and their number divides both
+	// Partitions and Connections.
+	Leaders    []string
 	Topic      string
 	Partitions int
 	Acks       Acks
@@ -61,7 +64,7 @@ func (p Produce) run(ctx context.Context, schedule latency.Schedule) (Produced, 
 	group, ctx := errgroup.WithContext(ctx)
 	connections := make([]*producing, p.Connections)
 	for i := range connections {
-		conn, release, err := dial(ctx, p.Address)
+		conn, release, err := dial(ctx, p.address(i))
 		if err != nil {
 			return Produced{}, errors.Join(err, group.Wait())
 		}
@@ -83,6 +86,13 @@ func (p Produce) run(ctx context.Context, schedule latency.Schedule) (Produced, 
 		result.Latency.Add(c.latency)
 	}
 	return result, nil
+}
+
+func (p Produce) address(connection int) string {
+	if len(p.Leaders) == 0 {
+		return p.Address
+	}
+	return p.Leaders[connection%len(p.Leaders)]
 }
 
 func (p Produce) connection(i int, conn *net.TCPConn, frames [][]byte, schedule latency.Schedule) *producing {

@@ -53,6 +53,9 @@ const (
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
+	NewLeaders    Metric = "new leaders after the session, s"
+	ProduceGoesOn Metric = "produce goes on after the kill, s"
+
 	Joined           Metric = "all serve after, s"
 	Created          Metric = "all know all topics after, s"
 	CreateCPU        Metric = "… which takes, CPU-s"

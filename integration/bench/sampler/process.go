@@ -29,8 +29,24 @@ type Process struct {
 // ticksPerSecond is the unit of /proc/PID/stat on every Linux that Go runs on.
 const ticksPerSecond = 100
 
-// Of reads the numbers of a process.
-func Of(pid int) (Process, error) {
+// Of reads the numbers of a process, or the sums of several.
+func Of(pids ...int) (sum Process, err error) {
+	for _, pid := range pids {
+		p, err := ofOne(pid)
+		if err != nil {
+			return Process{}, err
+		}
+		sum = Process{
+			CPU: sum.CPU + p.CPU, Children: sum.Children + p.Children,
+			Resident: sum.Resident + p.Resident, Peak: sum.Peak + p.Peak,
+			Voluntary: sum.Voluntary + p.Voluntary, Involuntary: sum.Involuntary + p.Involuntary,
+			Reads: sum.Reads + p.Reads, Writes: sum.Writes + p.Writes, Threads: sum.Threads + p.Threads,
+		}
+	}
+	return sum, nil
+}
+
+func ofOne(pid int) (Process, error) {
 	folder := fmt.Sprintf("/proc/%d", pid)
 	var p Process
 	stat, err := os.ReadFile(filepath.Join(folder, "stat"))

@@ -78,7 +78,7 @@ func TestReadsThisProcess(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if most := Watch(ctx, os.Getpid(), time.Second); most < 64<<20 {
+	if most := Watch(ctx, time.Second, os.Getpid()); most < 64<<20 {
 		t.Errorf("%d bytes are resident", most)
 	}
 	runtime.KeepAlive(grown)

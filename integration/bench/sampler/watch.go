@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Watch reads a process again and again until the context ends and returns the largest resident memory that it saw, in
-// bytes. It ends, too, when the process does.
-func Watch(ctx context.Context, pid int, every time.Duration) (mostResident int64) {
+// Watch reads processes again and again until the context ends and returns the largest resident memory that it saw, in
+// bytes. It ends, too, when one of them does.
+func Watch(ctx context.Context, every time.Duration, pids ...int) (mostResident int64) {
 	ticks := time.NewTicker(every)
 	defer ticks.Stop()
 	for {
-		process, err := Of(pid)
+		process, err := Of(pids...)
 		if err != nil {
 			return mostResident
 		}

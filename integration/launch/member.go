@@ -1,0 +1,43 @@
+package launch
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+// Member is the place of a node in a cluster whose nodes are all brokers and controllers. Most of them have to be
+// started before one serves. The zero value stands for a node alone, which gets other ports at each start.
+type Member struct {
+	id                  int
+	address, controller string // HOST:PORT of its two listeners
+	voters              []string
+}
+
+// Members are the places of a cluster of so many nodes, with the ids 1, 2, ….
+func Members(ctx context.Context, count int) ([]Member, error) {
+	ports, err := FreePorts(ctx, 2*count)
+	if err != nil {
+		return nil, err
+	}
+	members, voters := make([]Member, count), make([]string, count)
+	for i := range members {
+		members[i] = Member{
+			id: i + 1, voters: voters,
+			address: fmt.Sprint("127.0.0.1:", ports[2*i]), controller: fmt.Sprint("127.0.0.1:", ports[2*i+1]),
+		}
+		voters[i] = fmt.Sprintf("%d@%s", members[i].id, members[i].controller)
+	}
+	return members, nil
+}
+
+func (m Member) isAlone() bool { return m.id == 0 }
+
+// settings are the same for firn and Kafka.
+func (m Member) settings() []string {
+	return []string{
+		"process.roles=broker,controller", fmt.Sprint("node.id=", m.id),
+		"controller.quorum.voters=" + strings.Join(m.voters, ","), "controller.listener.names=CONTROLLER",
+		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", m.address, m.controller),
+	}
+}
