@@ -31,6 +31,7 @@ type connection struct {
 
 	metrics  *listenerMetrics
 	clientID string // of the last request
+	hurry    func() // of the reply to the last request; may be nil
 	queue    chan pendingReply
 	owed     atomic.Int64   // replies in the queue or being sent by the writer
 	unsent   []pendingReply // ready answers that the reader has not sent yet, see mayWait; empty while any are owed
@@ -198,6 +199,9 @@ func (c *connection) handle(frame frame) error {
 		return err
 	}
 	c.clientID = req.ClientID
+	if c.hurry != nil && c.owed.Load() > 0 {
+		c.hurry()
+	}
 	waited, taken, err := c.awaitRoom(req.Key, frame)
 	if err != nil {
 		c.frames.release(frame)
@@ -207,6 +211,7 @@ func (c *connection) handle(frame frame) error {
 	pending.api.received(req, len(frame.Bytes()))
 	pending.times = times{waited: waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
 	pending.Reply, err = c.run(req)
+	c.hurry = pending.Hurry
 	// The frame goes back before the answer is sent, so that a client that reads slowly does not hold it.
 	req.Body, req.Frame = nil, nil
 	c.frames.release(frame)

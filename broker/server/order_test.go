@@ -324,3 +324,28 @@ func TestSoftwareIsRememberedPerConnection(t *testing.T) {
 		t.Errorf("got %s", body)
 	}
 }
+
+func TestTheNextRequestHurriesAReplyThatAsksForIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wait := make(chan struct{})
+		server := start(t, network.NewMemory(), func(ctx context.Context, req *wire.Request) wire.Reply {
+			reply := echo(ctx, req)
+			if req.CorrelationID == 1 {
+				reply.Wait, reply.Hurry = wait, func() { close(wait) }
+			}
+			return reply
+		})
+		client := server.dial()
+		client.send(request(1))
+		synctest.Wait()
+		select {
+		case <-wait:
+			t.Error("the reply was hurried with nothing behind it")
+		default:
+		}
+		client.send(request(2), request(3))
+		for id := range int32(3) {
+			client.expect(id + 1)
+		}
+	})
+}

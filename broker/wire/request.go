@@ -77,6 +77,9 @@ type Reply struct {
 	// Cancel is called instead of Finish when the connection ends before the answer could be made: it gives back what
 	// was reserved. Of Finish and Cancel exactly one is called, once. May be nil.
 	Cancel func()
+	// Hurry is called when the next request of the connection has come, whose answer has to wait for this one. That may
+	// be during or after Finish. May be nil.
+	Hurry func()
 	// Close, if not nil, closes the connection once all earlier replies, and this one's Response if there is one, are
 	// written. It says why.
 	Close error
