@@ -26,7 +26,8 @@ type Partition interface {
 
 // Line is a connection to a leader. What an answer has of bytes is valid until the next request.
 type Line interface {
-	Send(ctx context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error)
+	// Send asks the leader to answer at once when calm ends, and gives up when ctx does.
+	Send(ctx, calm context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error)
 	Close()
 }
 
@@ -40,7 +41,7 @@ type Config struct {
 	// MaxBytes bounds an answer, and MaxPartitionBytes what it has of one partition (replica.fetch.response.max.bytes,
 	// 10 MiB; replica.fetch.max.bytes, 1 MiB). A batch that is larger comes alone.
 	MaxBytes, MaxPartitionBytes int32
-	// Backoff is the rest after a failure (replica.fetch.backoff.ms, 1 s).
+	// Backoff is the longest rest after a failure (replica.fetch.backoff.ms, 1 s).
 	Backoff time.Duration
 	// Timeout is how long an answer may take beyond MaxWait (replica.socket.timeout.ms, 30 s).
 	Timeout time.Duration

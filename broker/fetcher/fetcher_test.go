@@ -43,7 +43,7 @@ type partition struct {
 	world *world
 	id    kafka.TopicIDPartition
 	next  replica.NextFetch
-	err   error // of what it takes
+	err   error // of its log
 }
 
 func (p *partition) ID() kafka.TopicIDPartition { return p.id }
@@ -51,7 +51,7 @@ func (p *partition) ID() kafka.TopicIDPartition { return p.id }
 func (p *partition) NextFetch() (replica.NextFetch, error) {
 	p.world.mu.Lock()
 	defer p.world.mu.Unlock()
-	return p.next, nil
+	return p.next, p.err
 }
 
 func (p *partition) TakeFetched(epoch kafka.LeaderEpoch, answer replica.Fetched) error {
@@ -74,6 +74,7 @@ type leader struct {
 	world    *world
 	gone     bool
 	lines    int
+	sessions int
 	requests []string
 	ends     map[int32]int64
 	errs     map[int32]kafka.Errno
@@ -176,10 +177,11 @@ func (l *line) Close() {
 	l.lines--
 }
 
-func (l *line) Send(ctx context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error) {
+func (l *line) Send(ctx, calm context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error) {
 	asked := request.(*kmsg.FetchRequest)
 	late := time.After(time.Duration(asked.MaxWaitMillis) * time.Millisecond)
 	l.note(asked)
+	hurry := calm.Done()
 	for waits := true; ; {
 		answer, gone, news := l.answer()
 		switch {
@@ -192,6 +194,8 @@ func (l *line) Send(ctx context.Context, request kmsg.Request, patience time.Dur
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-news:
+		case <-hurry:
+			waits, hurry = false, nil
 		case <-late:
 			if gone {
 				return nil, errors.New("no answer")
@@ -209,6 +213,9 @@ func (l *line) note(asked *kmsg.FetchRequest) {
 	if asked.SessionEpoch == 0 {
 		l.listed, l.epoch = map[int32]int64{}, 0
 		text = append(text, "full")
+		if asked.SessionID == 0 {
+			l.sessions++ // else it takes the place of one
+		}
 	}
 	if asked.SessionEpoch != l.epoch || asked.ReplicaState.ID != 1 || asked.ReplicaState.Epoch != l.world.epoch.Load() {
 		l.world.t.Errorf("epoch %d of the session after %d, by %v", asked.SessionEpoch, l.epoch, asked.ReplicaState)
@@ -283,8 +290,7 @@ func TestARequestHasWhatHasChanged(t *testing.T) {
 		w.produce(2, 1, 5)
 		w.expect(2, "1@5/1")
 		w.lead(w.partitions[2], 2, 2)
-		time.Sleep(time.Second)
-		w.expect(2, "2@0/2")
+		w.expect(2, "2@0/2") // without waiting for the request under way
 	})
 }
 
@@ -294,14 +300,14 @@ func TestAPartitionThatFailsRests(t *testing.T) {
 		w.leaders[2].errs[1] = kafka.FencedLeaderEpoch
 		w.produce(2, 0, 1)
 		w.expect(2, "0@1/1 -1")
-		w.expectMetric("kafka_server_replicafetchermanager_failedpartitionscount", 1)
+		w.expectMetric(restingMetric, 1)
 		w.expectMetric("kafka_server_brokertopicmetrics_replicationbytesin_total", 1)
 		w.produce(2, 0, 1)
 		w.expect(2, "0@2/1")
 		delete(w.leaders[2].errs, 1)
 		time.Sleep(2 * time.Second)
 		w.expect(2, "1@0/1")
-		w.expectMetric("kafka_server_replicafetchermanager_failedpartitionscount", 0)
+		w.expectMetric(restingMetric, 0)
 	})
 }
 
@@ -349,6 +355,9 @@ func TestANewRegistrationProvesEverythingAgain(t *testing.T) {
 		w.epoch.Store(8)
 		time.Sleep(time.Second)
 		w.expect(2, "full 0@3/1 1@0/1")
+		if sessions := w.leaders[2].sessions; sessions != 1 {
+			t.Errorf("the leader is left with %d sessions", sessions)
+		}
 	})
 }
 
@@ -373,5 +382,76 @@ func TestQuietPartitionsCostNothing(t *testing.T) {
 		w.expect(2, "77@1/1")
 		time.Sleep(time.Minute)
 		w.expect(2)
+	})
+}
+
+const restingMetric = "kafka_server_replicafetchermanager_failedpartitionscount"
+
+// change alters partitions or leaders, and has leader 2 look at the request that waits.
+func (w *world) change(alter func()) {
+	w.mu.Lock()
+	alter()
+	w.mu.Unlock()
+	w.produce(2, 0, 0)
+	synctest.Wait()
+}
+
+func TestALogThatHasFailedProvesNothingUnderANewRegistration(t *testing.T) {
+	inWorld(t, 2, oneThread(), func(w *world) {
+		w.said(2)
+		w.change(func() { w.partitions[1].err = kafka.KafkaStorageError })
+		w.epoch.Store(8)
+		time.Sleep(time.Minute)
+		w.expect(2, "full 0@0/1")
+	})
+}
+
+func TestRestsBeginShortIfTheErrorPasses(t *testing.T) {
+	for code, rests := range map[kafka.Errno][]time.Duration{
+		kafka.UnknownLeaderEpoch: {10, 20, 40, 80, 160, 320, 640, 1000, 1000},
+		kafka.KafkaStorageError:  {1000, 1000},
+	} {
+		inWorld(t, 2, oneThread(), func(w *world) {
+			w.change(func() { w.leaders[2].errs[1] = code })
+			w.said(2)
+			for _, rest := range rests {
+				time.Sleep(rest*time.Millisecond - 1)
+				w.expect(2)
+				time.Sleep(1)
+				w.expect(2, "1@0/1", "-1")
+			}
+		})
+	}
+}
+
+func TestANewLeaderEpochEndsARest(t *testing.T) {
+	inWorld(t, 2, oneThread(), func(w *world) {
+		w.change(func() { w.leaders[2].errs[1] = kafka.KafkaStorageError })
+		w.change(func() { clear(w.leaders[2].errs) })
+		w.said(2)
+		w.lead(w.partitions[1], 2, 2)
+		w.expect(2, "1@0/2")
+		w.expectMetric(restingMetric, 0)
+	})
+}
+
+func TestANewLeaderEpochEndsThePauseAfterAFailedConnection(t *testing.T) {
+	inWorld(t, 1, oneThread(), func(w *world) {
+		w.change(func() { w.leaders[3].gone = true })
+		w.lead(w.partitions[0], 3, 2)
+		w.expect(3)
+		w.change(func() { w.leaders[3].gone = false })
+		w.lead(w.partitions[0], 3, 3)
+		w.expect(3, "full 0@0/3")
+	})
+}
+
+func TestRestsEndWithTheirWorker(t *testing.T) {
+	inWorld(t, 1, oneThread(), func(w *world) {
+		w.change(func() { w.leaders[2].errs[0] = kafka.NotLeaderOrFollower })
+		w.expectMetric(restingMetric, 1)
+		w.lead(w.partitions[0], 3, 2)
+		w.expect(3, "full 0@0/2")
+		w.expectMetric(restingMetric, 0)
 	})
 }

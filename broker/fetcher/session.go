@@ -33,8 +33,8 @@ type followed struct {
 	changed    bool // it stands in the session's list
 	left       bool // somebody else fetches it
 
-	until time.Time // the end of its rest; zero without one
-	said  bool      // the log has a line about its failures
+	rested time.Duration // how long its last rest was; 0 after an answer without an error
+	said   bool          // the log has a line about its failures
 }
 
 func newSession() session { return session{partitions: map[kafka.TopicIDPartition]*followed{}} }
@@ -96,9 +96,9 @@ func (s *session) find(id kafka.TopicIDPartition) *followed {
 	return nil
 }
 
-// reset has the next request begin a session.
+// reset has the next request begin a session. It names the old one, so that the leader ends that.
 func (s *session) reset() {
-	s.id, s.epoch = 0, 0
+	s.epoch = 0
 	for _, f := range s.partitions {
 		f.listed = false
 		s.note(f)
@@ -107,11 +107,11 @@ func (s *session) reset() {
 
 // answered says which session the leader has the last request in; 0 is none.
 func (s *session) answered(id int32) {
+	s.id = id
 	if id == 0 {
 		s.reset()
 		return
 	}
-	s.id = id
 	if s.epoch == math.MaxInt32 {
 		s.epoch = 0
 	}

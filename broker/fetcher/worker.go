@@ -3,6 +3,7 @@ package fetcher
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -24,14 +25,15 @@ type worker struct {
 	untold     []order
 	stop       context.CancelFunc
 
-	orders chan struct{} // a token when there are some
-	mu     sync.Mutex    // guards the field below
-	order  []order
+	mu    sync.Mutex // guards the fields below
+	order []order
+	hurry context.CancelFunc // ends calm
 
-	line    Line // nil while there is none
+	calm    context.Context // is done when there are orders: the worker waits for nothing else then
+	line    Line            // nil while there is none
 	session session
-	resting []*followed // by when their rest is over
-	failing bool        // so that a leader that is gone is one line in the log
+	rests   rests
+	failing bool // so that a leader that is gone is one line in the log
 
 	brokerEpoch int64 // in whose name the session is
 }
@@ -43,32 +45,41 @@ type order struct {
 }
 
 func newWorker(options Options, key workerKey, counts *counts) *worker {
-	return &worker{options: options, key: key, counts: counts, orders: make(chan struct{}, 1), session: newSession()}
+	w := &worker{
+		options: options, key: key, counts: counts, session: newSession(),
+		rests: rests{until: map[*followed]time.Time{}, count: &counts.resting},
+	}
+	w.calm, w.hurry = context.WithCancel(context.Background())
+	return w
 }
 
 // tell gives the worker its orders, all at once: they become one request.
 func (w *worker) tell() {
 	w.mu.Lock()
 	w.order = append(w.order, w.untold...)
+	w.hurry()
 	w.mu.Unlock()
 	clear(w.untold)
 	w.untold = w.untold[:0]
-	signal(w.orders)
 }
 
 func (w *worker) run(ctx context.Context) {
 	defer w.hangUp()
+	defer w.rests.endAll()
 	for ctx.Err() == nil {
+		w.checkRegistration()
 		w.takeOrders()
-		rest := w.endRests()
+		for _, f := range w.rests.endDue(time.Now()) {
+			w.look(f)
+		}
 		if w.session.isIdle() {
-			w.await(ctx, rest)
+			w.pause(ctx, w.rests.bound(math.MaxInt64))
 			continue
 		}
 		if err := w.fetch(ctx); err != nil && ctx.Err() == nil {
 			w.hangUp()
 			w.say(err)
-			w.pause(ctx)
+			w.pause(ctx, w.options.Config.Backoff)
 		}
 	}
 }
@@ -90,8 +101,15 @@ func (w *worker) takeOrders() {
 	w.mu.Lock()
 	taken := w.order
 	w.order = nil
+	if len(taken) > 0 {
+		w.calm, w.hurry = context.WithCancel(context.Background())
+	}
 	w.mu.Unlock()
 	for _, order := range taken {
+		if f := w.session.partitions[order.id]; f != nil {
+			w.rests.end(f) // the order may be what it has waited for
+			f.rested = 0
+		}
 		if order.partition == nil {
 			w.session.leave(order.id)
 			continue
@@ -113,60 +131,40 @@ func (w *worker) look(f *followed) {
 	}
 }
 
-// rest leaves a partition out for a while. All rests take the same time, so they end in their order.
-func (w *worker) rest(f *followed, err error) {
-	w.session.drop(f)
-	if f.until.IsZero() {
-		w.resting = append(w.resting, f)
-		w.counts.resting.Add(1)
+// checkRegistration begins anew when this broker has another epoch. A leader forgets what it has heard under the one
+// before (KIP-903), and what the partitions have said then may not hold: a disk that fails causes a new registration.
+func (w *worker) checkRegistration() {
+	epoch := w.options.BrokerEpoch()
+	if epoch == w.brokerEpoch {
+		return
 	}
-	f.until = time.Now().Add(w.options.Config.Backoff)
-	if code := kafka.CodeOf(err); !f.said && !passing(code) {
+	w.brokerEpoch = epoch
+	w.session.reset()
+	for _, f := range w.session.partitions {
+		if f.wanted {
+			w.look(f)
+		}
+	}
+}
+
+// rest leaves a partition out for a while.
+func (w *worker) rest(f *followed, err error) {
+	code := kafka.CodeOf(err)
+	w.session.drop(f)
+	f.rested = restAfter(code, f.rested, w.options.Config.Backoff)
+	w.rests.begin(f, time.Now().Add(f.rested))
+	if !f.said && !passing(code) {
 		f.said = true
 		w.options.Logger.Warn("a partition cannot be fetched, it is tried again",
 			"partition", f.partition.ID().String(), "leader", w.key.leader, "err", err)
 	}
 }
 
-// passing tells whether an error only says that metadata is on its way.
-func passing(code kafka.Errno) bool {
-	switch code {
-	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch, kafka.UnknownLeaderEpoch, kafka.UnknownTopicID,
-		kafka.UnknownTopicOrPartition, kafka.OffsetMovedToTieredStorage:
-		return true
-	}
-	return false
-}
-
-// endRests looks again at the partitions whose rest is over, and returns a timer for the next ones.
-func (w *worker) endRests() (next <-chan time.Time) {
-	now := time.Now()
-	for len(w.resting) > 0 {
-		f := w.resting[0]
-		if wait := f.until.Sub(now); wait > 0 && !f.left {
-			return time.After(wait)
-		}
-		w.resting = w.resting[1:]
-		w.counts.resting.Add(-1)
-		f.until = time.Time{}
-		if !f.left {
-			w.look(f)
-		}
-	}
-	return nil
-}
-
-func (w *worker) await(ctx context.Context, rest <-chan time.Time) {
+// pause waits for some time, or for orders.
+func (w *worker) pause(ctx context.Context, wait time.Duration) {
 	select {
-	case <-w.orders:
-	case <-rest:
-	case <-ctx.Done():
-	}
-}
-
-func (w *worker) pause(ctx context.Context) {
-	select {
-	case <-time.After(w.options.Config.Backoff):
+	case <-time.After(wait):
+	case <-w.calm.Done():
 	case <-ctx.Done():
 	}
 }
@@ -188,18 +186,14 @@ func (w *worker) fetch(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if epoch := w.options.BrokerEpoch(); epoch != w.brokerEpoch {
-		w.brokerEpoch = epoch
-		w.session.reset() // a leader that has heard of a partition under another registration forgets it (KIP-903)
-	}
 	config := w.options.Config
 	request := kmsg.NewPtrFetchRequest()
 	request.Version = version
 	request.ReplicaState.ID, request.ReplicaState.Epoch = int32(w.options.Broker), w.brokerEpoch
-	request.MaxWaitMillis, request.MinBytes = int32(config.MaxWait.Milliseconds()), config.MinBytes
+	request.MaxWaitMillis, request.MinBytes = int32(w.rests.bound(config.MaxWait).Milliseconds()), config.MinBytes
 	request.MaxBytes = config.MaxBytes
 	w.session.fill(request, config.MaxPartitionBytes)
-	answer, err := w.line.Send(ctx, request, config.MaxWait+config.Timeout)
+	answer, err := w.line.Send(ctx, w.calm, request, config.MaxWait+config.Timeout)
 	if err != nil {
 		return err
 	}
@@ -239,7 +233,7 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 				w.rest(f, err)
 				continue
 			}
-			f.said = false
+			f.said, f.rested = false, 0
 			served = append(served, f)
 		}
 	}

@@ -24,10 +24,14 @@ func (h *harness) open() *Line {
 
 // ask sends a request and returns the key in its answer.
 func (l *Line) ask(ctx context.Context, key string) (string, error) {
+	return l.askWhile(ctx, context.Background(), key)
+}
+
+func (l *Line) askWhile(ctx, calm context.Context, key string) (string, error) {
 	request := kmsg.NewPtrFindCoordinatorRequest()
 	request.SetVersion(4)
 	request.CoordinatorKeys = []string{key}
-	response, err := l.Send(ctx, request, time.Minute)
+	response, err := l.Send(ctx, calm, request, time.Minute)
 	if err != nil {
 		return "", err
 	}
@@ -95,6 +99,51 @@ func TestALineTakesNoOtherAnswer(t *testing.T) {
 				t.Errorf("%q: %v after %v", answer, err, time.Since(begun))
 			}
 			line.Close()
+		}
+	})
+}
+
+func TestALineNudgesItsBrokerAndGoesOn(t *testing.T) {
+	inBubble(t, func(t *testing.T, h *harness) {
+		var waiting []byte
+		h.serve(9092, func(request []byte, to io.Writer) {
+			if kmsg.Key(request[1]) != kmsg.ApiVersions {
+				waiting = request
+				return
+			}
+			echo(waiting, to)
+			_, _ = fmt.Fprintf(to, "\x00\x00\x00\x07%sany", request[4:8])
+		})
+		line := h.open()
+		defer line.Close()
+		for _, wait := range []time.Duration{time.Second, 0, time.Millisecond} {
+			calm, cancel := context.WithTimeout(t.Context(), wait)
+			begun := time.Now()
+			if got, err := line.askWhile(t.Context(), calm, wait.String()); got != wait.String() || time.Since(begun) != wait {
+				t.Errorf("calm for %v: %q after %v, %v", wait, got, time.Since(begun), err)
+			}
+			cancel()
+		}
+	})
+}
+
+func TestALineKeepsItsMemoryWhileLargeAnswersCome(t *testing.T) {
+	inBubble(t, func(t *testing.T, h *harness) {
+		h.serve(9092, echo)
+		line := h.open()
+		defer line.Close()
+		const large = 4 * keptAnswerBytes
+		for i, step := range []struct {
+			bytes int
+			kept  bool
+		}{{large, true}, {1, true}, {1, false}} {
+			if _, err := line.ask(t.Context(), strings.Repeat("k", step.bytes)); err != nil {
+				t.Fatal(err)
+			}
+			if kept := line.in.Cap() >= large; kept != step.kept {
+				t.Errorf("%d bytes are kept after answer %d", line.in.Cap(), i)
+			}
+			time.Sleep(keepLargeFor)
 		}
 	})
 }
