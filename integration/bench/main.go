@@ -69,6 +69,12 @@ var thorough = effort{
 	startRepeats: 3, scale: 1,
 }
 
+// brief has shorter runs, and less time for Kafka's compiler.
+var brief = effort{
+	blocks: 3, runSeconds: 2, mostPerRun: 1e9, warmUpBytes: 6e9, warmUpTime: time.Minute, openSeconds: 4,
+	startRepeats: 2, scale: 1,
+}
+
 // quick tells whether rows run, and nothing of how fast.
 var quick = effort{
 	blocks: 1, runSeconds: 0.5, mostPerRun: 2e8, warmUpBytes: 1e9, warmUpTime: 5 * time.Second, openSeconds: 2,
@@ -92,13 +98,15 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.scratch, "scratch", os.TempDir(), "folder for data, on the disk to measure; some 30 GB")
 	flags.IntVar(&o.brokerCPU, "broker-cpu", 0, "processor of the brokers; the client should be pinned to another")
 	blocks := flags.Int("blocks", 0, "blocks of Kafka, firn, firn, Kafka for a row; 0 leaves it to the effort")
-	flags.Func("effort", "thorough (the default), or quick to see whether rows run", func(name string) error {
+	flags.Func("effort", "thorough (the default), brief, or quick to see whether rows run", func(name string) error {
 		switch name {
 		case "thorough":
+		case "brief":
+			o.effort = brief
 		case "quick":
 			o.effort = quick
 		default:
-			return errors.New("it is thorough or quick")
+			return errors.New("it is thorough, brief or quick")
 		}
 		return nil
 	})
