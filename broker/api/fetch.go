@@ -92,7 +92,11 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	if call.fetch.Done() == nil {
 		return wire.Reply{Response: call.finish()}
 	}
-	return wire.Reply{Wait: call.fetch.Done(), Finish: call.finish, Cancel: call.fetch.Cancel}
+	reply := wire.Reply{Wait: call.fetch.Done(), Finish: call.finish, Cancel: call.fetch.Cancel}
+	if call.replicates && call.session != nil {
+		reply.Hurry = call.fetch.Hurry // a follower sends on only when it has other partitions to ask for
+	}
+	return reply
 }
 
 // followerOf is the broker that a request copies partitions for, nil if it is a consumer's.

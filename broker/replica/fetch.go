@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/broker/purgatory"
@@ -54,6 +55,7 @@ type Fetch struct {
 	// deadline is when the wait is over. What comes at that very moment is for the client's next fetch: a look at
 	// thousands of partitions only to find that the time is over would be the greater part of what their polling costs.
 	deadline time.Time
+	hurried  atomic.Bool
 
 	mu   sync.Mutex // guards cold and its values
 	cold map[*Partition]*pendingRead
@@ -153,6 +155,12 @@ func (f *Fetch) over() {
 
 // Done is closed when the fetch can be answered; nil means that it already can.
 func (f *Fetch) Done() <-chan struct{} { return f.done }
+
+// Hurry ends the wait of a fetch that has a session. It may be called at any time.
+func (f *Fetch) Hurry() {
+	f.hurried.Store(true)
+	f.manager.sessions.Check(f.params.Session)
+}
 
 // Partitions are those that Results are about. It is called after Results.
 func (f *Fetch) Partitions() []FetchPartition { return f.partitions }
@@ -259,7 +267,7 @@ func (f *Fetch) Expire() {
 }
 
 func (f *Fetch) satisfied() bool {
-	if f.manager.draining.Load() {
+	if f.manager.draining.Load() || f.hurried.Load() {
 		return true
 	}
 	if len(f.flush) > 0 {

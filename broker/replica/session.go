@@ -22,7 +22,11 @@ type Session struct {
 	queue  []*Subscription
 	served []*Subscription // scratch of Settle
 	stale  []*Subscription // scratch of Resolve
+	later  []*Subscription // scratch of pending
 	closed bool            // nothing follows a partition any more
+	// inSyncFirst is set for every second answer to a follower: what producers wait for goes before what catches up. The
+	// other answers keep to the queue, or busy partitions could keep the rest out of the ISR for ever.
+	inSyncFirst bool
 }
 
 // Subscription is one partition of a session.
@@ -99,13 +103,35 @@ func (s *Session) Close() {
 func (s *Session) pending(into []FetchPartition) []FetchPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	later := s.later[:0]
 	for _, sub := range s.queue {
-		if !sub.gone {
-			into = append(into, sub.wanted)
-			into[len(into)-1].seen = sub.changes
+		switch {
+		case sub.gone:
+		case s.inSyncFirst && sub.catchesUp():
+			later = append(later, sub)
+		default:
+			into = append(into, sub.asOfNow())
 		}
 	}
+	for _, sub := range later {
+		into = append(into, sub.asOfNow())
+	}
+	clear(later)
+	s.later = later
 	return into
+}
+
+// catchesUp tells whether a follower lacks what is committed, so that no producer waits for it.
+func (sub *Subscription) catchesUp() bool {
+	p := sub.wanted.Partition
+	return p != nil && p.log != nil && sub.wanted.Offset < p.log.HighWatermark()
+}
+
+// asOfNow is what a look at the partition goes by. It needs the session's lock.
+func (sub *Subscription) asOfNow() FetchPartition {
+	wanted := sub.wanted
+	wanted.seen = sub.changes
+	return wanted
 }
 
 // Settle takes out of the queue what has nothing more for the client than it was told, and lets what was served stand
@@ -113,6 +139,7 @@ func (s *Session) pending(into []FetchPartition) []FetchPartition {
 func (s *Session) Settle(partitions []FetchPartition, results []FetchResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.inSyncFirst = !s.inSyncFirst && s.follower.Load()
 	for i := range partitions {
 		sub := partitions[i].Subscription
 		sub.wanted.told = results[i].HighWatermark
