@@ -121,14 +121,23 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 		partition.Partition = from.Partition // without the error of Metadata: no leader is told by the −1 alone
 		partition.LeaderID, partition.LeaderEpoch = from.Leader, from.LeaderEpoch
 		partition.Replicas, partition.ISR, partition.OfflineReplicas = from.Replicas, from.ISR, from.OfflineReplicas
-		partition.EligibleLeaderReplicas, partition.LastKnownELR = []int32{}, []int32{}
-		if from.Leader == int32(kafka.NoBroker) && len(from.ISR) == 0 && len(from.Replicas) == 1 {
-			partition.LastKnownELR = from.Replicas // KIP-966: the only one that ever had the records
-		}
+		partition.EligibleLeaderReplicas = brokerIDs(topic.Partitions[i].Eligible)
+		partition.LastKnownELR = brokerIDs(lastKnownEligible(topic.Partitions[i]))
 		answer.Partitions = append(answer.Partitions, partition)
 	}
 	p.response.Topics = append(p.response.Topics, answer)
 	return p.response.NextCursor == nil
+}
+
+// lastKnownEligible are the replicas that a partition waits for when none is in sync or eligible (KIP-966).
+func lastKnownEligible(p *image.Partition) []kafka.BrokerID {
+	switch {
+	case len(p.ISR)+len(p.Eligible) > 0:
+		return nil
+	case len(p.Replicas) == 1:
+		return p.Replicas // the only one that ever had the records
+	}
+	return p.Witnesses
 }
 
 func (p *describedPage) stopAt(topic string, partition int32) {

@@ -63,8 +63,8 @@ func TestOnlyABrokerThatIsAwayIsUnregistered(t *testing.T) {
 	}
 }
 
-// The settings ask for three replicas of the coordinators' topics, as Kafka's do, and brokers do not copy records.
-func TestTheTopicsOfCoordinatorsHaveOneReplicaAlsoWhereThereAreMoreBrokers(t *testing.T) {
+// The settings ask for three replicas of the coordinators' topics, as Kafka's do, and there are two brokers.
+func TestTheTopicsOfCoordinatorsBeginWithAReplicaOnEachOfTooFewBrokers(t *testing.T) {
 	n := newTestNode(t, nil)
 	must(n.meta.Propose(t.Context(), command.AdmitBroker{ID: 9, Replaces: -1}))
 	topic, err := n.handlers.ensureInternalTopic(t.Context(), kafka.GroupMetadataTopic)
@@ -72,7 +72,7 @@ func TestTheTopicsOfCoordinatorsHaveOneReplicaAlsoWhereThereAreMoreBrokers(t *te
 		t.Fatal(err)
 	}
 	for i := range topic.Partitions {
-		if replicas := topic.Partitions[i].Replicas; len(replicas) != 1 {
+		if replicas := topic.Partitions[i].Replicas; len(replicas) != 2 {
 			t.Errorf("partition %d has the replicas %v", i, replicas)
 		}
 	}

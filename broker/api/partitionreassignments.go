@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455). Brokers do not copy records from
-// each other: an assignment is checked, and the one there is already is the only one that is accepted.
+// alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455). Partitions cannot be
+// moved: an assignment is checked, and the one there is already is the only one that is accepted.
 func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterPartitionAssignmentsRequest())
 	if err != nil {
@@ -56,7 +56,7 @@ func reassignment(img *image.Image, topic string, asked *kmsg.AlterPartitionAssi
 		}
 	}
 	if !slices.Equal(asked.Replicas, brokerIDs(partition.Replicas)) {
-		return fmt.Errorf("%s stays on broker %d: brokers do not copy records from each other: %w", tp, partition.Replicas[0],
+		return fmt.Errorf("%s stays on the brokers %v: partitions cannot be moved: %w", tp, partition.Replicas,
 			kafka.InvalidReplicaAssignment)
 	}
 	return nil
