@@ -24,17 +24,7 @@ func TestKafkasToolsManageACluster(t *testing.T) {
 	}
 	fourth := process.Serve(t, process.Options{Config: file, Fixed: true})
 	places := strings.NewReplacer("BROKERS", cluster.Nodes[0].Kafka, "FILE", file)
-	run := func(commands []toolCommand) []toolResult {
-		calls := make([]toolCall, len(commands))
-		for i := range commands {
-			calls[i] = commands[i].call(places)
-		}
-		results := runTools(t, calls)
-		for i, result := range results {
-			t.Run(commands[i].tool+" "+commands[i].command, func(t *testing.T) { commands[i].expect(t, result) })
-		}
-		return results
-	}
+	run := func(commands []toolCommand) []toolResult { return expectTools(t, places, commands) }
 	results := run(clusterToolCommands())
 	voters := results[len(results)-1].Stdout
 	fields := regexp.MustCompile(`"id": 4, "directoryId": "([\w-]{22})"`).FindStringSubmatch(voters)
@@ -54,6 +44,20 @@ func TestKafkasToolsManageACluster(t *testing.T) {
 		{tool: "kafka-cluster", command: "list-endpoints --include-fenced-brokers", more: toOneBroker,
 			wants: `^ID .*\n(\d +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n){3}$`},
 	})
+}
+
+// expectTools runs commands one after the other, and checks what each prints.
+func expectTools(t *testing.T, places *strings.Replacer, commands []toolCommand) []toolResult {
+	t.Helper()
+	calls := make([]toolCall, len(commands))
+	for i := range commands {
+		calls[i] = commands[i].call(places)
+	}
+	results := runTools(t, calls)
+	for i, result := range results {
+		t.Run(commands[i].tool+" "+commands[i].command, func(t *testing.T) { commands[i].expect(t, result) })
+	}
+	return results
 }
 
 const toOneBroker = "--bootstrap-server BROKERS"
@@ -82,8 +86,9 @@ func clusterToolCommands() []toolCommand {
 			lacks: "(there is none)"},
 		{tool: topics, command: "--create --replica-assignment 2,3,1", more: "--topic placed",
 			wants: `^Created topic placed\.\n$`},
-		{tool: topics, command: "--create --replication-factor 3", more: "--topic copied", lacks: "(records are not copied)",
-			wants: `InvalidReplicationFactorException: 3 replicas are not possible: brokers do not copy records`},
+		{tool: topics, command: "--create --replica-assignment 1:2:3", more: "--topic copied", wants: `^Created topic copied\.\n$`},
+		{tool: topics, command: "--create --replication-factor 5", more: "--topic wide", lacks: "(there are four brokers)",
+			wants: `InvalidReplicationFactorException`},
 		{tool: topics, command: "--describe", more: "--topic placed", wants: `^Topic: placed\t.*\n` + placed("0", "2") +
 			placed("1", "3") + placed("2", "1") + `$`},
 		{tool: configs, command: "--alter --entity-type brokers --entity-name 2", more: "--add-config log.retention.ms=8640000",
