@@ -42,6 +42,14 @@ func (t *transition) admitBroker(cmd command.AdmitBroker) (any, error) {
 		return nil, fmt.Errorf("broker %d has been registered by another process meanwhile: %w",
 			cmd.ID, kafka.DuplicateBrokerRegistration)
 	}
+	// The changes take the broker out of what it may have lost. Nobody could tell later that one of them is missing.
+	for i := range cmd.Changes {
+		change := &cmd.Changes[i]
+		if p, found := t.image.PartitionByID(change.Partition); found && len(p.Replicas) > 1 &&
+			p.PartitionEpoch != change.PartitionEpoch {
+			return nil, fmt.Errorf("a partition of broker %d has changed meanwhile: %w", cmd.ID, kafka.InvalidUpdateVersion)
+		}
+	}
 	broker := &image.Broker{
 		ID: cmd.ID, Epoch: int64(t.index), Incarnation: cmd.Incarnation, Rack: cmd.Rack,
 		Listeners: imageEndpoints(cmd.Listeners), Directories: cmd.Directories, Features: imageFeatures(cmd.Features),

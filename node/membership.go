@@ -35,7 +35,7 @@ func newMembership(b *base.Base) *membership {
 	}
 	m.registrar = registration.NewRegistrar(registration.RegistrarOptions{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: b.Meta, SessionTimeout: b.Config.Quorum.SessionTimeout,
-		ControllerOnly: !isBroker(&b.Config),
+		ControllerOnly: !isBroker(&b.Config), CarriedOut: func() uint64 { return m.member.CarriedOut() },
 		InternalTopics: []controller.InternalTopic{
 			internalReplicas(kafka.GroupMetadataTopic, b.Config.OffsetsTopic),
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),

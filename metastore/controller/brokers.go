@@ -118,7 +118,7 @@ func Beat(img *image.Image, sessions *Sessions, h Heartbeat) (command.Command, e
 		return nil, fmt.Errorf("broker %d has been registered again with epoch %d, after %d: %w",
 			h.ID, broker.Epoch, h.Epoch, kafka.StaleBrokerEpoch)
 	}
-	sessions.follows[h.ID] = max(sessions.follows[h.ID], h.Index)
+	sessions.Follows(h.ID, h.Index)
 	before := command.BrokerState{Fenced: broker.Fenced, Stopping: broker.Stopping}
 	// A stop is not taken back: an earlier heartbeat may arrive behind the one that announces it.
 	next := command.BrokerState{Fenced: h.Phase == Stopped, Stopping: before.Stopping || h.Phase != Serving}

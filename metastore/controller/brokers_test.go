@@ -109,6 +109,8 @@ func (p *play) step() {
 		p.apply(command.ChangePartitions{Changes: Balance(p.img, p.sessions)})
 	case "reassign":
 		p.apply(command.ChangePartitions{Changes: Reassign(p.img)})
+	case "replace":
+		p.apply(command.ChangePartitions{Changes: Replace(p.img)})
 	case "testify":
 		p.testify(id)
 	case "wish":

@@ -16,7 +16,7 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 	}
 	var left []kafka.BrokerID
 	for _, id := range p.Replicas {
-		if !slices.Contains(isr, id) && (slices.Contains(p.ISR, id) || slices.Contains(p.Eligible, id)) {
+		if !slices.Contains(isr, id) && p.CountsOn(id) {
 			left = append(left, id)
 		}
 	}

@@ -29,7 +29,7 @@ func Follow(img *image.Image, sessions *Sessions) []command.PartitionChange {
 func Settled(img *image.Image, p *image.Partition) bool {
 	s := situation{Image: img, doubtful: kafka.NoBroker}
 	_, changed := s.decide(p)
-	return !changed && !arrived(p) && (p.MinISR != 0 || len(p.Replicas) == 1)
+	return !changed && !arrived(p) && (p.MinISR != 0 || len(p.Replicas) == 1) && replaceable(img, p) == kafka.NoBroker
 }
 
 // followBroker decides about the partitions of one broker, which is about to be as given. It is doubtful if its logs

@@ -26,23 +26,33 @@ func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, wishes []co
 	}
 	decision := ISRDecision{refusals: make([]error, len(wishes))}
 	for i := range wishes {
-		wish := &wishes[i]
-		if err := checkWish(img, broker, wish); err != nil {
+		change, err := grant(img, broker, &wishes[i])
+		if err != nil {
 			decision.refusals[i] = err
 			continue
 		}
-		p, _ := img.PartitionByID(wish.Partition)
-		isr := make([]kafka.BrokerID, len(wish.ISR))
-		for j, member := range wish.ISR {
-			isr[j] = member.ID
-		}
-		decision.wishes = append(decision.wishes, i)
-		decision.Changes = append(decision.Changes, command.PartitionChange{
-			Partition: wish.Partition, PartitionEpoch: p.PartitionEpoch, Leader: p.Leader, LeaderEpoch: p.Epoch, ISR: isr,
-			Eligible: eligible(p, isr),
-		})
+		decision.wishes, decision.Changes = append(decision.wishes, i), append(decision.Changes, change)
 	}
 	return decision, nil
+}
+
+// grant gives the change that a wish asks for. By one without members any replica says that it cannot use its log.
+func grant(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) (command.PartitionChange, error) {
+	if len(wish.ISR) == 0 {
+		return resign(img, broker, wish.Partition)
+	}
+	if err := checkWish(img, broker, wish); err != nil {
+		return command.PartitionChange{}, err
+	}
+	p, _ := img.PartitionByID(wish.Partition)
+	isr := make([]kafka.BrokerID, len(wish.ISR))
+	for i, member := range wish.ISR {
+		isr[i] = member.ID
+	}
+	return command.PartitionChange{
+		Partition: wish.Partition, PartitionEpoch: p.PartitionEpoch, Leader: p.Leader, LeaderEpoch: p.Epoch, ISR: isr,
+		Eligible: eligible(p, isr),
+	}, nil
 }
 
 // Results gives an error for each wish, nil if it came true. outdated are the numbers of the changes that did not hold

@@ -44,9 +44,14 @@ func NewSessions(
 // Hear notes a sign of life.
 func (s *Sessions) Hear(id kafka.BrokerID, now int64) { s.heard[id] = now }
 
+// Follows notes that a broker has carried out all commands up to an index.
+func (s *Sessions) Follows(id kafka.BrokerID, index uint64) {
+	s.follows[id] = max(s.follows[id], index)
+}
+
 // heardSince tells whether a broker has said that it follows a command. Without sessions nobody has.
 func (s *Sessions) heardSince(id kafka.BrokerID, index uint64) bool {
-	return s != nil && (id == s.self || s.follows[id] >= index)
+	return s != nil && s.follows[id] >= index
 }
 
 // starts tells whether a broker is about to serve again, with all that it had.

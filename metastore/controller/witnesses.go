@@ -28,35 +28,24 @@ func whole(before *image.Broker, r *Registration) bool {
 
 // withdraw gives a partition without a replica that may have lost something. What is left may be nobody.
 func (s *situation) withdraw(p *image.Partition) *image.Partition {
-	if s.doubtful == kafka.NoBroker || len(p.Replicas) == 1 ||
-		!slices.Contains(p.ISR, s.doubtful) && !slices.Contains(p.Eligible, s.doubtful) ||
+	if s.doubtful == kafka.NoBroker || len(p.Replicas) == 1 || !p.CountsOn(s.doubtful) ||
 		slices.Equal(s.witnesses(p), []kafka.BrokerID{s.doubtful}) {
 		return p
 	}
-	left := *p
-	goes := func(id kafka.BrokerID) bool { return id == s.doubtful }
-	left.ISR = slices.DeleteFunc(slices.Clone(p.ISR), goes)
-	left.Eligible = slices.DeleteFunc(slices.Clone(p.Eligible), goes)
-	return &left
+	return without(p, s.doubtful)
 }
 
 // witnesses are the replicas of which one has everything that is committed, whatever the others have lost.
 func (s *situation) witnesses(p *image.Partition) []kafka.BrokerID {
-	present := append(slices.Clone(p.ISR), p.Eligible...)
 	switch {
 	case len(p.Witnesses) > 0 && p.Leader == kafka.NoBroker:
 		return p.Witnesses
 	case len(p.Witnesses) > 0 && !s.sessions.heardSince(p.Leader, p.Unheard): // it may have led, or never learnt of it
-		for _, id := range p.Witnesses {
-			if !slices.Contains(present, id) {
-				present = append(present, id)
-			}
-		}
+		return union(p.Witnesses, p.ISR, p.Eligible)
 	case s.waitsForDisk(p):
 		return []kafka.BrokerID{p.Leader}
 	}
-	slices.Sort(present)
-	return present
+	return union(p.ISR, p.Eligible)
 }
 
 // waitsForDisk tells whether the leader of a partition acknowledges only what is on its disk: all that are in sync are
@@ -80,21 +69,26 @@ type LogEnd struct {
 }
 
 // Testimonies are what witnesses have said, by partition and broker. They count as long as the broker is registered as
-// it was then.
+// it was then, and nobody has led since.
 type Testimonies map[kafka.TopicIDPartition]map[kafka.BrokerID]testimony
 
 type testimony struct {
 	LogEnd
 	brokerEpoch int64
+	leaderEpoch kafka.LeaderEpoch // of the partition
 }
 
 // Take notes what a broker says, and forgets partitions that are led.
 func (t Testimonies) Take(img *image.Image, broker kafka.BrokerID, epoch int64, ends []LogEnd) {
 	for _, end := range ends {
+		p, found := img.PartitionByID(end.Partition)
+		if !found {
+			continue
+		}
 		if t[end.Partition] == nil {
 			t[end.Partition] = map[kafka.BrokerID]testimony{}
 		}
-		t[end.Partition][broker] = testimony{LogEnd: end, brokerEpoch: epoch}
+		t[end.Partition][broker] = testimony{LogEnd: end, brokerEpoch: epoch, leaderEpoch: p.Epoch}
 	}
 	for tp := range t {
 		if p, found := img.PartitionByID(tp); !found || p.Leader != kafka.NoBroker {
@@ -120,7 +114,7 @@ func (t Testimonies) ElectWitnesses(img *image.Image) []command.PartitionChange 
 			serves, stays := standing(img, p, id)
 			broker, _ := img.Broker(id)
 			said, heard := given[id]
-			return !serves || !stays || !heard || said.brokerEpoch != broker.Epoch
+			return !serves || !stays || !heard || said.brokerEpoch != broker.Epoch || said.leaderEpoch != p.Epoch
 		}
 		if slices.ContainsFunc(p.Witnesses, missing) {
 			continue

@@ -140,6 +140,16 @@ func (p *Partition) Minimum() int {
 	return int(p.MinISR)
 }
 
+// CountsOn tells whether a replica is taken to have everything that is committed, so that it may be elected.
+func (p *Partition) CountsOn(broker kafka.BrokerID) bool {
+	return slices.Contains(p.ISR, broker) || slices.Contains(p.Eligible, broker)
+}
+
+// CanSpare tells whether a replica is one of several on which the partition counts.
+func (p *Partition) CanSpare(broker kafka.BrokerID) bool {
+	return len(p.ISR)+len(p.Eligible) > 1 && p.CountsOn(broker)
+}
+
 // Directory is the log directory of the partition's replica on a broker; zero if it has none there.
 func (p *Partition) Directory(broker kafka.BrokerID) kafka.UUID {
 	if i := slices.Index(p.Replicas, broker); i >= 0 && i < len(p.Directories) {

@@ -52,15 +52,36 @@ type Member struct {
 	wake    chan struct{} // has room for one: the metadata says something else of the broker, or who leads
 	// witness says that the controller may have to know what this broker has of partitions that nobody leads.
 	witness atomic.Bool
+	// applied is the index of what Apply has seen last: Told learns it too late for the heartbeat that Apply calls for.
+	applied atomic.Uint64
 }
 
-// NewMember makes a member that is not registered. Its Apply must watch the metadata.
+// NewMember makes a member that is not registered. Its Apply must watch the metadata, behind the partitions.
 func NewMember(options MemberOptions) *Member {
 	return &Member{options: options, again: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
 // Epoch is the broker's epoch: what it proposes counts only as long as the cluster knows it by that.
 func (m *Member) Epoch() int64 { return m.epoch.Load() }
+
+// RegisteredIn tells whether an image has the registration of this process. An earlier one says what the process before
+// had, of which this one may have lost something.
+func (m *Member) RegisteredIn(img *image.Image) bool {
+	broker, known := img.Broker(m.options.NodeID)
+	return known && broker.Incarnation == m.options.Incarnation
+}
+
+// CarriedOut is the index of the last command that the broker has carried out; 0 until it is registered.
+func (m *Member) CarriedOut() uint64 {
+	img := m.options.Image()
+	switch {
+	case !m.RegisteredIn(img):
+		return 0
+	case m.options.Told == nil:
+		return img.Index
+	}
+	return max(m.options.Told(), m.applied.Load())
+}
 
 // Changed has the broker registered again, as it is by then.
 func (m *Member) Changed() { raise(m.again) }
@@ -74,6 +95,7 @@ func raise(signal chan struct{}) {
 
 // Apply follows what the metadata says of the broker.
 func (m *Member) Apply(img *image.Image, delta image.Delta) {
+	m.applied.Store(img.Index)
 	if calls(img, &delta, m.options.NodeID) {
 		m.witness.Store(true)
 		raise(m.wake)
@@ -116,7 +138,8 @@ func (m *Member) Join(ctx context.Context) error {
 // passes tells whether it makes sense to try again.
 func passes(err error) bool {
 	return errors.Is(err, kafka.NotController) || errors.Is(err, kafka.RequestTimedOut) ||
-		errors.Is(err, kafka.DuplicateBrokerRegistration) || errors.Is(err, context.DeadlineExceeded)
+		errors.Is(err, kafka.DuplicateBrokerRegistration) || errors.Is(err, kafka.InvalidUpdateVersion) ||
+		errors.Is(err, context.DeadlineExceeded)
 }
 
 func (m *Member) register(ctx context.Context) error {
@@ -146,22 +169,19 @@ func (m *Member) beat(ctx context.Context) error {
 		known && !broker.Fenced {
 		return nil // the controller need not tell itself that it is alive
 	}
-	index := img.Index
-	if m.options.Told != nil {
-		index = m.options.Told()
-	}
 	ctx, cancel := context.WithTimeout(ctx, m.options.HeartbeatInterval)
 	defer cancel()
 	return m.options.Controller.Beat(ctx, controller.Heartbeat{
-		ID: m.options.NodeID, Epoch: m.Epoch(), Index: index, Phase: phase, Incarnation: m.options.Incarnation,
+		ID: m.options.NodeID, Epoch: m.Epoch(), Index: m.CarriedOut(), Phase: phase, Incarnation: m.options.Incarnation,
 	})
 }
 
 // Run reports to the controller until ctx ends. It fails when another process has taken the broker's place.
 func (m *Member) Run(ctx context.Context) error {
+	outdated := false // the registration
 	for {
 		var next <-chan time.Time
-		if img := m.options.Image(); img.Controller != m.options.NodeID || m.witness.Load() {
+		if img := m.options.Image(); img.Controller != m.options.NodeID || m.witness.Load() || outdated {
 			next = time.After(m.options.HeartbeatInterval)
 		}
 		var err error
@@ -169,9 +189,13 @@ func (m *Member) Run(ctx context.Context) error {
 		case <-next:
 		case <-m.wake:
 		case <-m.again:
-			err = m.register(ctx)
+			outdated = true
 		case <-ctx.Done():
 			return nil
+		}
+		if outdated {
+			err = m.register(ctx)
+			outdated = err != nil
 		}
 		if err == nil {
 			err = m.stay(ctx)

@@ -32,6 +32,9 @@ type RegistrarOptions struct {
 	// ControllerOnly says that the node is no broker. It may have been one, whose registration ends like that of any
 	// broker that is silent.
 	ControllerOnly bool
+	// CarriedOut is the index of the last command that the node's own broker has carried out, which other brokers say in
+	// their heartbeats.
+	CarriedOut func() uint64
 	// InternalTopics are what the settings say of the coordinators' topics.
 	InternalTopics []controller.InternalTopic
 	// BalanceInterval is the time between two looks at leaders that are not the preferred ones; 0: they stay.
@@ -208,6 +211,7 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	if img.FeatureLevel(Feature) == 0 {
 		return nil
 	}
+	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
 	if expired := r.sessions.Expired(img, r.now()); len(expired) > 0 {
 		broker, _ := img.Broker(expired[0]) // what follows from the next one is decided with this one gone
 		r.options.Logger.Warn("a broker is silent and leads nothing until it is back", "broker", broker.ID)
@@ -234,6 +238,11 @@ func (r *Registrar) settle() []command.Command {
 			}
 			return r.options.Minimum(img, topic)
 		})
+	}
+	if len(changes) == 0 {
+		if changes = controller.Replace(img); len(changes) > 0 {
+			r.options.Logger.Warn("replicas whose log directory is lost are copied anew", "partitions", len(changes))
+		}
 	}
 	if len(changes) == 0 {
 		changes = controller.Reassign(img)
@@ -263,6 +272,7 @@ func (r *Registrar) decide(ctx context.Context, asked request) (any, error) {
 	if img.Controller != r.options.NodeID || r.sessions == nil {
 		return nil, fmt.Errorf("node %d does not lead the metadata quorum: %w", r.options.NodeID, kafka.NotController)
 	}
+	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
 	cmd, err := asked.decide(img)
 	if err != nil {
 		return nil, err

@@ -83,7 +83,8 @@ func (c *cluster) start(id kafka.BrokerID) *node {
 	}
 	n.store = must(metastore.Open(options))
 	registrar := NewRegistrar(RegistrarOptions{
-		Logger: logger, NodeID: id, Metadata: n.store, SessionTimeout: sessionTimeout,
+		CarriedOut: func() uint64 { return n.member.CarriedOut() },
+		Logger:     logger, NodeID: id, Metadata: n.store, SessionTimeout: sessionTimeout,
 		InternalTopics: []controller.InternalTopic{{Name: kafka.GroupMetadataTopic, ReplicationFactor: 3}},
 	})
 	n.member = NewMember(MemberOptions{

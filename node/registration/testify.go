@@ -13,7 +13,7 @@ import (
 // testify tells the controller what this broker has of partitions that nobody leads, where it is a witness. It does so
 // with each heartbeat until they are led: another controller may have to know.
 func (m *Member) testify(ctx context.Context) error {
-	if !m.witness.Load() || m.options.LogEnd == nil {
+	if !m.witness.Swap(false) || m.options.LogEnd == nil {
 		return nil
 	}
 	var ends []controller.LogEnd
@@ -22,6 +22,7 @@ func (m *Member) testify(ctx context.Context) error {
 			if !controller.Testifies(p, m.options.NodeID) {
 				continue
 			}
+			m.witness.Store(true)
 			tp := kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
 			if epoch, offset, found := m.options.LogEnd(tp); found {
 				ends = append(ends, controller.LogEnd{
@@ -31,7 +32,6 @@ func (m *Member) testify(ctx context.Context) error {
 		}
 	}
 	if len(ends) == 0 {
-		m.witness.Store(false)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.options.HeartbeatInterval)

@@ -1,0 +1,86 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A replica may be lost while its broker runs: the disk was replaced, or the log is damaged. Nobody may count on such a
+// replica, and its broker copies it anew from the leader.
+
+// Replace gives replicas whose log directory is lost another one of their broker. It leaves partitions alone that
+// nobody leads, as the lost directory may be all that has their records. Follow comes first.
+func Replace(img *image.Image) []command.PartitionChange {
+	var changes []command.PartitionChange
+	var directories *directories
+	for topic := range img.Topics() {
+		for i, p := range topic.Partitions {
+			lost := replaceable(img, p)
+			if lost == kafka.NoBroker {
+				continue
+			}
+			if directories == nil {
+				directories = newDirectories(img)
+			}
+			change := keep(without(p, lost))
+			change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			change.Witnesses, change.Directories = besides(p.Witnesses, lost), directories.renew(p, lost)
+			changes = append(changes, change)
+		}
+	}
+	return changes
+}
+
+// replaceable is a follower that runs without the log directory of a partition; kafka.NoBroker if there is none.
+func replaceable(img *image.Image, p *image.Partition) kafka.BrokerID {
+	if p.Leader == kafka.NoBroker || len(p.ISR) == len(p.Replicas) {
+		return kafka.NoBroker
+	}
+	for _, id := range p.Replicas {
+		if serves, stays := standing(img, p, id); stays && !serves && !slices.Contains(p.ISR, id) {
+			return id
+		}
+	}
+	return kafka.NoBroker
+}
+
+// resign takes out a replica whose broker cannot use its log. Another leader epoch begins whoever leads, so that the
+// leader forgets what the replica has proved. The last one that has everything stays: somebody may repair it.
+func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
+	p, found := img.PartitionByID(tp)
+	if !found || !p.CanSpare(broker) {
+		return command.PartitionChange{}, fmt.Errorf("broker %d is not one of several that have all of %s: %w",
+			broker, tp, kafka.InvalidRequest)
+	}
+	left := without(p, broker)
+	s := situation{Image: img, doubtful: kafka.NoBroker}
+	change, changed := s.decide(left)
+	if !changed {
+		change = keep(left)
+	}
+	change.Partition, change.LeaderEpoch = tp, p.Epoch+1
+	change.Witnesses = besides(union(p.Witnesses, p.ISR, p.Eligible), broker)
+	return change, nil
+}
+
+// without is a partition of which a replica is neither in sync nor eligible.
+func without(p *image.Partition, replica kafka.BrokerID) *image.Partition {
+	left := *p
+	left.ISR, left.Eligible = besides(p.ISR, replica), besides(p.Eligible, replica)
+	return &left
+}
+
+func besides(replicas []kafka.BrokerID, one kafka.BrokerID) []kafka.BrokerID {
+	return slices.DeleteFunc(slices.Clone(replicas), func(id kafka.BrokerID) bool { return id == one })
+}
+
+// union is sorted and has each replica once.
+func union(sets ...[]kafka.BrokerID) []kafka.BrokerID {
+	all := slices.Concat(sets...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
