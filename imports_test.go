@@ -108,7 +108,7 @@ var imports = []importRow{
 	{
 		packages: "node/coordination",
 		may: "node/config broker/api broker/coordinator broker/group/... broker/record broker/replica broker/txn " +
-			"metastore/image metastore/state tiering/checkpoint",
+			"broker/wire metastore/image metastore/state tiering/checkpoint",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

@@ -22,6 +22,7 @@ func (n *Node) run() {
 	parts.Run("replication", p.fetcher.Run)
 	parts.Run("groups", p.coordinators.Groups.Run)
 	parts.Run("transactions", p.coordinators.Transactions.Run)
+	parts.Run("orphaned transactions", p.coordinators.EndOrphans)
 	parts.Run("tiering", h.tier.Run)
 	parts.Run("verification", func(ctx context.Context) error { h.verifier.Run(ctx); return nil })
 	parts.Run("checkpoints", func(ctx context.Context) error {

@@ -21,6 +21,11 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 	if err != nil {
 		return malformed(err)
 	}
+	if journals := wire.InquiredJournals(request); len(journals) > 0 { // another broker asks
+		return later(req, func(ctx context.Context) kmsg.Response {
+			return wire.AnswerInquiry(h.options.Transactions.Inquire(ctx, journals, request.ProducerIDFilters))
+		})
+	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrListTransactionsResponse()
 		filter, err := newTransactionFilter(request, time.Now().UnixMilli())

@@ -116,3 +116,32 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	appended, err := p.appendOwn(log, state, batch, storage.AppendOptions{TransactionVersion: marker.TransactionVersion})
 	return CommitItem{Partition: p, Offset: appended.RequiredOffset, LeaderEpoch: appended.LeaderEpoch}, err
 }
+
+// OpenTransaction is a transaction without a marker, in one leadership of a partition.
+type OpenTransaction struct {
+	TopicPartition   kafka.TopicPartition
+	LeaderEpoch      kafka.LeaderEpoch
+	FirstOffset      int64
+	ProducerID       int64
+	ProducerEpoch    int16
+	CoordinatorEpoch int32 // of the producer's last marker; −1 without one
+}
+
+// OpenTransactions are those of the partitions that this broker leads, where they hold up readers of committed records.
+func (m *Manager) OpenTransactions() (open []OpenTransaction) {
+	for _, p := range m.Partitions() {
+		log, state, err := p.leading(kafka.NoLeaderEpoch)
+		if err != nil || log.LastStableOffset() >= log.HighWatermark() {
+			continue
+		}
+		for _, producer := range log.Producers() {
+			if producer.TxnStartOffset >= 0 {
+				open = append(open, OpenTransaction{
+					TopicPartition: p.topicPartition, LeaderEpoch: state.epoch, FirstOffset: producer.TxnStartOffset,
+					ProducerID: producer.ProducerID, ProducerEpoch: producer.Epoch, CoordinatorEpoch: producer.CoordinatorEpoch,
+				})
+			}
+		}
+	}
+	return open
+}

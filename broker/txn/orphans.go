@@ -1,0 +1,77 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// An orphan is a transaction that is open in a partition, and that no coordinator will end: its marker, or what the
+// coordinator knew of it, was lost in an unclean election or a power cut of all replicas.
+
+// Journals are partitions of the transaction topic, each with a leader epoch.
+type Journals map[int32]kafka.LeaderEpoch
+
+// Inquire returns the records of the transactional ids in some journals that have one of the producer ids. It fails
+// unless this broker serves each of the journals in just that epoch: so what it does not return does not exist.
+func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers []int64) ([][]byte, error) {
+	shards, _ := c.runtime.Shards()
+	shards = slices.DeleteFunc(shards, func(shard *coordinator.Shard) bool {
+		epoch, asked := journals[shard.Partition()]
+		return !asked || epoch != shard.Epoch()
+	})
+	if len(shards) < len(journals) {
+		return nil, fmt.Errorf("%d of %d journals are served here: %w", len(shards), len(journals), kafka.NotCoordinator)
+	}
+	producers = slices.Sorted(slices.Values(producers))
+	var records [][]byte
+	for _, shard := range shards {
+		listed, err := listShard(ctx, shard, func(one Listed) bool {
+			_, wanted := slices.BinarySearch(producers, one.ID)
+			return wanted
+		})
+		if err == nil {
+			err = shard.Serving() // else its view may have been dropped meanwhile
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i := range listed {
+			records = append(records, encodeValue(listed[i].Transaction))
+		}
+	}
+	return records, nil
+}
+
+// Findings are what coordinators have answered to Inquire, by producer id.
+type Findings map[int64]Transaction
+
+// Add takes in an answer.
+func (f Findings) Add(records [][]byte) error {
+	for _, value := range records {
+		t, err := decodeValue(value)
+		if err != nil {
+			return err
+		}
+		f[t.ID] = t
+	}
+	return nil
+}
+
+// Orphan tells whether a transaction is one, and how it has to end. It was open in the partition before all
+// coordinators were asked, and still is. Only an epoch of its own shows that a commit was that of this transaction.
+func (f Findings) Orphan(producer Producer, tp kafka.TopicPartition) (end record.ControlType, orphan bool) {
+	t, known := f[producer.ID]
+	switch {
+	case !known:
+	case t.State.prepared(), t.State == Ongoing && t.has(tp):
+		return record.Abort, false
+	case t.State == CompleteCommit && t.Version >= versionEpochBump && t.Epoch == producer.Epoch+1:
+		return record.Commit, true
+	}
+	return record.Abort, true
+}

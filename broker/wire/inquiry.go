@@ -1,0 +1,70 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A broker asks another one about open transactions by ListTransactions with a tagged field of firn's own. In the
+// request it names the journals that are meant: partition and leader epoch, an int32 each. In each entry of the answer
+// it is the value of a record of the transaction topic.
+const (
+	inquiryTag  = 10_000
+	journalSize = 8
+)
+
+// NewInquiry asks what some journals of transactions have of some producer ids.
+func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64) *kmsg.ListTransactionsRequest {
+	var field []byte
+	for partition, epoch := range journals {
+		field = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(field, uint32(partition)), uint32(epoch))
+	}
+	request := kmsg.NewPtrListTransactionsRequest()
+	request.ProducerIDFilters = producers
+	request.UnknownTags.Set(inquiryTag, field)
+	return request
+}
+
+// InquiredJournals are those of NewInquiry; a client's request has none.
+func InquiredJournals(request *kmsg.ListTransactionsRequest) map[int32]kafka.LeaderEpoch {
+	journals := map[int32]kafka.LeaderEpoch{}
+	for rest := inquiryField(&request.UnknownTags); len(rest) >= journalSize; rest = rest[journalSize:] {
+		journals[int32(binary.BigEndian.Uint32(rest))] = kafka.LeaderEpoch(binary.BigEndian.Uint32(rest[4:]))
+	}
+	return journals
+}
+
+// AnswerInquiry makes the answer to NewInquiry.
+func AnswerInquiry(records [][]byte, err error) *kmsg.ListTransactionsResponse {
+	response := kmsg.NewPtrListTransactionsResponse()
+	response.ErrorCode = int16(kafka.CodeOf(err))
+	for _, value := range records {
+		entry := kmsg.NewListTransactionsResponseTransactionState()
+		entry.UnknownTags.Set(inquiryTag, value)
+		response.TransactionStates = append(response.TransactionStates, entry)
+	}
+	return response
+}
+
+// InquiredRecords reads what AnswerInquiry was given.
+func InquiredRecords(response *kmsg.ListTransactionsResponse) (records [][]byte, err error) {
+	if code := kafka.Errno(response.ErrorCode); code != kafka.None {
+		return nil, code
+	}
+	for i := range response.TransactionStates {
+		records = append(records, inquiryField(&response.TransactionStates[i].UnknownTags))
+	}
+	return records, nil
+}
+
+func inquiryField(tags *kmsg.Tags) (field []byte) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == inquiryTag {
+			field = value
+		}
+	})
+	return field
+}

@@ -1,0 +1,129 @@
+package coordination
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/txn"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// orphanLook is the time between two looks at what is open. Nearly all transactions are shorter, and nobody is asked
+	// about them.
+	orphanLook = 5 * time.Second
+	// orphanRest is the time until the coordinators are asked again about a transaction: they read all their ids for it.
+	orphanRest = time.Minute
+)
+
+// EndOrphans ends transactions in the partitions of this broker that no coordinator will end, until ctx ends. They
+// would stop readers of committed records for ever (KAFKA-20716). It does not wait for an election: the loss may have
+// been in a coordinator's journal.
+func (c *Coordinators) EndOrphans(ctx context.Context) error {
+	var due map[replica.OpenTransaction]time.Time // when to ask about what was open at the last look
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(orphanLook):
+		}
+		now, before := time.Now(), due
+		due = map[replica.OpenTransaction]time.Time{}
+		suspects := map[replica.OpenTransaction]bool{}
+		for _, open := range c.options.Replicas.OpenTransactions() {
+			at, seen := before[open]
+			if due[open] = at; seen && !at.After(now) {
+				suspects[open] = true
+			}
+		}
+		if len(suspects) == 0 {
+			continue
+		}
+		findings, err := c.inquire(ctx, suspects)
+		if err != nil {
+			c.options.Logger.Debug("the coordinators cannot be asked about open transactions", "err", err)
+			continue
+		}
+		c.endOrphans(ctx, suspects, findings)
+		for open := range suspects {
+			due[open] = now.Add(orphanRest)
+		}
+	}
+}
+
+// inquire asks all coordinators. They are those of the newest metadata: one that was replaced does not know what has
+// begun since.
+func (c *Coordinators) inquire(ctx context.Context, suspects map[replica.OpenTransaction]bool) (txn.Findings, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	if err := c.options.Metadata.WaitReady(ctx); err != nil {
+		return nil, err
+	}
+	byLeader := map[kafka.BrokerID]txn.Journals{}
+	if topic, exists := c.options.Metadata.Image().Topic(kafka.TransactionStateTopic); exists {
+		for i, p := range topic.Partitions {
+			if byLeader[p.Leader] == nil {
+				byLeader[p.Leader] = txn.Journals{}
+			}
+			byLeader[p.Leader][int32(i)] = p.Epoch
+		}
+	}
+	if byLeader[kafka.NoBroker] != nil {
+		return nil, fmt.Errorf("%s: %w", kafka.TransactionStateTopic, kafka.LeaderNotAvailable)
+	}
+	var producers []int64
+	for open := range suspects {
+		producers = append(producers, open.ProducerID)
+	}
+	findings := txn.Findings{}
+	for leader, journals := range byLeader {
+		records, err := c.inquireOf(ctx, leader, journals, producers)
+		if err == nil {
+			err = findings.Add(records)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("broker %d: %w", leader, err)
+		}
+	}
+	return findings, nil
+}
+
+func (c *Coordinators) inquireOf(
+	ctx context.Context, broker kafka.BrokerID, journals txn.Journals, producers []int64,
+) ([][]byte, error) {
+	if broker == c.options.BrokerID {
+		return c.Transactions.Inquire(ctx, journals, producers)
+	}
+	response, err := c.options.Peers.Send(ctx, broker, wire.NewInquiry(journals, producers))
+	if err != nil {
+		return nil, err
+	}
+	return wire.InquiredRecords(response.(*kmsg.ListTransactionsResponse))
+}
+
+// endOrphans writes the markers of those suspects that are orphans. One that has ended meanwhile is none.
+func (c *Coordinators) endOrphans(
+	ctx context.Context, suspects map[replica.OpenTransaction]bool, findings txn.Findings,
+) {
+	var markers []replica.Marker
+	for _, open := range c.options.Replicas.OpenTransactions() {
+		end, orphan := findings.Orphan(txn.Producer{ID: open.ProducerID, Epoch: open.ProducerEpoch}, open.TopicPartition)
+		if !suspects[open] || !orphan {
+			continue
+		}
+		c.options.Logger.Warn("a transaction that no coordinator would end is ended by its partition's leader",
+			"partition", open.TopicPartition.String(), "producer", open.ProducerID, "from", open.FirstOffset,
+			"committed", end == record.Commit)
+		markers = append(markers, replica.Marker{
+			TopicPartition: open.TopicPartition, ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch,
+			Type: end, CoordinatorEpoch: max(0, open.CoordinatorEpoch),
+		})
+	}
+	c.options.Replicas.WriteMarkers(ctx, markers, markerTimeout) // what stays open is found again
+}
