@@ -57,7 +57,7 @@ func (l *Log) belongsHere() bool {
 }
 
 // moveIn notes where a new log belongs. If that was another directory, nothing is expected of what was there.
-func (l *Log) moveIn() error {
+func (l *Log) moveIn(wanted *NewLog) error {
 	if !l.belongsHere() {
 		return nil
 	}
@@ -70,7 +70,12 @@ func (l *Log) moveIn() error {
 		if err != nil || home == l.dir.id {
 			return err
 		}
-		if err := l.beginAnew(); err != nil {
+		if wanted.Copied {
+			err = deleteKeys(l.env.store, l.keys, homeKind)
+		} else {
+			err = l.beginAnew()
+		}
+		if err != nil {
 			return err
 		}
 	}

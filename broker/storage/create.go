@@ -18,6 +18,9 @@ type NewLog struct {
 	Directory kafka.UUID
 	// Replaceable says that other replicas have all that was committed: a damaged log is given up, and begins anew.
 	Replaceable bool
+	// Copied says that the log gets its records from another replica. If it was in another directory, it begins empty,
+	// and not behind what it had there.
+	Copied bool
 	// Restored says what comes before the log, which the bucket has and this broker never had; nil: nothing.
 	Restored *RestoredLog
 }
@@ -121,7 +124,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 	defer done()
 
 	l = m.newLog(dir, tp, id, wanted.Config)
-	if err = l.moveIn(); err == nil {
+	if err = l.moveIn(&wanted); err == nil {
 		err = l.create(wanted.Restored)
 	}
 	if err != nil {

@@ -134,6 +134,9 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		return m.putAside(dir, folder, tp, id, "a log of an unknown topic") // a crash has interrupted Create
 	}
 	config, found := m.known(tp, id)
+	if !found && m.deleted != nil && m.deleted(id) {
+		return "", m.deleteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path})
+	}
 	if !found {
 		return m.putAside(dir, folder, tp, id, "a log of an unknown topic")
 	}

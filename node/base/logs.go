@@ -53,6 +53,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		MaxOpenIndexes:     maxOpenSegments,
 		Remote:             m.remoteRange,
 		Assigned:           m.assignedDirectory,
+		Deleted:            m.deleted.has,
 		Recalls:            true,
 		Logger:             logger, Registerer: m.Registerer,
 	})
@@ -61,6 +62,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	}
 	parts.OnClose("the logs", logs.Close)
 	loaded, err := logs.Load(ctx, m.knownLogs())
+	m.deleted.end()
 	if err != nil {
 		return err
 	}

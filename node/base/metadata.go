@@ -52,6 +52,7 @@ type Metadata struct {
 	Meta  *metastore.Store
 	State *state.DB
 
+	deleted *deletions
 	ballast *state.Ballast                // nil if nothing is reserved
 	live    atomic.Pointer[config.Config] // with what was altered at run time
 }
@@ -69,7 +70,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if options.Config, err = options.alone(); err != nil {
 		return nil, err
 	}
-	m, cfg := &Metadata{Options: options}, &options.Config
+	m, cfg := &Metadata{Options: options, deleted: newDeletions()}, &options.Config
 	if err := vfs.MkdirAllDurable(options.FS, cfg.MetadataDir); err != nil {
 		return nil, fmt.Errorf("metadata.log.dir: %w", err)
 	}
@@ -92,6 +93,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	parts.OnClose("the metadata store", m.Meta.Close)
+	m.Meta.Watch(m.deleted.apply)
 	parts.Run("metadata", m.Meta.Run)
 	if err := m.await(ctx); err != nil {
 		return nil, err

@@ -1,0 +1,41 @@
+package base
+
+import (
+	"sync"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// deletions are the topics that were deleted while a node was away, as it learns before it opens its logs. That a topic
+// is missing in a snapshot does not say so much: a recovery of the quorum may have lost it.
+type deletions struct {
+	mu     sync.Mutex             // guards the field below
+	topics map[kafka.TopicID]bool // nil once the logs are open
+}
+
+func newDeletions() *deletions { return &deletions{topics: map[kafka.TopicID]bool{}} }
+
+// apply watches the metadata.
+func (d *deletions) apply(_ *image.Image, delta image.Delta) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.topics == nil {
+		return
+	}
+	for _, topic := range delta.TopicsDeleted {
+		d.topics[topic.ID] = true
+	}
+}
+
+func (d *deletions) has(id kafka.TopicID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.topics[id]
+}
+
+func (d *deletions) end() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.topics = nil
+}
