@@ -55,6 +55,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
 		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
 		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
+		Registered:           p.membership.member.RegisteredIn,
 		ChangeISR:            p.membership.changeISR,
 		ReplicaLagTimeMax:    func() time.Duration { return b.Config.ReplicaLagTimeMax },
 		ReadByRack:           b.Config.ReadByRack,

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -43,8 +42,7 @@ func (m *Manager) keepOpening(ctx context.Context) {
 // has.
 func (m *Manager) isReplaceable(spec *image.Partition) bool {
 	own := m.options.BrokerID
-	return spec.Leader != kafka.NoBroker && spec.Leader != own &&
-		!slices.Contains(spec.ISR, own) && !slices.Contains(spec.Eligible, own)
+	return spec.Leader != kafka.NoBroker && spec.Leader != own && !spec.CountsOn(own)
 }
 
 // openAgain puts partitions in the place of those without a log, where that can be had now, and tells whether there

@@ -135,6 +135,7 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
 		TopicPartition: p.topicPartition, TopicID: topic.ID, Config: LogConfig(cfg),
 		Directory: spec.Directory(m.options.BrokerID), Replaceable: m.isReplaceable(spec),
+		Copied: len(spec.Replicas) > 1 && !spec.CountsOn(m.options.BrokerID),
 	}}
 }
 
@@ -189,6 +190,10 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 	}
+	if next.leader == p.manager.options.BrokerID && next.replicas > 1 && !p.manager.registered(p.manager.newest()) {
+		next.leader = kafka.NoBroker
+	}
+	defer p.offerResignation()
 	defer func() {
 		if previous != nil && *previous != *next {
 			p.changed()
@@ -265,10 +270,27 @@ func (m *Manager) remove(gone []*Partition) {
 	}
 }
 
+// removeUnclaimed gives the logs to deletion whose topics were deleted after the start had opened them, and before they
+// became partitions here.
+func (m *Manager) removeUnclaimed(img *image.Image) {
+	for _, log := range m.options.Logs.Logs() {
+		if _, found := img.TopicByID(log.TopicID()); found {
+			continue
+		}
+		if err := m.options.Logs.Delete(log.TopicPartition()); err != nil {
+			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", log.TopicPartition().String(),
+				"err", err)
+		}
+	}
+}
+
 // forget has those who hold on to a partition look for it again, or find out that it is gone.
 func (p *Partition) forget() {
 	state := *p.state.Load()
 	state.deleted = true
+	if state.followers != nil {
+		state.followers.end()
+	}
 	p.state.Store(&state)
 	p.noteLeader(nil, &state)
 	p.changed()

@@ -51,17 +51,16 @@ func (c *Commit) Done() <-chan struct{} { return c.done }
 func (c *Commit) Err(i int) error { return c.items[i].err(c.expired.Load()) }
 
 func (item CommitItem) err(expired bool) error {
+	// Before the epoch is looked at: a high watermark that is read later may be one of the next leader.
+	committed := item.Partition.log != nil && item.Partition.log.HighWatermark() >= item.Offset
 	_, state, err := item.Partition.leading(kafka.NoLeaderEpoch)
 	switch {
 	case err != nil && !errors.Is(err, kafka.KafkaStorageError):
 		return err
 	case state.epoch != item.LeaderEpoch:
 		return kafka.NotLeaderOrFollower
-	}
-	if log := item.Partition.log; log != nil && log.HighWatermark() >= item.Offset {
+	case committed:
 		return nil // even if the disk has failed since
-	}
-	switch {
 	case err != nil:
 		return err
 	case state.isr < state.minimum:

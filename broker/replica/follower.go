@@ -111,6 +111,10 @@ func (p *Partition) followHighWatermark() {
 // cut removes what the leader does not have, by leader epochs.
 func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders storage.EpochEndOffset) error {
 	end, to := log.EndOffset(), log.DivergesAt(leaders)
+	if committed := log.HighWatermark(); to < committed {
+		p.manager.options.Logger.Warn("committed records are lost: a replica was elected that does not have them",
+			"partition", p.topicPartition.String(), "leader", p.Leader(), "from", to, "records", committed-to)
+	}
 	p.manager.options.Logger.Info("a follower's log is cut to what its leader has",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())
 	return log.TruncateAs(epoch, to)

@@ -116,6 +116,7 @@ func (p *Partition) beginLeadership(previous, next *leadership, spec *image.Part
 		next.begin = p.log.EndOffset() // nothing is appended under an earlier epoch any more
 	default:
 		p.log.Follow(next.epoch)
+		p.leaderHighWatermark.Store(0) // after an unclean election less may be committed
 		if breakage.TruncationByHighWatermark {
 			_ = p.log.TruncateAs(next.epoch, p.log.HighWatermark())
 		}

@@ -33,6 +33,10 @@ type Options struct {
 	// RemoteFetchMaxWait is how long a fetch waits for the object store although its own wait is shorter
 	// (remote.fetch.max.wait.ms, KIP-1018).
 	RemoteFetchMaxWait func() time.Duration
+	// Registered tells whether an image has the registration of this process. Until then the broker leads nothing that
+	// others have, too: records under a new leader epoch would let a log that has lost its end win an election. Nil: it
+	// always has.
+	Registered func(*image.Image) bool
 	// ChangeISR asks the controller for other in-sync replicas of partitions that this broker leads. The first result has
 	// an answer for each wish. It may be nil where each partition has one replica.
 	ChangeISR func(ctx context.Context, wishes []command.ISRWish) ([]error, error)
@@ -196,6 +200,7 @@ func (m *Manager) WakeAll() {
 func (m *Manager) Wake(tp kafka.TopicPartition) {
 	if p, err := m.Partition(tp); err == nil {
 		p.changed()
+		p.offerResignation()
 	}
 }
 
@@ -205,9 +210,10 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
 	m.mu.Lock()
+	joins := next.FeatureLevel(command.Feature) > 0 && !m.registered(m.image) && m.registered(next)
 	m.image = next
 	m.mu.Unlock()
-	if delta.Reset {
+	if delta.Reset || joins {
 		m.reset(next)
 		m.flushNarrowed()
 		return
@@ -231,6 +237,10 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	m.flushNarrowed()
 }
 
+func (m *Manager) registered(img *image.Image) bool {
+	return m.options.Registered == nil || m.options.Registered(img)
+}
+
 // reset compares all there is with an image that did not come one change at a time.
 func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
@@ -240,5 +250,6 @@ func (m *Manager) reset(next *image.Image) {
 		}
 	}
 	m.remove(gone)
+	m.removeUnclaimed(next)
 	m.applyTopics(next, next.Topics())
 }

@@ -19,7 +19,7 @@ const (
 	ReadCommitted   Isolation = 1
 )
 
-// Partition is one replica of a partition on this broker: its leader, as long as it has one replica.
+// Partition is one replica of a partition on this broker, which leads or follows.
 type Partition struct {
 	topicPartition kafka.TopicPartition
 	id             kafka.TopicIDPartition
@@ -39,6 +39,9 @@ type Partition struct {
 	cleaned     cleanedReplicas
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
+	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
+	// manager's applying guards it.
+	narrowsBy int32
 }
 
 // leadership is what the metadata says of a partition, as one value so that a reader never mixes two of them.

@@ -27,7 +27,8 @@ func (p *Partition) flushByPlaces(spec *image.Partition) {
 	if !p.manager.options.FlushByPlaces || len(spec.Replicas) == 1 {
 		return
 	}
-	waits := spec.Leader == p.manager.options.BrokerID && inOnePlace(p.manager.newest(), spec.ISR)
+	waits := spec.Leader == p.manager.options.BrokerID &&
+		(spec.PartitionEpoch < p.narrowsBy || inOnePlace(p.manager.newest(), spec.ISR))
 	switch {
 	case waits == p.groupCommit():
 	case waits:
@@ -53,21 +54,30 @@ func (m *Manager) flushBefore(all []asking) {
 	if !m.options.FlushByPlaces {
 		return
 	}
+	for _, p := range m.narrow(all) {
+		m.flush(p)
+	}
+}
+
+// narrow has the partitions wait for the disk that are about to ask for an ISR in one place, and returns them.
+func (m *Manager) narrow(all []asking) (narrowing []*Partition) {
+	m.applying <- struct{}{}
+	defer func() { <-m.applying }()
 	img := m.newest()
-	var narrowing []*Partition
 	for i := range all {
 		var isr []kafka.BrokerID
 		for _, member := range all[i].wish.ISR {
 			isr = append(isr, member.ID)
 		}
-		if p := all[i].partition; !p.groupCommit() && inOnePlace(img, isr) {
+		p, epoch := all[i].partition, all[i].wish.PartitionEpoch
+		spec, found := img.PartitionByID(p.id)
+		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && inOnePlace(img, isr) {
+			p.narrowsBy = epoch + 1
 			p.log.SetPolicy(storage.FlushGroup) // which asks for a flush, so that they are flushed side by side
 			narrowing = append(narrowing, p)
 		}
 	}
-	for _, p := range narrowing {
-		m.flush(p)
-	}
+	return narrowing
 }
 
 func (m *Manager) flush(p *Partition) {

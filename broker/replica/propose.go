@@ -100,7 +100,7 @@ func (m *Manager) askForISRs(ctx context.Context) {
 // asking is a partition with its wish.
 type asking struct {
 	partition *Partition
-	followers *followers
+	followers *followers // nil if the replica resigns
 	wish      command.ISRWish
 }
 
@@ -143,6 +143,9 @@ func (m *Manager) askFor(ctx context.Context, ready []*Partition) {
 
 // ask takes the partition's wish, if it still has one.
 func (p *Partition) ask() (asking, bool) {
+	if p.resigns() {
+		return asking{partition: p, wish: command.ISRWish{Partition: p.id}}, true
+	}
 	state := p.state.Load()
 	if state.followers == nil {
 		return asking{}, false
@@ -162,6 +165,9 @@ func (p *Partition) ask() (asking, bool) {
 func (a *asking) failed() {
 	a.partition.manager.isrChanges.failed.Add(1)
 	a.partition.manager.wishes.rest(a.partition, time.Now().Add(wishRest))
+	if a.followers == nil {
+		return
+	}
 	a.partition.commit(a.followers.tell(a.partition.log, func(ledger *insync.Ledger, now time.Time) {
 		ledger.Failed(a.wish.PartitionEpoch, now)
 	}))

@@ -19,3 +19,7 @@ const (
 	// StaleISR has a broker be in sync by what it had before its last start (KIP-903).
 	StaleISR = false
 )
+
+// Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake
+// time nothing else comes between two lines of code.
+func Stall() {}

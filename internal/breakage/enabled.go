@@ -2,7 +2,10 @@
 
 package breakage
 
-import "os"
+import (
+	"os"
+	"time"
+)
 
 var chosen = os.Getenv("FIRN_BREAK")
 
@@ -16,3 +19,10 @@ var (
 	TwoMinimums               = chosen == "two-minimums"
 	StaleISR                  = chosen == "stale-isr"
 )
+
+// Stall holds up one caller of ten. The fake time says which, so that a seed decides it.
+func Stall() {
+	if now := time.Now().UnixMicro(); now/1000%10 == 0 {
+		time.Sleep(time.Duration(now%1000) * time.Millisecond)
+	}
+}

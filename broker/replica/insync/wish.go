@@ -20,13 +20,11 @@ func (l *Ledger) Wants(now time.Time) bool {
 		return false
 	}
 	for i := range l.followers {
-		f := &l.followers[i]
-		inSync := l.inSync(f)
-		if inSync != l.belongs(f, now) || !inSync && slices.Contains(l.maybe, f.ID) {
+		if f := &l.followers[i]; l.inSync(f) != l.belongs(f, now) {
 			return true
 		}
 	}
-	return false
+	return len(l.maybe) > 0
 }
 
 // belongs tells whether a follower ought to be in the ISR, as far as its log is concerned.
@@ -59,7 +57,9 @@ func (l *Ledger) Failed(partitionEpoch int32, now time.Time) {
 		return
 	}
 	for _, member := range l.asked {
-		l.maybe = append(l.maybe, member.ID)
+		if !slices.Contains(l.maybe, member.ID) {
+			l.maybe = append(l.maybe, member.ID)
+		}
 	}
 	l.asked = nil
 	l.commit(now)
