@@ -43,33 +43,45 @@ type leaderPlay struct {
 	logs     *storage.Manager
 	registry *prometheus.Registry
 	stop     func()
+	disk     *vfs.Mem
 
 	topic   *image.Topic
 	brokers map[kafka.BrokerID]*image.Broker
 	image   *image.Image
+	// registered says whether the next image has the registration of this process.
+	registered bool
 
 	mu      sync.Mutex // guards the fields below
 	said    []string
 	answers string // of the controller: granted, refused or none
 }
 
-func newLeaderPlay(t *testing.T) *leaderPlay {
+func newLeaderPlay(t *testing.T) *leaderPlay { return newBrokerPlay(t, 1, vfs.NewMem()) }
+
+// newBrokerPlay starts a broker on a disk.
+func newBrokerPlay(t *testing.T, id kafka.BrokerID, disk *vfs.Mem) *leaderPlay {
 	p := &leaderPlay{
 		t: t, image: image.Empty(), answers: "granted", registry: prometheus.NewRegistry(),
-		brokers: map[kafka.BrokerID]*image.Broker{},
+		brokers: map[kafka.BrokerID]*image.Broker{}, disk: disk, registered: true,
 	}
 	p.topic = &image.Topic{ID: kafka.TopicID{1}, Name: "topic", Partitions: image.NewPartitions(1)}
 	logger := slog.New(slog.DiscardHandler)
 	var err error
 	p.logs, err = storage.NewManager(storage.ManagerOptions{
-		FS: vfs.NewMem(), Dirs: []storage.Directory{{Path: "log"}}, Store: &mapStore{keys: map[string][]byte{}},
+		FS: disk, Dirs: []storage.Directory{{Path: "log"}}, Store: &mapStore{keys: map[string][]byte{}},
 		Logger: logger,
 	})
+	if err == nil {
+		_, err = p.logs.Load(t.Context(), func(kafka.TopicPartition, kafka.TopicID) (storage.Config, bool) {
+			return storage.Config{}, true
+		})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	p.manager = NewManager(Options{
-		BrokerID: 1, Logs: p.logs, Logger: logger, FlushByPlaces: true,
+		BrokerID: id, Logs: p.logs, Logger: logger, FlushByPlaces: true,
+		Registered: func(img *image.Image) bool { return img.FeatureLevel(command.Feature) > 0 },
 		Registerer: p.registry, MaxPartitionSeries: 1,
 		Layers:    func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{} },
 		ChangeISR: p.changeISR, ReplicaLagTimeMax: func() time.Duration { return 30 * time.Second },
@@ -79,7 +91,7 @@ func newLeaderPlay(t *testing.T) *leaderPlay {
 	running.Go(func() { _ = p.manager.Run(ctx) })
 	running.Go(func() { _ = p.logs.Run(ctx) })
 	p.stop = func() {
-		p.apply(image.Partition{Leader: 9, Epoch: 99, Replicas: []kafka.BrokerID{1, 9}}) // nobody waits any more
+		p.apply(image.Partition{Leader: 9, Epoch: 99, Replicas: []kafka.BrokerID{id, 9}}) // nobody waits any more
 		synctest.Wait()
 		cancel()
 		running.Wait()
@@ -150,6 +162,11 @@ func (p *leaderPlay) step(t *testing.T, d *datadriven.TestData) string {
 	default:
 		d.Fatalf(t, "unknown directive %q", d.Cmd)
 	}
+	return p.heard()
+}
+
+// heard is what has been said since it was asked last, once nothing happens any more.
+func (p *leaderPlay) heard() string {
 	synctest.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -225,6 +242,9 @@ func (p *leaderPlay) apply(spec image.Partition) {
 	for id, broker := range p.brokers {
 		p.image = p.image.WithBroker(broker)
 		delta.BrokersChanged = append(delta.BrokersChanged, id)
+	}
+	if p.registered {
+		p.image = p.image.WithFeatureLevel(command.Feature, 1) // which stands for it
 	}
 	if created {
 		delta = image.Delta{TopicsCreated: []*image.Topic{&topic}}
@@ -326,14 +346,18 @@ func (p *leaderPlay) fetch() {
 
 // endOf is the offset after the records of an answer.
 func (p *leaderPlay) endOf(result *FetchResult, at int64) int64 {
-	data := make([]byte, result.Region.Size())
-	if _, err := result.Region.ReadAt(data, 0); err != nil && len(data) > 0 {
-		p.t.Error(err)
-	}
-	for len(data) > 0 {
+	for data := p.bytesOf(result.Region); len(data) > 0; {
 		batch := record.Batch(data)
 		at = batch.NextOffset()
 		data = data[batch.Size():]
 	}
 	return at
+}
+
+func (p *leaderPlay) bytesOf(region vfs.Region) []byte {
+	data := make([]byte, region.Size())
+	if _, err := region.ReadAt(data, 0); err != nil && len(data) > 0 {
+		p.t.Error(err)
+	}
+	return data
 }
