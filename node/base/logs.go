@@ -2,6 +2,7 @@ package base
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/lifecycle"
@@ -77,10 +79,23 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		return nil
 	}
 	logger.Info("the last stop was not a clean one: every partition begins a new leader epoch")
-	if _, err := m.Meta.Propose(ctx, command.BumpLeaderEpochs{Broker: m.Config.NodeID}); err != nil {
-		return fmt.Errorf("begin new leader epochs: %w", err)
+	return m.bumpLeaderEpochs(ctx)
+}
+
+// bumpLeaderEpochs asks again where a controller has died before its answer: an epoch too many does no harm.
+func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {
+	for {
+		_, err := m.Meta.Propose(ctx, command.BumpLeaderEpochs{Broker: m.Config.NodeID})
+		if err == nil {
+			return nil
+		}
+		if errors.Is(err, metastore.ErrUnknownOutcome) || errors.Is(err, metastore.ErrNotLeader) {
+			err = errors.Join(m.Meta.WaitReady(ctx), ctx.Err())
+		}
+		if err != nil {
+			return fmt.Errorf("begin new leader epochs: %w", err)
+		}
 	}
-	return nil
 }
 
 // hasPartitions tells whether the metadata has any partition of this broker: a new one has none.
