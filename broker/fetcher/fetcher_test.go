@@ -407,7 +407,7 @@ func TestALogThatHasFailedProvesNothingUnderANewRegistration(t *testing.T) {
 }
 
 func TestRestsBeginShortIfTheErrorPasses(t *testing.T) {
-	for code, rests := range map[kafka.Errno][]time.Duration{
+	for code, rests := range map[kafka.Errno][]int{
 		kafka.UnknownLeaderEpoch: {10, 20, 40, 80, 160, 320, 640, 1000, 1000},
 		kafka.KafkaStorageError:  {1000, 1000},
 	} {
@@ -415,7 +415,7 @@ func TestRestsBeginShortIfTheErrorPasses(t *testing.T) {
 			w.change(func() { w.leaders[2].errs[1] = code })
 			w.said(2)
 			for _, rest := range rests {
-				time.Sleep(rest*time.Millisecond - 1)
+				time.Sleep(time.Duration(rest)*time.Millisecond - 1)
 				w.expect(2)
 				time.Sleep(1)
 				w.expect(2, "1@0/1", "-1")

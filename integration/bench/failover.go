@@ -18,11 +18,7 @@ import (
 
 func failoverRows() []entry {
 	const allowed = 2 * time.Second
-	row := func(name, who string, ofController bool) entry {
-		on := func(_ context.Context, b *bench, r *running) (*side, error) {
-			f := &failover{bench: b, cluster: r, ofController: ofController, partitions: int(1000 * b.options.effort.scale)}
-			return &side{before: f.prepare, run: f.run, after: f.mend}, nil
-		}
+	row := func(name, who string, on sideOn) entry {
 		return entry{
 			Row: report.Row{
 				Name: name, Section: "Fail-over", Class: "A", Subject: "firn", Base: "Kafka",
@@ -41,7 +37,16 @@ func failoverRows() []entry {
 		}
 	}
 	return []entry{
-		row("failover-broker", "one that is not the controller", false), row("failover-controller", "the controller", true),
+		row("failover-broker", "one that is not the controller", killing(false)),
+		row("failover-controller", "the controller", killing(true)),
+	}
+}
+
+// killing is the fail-over of the controller, or of another node.
+func killing(controller bool) sideOn {
+	return func(_ context.Context, b *bench, r *running) (*side, error) {
+		f := &failover{bench: b, cluster: r, ofController: controller, partitions: int(1000 * b.options.effort.scale)}
+		return &side{before: f.prepare, run: f.run, after: f.mend}, nil
 	}
 }
 

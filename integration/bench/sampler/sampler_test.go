@@ -76,6 +76,9 @@ func TestReadsThisProcess(t *testing.T) {
 	if used.Resident < 64<<20 || used.Peak < used.Resident || used.Threads < 1 || used.Reads < 1 {
 		t.Errorf("%+v", used)
 	}
+	if twice, err := Of(os.Getpid(), os.Getpid()); err != nil || twice.CPU < 2*after.CPU || twice.Resident < 128<<20 {
+		t.Errorf("two of %+v are %+v, %v", after, twice, err)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if most := Watch(ctx, time.Second, os.Getpid()); most < 64<<20 {
