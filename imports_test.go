@@ -114,7 +114,7 @@ var imports = []importRow{
 	{
 		packages: "node/report",
 		may: "broker/admin broker/admin/view broker/replica broker/storage compaction metastore metastore/command " +
-			"metastore/image tiering tiering/segment tiering/verify",
+			"metastore/image tiering tiering/segment tiering/verify broker/lag",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

@@ -61,14 +61,14 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		state = nil
 	}
 	f.metrics = report.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
+	leaders := &report.Leaders{Logger: b.Logger, NodeID: b.Config.NodeID, Image: b.Meta.Image, Peers: p.peers}
 	deps.Registry.MustRegister(f.metrics,
-		lag.NewCollector(p.coordinators.Groups, p.replicas, b.Config.Metrics.MaxPartitions),
+		lag.NewCollector(p.coordinators.Groups, p.replicas, leaders, b.Config.Metrics.MaxPartitions),
 		report.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	tier := &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta}
 	b.Meta.Serve(report.GarbageQuestion, tier.AnswerGarbage)
-	leaders := &report.Leaders{Logger: b.Logger, NodeID: b.Config.NodeID, Image: b.Meta.Image, Peers: p.peers}
 	pins := &report.Pins{Logger: b.Logger, Metadata: b.Meta, Logs: b.Logs, Tier: h.tier, Leaders: leaders}
 	if deps.Bucket == nil {
 		pins.Store = b.Config.ObjectStore

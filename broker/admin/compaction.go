@@ -48,7 +48,7 @@ func (s *Server) compact(w http.ResponseWriter, r *http.Request) {
 }
 
 // compacted finds the topic and the partitions that a request names, or all; a look at all is one at those that this
-// broker leads. If it cannot, it has answered.
+// broker leads. Those that it follows must be named. If it cannot, it has answered.
 func (s *Server) compacted(w http.ResponseWriter, r *http.Request) (topic *image.Topic, partitions []int32, ok bool) {
 	name := r.PathValue("topic")
 	topic, found := s.options.Metadata.Image().Topic(name)
@@ -72,8 +72,9 @@ func (s *Server) compacted(w http.ResponseWriter, r *http.Request) (topic *image
 		}
 	}
 	elsewhere := func(partition int32) bool {
-		leader := topic.Partitions[partition].Leader
-		return leader != s.options.NodeID && leader != kafka.NoBroker
+		p := topic.Partitions[partition]
+		return p.Leader != s.options.NodeID && p.Leader != kafka.NoBroker &&
+			(all || !slices.Contains(p.Replicas, s.options.NodeID))
 	}
 	if all && r.Method == http.MethodGet {
 		return topic, slices.DeleteFunc(partitions, elsewhere), true

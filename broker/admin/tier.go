@@ -61,7 +61,7 @@ func (s *Server) tierPartition(topic *image.Topic, partition int32) view.TierPar
 		LogStart: -1, LocalStart: -1, HighWatermark: -1, LogEnd: -1, LocalBytes: -1, UploadLagBytes: -1,
 	}
 	log, err := s.options.Logs(kafka.TopicPartition{Topic: topic.Name, Partition: partition})
-	if err != nil {
+	if err != nil || spec.Leader != s.options.NodeID && len(spec.Replicas) > 1 { // a follower may be far behind
 		return answer
 	}
 	answer.LogStart, answer.LocalStart = log.LogStartOffset(), log.LocalLogStartOffset()

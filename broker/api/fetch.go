@@ -88,6 +88,7 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 		Listener:  req.Conn.Listener,
 	}
 	call.isolation, call.replicates = params.Isolation, params.Follower != nil
+	req.FromFollower = call.replicates
 	call.fetch = h.options.Replicas.Fetch(req.Conn.Context, params, call.partitions, call.results)
 	if call.fetch.Done() == nil {
 		return wire.Reply{Response: call.finish()}

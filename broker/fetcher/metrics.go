@@ -8,7 +8,7 @@ import (
 
 // counts are what the workers count together.
 type counts struct {
-	requests, bytes, resting atomic.Int64
+	requests, bytes, resting, unreached atomic.Int64
 }
 
 // register exports the counts under the names that Kafka's replica fetchers have.
@@ -23,4 +23,8 @@ func (c *counts) register(registry prometheus.Registerer) {
 		Name: "kafka_server_replicafetchermanager_failedpartitionscount",
 		Help: "Partitions that could not be fetched and wait for the next attempt.",
 	}, func() float64 { return float64(c.resting.Load()) }))
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "firn_replica_fetchers_failing",
+		Help: "Fetchers that have partitions to copy, and whose last request to their leader has failed.",
+	}, func() float64 { return float64(c.unreached.Load()) }))
 }

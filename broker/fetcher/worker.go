@@ -66,6 +66,7 @@ func (w *worker) tell() {
 func (w *worker) run(ctx context.Context) {
 	defer w.hangUp()
 	defer w.rests.endAll()
+	defer w.setFailing(false)
 	for ctx.Err() == nil {
 		w.checkRegistration()
 		w.takeOrders()
@@ -73,6 +74,7 @@ func (w *worker) run(ctx context.Context) {
 			w.look(f)
 		}
 		if w.session.isIdle() {
+			w.setFailing(false)
 			w.pause(ctx, w.rests.bound(math.MaxInt64))
 			continue
 		}
@@ -84,12 +86,21 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
+func (w *worker) setFailing(failing bool) {
+	if failing && !w.failing {
+		w.counts.unreached.Add(1)
+	} else if !failing && w.failing {
+		w.counts.unreached.Add(-1)
+	}
+	w.failing = failing
+}
+
 // say logs the first of several failures, and when they are over.
 func (w *worker) say(err error) {
 	if (err != nil) == w.failing {
 		return
 	}
-	w.failing = err != nil
+	w.setFailing(err != nil)
 	if err != nil {
 		w.options.Logger.Warn("cannot fetch from a leader, it is tried again", "leader", w.key.leader, "err", err)
 		return

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"maps"
 	"strconv"
 	"sync"
 	"time"
@@ -28,17 +29,31 @@ type Partitions interface {
 	TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool)
 }
 
+// Leaders are the other brokers.
+type Leaders interface {
+	// Elsewhere tells whether a partition exists, and this broker does not lead it.
+	Elsewhere(tp kafka.TopicPartition) bool
+	// Borders asks the leaders of partitions. It leaves out those of which it hears nothing soon.
+	Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]Borders
+}
+
+// Borders are the log start offset and the high watermark of a partition.
+type Borders struct{ Start, HighWatermark int64 }
+
 // Collector computes the lag at the moment of a scrape, so that deleted groups and topics are gone from the next one.
 type Collector struct {
 	groups     Groups
 	partitions Partitions
+	leaders    Leaders
 	maxSeries  int
 
 	members, offset, offsetSum, lag, lagSum, seconds, maxSeconds *prometheus.Desc
 
-	mu sync.Mutex // guards the field below, and serializes scrapes
+	mu sync.Mutex // guards the fields below
 	// unread remembers since when a group has had something to read, so that a group that stands still costs no reads.
 	unread map[groupPartition]unreadSince
+	// known are the borders of the last scrape, which stand in while a partition is between two leaders (MX-07).
+	known map[kafka.TopicPartition]Borders
 }
 
 type groupPartition struct {
@@ -50,12 +65,12 @@ type groupPartition struct {
 type unreadSince struct{ offset, timestamp int64 }
 
 // NewCollector makes a Collector. Each kind of metric ends where it would have more than maxSeries series.
-func NewCollector(groups Groups, partitions Partitions, maxSeries int) *Collector {
+func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
 	description := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_consumergroup_"+name, help, append([]string{"consumergroup"}, labels...), nil)
 	}
 	return &Collector{
-		groups: groups, partitions: partitions, maxSeries: maxSeries,
+		groups: groups, partitions: partitions, leaders: leaders, maxSeries: maxSeries,
 		members:   description("members", "Members of the group."),
 		offset:    description("current_offset", "Offset that the group has committed.", "topic", "partition"),
 		offsetSum: description("current_offset_sum", "Sum of the offsets over the topic's partitions.", "topic"),
@@ -78,8 +93,6 @@ func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	gauge := func(description *prometheus.Desc, value float64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(description, prometheus.GaugeValue, value, labels...)
 	}
@@ -145,16 +158,20 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	if err != nil {
 		return nil // the coordinator has just changed: nothing is better than a part
 	}
+	borders, elsewhere := c.ask(committed)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.complete(borders, elsewhere)
 	lags := make(map[groupPartition]topicLag, len(committed))
 	unread := make(map[groupPartition]unreadSince)
 	for at, offset := range committed {
-		start, highWatermark, ok := c.partitions.Borders(at.TopicPartition)
+		log, ok := borders[at.TopicPartition]
 		if !ok {
-			continue // the topic is going, or somebody else leads the partition
+			continue // the topic is going, or its log is offline
 		}
 		// What retention has removed is not to be read any more (MX-04).
-		first := max(offset, start)
-		lag := topicLag{offset: offset, lag: max(highWatermark-first, 0), aged: true}
+		first := max(offset, log.Start)
+		lag := topicLag{offset: offset, lag: max(log.HighWatermark-first, 0), aged: true}
 		if lag.lag > 0 {
 			var since unreadSince
 			if since, lag.aged = c.unreadSince(at, first); lag.aged {
@@ -166,6 +183,41 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	}
 	c.unread = unread
 	return lags
+}
+
+// ask finds the borders of partitions as their leaders have them, and lists those that this broker does not lead.
+func (c *Collector) ask(committed map[groupPartition]int64) (
+	borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition,
+) {
+	wanted := map[kafka.TopicPartition]bool{}
+	for at := range committed {
+		wanted[at.TopicPartition] = true
+	}
+	borders = make(map[kafka.TopicPartition]Borders, len(wanted))
+	for tp := range wanted {
+		if c.leaders.Elsewhere(tp) {
+			elsewhere = append(elsewhere, tp)
+		} else if start, highWatermark, ok := c.partitions.Borders(tp); ok {
+			borders[tp] = Borders{start, highWatermark}
+		}
+	}
+	maps.Copy(borders, c.leaders.Borders(elsewhere))
+	return borders, elsewhere
+}
+
+// complete adds the partitions of which no leader has told, as far as the replica here or the last scrape had come.
+// c.mu is held.
+func (c *Collector) complete(borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition) {
+	for _, tp := range elsewhere {
+		if _, told := borders[tp]; told {
+			continue
+		}
+		last, known := c.known[tp]
+		if start, highWatermark, here := c.partitions.Borders(tp); here || known {
+			borders[tp] = Borders{max(start, last.Start), max(highWatermark, last.HighWatermark)}
+		}
+	}
+	c.known = borders
 }
 
 // unreadSince finds the timestamp at an offset. c.mu is held.

@@ -58,6 +58,13 @@ func (p *fixedPartitions) TimestampAt(_ kafka.TopicPartition, offset int64) (tim
 	return timestamp, ok
 }
 
+// alone is a cluster without other brokers.
+type alone struct{}
+
+func (alone) Elsewhere(kafka.TopicPartition) bool { return false }
+
+func (alone) Borders([]kafka.TopicPartition) map[kafka.TopicPartition]Borders { return nil }
+
 // scrape lists the series of a collector, sorted.
 func scrape(t *testing.T, collector prometheus.Collector) []string {
 	t.Helper()
@@ -106,7 +113,7 @@ func TestMX01MX02MX04TheLagOfGroups(t *testing.T) {
 			{Topic: "t", Partition: 0}: {0, 10}, {Topic: "t", Partition: 1}: {1000, 1000}, {Topic: "t", Partition: 2}: {0, 10},
 			{Topic: "t", Partition: 3}: {0, 20}, {Topic: "t", Partition: 5}: {0, 10},
 		}}
-		got := scrape(t, NewCollector(groups, partitions, 1000))
+		got := scrape(t, NewCollector(groups, partitions, alone{}, 1000))
 		want := []string{
 			"current_offset g/0/t 4", "current_offset g/1/t 100", "current_offset g/2/t 12", "current_offset g/3/t 10",
 			"current_offset_sum g/t 126",
@@ -126,7 +133,7 @@ func TestMX01TheEndIsReadAfterTheCommit(t *testing.T) {
 	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{}}
 	groups := &fixedGroups{offsets: map[groupPartition]int64{at("g", 0): 10},
 		asked: func() { partitions.borders[at("g", 0).TopicPartition] = [2]int64{0, 12} }}
-	if got := scrape(t, NewCollector(groups, partitions, 1000)); !slices.Contains(got, "lag g/0/t 2") {
+	if got := scrape(t, NewCollector(groups, partitions, alone{}, 1000)); !slices.Contains(got, "lag g/0/t 2") {
 		t.Errorf("series %v", got)
 	}
 }
@@ -138,7 +145,7 @@ func TestF4GroupsWhoseNamesAreNoTextHaveSeries(t *testing.T) {
 		members: map[string]int{"caf\xe9": 2, "caf\xe8": 1},
 		offsets: map[groupPartition]int64{at("caf\xe9", 0): 3, at("caf\xe8", 0): 7},
 	}
-	got := scrape(t, NewCollector(groups, partitions, 1000))
+	got := scrape(t, NewCollector(groups, partitions, alone{}, 1000))
 	for _, want := range []string{"members caf\uFFFD 3", "current_offset caf\uFFFD/0/t 3", "lag_sum caf\uFFFD/t 7"} {
 		if !slices.Contains(got, want) {
 			t.Errorf("no series %q in %q", want, got)
@@ -162,7 +169,7 @@ func TestMX10SeriesOfGroupsAreBounded(t *testing.T) {
 		0: {},
 	} {
 		got := map[string]int{}
-		for _, series := range scrape(t, NewCollector(groups, partitions, bound)) {
+		for _, series := range scrape(t, NewCollector(groups, partitions, alone{}, bound)) {
 			name, _, _ := strings.Cut(series, " ")
 			got[name]++
 		}
@@ -176,7 +183,7 @@ func TestAGroupThatStandsStillCostsOneRead(t *testing.T) {
 	tp := at("g", 0).TopicPartition
 	groups := &fixedGroups{offsets: map[groupPartition]int64{at("g", 0): 1}}
 	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{tp: {0, 9}}, timestamps: map[int64]int64{1: 5, 3: 6}}
-	collector := NewCollector(groups, partitions, 1000)
+	collector := NewCollector(groups, partitions, alone{}, 1000)
 	for _, step := range []struct {
 		offset int64
 		reads  int

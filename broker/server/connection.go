@@ -208,10 +208,13 @@ func (c *connection) handle(frame frame) error {
 		return err
 	}
 	pending := pendingReply{api: c.server.metrics.byAPI[req.Key]}
-	pending.api.received(req, len(frame.Bytes()))
 	pending.times = times{waited: waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
 	pending.Reply, err = c.run(req)
 	c.hurry = pending.Hurry
+	if req.FromFollower {
+		pending.api = c.server.metrics.followers
+	}
+	pending.api.received(req, len(frame.Bytes()))
 	// The frame goes back before the answer is sent, so that a client that reads slowly does not hold it.
 	req.Body, req.Frame = nil, nil
 	c.frames.release(frame)

@@ -66,6 +66,13 @@ func (d *distribution) sample() *sample {
 	return s
 }
 
+func (s *sample) add(other *sample) {
+	for i := range s.buckets {
+		s.buckets[i] += other.buckets[i]
+	}
+	s.count, s.sum = s.count+other.count, s.sum+other.sum
+}
+
 // quantile estimates below which value the part q of what was recorded since an earlier sample (or ever, if that is
 // nil) lies. It is not known, false, if nothing was.
 func (s *sample) quantile(q float64, since *sample) (value float64, known bool) {

@@ -35,6 +35,7 @@ type metrics struct {
 	panics             prometheus.Counter
 
 	byAPI     map[int16]*apiMetrics
+	followers *apiMetrics // of their fetches, which byAPI leaves out
 	listeners listenerVectors
 }
 
@@ -88,7 +89,14 @@ func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 	requests := newRequestCollector()
 	for _, api := range wire.APIs() {
 		m.byAPI[api.Key] = newAPIMetrics(api)
-		requests.add(api.Name, m.byAPI[api.Key])
+		if api.Key != wire.KeyFetch {
+			requests.add(api.Name, m.byAPI[api.Key])
+			continue
+		}
+		m.followers = newAPIMetrics(api)
+		requests.add(api.Name, m.byAPI[api.Key], m.followers)
+		requests.add("FetchConsumer", m.byAPI[api.Key])
+		requests.add("FetchFollower", m.followers)
 	}
 	registry.MustRegister(requests)
 	registerMemory(registry, s)

@@ -106,8 +106,8 @@ type requestCollector struct {
 }
 
 type exportedAPI struct {
-	names   []string
-	metrics *apiMetrics
+	name    string
+	parts   []*apiMetrics
 	windows [len(stages)]window
 }
 
@@ -140,14 +140,17 @@ func newRequestCollector() *requestCollector {
 	return c
 }
 
-// add exports the metrics of an API. Those of Fetch have a second name: Kafka tells the fetches of consumers from those
-// of followers, and without replication there are none of the latter.
-func (c *requestCollector) add(name string, m *apiMetrics) {
-	names := []string{name}
-	if name == "Fetch" {
-		names = append(names, "FetchConsumer")
+// add exports the sum of some metrics of one API under a name.
+func (c *requestCollector) add(name string, parts ...*apiMetrics) {
+	c.apis = append(c.apis, &exportedAPI{name: name, parts: parts})
+}
+
+// sum adds up a counter of all parts.
+func (a *exportedAPI) sum(counter func(*apiMetrics) *atomic.Int64) (sum int64) {
+	for _, part := range a.parts {
+		sum += counter(part).Load()
 	}
-	c.apis = append(c.apis, &exportedAPI{names: names, metrics: m})
+	return sum
 }
 
 // Describe implements prometheus.Collector.
@@ -175,13 +178,11 @@ func (c *requestCollector) Collect(metrics chan<- prometheus.Metric) {
 // collectCounts exports the counters of an API and returns how many requests there were.
 func (c *requestCollector) collectCounts(api *exportedAPI, metrics chan<- prometheus.Metric) (requests int64) {
 	counter := func(description *prometheus.Desc, value int64, label string) {
-		for _, name := range api.names {
-			metrics <- prometheus.MustNewConstMetric(description, prometheus.CounterValue, float64(value), name, label)
-		}
+		metrics <- prometheus.MustNewConstMetric(description, prometheus.CounterValue, float64(value), api.name, label)
 	}
-	versions := api.metrics.versions
+	versions := api.parts[0].versions
 	for version := range versions {
-		count := versions[version].Load()
+		count := api.sum(func(m *apiMetrics) *atomic.Int64 { return &m.versions[version] })
 		if count == 0 {
 			continue
 		}
@@ -192,8 +193,8 @@ func (c *requestCollector) collectCounts(api *exportedAPI, metrics chan<- promet
 		}
 		counter(c.requests, count, label)
 	}
-	for slot := range api.metrics.codes {
-		if count := api.metrics.codes[slot].Load(); count > 0 {
+	for slot := range codeSlots {
+		if count := api.sum(func(m *apiMetrics) *atomic.Int64 { return &m.codes[slot] }); count > 0 {
 			counter(c.errors, count, kafka.Errno(slot+lowestCode).Name())
 		}
 	}
@@ -203,7 +204,10 @@ func (c *requestCollector) collectCounts(api *exportedAPI, metrics chan<- promet
 func (c *requestCollector) collectStage(
 	api *exportedAPI, stage int, now time.Time, metrics chan<- prometheus.Metric,
 ) {
-	current := stages[stage].of(api.metrics).sample()
+	current := stages[stage].of(api.parts[0]).sample()
+	for _, part := range api.parts[1:] {
+		current.add(stages[stage].of(part).sample())
+	}
 	since := api.windows[stage].advance(now, current)
 	scale := stages[stage].scale
 	values := make(map[float64]float64, len(quantiles))
@@ -213,12 +217,10 @@ func (c *requestCollector) collectStage(
 			values[q] = value * scale
 		}
 	}
-	for _, name := range api.names {
-		metrics <- prometheus.MustNewConstSummary(
-			c.stages[stage], current.count, float64(current.sum)*scale, values, name)
-		if stage == totalStage {
-			metrics <- prometheus.MustNewConstHistogram(
-				c.seconds, current.count, float64(current.sum)/1e6, current.histogram(), name)
-		}
+	metrics <- prometheus.MustNewConstSummary(
+		c.stages[stage], current.count, float64(current.sum)*scale, values, api.name)
+	if stage == totalStage {
+		metrics <- prometheus.MustNewConstHistogram(
+			c.seconds, current.count, float64(current.sum)/1e6, current.histogram(), api.name)
 	}
 }

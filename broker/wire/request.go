@@ -22,8 +22,10 @@ type Request struct {
 	// cannot be trusted past the correlation id, so Body and ClientID are empty. The handler must answer a body of
 	// version 0 with UNSUPPORTED_VERSION and exactly one entry, the range of ApiVersions, so that the client asks again.
 	UnsupportedVersion bool
-	Conn               *Conn
-	ReceivedAt         time.Time
+	// FromFollower is set by the handler of a Fetch that another replica has sent, which is measured apart.
+	FromFollower bool
+	Conn         *Conn
+	ReceivedAt   time.Time
 }
 
 // Conn is what handlers may know about the connection a request came on.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -17,6 +18,8 @@ import (
 const (
 	// askTimeout is how long somebody who looks at the tier waits for a broker that does not answer.
 	askTimeout = 3 * time.Second
+	// scrapeTimeout is the same for a scrape, whose other metrics matter most when a broker is silent.
+	scrapeTimeout = time.Second
 	// The versions of the requests; all releases that have several brokers serve them.
 	offsetsVersion = 9
 	logDirsVersion = 1
@@ -37,6 +40,31 @@ type Leaders struct {
 
 // Logs tells of those of some partitions that other brokers lead. Partitions whose leader does not answer are left out.
 func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]admin.Log {
+	return l.askAll(ctx, partitions, true)
+}
+
+// Borders implements lag.Leaders.
+func (l *Leaders) Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]lag.Borders {
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
+	defer cancel()
+	borders := map[kafka.TopicPartition]lag.Borders{}
+	for tp, log := range l.askAll(ctx, partitions, false) {
+		if log.Start >= 0 && log.HighWatermark >= 0 {
+			borders[tp] = lag.Borders{Start: log.Start, HighWatermark: log.HighWatermark}
+		}
+	}
+	return borders
+}
+
+// Elsewhere implements lag.Leaders.
+func (l *Leaders) Elsewhere(tp kafka.TopicPartition) bool {
+	topic, found := l.Image().Topic(tp.Topic)
+	return found && int(tp.Partition) < len(topic.Partitions) && topic.Partitions[tp.Partition].Leader != l.NodeID
+}
+
+// askAll asks the leaders side by side: in detail, or for log start offsets and high watermarks only.
+func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition, detail bool,
+) map[kafka.TopicPartition]admin.Log {
 	led := map[kafka.BrokerID][]kafka.TopicPartition{}
 	img := l.Image()
 	for _, tp := range partitions {
@@ -60,7 +88,7 @@ func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) m
 	)
 	for leader, partitions := range led {
 		asking.Go(func() {
-			logs, err := l.ask(ctx, leader, partitions)
+			logs, err := l.ask(ctx, leader, partitions, detail)
 			if err != nil {
 				l.Logger.Warn("a broker does not tell of the logs that it leads", "broker", leader, "err", err)
 				return
@@ -77,7 +105,7 @@ func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) m
 }
 
 // ask asks one broker.
-func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
+func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, detail bool) (
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
 	logs := map[kafka.TopicPartition]admin.Log{}
@@ -94,6 +122,9 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 		{replica.TimestampLatest, replica.ReadUncommitted, func(log *admin.Log) *int64 { return &log.HighWatermark }},
 		{replica.TimestampLatest, replica.ReadCommitted, func(log *admin.Log) *int64 { return &log.LastStableOffset }},
 	} {
+		if !detail && (question.timestamp == replica.TimestampEarliestLocal || question.isolation == replica.ReadCommitted) {
+			continue
+		}
 		request := offsetsRequest(partitions, question.timestamp, question.isolation)
 		response, err := l.Peers.Send(ctx, leader, request)
 		if err != nil {
@@ -108,6 +139,9 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 				}
 			}
 		}
+	}
+	if !detail {
+		return logs, nil
 	}
 	return logs, l.sizes(ctx, leader, partitions, logs)
 }

@@ -17,16 +17,20 @@ import (
 //	kafka_controller_kafkacontroller_activecontrollercount         1 on the controller
 //	kafka_controller_kafkacontroller_{globaltopiccount,globalpartitioncount,offlinepartitionscount,
 //	    preferredreplicaimbalancecount,activebrokercount,fencedbrokercount}  0 elsewhere
-//	kafka_controller_controllerstats_uncleanleaderelections_total  0 elsewhere
+//	kafka_controller_controllerstats_{leaderelectionrateandtimems_count,uncleanleaderelections_total,
+//	    electionfromeligibleleaderreplicas_total}                  grow on the controller
 type NodeCollector struct {
 	node  kafka.BrokerID
 	image func() *image.Image
 	state func() BrokerState
 
-	before           *image.Image // the last one that Apply was given
-	uncleanElections atomic.Int64
+	before *image.Image // the last one that Apply was given
 
-	brokerState, activeController, topics, partitions, offline, imbalance, brokers, fenced, unclean *prometheus.Desc
+	elections, eligibleElections, uncleanElections atomic.Int64
+
+	brokerState, activeController, topics, partitions, offline, imbalance, brokers, fenced *prometheus.Desc
+
+	elected, eligible, unclean *prometheus.Desc
 }
 
 // NewNodeCollector makes a NodeCollector. The state is that of the broker; nil: the node is none. It counts elections
@@ -46,6 +50,10 @@ func NewNodeCollector(node kafka.BrokerID, img func() *image.Image, state func()
 		imbalance:        controller("preferredreplicaimbalancecount", "Partitions not led by their first replica."),
 		brokers:          controller("activebrokercount", "Brokers that serve."),
 		fenced:           controller("fencedbrokercount", "Registered brokers that do not serve."),
+		elected: prometheus.NewDesc("kafka_controller_controllerstats_leaderelectionrateandtimems_count",
+			"How often a partition has got another leader.", nil, nil),
+		eligible: prometheus.NewDesc("kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total",
+			"Leaders elected that were not in sync, and had all that was committed.", nil, nil),
 		unclean: prometheus.NewDesc("kafka_controller_controllerstats_uncleanleaderelections_total",
 			"Leaders elected that were not in sync, so that records may be lost.", nil, nil),
 	}
@@ -54,7 +62,8 @@ func NewNodeCollector(node kafka.BrokerID, img func() *image.Image, state func()
 // Describe implements prometheus.Collector.
 func (c *NodeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, description := range []*prometheus.Desc{
-		c.brokerState, c.activeController, c.topics, c.partitions, c.offline, c.imbalance, c.brokers, c.fenced, c.unclean,
+		c.brokerState, c.activeController, c.topics, c.partitions, c.offline, c.imbalance, c.brokers, c.fenced,
+		c.elected, c.eligible, c.unclean,
 	} {
 		descriptions <- description
 	}
@@ -91,10 +100,14 @@ func (c *NodeCollector) Collect(metrics chan<- prometheus.Metric) {
 	gauge(c.imbalance, counts.NotPreferred)
 	gauge(c.brokers, counts.Brokers-counts.Fenced)
 	gauge(c.fenced, counts.Fenced)
-	metrics <- prometheus.MustNewConstMetric(c.unclean, prometheus.CounterValue, float64(c.uncleanElections.Load()))
+	for description, count := range map[*prometheus.Desc]*atomic.Int64{
+		c.elected: &c.elections, c.eligible: &c.eligibleElections, c.unclean: &c.uncleanElections,
+	} {
+		metrics <- prometheus.MustNewConstMetric(description, prometheus.CounterValue, float64(count.Load()))
+	}
 }
 
-// Apply follows the metadata. On the controller it counts the leaders that were elected although they were not in sync.
+// Apply follows the metadata. On the controller it counts elections, and those of leaders that were not in sync.
 func (c *NodeCollector) Apply(img *image.Image, delta image.Delta) {
 	before := c.before
 	c.before = img
@@ -104,8 +117,16 @@ func (c *NodeCollector) Apply(img *image.Image, delta image.Delta) {
 	for _, tp := range delta.PartitionsChanged {
 		old, existed := before.PartitionByID(tp)
 		next, exists := img.PartitionByID(tp)
-		if existed && exists && next.Leader != old.Leader && next.Leader != kafka.NoBroker &&
-			(!slices.Contains(old.ISR, next.Leader) || next.Directory(next.Leader) != old.Directory(next.Leader)) {
+		if !existed || !exists || next.Leader == old.Leader || next.Leader == kafka.NoBroker {
+			continue
+		}
+		c.elections.Add(1)
+		kept := next.Directory(next.Leader) == old.Directory(next.Leader)
+		switch {
+		case kept && slices.Contains(old.ISR, next.Leader):
+		case kept && slices.Contains(old.Eligible, next.Leader):
+			c.eligibleElections.Add(1)
+		default:
 			c.uncleanElections.Add(1)
 		}
 	}

@@ -107,7 +107,9 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange) (vie
 	}
 	shown.End = max(shown.Start, min(wanted.To, tier.End))
 	log, err := p.Logs.Log(kafka.TopicPartition{Topic: topic.Name, Partition: wanted.Partition})
-	if err == nil { // else it is offline, and the bucket has what it has
+	spec := topic.Partitions[wanted.Partition]
+	follows := spec.Leader != p.Leaders.NodeID && len(spec.Replicas) > 1
+	if err == nil && !follows { // else it is offline or may be far behind, and the bucket has what it has
 		shown.LogStart, shown.HighWatermark = log.LogStartOffset(), log.HighWatermark()
 		shown.LastStableOffset = log.LastStableOffset()
 	}

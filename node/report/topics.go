@@ -33,7 +33,7 @@ func NewTopicCollector(
 	partition := []string{"topic", "partition"}
 	return &TopicCollector{
 		node: node, image: img, replicas: replicas, maxSeries: maxSeries,
-		brokers:        prometheus.NewDesc("kafka_brokers", "Registered brokers.", nil, nil),
+		brokers:        prometheus.NewDesc("kafka_brokers", "Brokers that clients are told of.", nil, nil),
 		partitionCount: prometheus.NewDesc("kafka_topic_partitions", "Partitions of the topic.", []string{"topic"}, nil),
 		current: prometheus.NewDesc("kafka_topic_partition_current_offset",
 			"High watermark: the offset that consumers will read next at the end.", partition, nil),
@@ -56,7 +56,7 @@ func (c *TopicCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	img := c.image()
 	if img.Controller == c.node {
-		gauge(c.brokers, int64(len(img.Brokers)))
+		gauge(c.brokers, int64(len(img.AliveBrokers())))
 		if img.TopicCount() <= c.maxSeries {
 			for topic := range img.Topics() {
 				gauge(c.partitionCount, int64(len(topic.Partitions)), topic.Name)

@@ -12,6 +12,38 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} partitions have no leader"}
+      - alert: FirnNoController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "no node is the controller, so no leader can be replaced"}
+      - alert: FirnUnderMinISR
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} refuse acks=all: too few replicas are in sync"}
+      - alert: FirnUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} have replicas that are not in sync"}
+      - alert: FirnISRFlaps
+        expr: changes(kafka_server_replicamanager_isrshrinks_total[30m]) > 10
+        labels: {severity: warning}
+        annotations: {summary: "followers of {{ $labels.instance }} fall out of sync again and again"}
+      - alert: FirnUncleanElection
+        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "a leader was elected that may lack acknowledged records: see the log of {{ $labels.instance }}"}
+      - alert: FirnFollowerFails
+        expr: kafka_server_replicafetchermanager_failedpartitionscount > 0 or firn_replica_fetchers_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot copy some partitions from their leaders"}
+      - alert: FirnFollowerFallsBehind
+        expr: min_over_time(kafka_server_replicafetchermanager_maxlag[15m]) > 0 and deriv(kafka_server_replicafetchermanager_maxlag[15m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "what {{ $labels.instance }} has to copy only grows"}
       - alert: FirnOfflineLogs
         expr: firn_storage_offline_logs > 0 or firn_storage_offline_directories > 0
         for: 1m
