@@ -93,7 +93,9 @@ func TestDevRunsAClusterThatIsThereAgainInTheNextRun(t *testing.T) {
 	}
 	shells[0].ok(t, "", "topic create events -p 3")
 	for _, s := range shells {
-		s.ok(t, "", "topic describe events")
+		if got := s.ok(t, "", "topic describe events"); !strings.Contains(got, "3 partitions of 3 replicas each") {
+			t.Errorf("a topic that asks for no number of replicas:\n%s", got)
+		}
 	}
 	shells[1].ok(t, "a\nb\n", "produce events -p 2")
 	if got := shells[2].ok(t, "", "consume events --group readers"); got != "a\nb\n" {

@@ -53,6 +53,9 @@ type ListedBorders struct {
 	missing error // why some partitions have no answer
 }
 
+// Missing is why some partitions have no answer; nil if all have one.
+func (l ListedBorders) Missing() error { return l.missing }
+
 // partial accepts answers in which only some partitions are missing: nobody may ask for these. It gives the reason if
 // there are no answers at all.
 func (l *ListedBorders) partial(err error) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -126,6 +127,9 @@ func ErrorLine(ctx context.Context, err error) string {
 
 // adviceFor is what to do about the Kafka errors that people meet first.
 func adviceFor(err error) string {
+	if strings.Contains(err.Error(), "unable to dial") && errors.Is(err, syscall.ECONNREFUSED) { // kgo's words
+		return "if that broker has just died, others take over in a few seconds: try again"
+	}
 	var code *kerr.Error
 	if !errors.As(err, &code) {
 		return ""
@@ -134,7 +138,7 @@ func adviceFor(err error) string {
 	case kerr.UnknownTopicOrPartition.Code:
 		return "`firn topic list` shows the topics there are, `firn topic create` makes one"
 	case kerr.LeaderNotAvailable.Code:
-		return "the broker that has the partition does not run, or has just begun: `firn topic describe` shows which"
+		return "no broker with all records of the partition runs, or it has just begun: `firn topic describe` shows which"
 	case kerr.CoordinatorNotAvailable.Code:
 		return "the broker that coordinates it does not run, or has just begun: `firn cluster status` shows who is heard"
 	case kerr.TopicAlreadyExists.Code:
@@ -144,7 +148,8 @@ func adviceFor(err error) string {
 	case kerr.InvalidReplicationFactor.Code:
 		return "-r asks for another number of replicas"
 	case kerr.NotEnoughReplicas.Code, kerr.NotEnoughReplicasAfterAppend.Code:
-		return "`firn topic describe` shows which replicas are in sync"
+		return "`firn topic describe` shows which replicas are in sync: start the brokers of the others, or accept " +
+			"fewer copies with `firn topic alter TOPIC -c min.insync.replicas=N`"
 	case kerr.OffsetOutOfRange.Code:
 		return "`firn topic describe` shows the offsets there are"
 	case kerr.GroupIDNotFound.Code:

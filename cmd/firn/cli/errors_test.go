@@ -20,7 +20,7 @@ func TestTheNextStepOfAnError(t *testing.T) {
 		{KafkaError(kerr.MessageTooLarge, "too large."), "MESSAGE_TOO_LARGE: too large; " +
 			"raise the topic's max.message.bytes with `firn topic alter`, or send smaller records"},
 		{kerr.LeaderNotAvailable, "LEADER_NOT_AVAILABLE: There is no leader for this topic-partition as we are in the middle of " +
-			"a leadership election; the broker that has the partition does not run, or has just begun: `firn topic describe` " +
+			"a leadership election; no broker with all records of the partition runs, or it has just begun: `firn topic describe` " +
 			"shows which"},
 	} {
 		if got := ErrorLine(t.Context(), test.err); got != test.want {

@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/twmb/franz-go/pkg/kadm"
+import (
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
 
 // The ListOffsets versions that brought the offsets of tiered storage (KIP-405, KIP-1005). A broker without them would
 // take −4 and −5 for times.
@@ -52,16 +56,17 @@ func ListStartsAndEnds(client *Session, topics []string) TopicOffsets {
 	return TopicOffsets{Start: ListedOffsets(start), End: ListedOffsets(end)}
 }
 
-// listOffsetsVersion is the highest version that every broker serves; 0 when that cannot be found out.
+// listOffsetsVersion is the highest version that all brokers that answer serve; 0 when none does.
 func (s *Session) listOffsetsVersion() int16 {
 	brokers, err := s.Admin.ApiVersions(s.Ctx)
+	maps.DeleteFunc(brokers, func(_ int32, broker kadm.BrokerApiVersions) bool { return broker.Err != nil })
 	if err != nil || len(brokers) == 0 {
 		return 0
 	}
 	lowest := int16(lastTieredSinceVersion)
 	for _, broker := range brokers {
 		highest, ok := broker.KeyMaxVersion(listOffsetsKey)
-		if !ok || broker.Err != nil {
+		if !ok {
 			return 0
 		}
 		lowest = min(lowest, highest)

@@ -212,6 +212,15 @@ func (c *Request) Spans(client *cli.Session) (TopicSpans, error) {
 	if err := c.checkPartitions(topics); err != nil {
 		return nil, err
 	}
+	var spans TopicSpans
+	err = client.PastFailOver(func() (err error) {
+		spans, err = c.spansOf(client, topics)
+		return err
+	})
+	return spans, err
+}
+
+func (c *Request) spansOf(client *cli.Session, topics kadm.TopicDetails) (TopicSpans, error) {
 	borders, err := records.ListBorders(client.Ctx, client.Client, c.Offsets, c.Isolation.Level(), cli.SortedKeys(topics))
 	if err != nil {
 		return nil, err

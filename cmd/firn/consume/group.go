@@ -168,8 +168,12 @@ func (m *membership) options() []kgo.Opt {
 
 // borders looks up where partitions begin and end, and notes the ends of those that are new.
 func (m *membership) borders(client *cli.Session, topics []string) (records.ListedBorders, error) {
-	borders, err := records.ListBorders(client.Ctx, client.Client, m.request.Offsets, m.request.Isolation.Level(),
-		topics)
+	var borders records.ListedBorders
+	var err error
+	_ = client.PastFailOver(func() error { // what stays missing is an error only if this member gets that partition
+		borders, err = records.ListBorders(client.Ctx, client.Client, m.request.Offsets, m.request.Isolation.Level(), topics)
+		return errors.Join(err, borders.Missing())
+	})
 	if err != nil {
 		return borders, err
 	}

@@ -29,8 +29,9 @@ func DevCommand() *cobra.Command {
 			"The ports are the same in every run: 9092, 9093 and 9094 for three brokers, 9644 to 9646 for HTTP, and 9192 to\n" +
 			"9194 for what the brokers tell each other. The cluster keeps its topics, records and settings in DIR, and the\n" +
 			"next run continues with them. Remove DIR to begin anew.\n\n" +
-			"Brokers do not copy records from each other: each partition is on one broker, so create topics with one\n" +
-			"replica. All brokers use one folder in DIR as their bucket.",
+			"Unless a topic asks for something else, its partitions have three replicas, and acks=all needs two of them in\n" +
+			"sync. With fewer than three brokers each has a replica, and one is enough. --set default.replication.factor=1\n" +
+			"saves disk space. All brokers use one folder in DIR as their bucket.",
 		Example: "  firn dev\n" +
 			"  firn dev --brokers 1 --data-dir /tmp/one\n" +
 			"  firn dev --port 19092 --http-port 19644 --set num.partitions=6",

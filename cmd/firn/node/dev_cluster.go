@@ -23,6 +23,8 @@ import (
 const (
 	// mostDevBrokers is what a laptop carries, and keeps the ranges of ports apart.
 	mostDevBrokers = 9
+	// devReplicas is what clusters in production have.
+	devReplicas = 3
 	// devControllerPorts is how far above its port for clients a broker listens for the other ones.
 	devControllerPorts = 100
 	// devHost is where everything listens: nobody outside of the machine can connect.
@@ -86,9 +88,12 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 	for voter := 1; voter <= c.brokers; voter++ {
 		voters = append(voters, fmt.Sprintf("%d@%s", voter, devAddress(c.port+devControllerPorts+voter-1)))
 	}
+	replicas := min(c.brokers, devReplicas)
 	set := append([]string{
 		"firn.remote.storage.default=false", // the bucket is on the same disk
-		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
+		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)),
+		fmt.Sprint("offsets.topic.replication.factor=", replicas),
+		fmt.Sprint("transaction.state.log.replication.factor=", replicas),
 		"group.initial.rebalance.delay.ms=0", // one member comes at a time
 	}, c.settings...)
 	set = append(set,

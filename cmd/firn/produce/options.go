@@ -21,8 +21,8 @@ const (
 	defaultLinger = 5 * time.Millisecond
 	// defaultBufferBytes bounds what waits in memory when the input is faster than the cluster.
 	defaultBufferBytes = 256 << 20
-	// recordRetries bounds how often the cluster may turn a record away with an error that could pass: with kgo's
-	// growing waits that is about half a minute, and the error that comes then is the cluster's own.
+	// recordRetries bounds how often the cluster may turn a record away with an error that could pass, where a
+	// command does not lift the bound. The error that comes then is the cluster's own.
 	recordRetries = 10
 )
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -39,6 +40,9 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	// What topics take is known only after connecting; kgo asks for it with each topic.
 	limits := records.NewTopicLimits(int32(p.BatchBytes))
 	options = append(options, kgo.ProducerBatchMaxBytesFn(limits.ForBatch))
+	// --timeout alone ends the attempts: a replica may take longer to come back than any number of them.
+	refused := &refusals{}
+	options = append(options, kgo.RecordRetries(math.MaxInt), kgo.WithLogger(refused))
 	client, release, err := brokers.ConnectBeyond(cmd.Context(), options...)
 	if err != nil {
 		return err
@@ -51,7 +55,7 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	}
 	release()
 
-	delivery := newDelivery(client, p, limits)
+	delivery := newDelivery(client, p, limits, refused)
 	delivery.report, delivery.notes = report, cmd.ErrOrStderr()
 	input.note = delivery.note
 	if !p.noProgress {
@@ -85,12 +89,10 @@ type delivery struct {
 	stalled     *time.Timer // runs while anything is outstanding; each acknowledgement starts it anew
 }
 
-func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits) *delivery {
+func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, refused *refusals,
+) *delivery {
 	d := &delivery{client: client, request: request, limits: limits, stop: make(chan struct{})}
-	d.stalled = time.AfterFunc(request.Timeout, func() {
-		client.Cancel(fmt.Errorf("the cluster has acknowledged nothing for %v; see its log, or raise --timeout",
-			request.Timeout))
-	})
+	d.stalled = time.AfterFunc(request.Timeout, func() { client.Cancel(refused.stalled(request.Timeout)) })
 	d.stalled.Stop()
 	return d
 }

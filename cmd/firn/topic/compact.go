@@ -24,7 +24,9 @@ func compactCommand() *cobra.Command {
 		Short: "Compact a topic now, and wait until that is done",
 		Long: "Compact a topic now: seal the active segment and keep only the last record of each key. This ignores\n" +
 			"min.cleanable.dirty.ratio, but keeps to min.compaction.lag.ms and delete.retention.ms. It also tries partitions\n" +
-			"again that were set aside because they could not be compacted.",
+			"again that were set aside because they could not be compacted.\n\n" +
+			"In a cluster each broker compacts its own replicas, and this command asks the one at --http. Name its\n" +
+			"partitions with -p, unless it leads all of them.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)

@@ -24,6 +24,8 @@ const cleanupPolicy = "cleanup.policy"
 // createdTopics is what `topic create` did.
 type createdTopics struct {
 	Topics []createdTopic `json:"topics"`
+	// brokers is how many the cluster has, if its default has decided on the replicas.
+	brokers int
 }
 
 type createdTopic struct {
@@ -52,8 +54,9 @@ func createCommand() *cobra.Command {
 		Long: "Create topics. The cluster deletes records, also from object storage, when their timestamps are older than\n" +
 			"retention.ms. As in Kafka, that is seven days unless the cluster has another default. Use\n" +
 			"-c retention.ms=-1 to keep records forever.",
-		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1",
-		Args:    cli.Takes(cobra.MinimumNArgs(1)),
+		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
+			"  firn topic create orders -r 3 -c min.insync.replicas=2",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.Flags().Int32VarP(&request.partitions, "partitions", "p", -1, "number of partitions; -1: the cluster's default")
@@ -71,7 +74,11 @@ func createCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		return request.run(client, names, configs)
+		created, err := request.run(client, names, configs)
+		if created != nil && request.replicas == -1 {
+			created.brokers = len(client.DiscoveredBrokers())
+		}
+		return created, err
 	})
 }
 
@@ -130,6 +137,12 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 	}
 	if err := cli.Table(w, []string{"TOPIC", "STATUS", "PARTITIONS", "REPLICAS"}, rows); err != nil {
 		return err
+	}
+	if c.brokers > 1 && slices.ContainsFunc(c.Topics, func(topic createdTopic) bool { return topic.Replicas == 1 }) {
+		if _, err := fmt.Fprintf(w, "note: with one replica a partition is offline while its broker is; -r %d or the "+
+			"brokers' default.replication.factor gives new topics more\n", min(c.brokers, 3)); err != nil {
+			return err
+		}
 	}
 	for _, topic := range c.Topics {
 		if ms := topic.RetentionMs; ms != nil && *ms >= 0 && !topic.ownRules {

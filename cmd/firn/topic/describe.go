@@ -117,6 +117,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		if topic.compacted() && isFirn() {
 			topic.Notes = append(topic.Notes, compactionNotes(client.Ctx, server, &topic)...)
 		}
+		topic.Notes = append(topic.Notes, topic.syncNotes()...)
 		if note := cappedNote(client, &topic); note != "" {
 			topic.Notes = append(topic.Notes, note)
 		}
@@ -174,6 +175,35 @@ func (t *topicDescription) compacted() bool {
 	return false
 }
 
+// syncNotes say in how many partitions replicas are not in sync, and what follows from that.
+func (t *topicDescription) syncNotes() (notes []string) {
+	minimum := 1
+	for _, config := range t.Configs {
+		if config.Name == "min.insync.replicas" && config.Value != nil {
+			minimum, _ = strconv.Atoi(*config.Value) // what is no number demands nothing
+		}
+	}
+	var lacking, stopped int
+	for i := range t.Partitions {
+		switch p := &t.Partitions[i]; {
+		case p.Leader < 0: // its row has the error
+		case len(p.ISR) < min(minimum, len(p.Replicas)):
+			stopped++
+		case len(p.ISR) < len(p.Replicas):
+			lacking++
+		}
+	}
+	if stopped > 0 {
+		notes = append(notes, fmt.Sprintf("%s with fewer replicas in sync (ISR) than min.insync.replicas=%d: acks=all is "+
+			"refused, and consumers get no new records", cli.Counted(stopped, "partition"), minimum))
+	}
+	if lacking > 0 {
+		notes = append(notes, cli.Counted(lacking, "partition")+" with replicas that are not in sync (ISR): their "+
+			"brokers do not run, or are catching up")
+	}
+	return notes
+}
+
 // firnSetting is a broker setting that only firn has.
 const firnSetting = "firn.log.flush.policy"
 
@@ -223,6 +253,6 @@ func cappedNote(client *cli.Session, topic *topicDescription) string {
 	if asked, err := strconv.Atoi(value); err != nil || asked <= topic.Replicas {
 		return ""
 	}
-	return fmt.Sprintf("%s instead of %s=%s: brokers do not copy records from each other",
+	return fmt.Sprintf("%s instead of %s=%s: the topic gets more as brokers join the cluster",
 		cli.Counted(topic.Replicas, "replica"), setting, value)
 }

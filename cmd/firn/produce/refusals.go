@@ -1,0 +1,73 @@
+package produce
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+// refusals keeps why the cluster has last turned records away that are sent again. It is the client's logger, since kgo
+// tells nobody else of an error as long as it retries.
+type refusals struct{ last atomic.Pointer[refusal] }
+
+type refusal struct {
+	code *kerr.Error
+	at   time.Time
+}
+
+// Level implements kgo.Logger.
+func (*refusals) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+
+// Log implements kgo.Logger. It reads the lines about an answer to Produce, and about a partition that has no leader.
+func (r *refusals) Log(_ kgo.LogLevel, message string, values ...any) {
+	if !strings.HasPrefix(message, "produce") {
+		return
+	}
+	for _, value := range values {
+		var code *kerr.Error
+		switch value := value.(type) {
+		case error:
+			errors.As(value, &code)
+		case string:
+			code = retriedFor(value)
+		}
+		if code != nil {
+			r.last.Store(&refusal{code: code, at: time.Now()})
+		}
+	}
+}
+
+// errorCodes is above every error code that Kafka has.
+const errorCodes = 200
+
+// retriedFor finds the error in kgo's account of an answer; nil if nothing is sent again.
+func retriedFor(account string) *kerr.Error {
+	_, rest, retried := strings.Cut(account, "retrying@")
+	for number := int16(1); retried && number < errorCodes; number++ {
+		if code := kerr.TypedErrorForCode(number); code.Retriable && strings.Contains(rest, "("+code.Message+":") {
+			return code
+		}
+	}
+	return nil
+}
+
+// stalled is the error of a command that has waited so long for an acknowledgement.
+func (r *refusals) stalled(waited time.Duration) error {
+	nothing := fmt.Sprintf("the cluster has acknowledged nothing for %v", waited)
+	last := r.last.Load()
+	if last == nil || time.Since(last.at) > waited {
+		return errors.New(nothing + "; see its log, or raise --timeout")
+	}
+	var reason error = last.code
+	if errors.Is(reason, kerr.NotEnoughReplicas) || errors.Is(reason, kerr.NotEnoughReplicasAfterAppend) {
+		reason = cli.BrokerError{Code: last.code, Message: "fewer replicas are in sync than min.insync.replicas"}
+	}
+	return fmt.Errorf("%s (--timeout): %w", nothing, reason)
+}

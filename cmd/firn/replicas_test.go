@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	node "github.com/firnlog/firn"
+)
+
+// startMember runs a node of a cluster of three, until stop is called or the test ends.
+func startMember(t *testing.T, id, port int, dir string) (stop func() error, err error) {
+	cfg, err := node.LoadConfig(node.Sources{DataDir: filepath.Join(dir, fmt.Sprint(id)), Set: []string{
+		fmt.Sprint("node.id=", id), "process.roles=broker,controller", "controller.listener.names=CONTROLLER",
+		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", port+id-1, port+id+99),
+		fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", port+100, port+101, port+102),
+		"firn.http.listener=127.0.0.1:0",
+		// A stop looks like a death.
+		"controlled.shutdown.enable=false", "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500",
+	}})
+	if err != nil {
+		return nil, err
+	}
+	running, err := node.Start(t.Context(), cfg, node.Dependencies{})
+	if err != nil {
+		return nil, err
+	}
+	stop = sync.OnceValue(func() error { return running.Stop(context.Background()) })
+	t.Cleanup(func() {
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	return stop, nil
+}
+
+func TestCommandsWhileAReplicaIsAway(t *testing.T) {
+	expect := func(got string, words ...string) {
+		t.Helper()
+		for _, want := range words {
+			if !strings.Contains(got, want) {
+				t.Errorf("no %q in:\n%s", want, got)
+			}
+		}
+	}
+	port, dir := freeRange(t, 3), t.TempDir()
+	var stops [3]func() error
+	var starts errgroup.Group
+	for i := range stops {
+		starts.Go(func() (err error) {
+			stops[i], err = startMember(t, i+1, port, dir)
+			return err
+		})
+	}
+	if err := starts.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	s := shell{broker: fmt.Sprint("127.0.0.1:", port)}
+	expect(s.ok(t, "", "topic create one"), "note: with one replica", "-r 3")
+	s.ok(t, "", "topic create loose -p 3 -r 3")
+	s.ok(t, "", "topic create strict -r 3 -c min.insync.replicas=3")
+	s.ok(t, "a\nb\n", "produce loose --partitioner round-robin")
+
+	if err := stops[1](); err != nil {
+		t.Fatal(err)
+	}
+	expect(s.ok(t, "", "consume loose"), "a\n", "b\n") // it waits for the next leader
+	expect(s.ok(t, "", "topic describe loose strict"), "3 partitions with replicas that are not in sync",
+		"1 partition with fewer replicas in sync (ISR) than min.insync.replicas=3")
+	patient := make(chan string, 1)
+	go func() { patient <- firn(t, "kept\n", s.args("produce strict --timeout 2m")...).err }()
+	expect(firn(t, "given up\n", s.args("produce strict --timeout 4s")...).err,
+		"acknowledged nothing for 4s", "NOT_ENOUGH_REPLICAS", "start the brokers")
+
+	if _, err := startMember(t, 2, port, dir); err != nil {
+		t.Fatal(err)
+	}
+	expect(<-patient, "produced 1 record")
+	if got := s.ok(t, "", "consume strict"); got != "kept\n" {
+		t.Errorf("the topic has %q", got)
+	}
+}
