@@ -22,13 +22,13 @@ const (
 	bugOfKafka      = "Kafka stumbles over it; a client is better served with an error that says what is wrong"
 	wordsHelp       = "a person is told in words what is wrong; Kafka gives the code only"
 	atOnce          = "a topic is created before the answer; Kafka answers first, and the client asks again"
-	noELR           = "Kafka's eligible leader replicas set a cluster-wide min.insync.replicas; there are none here"
+	noELR           = "Kafka sets a cluster-wide min.insync.replicas for eligible leader replicas; firn keeps the minimum with each partition"
 	readAtStart     = "what is read at the start cannot change while the node runs"
 	ofTheTest       = "what a node of Kafka needs to be set, and where either keeps its data and listens"
 	wholeBatches    = "batches always go out whole; Kafka cuts the last one where the bytes end"
 	strictRecords   = "what a reader would stumble over is refused when it is written"
 	noSecurity      = "there are no quotas and no users yet: what would not be kept is refused"
-	noOtherReplicas = "there are no other replicas yet: who says to be one is served as a consumer"
+	noOtherReplicas = "a broker that has no replica is answered UNKNOWN_LEADER_EPOCH, whether it names an epoch or not"
 )
 
 func clusterDifferences() []difference {

@@ -64,7 +64,7 @@ func brokerGroupRows() []row {
 		{"offsets.topic.num.partitions", Int, "50", ReadOnly, atLeast(1), Acts,
 			"Partitions of the offsets topic, which is made at its first use."},
 		{"offsets.topic.replication.factor", Short, "3", ReadOnly, atLeast(1), Acts,
-			"Replicas that the offsets topic ought to have. It has one, as brokers do not copy records from each other."},
+			"Replicas that the offsets topic ought to have. With too few brokers it gets the rest as they join."},
 		{"offsets.topic.segment.bytes", Int, "104857600", ReadOnly, atLeast(1), Acts,
 			"Size of a segment of the offsets topic."},
 	}

@@ -8,7 +8,7 @@ func brokerNodeRows() []row {
 		{"broker.id", Int, "-1", ReadOnly, nil, Acts,
 			"The older name of node.id; where both are set they must be the same."},
 		{"broker.rack", String, null, ReadOnly, nil, Acts,
-			"The rack of this node, which clients are told."},
+			"The rack of this node, which clients are told. Replicas in one rack count as one place that may fail."},
 		{"broker.session.timeout.ms", Int, "9000", ReadOnly, nil, Acts,
 			"Milliseconds without a heartbeat after which a broker is fenced."},
 		{"config.providers", List, "", ClusterWide, nil, NoEffect,

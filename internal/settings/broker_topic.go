@@ -10,7 +10,7 @@ func brokerTopicRows() []row {
 		{"create.topic.policy.class.name", Class, null, ReadOnly, nil, NoEffect,
 			"No Java classes are loaded; every valid topic is accepted."},
 		{"default.replication.factor", Int, "1", ReadOnly, nil, Acts,
-			"Replicas that a topic ought to have that is created without a number. In a cluster it gets one."},
+			"Replicas of a topic that is created without a number. In a cluster that is too small it gets the rest later."},
 		{"delete.topic.enable", Boolean, "true", ReadOnly, nil, Acts,
 			"Whether topics may be deleted."},
 		{"errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", ClusterWide, nil, NoEffect, ""},

@@ -20,7 +20,7 @@ func brokerTransactionRows() []row {
 		{"transaction.state.log.num.partitions", Int, "50", ReadOnly, atLeast(1), Acts,
 			"Partitions of the transaction topic, which is made at its first use."},
 		{"transaction.state.log.replication.factor", Short, "3", ReadOnly, atLeast(1), Acts,
-			"Replicas that the transaction topic ought to have. It has one, as brokers do not copy records from each other."},
+			"Replicas that the transaction topic ought to have. With too few brokers it gets the rest as they join."},
 		{"transaction.state.log.segment.bytes", Int, "104857600", ReadOnly, atLeast(1), Acts,
 			"Size of a segment of the transaction topic."},
 		{"transaction.two.phase.commit.enable", Boolean, "false", ReadOnly, nil, NoEffect, ""},
