@@ -52,7 +52,7 @@ func FollowUnclean(img *image.Image, allowed func(*image.Topic) bool) []command.
 	var wanted []kafka.TopicIDPartition
 	for topic := range img.Topics() {
 		lost := func(p *image.Partition) bool {
-			return p.Leader == kafka.NoBroker && uncleanLeader(img, p) != kafka.NoBroker
+			return p.Leader == kafka.NoBroker && uncleanLeader(img, p) != kafka.NoBroker && !witnessed(img, p)
 		}
 		if !slices.ContainsFunc(topic.Partitions, lost) || !allowed(topic) {
 			continue
@@ -67,7 +67,7 @@ func FollowUnclean(img *image.Image, allowed func(*image.Topic) bool) []command.
 }
 
 // FollowLost is ElectUnclean for the partitions of a topic whose last replicas in sync are back without what they had.
-// It waits for those that are away: they may have everything.
+// It waits for those that are away or have their logs, eligible ones and witnesses too: they may have everything.
 func FollowLost(img *image.Image, name string) []command.PartitionChange {
 	topic, found := img.Topic(name)
 	if !found {
@@ -75,7 +75,7 @@ func FollowLost(img *image.Image, name string) []command.PartitionChange {
 	}
 	var wanted []kafka.TopicIDPartition
 	for i, p := range topic.Partitions {
-		if p.Leader == kafka.NoBroker && !slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
+		if p.Leader == kafka.NoBroker && !slices.ContainsFunc(union(p.ISR, p.Eligible, p.Witnesses), func(id kafka.BrokerID) bool {
 			broker, alive := img.Alive(id)
 			return !alive || broker.Serves(p.Directory(id))
 		}) {
@@ -85,10 +85,16 @@ func FollowLost(img *image.Image, name string) []command.PartitionChange {
 	return Placement{}.ElectUnclean(img, wanted)
 }
 
-// uncleanLeader is the first replica that has a log, or else the first one that can begin one.
+// witnessed tells whether all witnesses of a partition are there: the best of them is about to be elected.
+func witnessed(img *image.Image, p *image.Partition) bool {
+	_, there := able(img, p, p.Witnesses)
+	return len(there) > 0 && len(there) == len(p.Witnesses)
+}
+
+// uncleanLeader is the first replica that has a log, a witness before others, or else the first that can begin one.
 func uncleanLeader(img *image.Image, p *image.Partition) kafka.BrokerID {
 	begins := kafka.NoBroker
-	for _, id := range p.Replicas {
+	for _, id := range slices.Concat(p.Witnesses, p.Replicas) {
 		broker, alive := img.Alive(id)
 		switch {
 		case !alive || broker.Stopping:
