@@ -38,6 +38,17 @@ func (m *Manager) keepOpening(ctx context.Context) {
 	}
 }
 
+// reportUnserved logs that a partition has got no log, and whether somebody has to act.
+func (m *Manager) reportUnserved(one *opening, err error) {
+	name := one.partition.topicPartition.String()
+	if one.log.Copied || one.spec.CanSpare(m.options.BrokerID) {
+		m.options.Logger.Warn("a replica has no log; it is copied anew from the leader as soon as that is possible",
+			"partition", name, "cause", err)
+		return
+	}
+	m.options.Logger.Error("partition is not served", "partition", name, "err", err)
+}
+
 // isReplaceable tells whether a damaged log may begin anew: another broker leads, and nobody counts on what this one
 // has.
 func (m *Manager) isReplaceable(spec *image.Partition) bool {

@@ -156,7 +156,7 @@ func (m *Manager) open(fresh []opening) {
 		p := one.partition
 		if created.Err != nil {
 			p.fault = fmt.Errorf("%s is not served: %w", p.topicPartition, created.Err)
-			m.options.Logger.Error("partition is not served", "partition", p.topicPartition.String(), "err", created.Err)
+			m.reportUnserved(one, created.Err)
 			select {
 			case m.unserved <- struct{}{}:
 			default: // it will be seen together with the one before

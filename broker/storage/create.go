@@ -188,8 +188,8 @@ func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 			return dir, dir.err()
 		}
 	}
-	return nil, fmt.Errorf("its log directory, with id %s, is not among log.dirs: put it back, or give up "+
-		"what only it has by an unclean election: %w", wanted, kafka.KafkaStorageError)
+	return nil, fmt.Errorf("its log directory, with id %s, is not among log.dirs: unless another replica leads, "+
+		"put it back, or give up what only it has by an unclean election: %w", wanted, kafka.KafkaStorageError)
 }
 
 func (m *Manager) emptiestDirectory() (*directory, error) {
