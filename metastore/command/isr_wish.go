@@ -14,7 +14,7 @@ type ISRWish struct {
 	Partition      kafka.TopicIDPartition
 	LeaderEpoch    kafka.LeaderEpoch
 	PartitionEpoch int32
-	ISR            []ISRMember
+	ISR            []ISRMember // none: who asks cannot use its log and wants out, whatever the epochs are
 }
 
 // ISRMember is a replica that the leader has seen in sync.
