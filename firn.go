@@ -111,7 +111,7 @@ type (
 
 // The flush policies of firn.log.flush.policy.
 const (
-	FlushAuto  = config.FlushAuto  // group while one replica is in sync, else os
+	FlushAuto  = config.FlushAuto  // group while the replicas in sync are in one place, else within a second
 	FlushOS    = config.FlushOS    // once it is written
 	FlushGroup = config.FlushGroup // once it is on the disk, by a flush that it shares with others
 )

@@ -55,6 +55,7 @@ func TestTransactionsAndGroupsReachOverBrokers(t *testing.T) {
 		for i := range 6 {
 			id, commit := fmt.Sprint("id-", i), i != 2
 			transact(ctx, t, memory, id, commit)
+			time.Sleep(time.Second) // markers follow the answer, and a list of all offsets lacks a first one until then
 			offsets, err := admin.FetchOffsets(kadm.RequireStable(ctx), "group of "+id)
 			if got, found := offsets.Lookup("t", 1); err != nil || found != commit || found && got.At != 7 {
 				t.Errorf("offsets of %s, committed %t: %+v, %v", id, commit, offsets, err)

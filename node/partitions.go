@@ -85,6 +85,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,
+		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})
 	parts.OnStop(p.coordinators.Drain)
 	looked := &upkeep.Partitions{

@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/network"
 )
 
-// Brokers do not copy records from each other. Who asks for several replicas is refused; who leaves their number to the
-// settings, as the coordinators' topics do, gets one, and the topic remembers how many it ought to have.
+// Who asks for more replicas than there are brokers is refused. Who leaves their number to the settings gets what is
+// possible, and the topic remembers how many it ought to have.
 func TestTopicsRememberTheReplicasThatTheyOughtToHave(t *testing.T) {
 	withSeveral(t, func(t *testing.T, memory *network.Memory, nodes []*Node) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -23,14 +23,12 @@ func TestTopicsRememberTheReplicasThatTheyOughtToHave(t *testing.T) {
 		client := clusterClient(t, memory)
 		defer client.Close()
 		admin := kadm.NewClient(client)
-		for factor, want := range map[int16]string{3: "ask for 1", 4: "not possible with 3 brokers"} {
-			refused, err := admin.CreateTopic(ctx, 1, factor, nil, "explicit")
-			if !errors.Is(err, kerr.InvalidReplicationFactor) || !strings.Contains(refused.ErrMessage, want) {
-				t.Errorf("%d replicas: %v: %s", factor, err, refused.ErrMessage)
-			}
+		refused, err := admin.CreateTopic(ctx, 1, 4, nil, "explicit")
+		if !errors.Is(err, kerr.InvalidReplicationFactor) || !strings.Contains(refused.ErrMessage, "with 3 brokers") {
+			t.Errorf("4 replicas: %v: %s", err, refused.ErrMessage)
 		}
-		if made, err := admin.CreateTopic(ctx, 1, -1, nil, "default"); err != nil || made.ReplicationFactor != 1 {
-			t.Errorf("default.replication.factor=3: %+v, %v", made, err)
+		if made, err := admin.CreateTopic(ctx, 1, -1, nil, "default"); err != nil || made.ReplicationFactor != 3 {
+			t.Errorf("default.replication.factor=4: %+v, %v", made, err)
 		}
 		if _, err := admin.CreateTopic(ctx, 3, 1, nil, "t"); err != nil {
 			t.Fatal(err)
@@ -38,10 +36,10 @@ func TestTopicsRememberTheReplicasThatTheyOughtToHave(t *testing.T) {
 		transact(ctx, t, memory, "id", true)
 		img := nodes[0].base.Meta.Image()
 		for name, want := range map[string]int{
-			"default": 3, "t": 1, kafka.GroupMetadataTopic: 3, kafka.TransactionStateTopic: 3,
+			"default": 4, "t": 1, kafka.GroupMetadataTopic: 3, kafka.TransactionStateTopic: 3,
 		} {
 			topic, found := img.Topic(name)
-			if !found || len(topic.Partitions[0].Replicas) != 1 || topic.WantedReplicas() != want {
+			if !found || len(topic.Partitions[0].Replicas) != min(want, 3) || topic.WantedReplicas() != want {
 				t.Errorf("%s ought to have %d replicas: %+v", name, want, topic)
 			}
 		}

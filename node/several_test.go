@@ -40,7 +40,7 @@ func startSeveral(t *testing.T, memory *network.Memory, count int, log *strings.
 			"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
 			"listeners=PLAINTEXT://" + host + ":9092,CONTROLLER://" + host + ":9093", "firn.http.listener=" + host + ":9644",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
-			"firn.log.dirs.reserve.bytes=0", "default.replication.factor=3",
+			"firn.log.dirs.reserve.bytes=0", "default.replication.factor=4",
 		}})
 		if err != nil {
 			t.Fatal(err)

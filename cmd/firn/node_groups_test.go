@@ -408,7 +408,7 @@ func testHangingTransaction(t *testing.T, s shell) {
 	if code := produceOpen(t, client, "hung", id, producer); code != nil {
 		t.Fatal(code)
 	}
-	verify("true")
+	defer verify("true") // with which the broker would end it by itself
 	if described := squeeze(s.ok(t, "", "txn describe "+id)); !strings.Contains(described, "Empty") {
 		t.Errorf("the coordinator knows of it: %q", described)
 	}

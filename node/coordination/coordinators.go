@@ -41,6 +41,8 @@ type Options struct {
 	Checkpoint   func(context.Context) (*checkpoint.Checkpoint, error)
 	Transactions txn.Config
 	ProducerIDs  *txn.ProducerIDs
+	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
+	Verifies func() bool
 }
 
 // Coordinators are the coordinators of groups and of transactions on this broker. Their journals are the partitions of

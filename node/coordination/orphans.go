@@ -42,7 +42,7 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 				suspects[open] = true
 			}
 		}
-		if len(suspects) == 0 {
+		if len(suspects) == 0 || !c.options.Verifies() { // without that its coordinator may yet hear of one
 			continue
 		}
 		findings, err := c.inquire(ctx, suspects)

@@ -92,7 +92,7 @@ func (c *attentive) Beat(_ context.Context, heartbeat controller.Heartbeat) erro
 
 // A change of the metadata counts as known to a broker once its logs have followed.
 func TestAHeartbeatNamesWhatHasBeenCarriedOut(t *testing.T) {
-	newest := image.Empty().With(func(next *image.Image) { next.Index = 7 })
+	newest := image.Empty().WithBroker(&image.Broker{ID: 1}).With(func(next *image.Image) { next.Index = 7 })
 	var heard attentive
 	member := NewMember(MemberOptions{
 		Logger: slog.New(slog.DiscardHandler), NodeID: 1, Controller: &heard, HeartbeatInterval: time.Second,
@@ -104,5 +104,16 @@ func TestAHeartbeatNamesWhatHasBeenCarriedOut(t *testing.T) {
 	}
 	if !slices.Equal(heard.indexes, []uint64{6}) {
 		t.Errorf("the heartbeats named %d, where 6 has been carried out", heard.indexes)
+	}
+}
+
+// What the process before was told says nothing of this one, which may have lost power before it had flushed.
+func TestABrokerHasCarriedOutNothingBeforeItIsRegistered(t *testing.T) {
+	img := image.Empty().WithBroker(&image.Broker{ID: 1, Incarnation: kafka.UUID{1}})
+	member := NewMember(MemberOptions{
+		NodeID: 1, Incarnation: kafka.UUID{2}, Image: func() *image.Image { return img }, Told: func() uint64 { return 6 },
+	})
+	if index := member.CarriedOut(); index != 0 {
+		t.Errorf("it has carried out %d", index)
 	}
 }
