@@ -73,6 +73,7 @@ integration-long: build $(CACHE)/release/$(RELEASE)/firn ## what takes too long 
 	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args -release $(CACHE)/release/$(RELEASE)/firn
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
+	$(MAKE) breakages simulate SEEDS=1000
 
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
@@ -97,16 +98,34 @@ RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground)$$
 race: ## the tests under the race detector (RACE=packages); needs a C compiler
 	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' $(RACE)
 
-# Each seed has a process of its own, on all processors. What a seed says is kept in .cache/simulate.
+SIMULATOR := $(CACHE)/simulate/test
+# A seed has a process of its own, which is quickest on one processor. With -test.v one that hangs has said how far it came.
+SIMULATE := GOMAXPROCS=1 GOGC=400 $(SIMULATOR) -test.run ^TestSimulate$$ -test.v -test.timeout 3m
+# What a seed has found, of all that it says.
+FINDINGS := grep -P -m 3 "fatal error|panic:|_test.go:[0-9]+: (?![0-9:.]+ node |meanwhile |payer-. begins|[0-9]+ records;|again: )"
+BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
+
+.PHONY: simulator
+simulator:
+	CGO_ENABLED=0 $(GO) test -c -tags breakages -o $(SIMULATOR) ./integration
+
+# What a seed says that fails is kept in .cache/simulate.
 .PHONY: simulate
-simulate: ## a cluster under random faults (SEEDS=count FIRST=seed BREAK=rule of replication that must be missed)
-	@mkdir -p $(CACHE)/simulate
-	CGO_ENABLED=0 $(GO) test -c -tags breakages -o $(CACHE)/simulate/test ./integration
-	@seq $(FIRST) $$(($(FIRST) + $(SEEDS) - 1)) | xargs -P $$(nproc) -I NUMBER bash -c ' \
-	  if FIRN_SEED=NUMBER FIRN_BREAK=$(BREAK) $(CACHE)/simulate/test -test.run "^TestSimulate$$" -test.timeout 10m \
-	    >$(CACHE)/simulate/NUMBER.txt 2>&1; then echo "seed NUMBER passes"; rm $(CACHE)/simulate/NUMBER.txt; else \
-	    grep -hE "fatal error|panic:|_test.go:[0-9]+: " $(CACHE)/simulate/NUMBER.txt | grep -v ": [0-9:.]* node " | head -5; \
-	    echo "seed NUMBER fails: make simulate FIRST=NUMBER$(if $(BREAK), BREAK=$(BREAK)), $(CACHE)/simulate/NUMBER.txt"; exit 1; fi'
+simulate: simulator ## a cluster under random faults (SEEDS=count FIRST=seed BREAK=rule of replication that must be missed)
+	@seq $(FIRST) $$(($(FIRST) + $(SEEDS) - 1)) | xargs -P $$(nproc) -I NUMBER bash -c 'said=$(CACHE)/simulate/NUMBER.txt; \
+	  if FIRN_SEED=NUMBER FIRN_BREAK=$(BREAK) $(SIMULATE) >$$said 2>&1; then rm $$said; else $(FINDINGS) $$said; \
+	    echo "seed NUMBER fails: make simulate FIRST=NUMBER$(if $(BREAK), BREAK=$(BREAK)), $$said"; exit 1; fi'
+	@echo "$(SEEDS) seeds pass"
+
+# A seed that only runs out of time has found nothing.
+.PHONY: breakages
+breakages: simulator ## breaks each rule of replication in turn: some seed of the simulation must notice
+	@for rule in $(BREAKAGES); do said=$(CACHE)/simulate/$$rule.txt; \
+	  for seed in $$(seq 0 299); do \
+	    if ! FIRN_SEED=$$seed FIRN_BREAK=$$rule $(SIMULATE) >$$said 2>&1 && ! grep -q "test timed out" $$said; then \
+	      echo "seed $$seed finds $$rule:"; $(FINDINGS) $$said; continue 2; fi; \
+	  done; echo "no seed finds $$rule"; exit 1; \
+	done
 
 .PHONY: invariants
 invariants: ## the tests with the expensive assertions
@@ -159,6 +178,7 @@ lint: $(BIN)/tools/golangci-lint ## gofmt, go vet, golangci-lint
 ci: ## all that CI runs besides `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
+	$(MAKE) simulate SEEDS=100
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
 	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends

@@ -54,7 +54,7 @@ func (c *cluster) changeTopics(history *topicHistory) {
 		})
 	}
 	for round.Load() < rounds {
-		c.strike(c.nodeFaults)
+		c.strike()
 		round.Add(1)
 	}
 	working.Wait()
@@ -75,23 +75,28 @@ type fault struct {
 	do   func()
 }
 
-// strike has one thing happen of some kinds, and lets time pass after it. FIRN_FAULTS=pattern allows only those whose names
-// fit.
-func (c *cluster) strike(kinds ...func(id int, pause func()) []fault) {
+// strike has one thing happen, and lets time pass after it.
+func (c *cluster) strike() {
 	c.t.Helper()
 	pause := func() { time.Sleep(time.Duration(c.random.IntN(4000)) * time.Millisecond) }
 	running := c.running()
 	id := running[c.random.IntN(len(running))]
-	faults := []fault{{"has nothing happen to it", pause}}
-	for _, kind := range kinds {
-		faults = append(faults, kind(id, pause)...)
-	}
+	faults := slices.Concat(c.nodeFaults(id, pause), c.nuisances(id, pause))
+	c.oneOf(id, faults).do()
+	pause()
+}
+
+// oneOf chooses what happens to a node. FIRN_FAULTS=pattern allows only faults whose names fit.
+func (c *cluster) oneOf(id int, faults []fault) fault {
+	c.t.Helper()
 	allowed := try(regexp.Compile(os.Getenv("FIRN_FAULTS"))).orFail(c.t)
 	faults = slices.DeleteFunc(faults, func(f fault) bool { return !allowed.MatchString(f.name) })
+	if len(faults) == 0 {
+		c.t.Fatalf("no fault fits FIRN_FAULTS=%s", allowed)
+	}
 	next := faults[c.random.IntN(len(faults))]
 	c.t.Logf("%v node %d %s", time.Now().Format("04:05.000"), id, next.name)
-	next.do()
-	pause()
+	return next
 }
 
 const allLosePower = "and all others lose power"
@@ -110,19 +115,27 @@ func (c *cluster) nodeFaults(id int, pause func()) []fault {
 			c.wipe(id)
 			pause()
 			c.begin(id)
+			c.voting(c.voters...)
 		}},
 		{"is cut off", func() { c.cut(id); pause(); c.heal() }},
 		{"is not heard", func() { c.silence(id); pause(); c.heal() }},
 		{"hears nobody", func() { c.deafen(id); pause(); c.heal() }},
-		{"has a bad line", func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
-		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
-		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
 		{allLosePower, func() { c.crash(loseSome, running...); pause(); c.begin(running...) }},
 	}
 }
 
+// nuisances are what a node goes on with.
+func (c *cluster) nuisances(id int, pause func()) []fault {
+	return []fault{
+		{"has nothing happen to it", pause},
+		{"has a bad line", func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
+		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
+		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
+	}
+}
+
 // bucketFaults are what may happen to the bucket, for all nodes.
-func (c *cluster) bucketFaults(_ int, pause func()) []fault {
+func (c *cluster) bucketFaults(pause func()) []fault {
 	during := func(what objectstore.Fault) func() {
 		return func() { c.breakBucket(&what); pause(); c.breakBucket(nil) }
 	}

@@ -30,14 +30,19 @@ func (s *simulation) check() {
 		w.ledger.check(s.t, 0, records)
 		expectOnceInOrder(s.t, records, w.sent)
 	}
+	s.seen.check(s.t, 0, s.read(hastyTopic, 0, 0))
 	s.checkPaid()
 	s.eventually("the offsets of a group are known", func() bool {
 		ctx, cancel := patient()
 		defer cancel()
 		return s.checkOffsets(ctx, s.admin())
 	})
-	s.expectSameReplicas(sameEnd, plainTopic, tieredTopic, paidTopic)
-	s.expectSameReplicas(sameLatest, compactedTopic, "__consumer_offsets", "__transaction_state")
+	s.expectSameReplicas(sameEnd, tieredTopic)
+	s.expectSameReplicas(bytes.Equal, plainTopic, paidTopic, hastyTopic, bothTopic, eitherTopic)
+	if !s.compactsInBucket() { // else each replica has dropped another part
+		s.expectSameReplicas(sameLatest, compactedTopic)
+	}
+	s.expectSameReplicas(sameLatest, "__consumer_offsets", "__transaction_state")
 	s.agree()
 }
 
@@ -46,7 +51,7 @@ func (c *cluster) copied() {
 	c.t.Helper()
 	admin := c.admin()
 	defer admin.Close()
-	c.within(5*time.Minute, "all replicas are in sync", func() bool {
+	c.within(time.Minute, "all replicas are in sync", func() bool {
 		ctx, cancel := patient()
 		defer cancel()
 		topics, err := admin.ListTopicsWithInternal(ctx)
@@ -75,7 +80,7 @@ func (s *simulation) deleteTemporary() {
 			s.t.Logf("there are %v", there)
 		}
 	}()
-	s.within(10*time.Minute, "deleted topics have left the disks", func() bool {
+	s.within(time.Minute, "deleted topics have left the disks", func() bool {
 		there = nil
 		for _, id := range s.running() {
 			for _, name := range try(s.members[id].disks.files.List(dataDir + "/log")).orFail(s.t) {

@@ -1,10 +1,9 @@
 package integration
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,20 +13,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestSimulate has clients of all kinds work on a cluster whose partitions have three replicas, while a seed decides what
+// TestSimulate has clients of all kinds work on a cluster whose partitions have several replicas, while a seed decides what
 // happens to nodes, network, disks, clocks and bucket. `make simulate SEEDS=n FIRST=k` runs many seeds, FIRN_SEED=n
 // replays one, and FIRN_FAULTS=pattern leaves only the faults whose names fit.
 func TestSimulate(t *testing.T) {
-	if os.Getenv("FIRN_SEED") == "" && os.Getenv("FIRN_SEEDS") == "" {
-		t.Skip("make simulate runs it, as long as a seed in a hundred fails")
-	}
 	first, count := seeds(t, 2)
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			inCluster(t, seed, 3, []string{
-				"firn.log.flush.policy=" + flushPolicy(seed),
-				// A fault lasts for up to four seconds, in which others are to take over.
-				"broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=300", "replica.lag.time.max.ms=1500",
+				durability(seed), "broker.heartbeat.interval.ms=250", "replica.fetch.backoff.ms=250",
+				fmt.Sprint("broker.session.timeout.ms=", simulatedSession.Milliseconds()),
+				fmt.Sprint("replica.lag.time.max.ms=", simulatedSession.Milliseconds()),
+				"leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
+				"group.initial.rebalance.delay.ms=0",
 			}, func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
@@ -44,9 +42,14 @@ func TestSimulate(t *testing.T) {
 type simulation struct {
 	*cluster
 	over    atomic.Bool
+	failure context.Context // ends when clients are not to be waited for any more
 	working sync.WaitGroup
 	workers uint64       // so far
 	plainID kadm.TopicID // of plainTopic
+	pair    []int        // the nodes of the topics with two replicas
+	// flushed is when the others have on their disks what a node has lost. Two losses before that are more than one thing.
+	flushed time.Time
+	seen    ledger // by a consumer of hastyTopic
 
 	writers  []*writer
 	payers   []*payer
@@ -63,12 +66,15 @@ type writer struct {
 	keys      int // how many different ones records have; 0: each has its own
 }
 
-// The topics. All but those of temporary have two partitions.
+// The topics. plainTopic and paidTopic have two partitions.
 const (
 	plainTopic     = "events" // whose records stay on the brokers' disks
 	tieredTopic    = "sinks"
 	compactedTopic = "latest"
-	paidTopic      = "paid" // is written in transactions, of a record in each partition
+	paidTopic      = "paid"   // is written in transactions, of a record in each partition
+	hastyTopic     = "hasty"  // is written with acks=1: its leaders have records that nobody else ever gets
+	bothTopic      = "both"   // has two replicas, and needs both
+	eitherTopic    = "either" // has two replicas, and goes on with one
 	temporary      = "temporary-"
 
 	partitionsEach = 2
@@ -78,33 +84,38 @@ const (
 func newSimulation(c *cluster) *simulation {
 	c.t.Helper()
 	s := &simulation{cluster: c}
-	s.createReplicated(plainTopic, partitionsEach, "internal.segment.bytes=20000", "remote.storage.enable=false")
-	s.createReplicated(tieredTopic, partitionsEach, settingsOf(tiered(map[string]string{"internal.segment.bytes": "8000"}))...)
-	s.createReplicated(compactedTopic, partitionsEach, settingsOf(compacted(map[string]string{
-		"internal.segment.bytes": "5000", "remote.storage.enable": "false",
+	local := []string{"internal.segment.bytes=20000", "remote.storage.enable=false"}
+	s.createReplicated(plainTopic, partitionsEach, local...)
+	s.createReplicated(paidTopic, partitionsEach, local...)
+	s.createReplicated(hastyTopic, 1, local...)
+	s.createReplicated(tieredTopic, 1, listed(tiered(map[string]string{"internal.segment.bytes": "5000"}))...)
+	s.createReplicated(compactedTopic, 1, listed(compacted(map[string]string{
+		"internal.segment.bytes": "5000", "remote.storage.enable": fmt.Sprint(s.compactsInBucket()),
 	}))...)
-	s.createReplicated(paidTopic, partitionsEach, "internal.segment.bytes=20000", "remote.storage.enable=false")
-	s.plainID = try(s.admin().ListTopics(s.context(), plainTopic)).orFail(s.t)[plainTopic].ID
-	for partition := range int32(partitionsEach) {
-		s.addWriter(plainTopic, partition, 0)
-		s.addWriter(tieredTopic, partition, 0)
-		s.addWriter(compactedTopic, partition, fewKeys)
+	for _, i := range s.random.Perm(len(s.members))[:2] {
+		s.pair = append(s.pair, i+1)
 	}
+	s.createOn(s.pair, bothTopic, map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
+	s.createOn(s.pair, eitherTopic, map[string]string{"min.insync.replicas": "1", "remote.storage.enable": "false"})
+	s.plainID = try(s.admin().ListTopics(s.context(), plainTopic)).orFail(s.t)[plainTopic].ID
+	for _, topic := range []string{plainTopic, tieredTopic, bothTopic, eitherTopic} {
+		s.addWriter(topic, 0, 0)
+	}
+	s.addWriter(plainTopic, 1, 0)
+	s.addWriter(compactedTopic, 0, fewKeys)
 	return s
 }
 
-func settingsOf(values map[string]string) (settings []string) {
-	for key, value := range values {
-		settings = append(settings, key+"="+value)
-	}
-	return settings
-}
+// compactsInBucket tells whether compactedTopic is tiered.
+func (s *simulation) compactsInBucket() bool { return s.seed%5 < 2 }
 
 func (s *simulation) addWriter(topic string, partition int32, keys int) {
 	s.t.Helper()
 	codec := codecs[[]string{"none", "gzip", "snappy", "lz4", "zstd"}[s.random.IntN(5)]]
 	w := &writer{topic: topic, partition: partition, keys: keys}
-	w.stream = s.stream(&w.ledger, kgo.ProducerBatchMaxBytes(3000), kgo.ProducerBatchCompression(codec))
+	w.stream = s.stream(&w.ledger, kgo.ProducerBatchMaxBytes(3000), kgo.ProducerBatchCompression(codec),
+		kgo.ProducerLinger(time.Millisecond), impatient, kgo.ProduceRequestTimeout(2*simulatedSession))
+	must(s.t, identify(w.client))
 	s.writers = append(s.writers, w)
 }
 
@@ -115,11 +126,14 @@ func (s *simulation) work(do func(random *rand.Rand)) {
 	s.working.Go(func() { do(random) })
 }
 
-const simulatedStrikes = 12
+const simulatedStrikes = 5
 
 func (s *simulation) run() {
 	s.t.Helper()
 	defer s.finish() // a test that fails must not leave its clients behind
+	var fail context.CancelFunc
+	s.failure, fail = context.WithCancel(context.Background())
+	defer fail()
 	for _, w := range s.writers {
 		s.work(func(random *rand.Rand) { s.write(w, random) })
 	}
@@ -129,25 +143,25 @@ func (s *simulation) run() {
 		s.work(func(random *rand.Rand) { s.pay(p, random) })
 		s.work(s.readInGroup)
 	}
+	s.work(s.writeHastily)
+	s.work(s.readHasty)
 	s.work(s.commitOffsets)
 	s.work(s.watchEnds)
 	s.work(s.makeTopics)
 	for range simulatedStrikes {
-		s.strike(s.bearable, s.bucketFaults)
+		s.strike()
 	}
 	s.finish()
 	s.tell()
 	s.check()
 }
 
-// flushPolicy is that of a seed.
-func flushPolicy(seed uint64) string { return []string{"auto", "group"}[seed%2] }
+// pageCaches is the setting under which nobody waits for a disk while two replicas are in sync.
+const pageCaches = "firn.log.flush.policy=auto"
 
-// bearable are what may happen to nodes without a loss: under auto the last second is lost where all lose power.
-func (s *simulation) bearable(id int, pause func()) []fault {
-	return slices.DeleteFunc(s.nodeFaults(id, pause), func(f fault) bool {
-		return f.name == allLosePower && flushPolicy(s.seed) == "auto"
-	})
+// durability is the setting of a seed that says who waits for a disk: nobody, all, or the leader.
+func durability(seed uint64) string {
+	return []string{pageCaches, "firn.log.flush.policy=group", pageCaches, "broker.rack=one"}[seed%4]
 }
 
 // finish has the clients come to an end.

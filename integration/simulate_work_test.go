@@ -18,8 +18,20 @@ func patient() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 30*time.Second)
 }
 
+// impatient has a client give up on a broker that does not answer about as soon as the cluster does.
+var impatient = kgo.RequestTimeoutOverhead(simulatedSession)
+
 func upTo(random *rand.Rand, most time.Duration) time.Duration {
 	return time.Duration(random.Int64N(int64(most)))
+}
+
+// identify has a client get its producer id before it has records. It would else hold a lock while it waits for the id,
+// and time stands still as soon as records for a second broker wait for that lock.
+func identify(client *kgo.Client) error {
+	ctx, cancel := patient()
+	defer cancel()
+	_, _, err := client.ProducerID(ctx)
+	return err
 }
 
 // write sends one small batch after the other.
@@ -35,7 +47,34 @@ func (s *simulation) write(w *writer, random *rand.Rand) {
 			}
 		}
 		w.send(records...)
+		time.Sleep(upTo(random, 800*time.Millisecond))
+	}
+}
+
+// writeHastily sends records with acks=1, which may be lost or come twice. It changes between several connections, so
+// that a record which a broker is slow with holds up no others.
+func (s *simulation) writeHastily(random *rand.Rand) {
+	var clients [2]*kgo.Client
+	for i := range clients {
+		clients[i] = s.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), impatient)
+	}
+	for n := 0; !s.over.Load(); n++ {
+		clients[n%len(clients)].Produce(context.Background(), numbered(hastyTopic, 0, n, 1, 10)[0], nil)
 		time.Sleep(upTo(random, 400*time.Millisecond))
+	}
+	for _, client := range clients {
+		client.Close()
+	}
+}
+
+// readHasty notes what consumers get of these records: that is committed, and stays.
+func (s *simulation) readHasty(*rand.Rand) {
+	client := s.client(kgo.ConsumeTopics(hastyTopic), impatient)
+	defer client.Close()
+	for !s.over.Load() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		client.PollFetches(ctx).EachRecord(func(record *kgo.Record) { s.seen.note(s.t, record, "seen by a consumer") })
+		cancel()
 	}
 }
 
@@ -49,19 +88,22 @@ type payer struct {
 
 func (s *simulation) pay(p *payer, random *rand.Rand) {
 	for !s.over.Load() {
-		client, err := kgo.NewClient(s.options(kgo.TransactionalID(p.name), kgo.TransactionTimeout(20*time.Second))...)
+		client, err := kgo.NewClient(s.options(kgo.TransactionalID(p.name), kgo.TransactionTimeout(8*time.Second), impatient)...)
 		if err != nil {
 			s.t.Error(err)
 			return
 		}
+		release := context.AfterFunc(s.failure, client.Close) // records that were sent are waited for for ever
 		for err == nil && !s.over.Load() {
 			err = p.payOnce(client, random.IntN(4) > 0)
-			time.Sleep(upTo(random, 500*time.Millisecond))
+			time.Sleep(upTo(random, 1500*time.Millisecond))
 		}
 		if err != nil {
 			s.t.Logf("%s begins anew: %v", p.name, err)
 		}
-		client.Close()
+		if release() {
+			client.Close()
+		}
 	}
 }
 
@@ -71,6 +113,9 @@ func (p *payer) payOnce(client *kgo.Client, commit bool) error {
 	defer cancel()
 	name := fmt.Sprint(p.name, ".", p.count)
 	p.count++
+	if err := identify(client); err != nil {
+		return err
+	}
 	if err := client.BeginTransaction(); err != nil {
 		return err
 	}
@@ -96,7 +141,7 @@ type groupProgress struct{ answered, sent int64 }
 
 // commitOffsets commits one offset after the other, and sees that none that was answered goes back.
 func (s *simulation) commitOffsets(random *rand.Rand) {
-	admin := kadm.NewClient(s.client())
+	admin := kadm.NewClient(s.client(impatient))
 	for !s.over.Load() {
 		ctx, cancel := patient()
 		s.offsets.sent++
@@ -107,7 +152,7 @@ func (s *simulation) commitOffsets(random *rand.Rand) {
 			s.checkOffsets(ctx, admin)
 		}
 		cancel()
-		time.Sleep(upTo(random, 300*time.Millisecond))
+		time.Sleep(upTo(random, time.Second))
 	}
 }
 
@@ -179,14 +224,15 @@ func (s *simulation) readInGroup(random *rand.Rand) {
 		var err error
 		r.client, err = kgo.NewClient(s.options(
 			kgo.ConsumerGroup("readers"), kgo.ConsumeTopics(plainTopic), kgo.DisableAutoCommit(),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), impatient,
+			kgo.SessionTimeout(6*time.Second), kgo.RebalanceTimeout(3*time.Second), kgo.HeartbeatInterval(time.Second),
 			kgo.OnPartitionsAssigned(r.assigned), kgo.OnPartitionsRevoked(r.gone), kgo.OnPartitionsLost(r.gone),
 		)...)
 		if err != nil {
 			s.t.Error(err)
 			return
 		}
-		for leave := time.Now().Add(upTo(random, time.Minute)); !s.over.Load() && time.Now().Before(leave); {
+		for leave := time.Now().Add(upTo(random, 20*time.Second)); !s.over.Load() && time.Now().Before(leave); {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			r.client.PollFetches(ctx).EachRecord(r.take)
 			cancel()
@@ -253,7 +299,7 @@ func (s *simulation) writerOf(topic string, partition int32) *writer {
 // watchEnds asks again and again where a topic ends for readers. That goes back only where somebody answers whom another
 // leader has replaced.
 func (s *simulation) watchEnds(random *rand.Rand) {
-	admin := kadm.NewClient(s.client())
+	admin := kadm.NewClient(s.client(impatient))
 	seen := map[int32]kadm.ListedOffset{}
 	for !s.over.Load() {
 		ctx, cancel := patient()
@@ -270,13 +316,13 @@ func (s *simulation) watchEnds(random *rand.Rand) {
 			}
 			seen[end.Partition] = end
 		})
-		time.Sleep(upTo(random, 200*time.Millisecond))
+		time.Sleep(upTo(random, time.Second))
 	}
 }
 
 // makeTopics creates topics, writes to them and deletes them.
 func (s *simulation) makeTopics(random *rand.Rand) {
-	client := s.client()
+	client := s.client(impatient, kgo.DisableIdempotentWrite())
 	admin := kadm.NewClient(client)
 	for number := 0; !s.over.Load(); number++ {
 		name := fmt.Sprint(temporary, number)
@@ -284,7 +330,7 @@ func (s *simulation) makeTopics(random *rand.Rand) {
 		if created, err := admin.CreateTopics(ctx, 1, 3, nil, name); err == nil && created.Error() == nil {
 			client.ProduceSync(ctx, numbered(name, 0, 0, 10, 100)...)
 		}
-		time.Sleep(upTo(random, 2*time.Second))
+		time.Sleep(upTo(random, 4*time.Second))
 		_, _ = admin.DeleteTopics(ctx, name) // what stays goes in the end
 		cancel()
 	}

@@ -23,6 +23,6 @@ var (
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.
 func Stall() {
 	if now := time.Now().UnixMicro(); now/1000%10 == 0 {
-		time.Sleep(time.Duration(now%1000) * time.Millisecond)
+		<-time.After(time.Duration(now%1000) * time.Millisecond)
 	}
 }
