@@ -34,6 +34,17 @@ func (w *warnings) take() string {
 	return w.text.String()
 }
 
+// expect checks that something has been warned of.
+func (w *warnings) expect(t *testing.T, words ...string) {
+	t.Helper()
+	text := w.take()
+	for _, word := range words {
+		if !strings.Contains(text, word) {
+			t.Errorf("nobody has warned: %s", word)
+		}
+	}
+}
+
 // What happens each time that nodes start and join is no warning.
 func TestNodesThatComeAndGoWarnOfNothing(t *testing.T) {
 	inCluster(t, 9, 3, nil, func(c *cluster) {

@@ -87,7 +87,7 @@ func (c *cluster) withGroups() groupOffsets {
 	return groups
 }
 
-// createByDefault makes a topic with as many replicas as default.replication.factor says. It gets one.
+// createByDefault makes a topic with as many replicas as default.replication.factor says.
 func (c *cluster) createByDefault(name string, settings map[string]string) {
 	c.t.Helper()
 	values := map[string]*string{}

@@ -1,39 +1,48 @@
 package integration
 
-import (
-	"testing"
-	"time"
+import "testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-)
+// History 9: one of two replicas is long dead, so the disk of the other is the only copy: what is acknowledged is on it.
+// It loses its power, and leads again by itself with all of that.
+func TestHistory9TheLastReplicaWaitsForItsDisk(t *testing.T) {
+	inPair(t, "1", func(c *cluster) {
+		sent := c.batches("t", 0, 0, 40)
+		c.crash(loseNothing, 3)
+		c.awaitISR("t", 2)
+		sent = append(sent, c.batches("t", 0, 40, 40)...)
+		c.crash(loseAllUnsynced, 2)
+		c.begin(2)
+		c.awaitISR("t", 2)
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
 
-// One of two replicas is gone, so the disk of the other is the only copy: what is acknowledged is on it. It loses its
-// power, and leads again with all of that.
-func TestTheLastReplicaWaitsForItsDisk(t *testing.T) {
-	inReplicated(t, 5, func(c *cluster) {
-		one := "1"
-		settings := map[string]*string{"min.insync.replicas": &one}
-		created := try(c.admin().CreateTopics(c.context(), 1, 2, settings, "t")).orFail(t)
-		must(t, created.Error())
-		partition := func() kadm.PartitionDetail {
-			return try(c.admin().ListTopics(c.context(), "t")).orFail(t)["t"].Partitions[0]
-		}
-		load := c.load("t")
-		load.during("t", func() {})
-		last := c.leaderOf("t", 0)
-		for _, id := range partition().Replicas {
-			if int(id) != last {
-				load.during("t", func() { c.crash(loseNothing, int(id)) })
-				c.within(time.Minute, "one replica is in sync", func() bool { return len(partition().ISR) == 1 })
-				load.during("t", func() {})
-				c.crash(loseAllUnsynced, last)
-				c.begin(last, int(id))
-			}
-		}
-		c.within(time.Minute, "the last replica leads again", func() bool { return c.leaderOf("t", 0) == last })
-		load.during("t", func() {})
-		records := c.read("t", 0, 0)
-		load.ledger.check(t, 0, records)
-		expectOnceInOrder(t, records, load.sent)
+// History 10: one of two replicas stops in order, and the other loses power a moment later.
+func TestHistory10AStopInOrderIsNoLoss(t *testing.T) {
+	for name, stops := range map[string]int{"the leader stops": 2, "the follower stops": 3} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, "1", func(c *cluster) {
+				sent := c.batches("t", 0, 0, 40)
+				c.stop(stops)
+				other := c.others(1)[0]
+				c.crash(loseAllUnsynced, other)
+				c.begin(other)
+				c.awaitISR("t", int32(other))
+				expectSame(t, c.read("t", 0, 0), sent)
+			})
+		})
+	}
+}
+
+// A rack is one thing: all replicas are in it, and it loses power.
+func TestARackLosesPowerAndNothingElse(t *testing.T) {
+	inCluster(t, 1, 3, []string{"broker.rack=one"}, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createReplicated("t", 1)
+		sent := c.batches("t", 0, 0, 100)
+		c.crash(loseAllUnsynced, 1, 2, 3)
+		c.begin(1, 2, 3)
+		c.inSync("t")
+		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }

@@ -229,7 +229,7 @@ func followerCatchesUp(t *testing.T, tier string) {
 		}
 
 		c.crash(loseNothing, follower)
-		c.replaceDisk(follower)
+		c.wipe(follower)
 		load.during("t", func() { c.begin(follower) })
 		load.during("t", func() {})
 		c.expectSameLogs("t", 1)
