@@ -34,6 +34,8 @@ type bench struct {
 	beside  []int // processes that belong to a row, besides the brokers
 	topics  int   // made until now; each has a name of its own
 	folders int
+	// clusterSettings are those of the clusters among the brokers.
+	clusterSettings []string
 	// foreign is what others used of the machine during each measurement of the row.
 	foreign []float64
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,17 +20,15 @@ import (
 	"github.com/firnlog/firn/integration/launch"
 )
 
-const (
-	// clusterNodes is the size of a cluster. Each node has a replica of every partition.
-	clusterNodes = 3
-	// sessionTimeout is the default of broker.session.timeout.ms. Heartbeats come more often than by default, so that it
-	// is known from outside when the session of a killed node ends.
-	sessionTimeout    = 9 * time.Second
-	heartbeatInterval = 250 * time.Millisecond
-)
+// clusterNodes is the size of a cluster. Each node has a replica of every partition.
+const clusterNodes = 3
 
-// cluster is three nodes of a kind that rows share, all on the brokers' processor.
-func (b *bench) cluster(ctx context.Context, kind brokerKind) (*running, error) {
+// cluster is three nodes of a kind, all on the brokers' processor. Rows share it until one wants other settings.
+func (b *bench) cluster(ctx context.Context, kind brokerKind, settings []string) (*running, error) {
+	if !slices.Equal(settings, b.clusterSettings) {
+		b.stopAll()
+		b.clusterSettings = settings
+	}
 	return b.shared(kind+"-cluster", func(dir string) (*running, error) {
 		members, err := launch.Members(ctx, clusterNodes)
 		if err != nil {
@@ -40,8 +39,7 @@ func (b *bench) cluster(ctx context.Context, kind brokerKind) (*running, error) 
 			if err := os.MkdirAll(own, 0o755); err != nil {
 				return nil, err
 			}
-			return b.launch(ctx, kind, own, members[i], "min.insync.replicas=2",
-				fmt.Sprint("broker.heartbeat.interval.ms=", heartbeatInterval.Milliseconds()))
+			return b.launch(ctx, kind, own, members[i], append([]string{"min.insync.replicas=2"}, settings...)...)
 		}
 		nodes := make([]*launch.Broker, clusterNodes)
 		starts, starting := errgroup.WithContext(ctx)
@@ -116,7 +114,10 @@ func (r *running) createReplicated(ctx context.Context, name string, partitions 
 		return err
 	}
 	defer producer.Close()
-	return produceToEach(ctx, producer, name, partitions)
+	if err := produceToEach(ctx, producer, name, partitions); err != nil {
+		return fmt.Errorf("the first records of %s on %s: %w", name, r.Name, err)
+	}
+	return nil
 }
 
 // retryPause is between two attempts of an eager producer: the default of retry.backoff.ms in Kafka's own clients.

@@ -16,16 +16,24 @@ import (
 	"github.com/firnlog/firn/integration/bench/report"
 )
 
+// sessionTimeout is the default of broker.session.timeout.ms. Heartbeats come more often than by default, so that it is
+// known from outside when the session of a killed node ends.
+const (
+	sessionTimeout    = 9 * time.Second
+	heartbeatInterval = 250 * time.Millisecond
+)
+
 func failoverRows() []entry {
+	heartbeats := fmt.Sprint("broker.heartbeat.interval.ms=", heartbeatInterval.Milliseconds())
 	const allowed = 2 * time.Second
 	row := func(name, who string, on sideOn) entry {
 		return entry{
 			Row: report.Row{
 				Name: name, Section: "Fail-over", Class: "A", Subject: "firn", Base: "Kafka",
-				What: fmt.Sprintf("Of three nodes %s leads 1 000 partitions and gets kill −9. Its session of %v ends %v later at "+
-					"the earliest: from then until both others name a new leader for every partition. And from the kill until "+
-					"franz-go, which tries again every %v, has a record acknowledged by each partition with acks=all",
-					who, sessionTimeout, sessionTimeout-heartbeatInterval, retryPause),
+				What: fmt.Sprintf("Of three nodes %s leads 1 000 partitions and gets kill −9. With %s its session of %v ends "+
+					"%v later at the earliest. Timed from then until both others name a new leader for every partition; and from "+
+					"the kill until franz-go, which tries again every %v, has a record acknowledged by each with acks=all. "+
+					"No side is warmed", who, heartbeats, sessionTimeout, sessionTimeout-heartbeatInterval, retryPause),
 				Metrics: []report.Metric{report.NewLeaders, report.ProduceGoesOn},
 				Goals: []report.Goal{
 					{Metric: report.NewLeaders, Absolute: true, AtMost: true, Value: allowed.Seconds()},
@@ -33,7 +41,9 @@ func failoverRows() []entry {
 				},
 				ByName: true, Seconds: 700,
 			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.clusterRow(ctx, on, "") },
+			run: func(ctx context.Context, b *bench) (report.Result, error) {
+				return b.clusterRow(ctx, on, "", heartbeats)
+			},
 		}
 	}
 	return []entry{

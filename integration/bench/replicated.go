@@ -61,10 +61,12 @@ func replicatedRows() []entry {
 type sideOn func(ctx context.Context, b *bench, r *running) (*side, error)
 
 // clusterRow compares three nodes of firn, with its default policy, with three of Kafka.
-func (b *bench) clusterRow(ctx context.Context, on sideOn, steady report.Metric) (report.Result, error) {
+func (b *bench) clusterRow(
+	ctx context.Context, on sideOn, steady report.Metric, settings ...string,
+) (report.Result, error) {
 	var sides []*side
 	for _, kind := range []brokerKind{b.rival(firnAuto), firnAuto} {
-		r, err := b.cluster(ctx, kind)
+		r, err := b.cluster(ctx, kind, settings)
 		if err != nil {
 			return report.Result{}, err
 		}
