@@ -291,17 +291,21 @@ func (r *running) drop(ctx context.Context, topic string) error {
 	if _, err := r.admin.DeleteTopic(ctx, topic); err != nil {
 		return fmt.Errorf("delete %s on %s: %w", topic, r.Name, err)
 	}
-	err := eventually(ctx, time.Minute, func(context.Context) error {
-		left, err := r.folders(topic)
-		if err == nil && len(left) > 0 {
-			err = fmt.Errorf("%s has not removed %s", r.Name, left[0])
-		}
-		return err
-	})
-	if err != nil {
+	if err := r.awaitFolders(ctx, topic, 0); err != nil {
 		return err
 	}
 	return r.sync()
+}
+
+// awaitFolders waits until a topic has so many. Thousands take Kafka minutes on a busy machine.
+func (r *running) awaitFolders(ctx context.Context, topic string, count int) error {
+	return every(ctx, 50*time.Millisecond, 5*time.Minute, func(context.Context) error {
+		found, err := r.folders(topic)
+		if err == nil && len(found) != count {
+			err = fmt.Errorf("%s has %d folders of %s, not %d", r.Name, len(found), topic, count)
+		}
+		return err
+	})
 }
 
 // folders are those of a topic's partitions, on all nodes.

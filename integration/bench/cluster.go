@@ -106,6 +106,9 @@ func (r *running) createReplicated(ctx context.Context, name string, partitions 
 	if err == nil {
 		err = kerr.ErrorForCode(answer.Topics[0].ErrorCode)
 	}
+	if err == nil { // a follower that lacks a record for long would leave the ISR
+		err = r.awaitFolders(ctx, name, clusterNodes*partitions)
+	}
 	if err != nil {
 		return fmt.Errorf("create %s on %s: %w", name, r.Name, err)
 	}
