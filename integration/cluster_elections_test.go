@@ -29,7 +29,7 @@ func TestHistory11WhatWasProvedBeforeAPowerCutDoesNotCount(t *testing.T) {
 		c.begin(3)
 		c.network.Heal(host(1), host(2))
 		c.sleep(3 * time.Second)
-		if refused := c.total("kafka_server_replicamanager_failedisrupdates_total"); refused == 0 {
+		if refused := c.total("failedisrupdates_total"); refused == 0 {
 			t.Error("no wish was refused")
 		}
 		if isr := c.partition("t").ISR; slices.Contains(isr, 3) {

@@ -42,7 +42,11 @@ func (c *cluster) series(ending string) (values []float64) {
 // total adds a series up over all nodes.
 func (c *cluster) total(ending string) (sum float64) {
 	c.t.Helper()
-	for _, value := range c.series(ending) {
+	values := c.series(ending)
+	if len(values) == 0 {
+		c.t.Fatalf("no node has a series that ends with %s", ending)
+	}
+	for _, value := range values {
 		sum += value
 	}
 	return sum

@@ -70,7 +70,7 @@ func TestHistory7AllNodesAreKilled(t *testing.T) {
 			t.Errorf("the partition is whole after %v", took)
 		}
 		expectSame(t, c.read("t", 0, 0), sent)
-		if joined := c.total("kafka_server_replicamanager_isrexpands_total"); joined != 0 {
+		if joined := c.total("isrexpands_total"); joined != 0 {
 			t.Errorf("%v replicas had left", joined)
 		}
 	})

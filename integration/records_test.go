@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -15,12 +16,17 @@ import (
 // that it finds.
 func (b *bubble) read(topic string, partition int32, from int64, options ...kgo.Opt) []*kgo.Record {
 	b.t.Helper()
-	ends := b.endOffsets(topic)
-	end, ok := ends.Lookup(topic, partition)
+	return b.readTo(topic, partition, from, b.endOf(topic, partition), options...)
+}
+
+// endOf is where a partition ends for consumers.
+func (b *bubble) endOf(topic string, partition int32) int64 {
+	b.t.Helper()
+	end, ok := b.endOffsets(topic).Lookup(topic, partition)
 	if !ok || end.Err != nil {
 		b.t.Fatalf("no end of %s-%d: %v", topic, partition, end.Err)
 	}
-	return b.readTo(topic, partition, from, end.Offset, options...)
+	return end.Offset
 }
 
 // endOffsets asks for the ends of a topic until every leader has answered: while brokers come and go, some partitions
@@ -30,10 +36,12 @@ func (b *bubble) endOffsets(topic string) kadm.ListedOffsets {
 	admin, ctx := b.admin(), b.context()
 	for {
 		ends, err := admin.ListEndOffsets(ctx, topic)
-		if err == nil {
+		elected := false // a moment ago, so that its followers have not fetched yet
+		ends.Each(func(end kadm.ListedOffset) { elected = elected || errors.Is(end.Err, kerr.OffsetNotAvailable) })
+		if err == nil && !elected {
 			return ends
 		}
-		if !errors.As(err, new(*kadm.ShardErrors)) || ctx.Err() != nil {
+		if err != nil && !errors.As(err, new(*kadm.ShardErrors)) || ctx.Err() != nil {
 			b.t.Fatalf("the ends of %s: %v", topic, err)
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -96,7 +96,7 @@ func (s *simulation) deleteTemporary() {
 // everything reads a partition from its start to its end, whatever is missing between.
 func (c *cluster) everything(topic string, partition int32, options ...kgo.Opt) (records []*kgo.Record) {
 	c.t.Helper()
-	end := c.offsetAt(topic, partition, latest)
+	end := c.endOf(topic, partition)
 	client := c.client(append([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}),
 		kgo.KeepControlRecords(), // they end a topic that ends with a transaction

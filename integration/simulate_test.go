@@ -29,6 +29,12 @@ func TestSimulate(t *testing.T) {
 			}, func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
+					if seed%4 == 2 { // a consumer reads from node 2, whoever leads
+						c.member(id + 1).settings = []string{
+							fmt.Sprint("broker.rack=", host(id+1)),
+							"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
+						}
+					}
 					c.start(id + 1)
 				}
 				c.ready()

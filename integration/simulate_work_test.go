@@ -69,7 +69,7 @@ func (s *simulation) writeHastily(random *rand.Rand) {
 
 // readHasty notes what consumers get of these records: that is committed, and stays.
 func (s *simulation) readHasty(*rand.Rand) {
-	client := s.client(kgo.ConsumeTopics(hastyTopic), impatient)
+	client := s.client(kgo.ConsumeTopics(hastyTopic), kgo.Rack(host(2)), impatient)
 	defer client.Close()
 	for !s.over.Load() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -41,8 +41,10 @@ func newMembership(b *base.Base) *membership {
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),
 		},
 		BalanceInterval: balanceInterval(&b.Config),
-		Minimum:         func(img *image.Image, topic *image.Topic) int32 { return topicConfig(b, img, topic).MinInsyncReplicas },
-		Recalled:        recalled,
+		Minimum: func(img *image.Image, topic *image.Topic) int32 {
+			return topicConfig(b, img, topic).MinInsyncReplicas
+		},
+		Recalled: recalled,
 		Unclean: func(img *image.Image, topic *image.Topic) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},
