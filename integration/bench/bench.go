@@ -71,9 +71,10 @@ type running struct {
 	// startNode starts a node of a cluster again, by its place in nodes.
 	startNode func(ctx context.Context, i int) (*launch.Broker, error)
 
-	kind   brokerKind
-	client *kgo.Client
-	admin  *kadm.Client
+	kind    brokerKind
+	started time.Time
+	client  *kgo.Client
+	admin   *kadm.Client
 }
 
 func (b *bench) say(format string, args ...any) {
@@ -211,7 +212,7 @@ func (b *bench) kafka(dir string) launch.Kafka {
 }
 
 func connect(kind brokerKind, nodes ...*launch.Broker) (*running, error) {
-	r := &running{Broker: nodes[0], nodes: nodes, kind: kind}
+	r := &running{Broker: nodes[0], nodes: nodes, kind: kind, started: time.Now()}
 	client, err := kgo.NewClient(kgo.SeedBrokers(r.addresses()...))
 	if err != nil {
 		killAll(nodes)

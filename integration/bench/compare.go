@@ -212,6 +212,16 @@ func (b *bench) block(ctx context.Context, c comparison) (report.Block, error) {
 // agree is how close three runs must be.
 const agree = 0.05
 
+// compileTime is how long a new cluster of Kafka is warmed at least.
+const compileTime = 5 * time.Minute
+
+// compiles tells whether this is a cluster of Kafka that needs more than so much warm-up. Its three compilers share
+// one processor and get on so slowly that runs agree long before it is fast. r may be nil.
+func (r *running) compiles(warmed time.Duration, effort effort) bool {
+	return r != nil && r.kind == apacheKafka && len(r.nodes) > 1 &&
+		(warmed < effort.warmUpTime || time.Since(r.started).Seconds() < compileTime.Seconds()*effort.scale)
+}
+
 // warmUp runs a side until three runs agree, or it has had enough, and finds out how many bytes make a run of the
 // wanted length. It tells how many bytes it took.
 func (b *bench) warmUp(ctx context.Context, s *side, c comparison) (total int64, steady bool, err error) {
@@ -238,6 +248,7 @@ func (b *bench) warmUp(ctx context.Context, s *side, c comparison) (total int64,
 		numbers = append(numbers, run.values[c.steady])
 		s.bytes = min(max(int64(rate*effort.runSeconds), 1<<20), effort.mostPerRun)
 		switch {
+		case s.broker.compiles(time.Since(began), effort):
 		case report.Steady(numbers, agree):
 			b.say("%s is warm after %.1f GB: %.4g %s", s.name(), float64(total)/1e9, run.values[c.steady], c.steady)
 			return total, true, nil

@@ -53,6 +53,7 @@ type options struct {
 
 // effort is how long a row is looked at.
 type effort struct {
+	name         string // "" for the default
 	blocks       int
 	runSeconds   float64 // that a run is made to take
 	mostPerRun   int64   // bytes
@@ -71,12 +72,14 @@ var thorough = effort{
 
 // brief has shorter runs, and less time for Kafka's compiler.
 var brief = effort{
+	name:   "brief",
 	blocks: 3, runSeconds: 2, mostPerRun: 1e9, warmUpBytes: 6e9, warmUpTime: time.Minute, openSeconds: 4,
 	startRepeats: 2, scale: 1,
 }
 
 // quick tells whether rows run, and nothing of how fast.
 var quick = effort{
+	name:   "quick",
 	blocks: 1, runSeconds: 0.5, mostPerRun: 2e8, warmUpBytes: 1e9, warmUpTime: 5 * time.Second, openSeconds: 2,
 	startRepeats: 1, scale: 0.05,
 }
@@ -166,7 +169,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		if ctx.Err() != nil {
 			return ctx.Err() // what has been measured is written
 		}
-		result.Commit = commit
+		result.Commit, result.Kernel, result.Effort = commit, file.Machine.Kernel, o.effort.name
 		file.Results[row.Name] = result
 		if err := errors.Join(file.Save(o.results), file.WritePage(o.page, rows)); err != nil {
 			return err

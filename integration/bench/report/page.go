@@ -101,6 +101,12 @@ func note(row Row, result Result) string {
 		text += " ÷ " + row.Base
 	}
 	text += fmt.Sprintf("; %s, %s, %d blocks, %.0f s", result.Taken, result.Commit, len(result.Blocks), result.Seconds)
+	if result.Kernel != "" {
+		text += ", Linux " + result.Kernel
+	}
+	if result.Effort != "" {
+		text += ", `EFFORT=" + result.Effort + "`"
+	}
 	if result.WarmUp > 0 {
 		text += fmt.Sprintf(", after %s GB", number(result.WarmUp))
 	}

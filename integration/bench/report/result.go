@@ -31,8 +31,11 @@ type Block struct {
 
 // Result is what a row's last run gave.
 type Result struct {
-	Taken   string  `json:"taken"`  // the day
-	Commit  string  `json:"commit"` // of firn
+	Taken  string `json:"taken"`  // the day
+	Commit string `json:"commit"` // of firn
+	// Kernel is that of the machine at the time, and Effort the one that was asked for, if it was not the default.
+	Kernel  string  `json:"kernel,omitempty"`
+	Effort  string  `json:"effort,omitempty"`
 	Seconds float64 `json:"seconds"`
 	Blocks  []Block `json:"blocks,omitempty"`
 	// Default are runs of firn with its own flush policy, where the row sets another.
