@@ -168,3 +168,18 @@ func TestAWishOutlivesTheController(t *testing.T) {
 		}
 	})
 }
+
+// The leader dies as soon as it has answered that records are deleted. Its successor does not bring them back.
+func TestDeletedRecordsStayDeletedUnderTheNextLeader(t *testing.T) {
+	inPair(t, "1", func(c *cluster) {
+		c.batches("t", 0, 0, 100)
+		var below kadm.Offsets
+		below.AddOffset("t", 0, 50, -1)
+		must(t, try(c.admin().DeleteRecords(c.context(), below)).orFail(t).Error())
+		c.crash(loseNothing, 2)
+		c.awaitISR("t", 3)
+		if start := c.offsetAt("t", 0, earliest); start != 50 {
+			t.Errorf("the log begins at %d", start)
+		}
+	})
+}

@@ -31,12 +31,15 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 			written.add(p, target)
 		}
 	}
+	timeout := max(time.Duration(request.TimeoutMillis)*time.Millisecond, minTimeout)
 	reply := later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
-		return h.deleteAll(ctx, request, &written)
+		resp := h.deleteAll(ctx, request, &written)
+		h.awaitDeletions(ctx, resp, timeout)
+		return resp
 	})
-	reply.Wait = written.await(h.options.Replicas, max(time.Duration(request.TimeoutMillis)*time.Millisecond, minTimeout))
+	reply.Wait = written.await(h.options.Replicas, timeout)
 	return reply
 }
 
@@ -70,4 +73,24 @@ func (h *Handlers) deleteAll(ctx context.Context, request *kmsg.DeleteRecordsReq
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp
+}
+
+// awaitDeletions waits for the followers, which hear of all deletions with their next fetch.
+func (h *Handlers) awaitDeletions(ctx context.Context, resp *kmsg.DeleteRecordsResponse, timeout time.Duration) {
+	for i := range resp.Topics {
+		topic := &resp.Topics[i]
+		for j := range topic.Partitions {
+			answer := &topic.Partitions[j]
+			if answer.ErrorCode != 0 {
+				continue
+			}
+			p, err := h.partition(topic.Topic, answer.Partition)
+			if err == nil {
+				err = p.AwaitDeletion(ctx, answer.LowWatermark, timeout)
+			}
+			if err != nil {
+				answer.ErrorCode, answer.LowWatermark = int16(kafka.CodeOf(err)), -1
+			}
+		}
+	}
 }

@@ -223,9 +223,6 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 		if err := wanted.Partition.noteFetch(f.params.Follower, wanted); err != nil {
 			return failed(err), nil
 		}
-		if f.manager.options.ReadByRack {
-			wanted.Partition.noteStart(f.params.Follower.ID, wanted.LogStartOffset)
-		}
 	}
 	if f.params.Rack != "" && f.params.Follower == nil && wanted.Err == nil {
 		return f.manager.readByRack(wanted, &f.params, maxBytes, atLeastOne)

@@ -18,7 +18,7 @@ type followers struct {
 	// never reaches the log after the leadership is over.
 	mu     sync.Mutex
 	ledger *insync.Ledger
-	starts map[kafka.BrokerID]int64 // of their logs, where consumers are sent to them
+	starts map[kafka.BrokerID]int64 // of their logs
 	over   bool
 }
 
@@ -166,12 +166,16 @@ func (p *Partition) noteFetch(from *Follower, f *FetchPartition) error {
 			return nil
 		}
 	}
-	known := false
+	known, begins := false, false
 	p.followerCleaned(from.ID, state.epoch, f.Cleaned)
 	if state.followers != nil {
 		p.commit(state.followers.tell(log, func(ledger *insync.Ledger, now time.Time) {
 			known = ledger.Fetched(from.ID, from.Epoch, f.Offset, now)
+			begins = known && state.followers.noteStart(from.ID, f.LogStartOffset)
 		}))
+	}
+	if begins {
+		p.manager.waiters.Check(p)
 	}
 	if !known {
 		return fmt.Errorf("broker %d has no replica of %s that this one knows of: %w",

@@ -96,23 +96,6 @@ func isNear(img *image.Image, id kafka.BrokerID, params *FetchParams) bool {
 		slices.ContainsFunc(broker.Listeners, func(e image.Endpoint) bool { return e.Name == params.Listener })
 }
 
-// noteStart keeps where the log of a follower begins: after the leader's, if it has led and removed more.
-func (p *Partition) noteStart(follower kafka.BrokerID, start int64) {
-	f := p.state.Load().followers
-	if f == nil {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if start == f.starts[follower] || !f.ledger.Has(follower) {
-		return
-	}
-	if f.starts == nil {
-		f.starts = map[kafka.BrokerID]int64{}
-	}
-	f.starts[follower] = start
-}
-
 // readAsFollower gives a consumer what is known here to be committed. Whether an offset is out of range is for the
 // leader to say, since the consumer gives up its position then.
 func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPartition, params *FetchParams,

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// noteStart keeps where the log of a follower begins, and tells whether that is new. It needs mu.
+func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
+	if start == f.starts[follower] {
+		return false
+	}
+	if f.starts == nil {
+		f.starts = map[kafka.BrokerID]int64{}
+	}
+	f.starts[follower] = start
+	return true
+}
+
+// AwaitDeletion waits until no replica in sync has records below an offset: the next leader would bring them back. The
+// start of a tiered log needs no wait, as it stands in the metadata.
+func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
+	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
+		return nil
+	}
+	wait := &deletion{partition: p, offset: offset, done: make(chan error, 1)}
+	p.manager.waiters.Watch(wait, timeout, p)
+	select {
+	case err := <-wait.done:
+		return err
+	case <-ctx.Done():
+		return wait.late()
+	}
+}
+
+// deletion is the wait of AwaitDeletion.
+type deletion struct {
+	partition *Partition
+	offset    int64
+	done      chan error // has room for the outcome
+}
+
+// TryComplete implements purgatory.Operation.
+func (d *deletion) TryComplete() bool {
+	_, state, err := d.partition.leading(kafka.NoLeaderEpoch)
+	if err == nil && d.pending(state) {
+		return false
+	}
+	d.done <- err
+	return true
+}
+
+func (d *deletion) pending(state *leadership) bool {
+	spec, found := d.partition.manager.newest().PartitionByID(d.partition.id)
+	if !found || state.followers == nil {
+		return false
+	}
+	state.followers.mu.Lock()
+	defer state.followers.mu.Unlock()
+	return slices.ContainsFunc(spec.ISR, func(id kafka.BrokerID) bool {
+		return id != state.leader && state.followers.starts[id] < d.offset
+	})
+}
+
+// Expire implements purgatory.Operation.
+func (d *deletion) Expire() { d.done <- d.late() }
+
+func (d *deletion) late() error {
+	return fmt.Errorf("a follower of %s still has records below %d: %w", d.partition.topicPartition, d.offset,
+		kafka.RequestTimedOut)
+}
