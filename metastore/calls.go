@@ -78,12 +78,7 @@ func (s *Store) callLeader(ctx context.Context, kind byte, request []byte) (uint
 	if address == "" {
 		return 0, applied{err: ErrNotLeader}
 	}
-	ctx, stop := s.whileLeads(ctx, leader, address)
-	defer stop()
 	_, answer, err := s.peers.Call(ctx, address, kafka.UUID{}, kind, request)
-	if err != nil && !errors.Is(err, peer.ErrNotSent) && errors.Is(context.Cause(ctx), errSucceeded) {
-		err = errSucceeded // callers take a context that was cancelled for their own
-	}
 	if err == nil {
 		var index uint64
 		var outcome applied
