@@ -183,3 +183,23 @@ func TestDeletedRecordsStayDeletedUnderTheNextLeader(t *testing.T) {
 		}
 	})
 }
+
+// A decision of the controller waits for its own disk for longer than a session. The brokers that have reported meanwhile
+// keep their partitions.
+func TestAControllerWithASlowDiskFencesNobody(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.logSyncs = time.Millisecond
+		c.begin(1, 2, 3)
+		c.createOn([]int{1, 3}, "flushed", nil)
+		c.createOn([]int{2}, "t", nil)
+		c.batches("flushed", 0, 0, 20)
+		before := c.leaderEpoch("t", 0)
+		c.slow(1, 20*time.Second)
+		c.stop(3)
+		c.slow(1, 0)
+		c.sleep(time.Minute)
+		if after := c.leaderEpoch("t", 0); after != before {
+			t.Errorf("the leader epoch has gone from %d to %d", before, after)
+		}
+	})
+}

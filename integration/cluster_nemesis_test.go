@@ -99,7 +99,10 @@ func (c *cluster) oneOf(id int, faults []fault) fault {
 	return next
 }
 
-const allLosePower = "and all others lose power"
+const (
+	allLosePower = "and all others lose power"
+	badLine      = "has a bad line"
+)
 
 // nodeFaults are what may happen to a node and to its lines.
 func (c *cluster) nodeFaults(id int, pause func()) []fault {
@@ -128,7 +131,7 @@ func (c *cluster) nodeFaults(id int, pause func()) []fault {
 func (c *cluster) nuisances(id int, pause func()) []fault {
 	return []fault{
 		{"has nothing happen to it", pause},
-		{"has a bad line", func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
+		{badLine, func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
 		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
 		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
 	}

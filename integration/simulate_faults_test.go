@@ -22,7 +22,11 @@ func (s *simulation) strike() {
 	}
 	other := 1 + s.random.IntN(len(s.members))
 	besides := s.nuisances(other, grave.do)
-	if !strings.Contains(grave.name, "its disk") { // a node on empty disks has to see the bucket before it joins
+	if strings.Contains(grave.name, "its disk") {
+		// A node on empty disks has to see the bucket before it joins. And a bad line may leave the lost replica the only one
+		// in sync, so that an operator has to decide.
+		besides = slices.DeleteFunc(besides, func(f fault) bool { return f.name == badLine })
+	} else {
 		besides = append(besides, s.bucketFaults(grave.do)...)
 	}
 	beside := besides[s.random.IntN(len(besides))]

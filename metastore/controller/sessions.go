@@ -42,7 +42,7 @@ func NewSessions(
 }
 
 // Hear notes a sign of life.
-func (s *Sessions) Hear(id kafka.BrokerID, now int64) { s.heard[id] = now }
+func (s *Sessions) Hear(id kafka.BrokerID, now int64) { s.heard[id] = max(s.heard[id], now) }
 
 // Follows notes that a broker has carried out all commands up to an index.
 func (s *Sessions) Follows(id kafka.BrokerID, index uint64) {

@@ -65,6 +65,9 @@ type Registrar struct {
 	mu          sync.Mutex     // guards the fields below
 	leader      kafka.BrokerID // of the quorum
 	predecessor kafka.BrokerID // who led before
+	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for this node's own logs,
+	// and its slow disk must not look like the silence of all others.
+	arrived map[kafka.BrokerID]int64
 }
 
 // request is a question of a broker.
@@ -84,7 +87,7 @@ func NewRegistrar(options RegistrarOptions) *Registrar {
 	return &Registrar{
 		options: options, begun: time.Now(), requests: make(chan request), wake: make(chan struct{}, 1),
 		look:   make(chan struct{}, 1),
-		leader: kafka.NoBroker, predecessor: kafka.NoBroker,
+		leader: kafka.NoBroker, predecessor: kafka.NoBroker, arrived: map[kafka.BrokerID]int64{},
 	}
 }
 
@@ -211,7 +214,7 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	if img.FeatureLevel(Feature) == 0 {
 		return nil
 	}
-	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
+	r.updateSessions()
 	if expired := r.sessions.Expired(img, r.now()); len(expired) > 0 {
 		broker, _ := img.Broker(expired[0]) // what follows from the next one is decided with this one gone
 		r.options.Logger.Warn("a broker is silent and leads nothing until it is back", "broker", broker.ID)
@@ -221,6 +224,17 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		return due
 	}
 	return r.balance(img)
+}
+
+// updateSessions tells the sessions what has happened while the registrar was busy.
+func (r *Registrar) updateSessions() {
+	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, at := range r.arrived {
+		r.sessions.Hear(id, at)
+	}
+	clear(r.arrived)
 }
 
 // settle looks at every partition if one may need another leader. What is decided is looked at again once it is
@@ -272,7 +286,7 @@ func (r *Registrar) decide(ctx context.Context, asked request) (any, error) {
 	if img.Controller != r.options.NodeID || r.sessions == nil {
 		return nil, fmt.Errorf("node %d does not lead the metadata quorum: %w", r.options.NodeID, kafka.NotController)
 	}
-	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
+	r.updateSessions()
 	cmd, err := asked.decide(img)
 	if err != nil {
 		return nil, err
@@ -322,6 +336,11 @@ func (r *Registrar) Register(ctx context.Context, registration controller.Regist
 // Beat takes in a heartbeat. When it returns, the broker's state is what the heartbeat asks for. A broker that is about
 // to stop hears REQUEST_TIMED_OUT until the others have taken over from it.
 func (r *Registrar) Beat(ctx context.Context, heartbeat controller.Heartbeat) error {
+	if broker, known := r.options.Metadata.Image().Broker(heartbeat.ID); known && broker.Epoch == heartbeat.Epoch {
+		r.mu.Lock()
+		r.arrived[heartbeat.ID] = r.now()
+		r.mu.Unlock()
+	}
 	_, err := r.ask(ctx, heartbeat.ID, func(img *image.Image) (command.Command, error) {
 		return controller.Beat(img, r.sessions, heartbeat)
 	})

@@ -18,7 +18,8 @@ import (
 // A controller that has too much to do is asked again: a broker that starts meanwhile must not give up.
 func TestAControllerThatIsBusyIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		busy := NewRegistrar(RegistrarOptions{Logger: slog.New(slog.DiscardHandler), NodeID: 1}) // nobody runs it
+		// Nobody runs it.
+		busy := NewRegistrar(RegistrarOptions{Logger: slog.New(slog.DiscardHandler), NodeID: 1, Metadata: empty{}})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := busy.Beat(ctx, controller.Heartbeat{ID: 2}); !errors.Is(err, kafka.RequestTimedOut) || !passes(err) {
@@ -26,6 +27,11 @@ func TestAControllerThatIsBusyIsAskedAgain(t *testing.T) {
 		}
 	})
 }
+
+// empty is metadata that is only looked at.
+type empty struct{ Metadata }
+
+func (empty) Image() *image.Image { return image.Empty() }
 
 // busyController admits a broker at once, and takes its time for a heartbeat.
 type busyController struct {
