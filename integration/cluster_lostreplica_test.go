@@ -52,3 +52,21 @@ func TestATopicIsDeletedWhileABrokerIsDown(t *testing.T) {
 		}
 	})
 }
+
+// The logs on a new disk are made side by side: until they are there, the broker follows no other change of the cluster.
+func TestTheReplicasOfALostDiskBeginTogether(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		const partitions, sync = 16, 200 * time.Millisecond
+		c.begin(1, 2, 3)
+		c.createReplicated("t", partitions)
+		c.stop(3)
+		c.wipe(3)
+		c.logSyncs = sync
+		c.begin(3)
+		begun := time.Now()
+		c.inSync("t")
+		if took := time.Since(begun); took >= partitions*sync {
+			t.Errorf("%d empty replicas are in sync after %v", partitions, took)
+		}
+	})
+}

@@ -68,25 +68,30 @@ func (m *Manager) applyConfigs(next *image.Image, resource image.ConfigResource)
 	m.applyTopics(next, next.Topics())
 }
 
-// applyChange takes over another leader, epoch, ISR or tier state of one partition, or opens it when it is new.
-func (m *Manager) applyChange(next *image.Image, id kafka.TopicIDPartition) {
-	topic, ok := next.TopicByID(id.ID)
-	if !ok {
-		return
-	}
-	m.mu.RLock()
-	p := m.byID[id]
-	m.mu.RUnlock()
-	if p == nil || p.moved(topic.Partitions[id.Partition]) {
-		if !m.has(topic.Partitions[id.Partition]) {
-			return
+// applyChanges takes over other leaders, epochs, ISRs or tier states of partitions. Those that are new here are opened
+// last, and side by side: after the loss of a disk these are all.
+func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartition) {
+	var fresh []opening
+	prepared := map[kafka.TopicIDPartition]bool{} // a delta may name a partition twice
+	for _, id := range changed {
+		topic, ok := next.TopicByID(id.ID)
+		if !ok || prepared[id] {
+			continue
 		}
-		if fresh, isNew := m.applyPartition(topic, id.Partition, m.resolve(next, topic)); isNew {
-			m.open([]opening{fresh})
+		m.mu.RLock()
+		p := m.byID[id]
+		m.mu.RUnlock()
+		switch spec := topic.Partitions[id.Partition]; {
+		case p != nil && !p.moved(spec):
+			p.apply(spec, p.config.Load())
+		case m.has(spec):
+			one, _ := m.applyPartition(topic, id.Partition, m.resolve(next, topic))
+			fresh, prepared[id] = append(fresh, one), true
 		}
-		return
 	}
-	p.apply(topic.Partitions[id.Partition], p.config.Load())
+	if len(fresh) > 0 {
+		m.open(fresh)
+	}
 }
 
 // applyPartition brings one partition to what the image says, or prepares a new one for open.

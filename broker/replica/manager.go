@@ -225,12 +225,8 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	for _, resource := range delta.ConfigsChanged {
 		m.applyConfigs(next, resource)
 	}
-	for _, id := range delta.PartitionsChanged {
-		m.applyChange(next, id)
-	}
-	for _, id := range delta.TierChanged {
-		m.applyChange(next, id)
-	}
+	m.applyChanges(next, delta.PartitionsChanged)
+	m.applyChanges(next, delta.TierChanged)
 	if len(delta.BrokersChanged) > 0 {
 		m.learnBrokers(next)
 	}
