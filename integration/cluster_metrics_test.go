@@ -127,8 +127,10 @@ func TestWhatThreeReplicasHaveIsCountedOnce(t *testing.T) {
 			"replicationbytesin_total": 2 * in, "replicationbytesout_total": 2 * in,
 			`remotelogsizebytes{topic="t"}`: float64(tier.Bytes), `remotecopyrequests_total{topic="t"}`: float64(tier.Segments),
 			`partition_current_offset{partition="0",topic="t"}`: 600, `topic_partitions{topic="t"}`: 1,
-			`totaltimems_count{request="FetchConsumer"}`: 0,
 		})
+		if counts := c.series(`totaltimems_count{request="FetchConsumer"}`); len(counts) > 0 {
+			t.Errorf("followers count as consumers: %v", counts)
+		}
 		copies := c.total(`totaltimems_count{request="FetchFollower"}`)
 		if all := c.total(`totaltimems_count{request="Fetch"}`); copies == 0 || all < copies {
 			t.Errorf("%v of %v fetches are those of followers", copies, all)

@@ -75,7 +75,10 @@ func FollowLost(img *image.Image, name string) []command.PartitionChange {
 	}
 	var wanted []kafka.TopicIDPartition
 	for i, p := range topic.Partitions {
-		if p.Leader == kafka.NoBroker && !slices.ContainsFunc(union(p.ISR, p.Eligible, p.Witnesses), func(id kafka.BrokerID) bool {
+		if p.Leader != kafka.NoBroker {
+			continue
+		}
+		if !slices.ContainsFunc(union(p.ISR, p.Eligible, p.Witnesses), func(id kafka.BrokerID) bool {
 			broker, alive := img.Alive(id)
 			return !alive || broker.Serves(p.Directory(id))
 		}) {
