@@ -2,6 +2,7 @@ package sampler
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -11,11 +12,15 @@ func Watch(ctx context.Context, every time.Duration, pids ...int) (mostResident 
 	ticks := time.NewTicker(every)
 	defer ticks.Stop()
 	for {
-		process, err := Of(pids...)
-		if err != nil {
-			return mostResident
+		var resident int64
+		for _, pid := range pids { // Of would read hundreds of threads, on the processor of the client
+			status, err := numbersOf(fmt.Sprintf("/proc/%d/status", pid))
+			if err != nil {
+				return mostResident
+			}
+			resident += status["VmRSS"] << 10
 		}
-		mostResident = max(mostResident, process.Resident)
+		mostResident = max(mostResident, resident)
 		select {
 		case <-ticks.C:
 		case <-ctx.Done():
