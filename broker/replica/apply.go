@@ -156,8 +156,9 @@ func (m *Manager) makeLogs(fresh []opening) []storage.CreatedLog {
 // open finds or creates the logs of new partitions and puts them into service. A log that cannot be had makes its
 // partition answer a storage error; it is never created anew elsewhere, as that would silently begin an empty history.
 func (m *Manager) open(fresh []opening) {
-	for i, created := range m.makeLogs(fresh) {
-		one := &fresh[i] //nolint:gosec // one result for each log, in their order
+	logs := m.makeLogs(fresh)
+	for i := range fresh {
+		one, created := &fresh[i], logs[i]
 		p := one.partition
 		if created.Err != nil {
 			p.fault = fmt.Errorf("%s is not served: %w", p.topicPartition, created.Err)
