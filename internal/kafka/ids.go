@@ -26,11 +26,16 @@ type UUID [16]byte
 // TopicID names one incarnation of a topic (KIP-516): a topic created again under the same name has another one.
 type TopicID = UUID
 
-// NewUUID draws a random id that nothing else has.
+// NewUUID draws a random id that nothing else has. Its text does not begin with a dash: Kafka's tools would take it for
+// an option.
 func NewUUID() UUID {
-	var id UUID
-	_, _ = rand.Read(id[:]) // never fails: crypto/rand ends the process instead
-	return id
+	for {
+		var id UUID
+		_, _ = rand.Read(id[:]) // never fails: crypto/rand ends the process instead
+		if id.String()[0] != '-' {
+			return id
+		}
+	}
 }
 
 // ParseUUID reads Kafka's 22-character form.

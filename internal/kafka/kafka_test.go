@@ -33,6 +33,14 @@ func TestNewIDsDiffer(t *testing.T) {
 	}
 }
 
+func TestNewIDsDoNotLookLikeOptions(t *testing.T) {
+	for range 2000 { // one of 64 would
+		if text := NewUUID().String(); text[0] == '-' {
+			t.Fatalf("drawn: %s", text)
+		}
+	}
+}
+
 func TestPartitionsAreNamedAsTheirFolders(t *testing.T) {
 	if got := (TopicPartition{Topic: "a-b", Partition: 12}).String(); got != "a-b-12" {
 		t.Errorf("printed %s", got)
