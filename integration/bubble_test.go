@@ -62,6 +62,7 @@ func (b *bubble) options(options ...kgo.Opt) []kgo.Opt {
 		kgo.WithDecompressor(decompressor{kgo.DefaultDecompressor()}),
 		kgo.WithLogger(kgo.BasicLogger(b.t.Output(), kgo.LogLevelInfo, nil)),
 		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.AlwaysRetryEOF(), // else it takes a broker that is killed before its first answer for one that wants SASL
 	}, options...)
 }
 

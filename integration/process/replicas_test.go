@@ -80,6 +80,7 @@ func startWork(t *testing.T, cluster *Cluster) *work {
 	options := []kgo.Opt{ // of clients that soon give up on a leader that is cut off
 		kgo.SeedBrokers(cluster.Addresses()...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(time.Second),
 		kgo.ProduceRequestTimeout(time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
+		kgo.AlwaysRetryEOF(), // a broker may be killed before its first answer
 	}
 	node := cluster.Nodes[0]
 	w := &work{t: t, cluster: cluster, client: node.Client(options...), topics: []string{"plain", "packed", "compacted", paidTopic}}
