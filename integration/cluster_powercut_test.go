@@ -177,3 +177,18 @@ func endLater(how kgo.TransactionEndTry) func(*cluster, *kgo.Client) {
 		c.sleep(100 * time.Millisecond)
 	}
 }
+
+// The controller loses power and leads again. Brokers without a controller listener have opened connections for it, which
+// it has forgotten without a word. They open others, and hear what it decides.
+func TestBrokersHearFromAControllerThatHasLostPower(t *testing.T) {
+	inPair(t, "1", func(c *cluster) {
+		c.sleep(time.Second)
+		c.crash(loseSome, 1)
+		c.begin(1)
+		c.create(1, "later")
+		c.sleep(15 * time.Second)
+		if !c.has(2, "later") {
+			t.Error("broker 2 does not know the topic")
+		}
+	})
+}

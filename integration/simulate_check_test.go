@@ -46,21 +46,31 @@ func (s *simulation) check() {
 	s.agree()
 }
 
-// copied waits until each partition that has several replicas has all of them in sync.
+// copied waits until each partition that has several replicas has all of them in sync. Every broker has to say so: the
+// metadata of one may be old.
 func (c *cluster) copied() {
 	c.t.Helper()
-	admin := c.admin()
-	defer admin.Close()
 	c.within(time.Minute, "all replicas are in sync", func() bool {
-		ctx, cancel := patient()
-		defer cancel()
-		topics, err := admin.ListTopicsWithInternal(ctx)
-		whole := err == nil
-		topics.EachPartition(func(p kadm.PartitionDetail) {
-			whole = whole && (len(p.Replicas) == 1 || p.Leader >= 0 && len(p.ISR) == len(p.Replicas))
-		})
-		return whole
+		for _, id := range c.running() {
+			if c.members[id].run.node.Addr() != "" && !c.copiedBy(id) {
+				return false
+			}
+		}
+		return true
 	})
+}
+
+func (c *cluster) copiedBy(id int) bool {
+	admin := kadm.NewClient(c.clientOf(id))
+	defer admin.Close()
+	ctx, cancel := patient()
+	defer cancel()
+	topics, err := admin.ListTopicsWithInternal(ctx)
+	whole := err == nil
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		whole = whole && (len(p.Replicas) == 1 || p.Leader >= 0 && len(p.ISR) == len(p.Replicas))
+	})
+	return whole
 }
 
 // deleteTemporary deletes what makeTopics has left, and waits until no disk has any of it.

@@ -2,8 +2,10 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -18,6 +20,9 @@ const (
 	maxHeldOffers = 8
 	// offerRetry is the pause after an offer that was refused or broke off.
 	offerRetry = time.Second
+	// offerLife is how long an unused connection is kept: nothing else shows that the voter has lost power since. It is
+	// shorter than a broker's session.
+	offerLife = 5 * time.Second
 	// taken is the byte that the voter sends when it begins to use an offered connection.
 	taken byte = 1
 )
@@ -135,18 +140,21 @@ func (n *Node) Offer(ctx context.Context, address string) {
 	slots.Wait()
 }
 
-// offer opens one connection and waits until it is used; raft has it then.
-func (n *Node) offer(ctx context.Context, address string) (used bool) {
+// offer opens one connection and waits until it is used; raft has it then. It tells whether the next is due now.
+func (n *Node) offer(ctx context.Context, address string) (again bool) {
 	conn, _, err := n.dial(ctx, address, preamble{purpose: purposeOffer, from: n.options.Self()})
 	if err != nil || !n.keep(conn) {
 		return false
 	}
 	stop := context.AfterFunc(ctx, func() { n.drop(conn) })
 	first := make([]byte, 1)
-	_, err = conn.Read(first)
+	_ = conn.SetReadDeadline(time.Now().Add(offerLife))
+	if _, err = conn.Read(first); err == nil {
+		err = conn.SetReadDeadline(time.Time{})
+	}
 	if !stop() || err != nil || first[0] != taken || !n.raft.deliver(conn) {
 		n.drop(conn)
-		return false
+		return errors.Is(err, os.ErrDeadlineExceeded)
 	}
 	return true
 }
