@@ -10,66 +10,95 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/integration/bench/replay"
+	"github.com/firnlog/firn/integration/launch"
 )
 
 // assistCommand is the argument by which this program, started once more, does what a row needs besides its brokers
-// and what it measures, on the client's processor: what is timed must not wait for it in a scheduler of Go's.
+// and what it measures: what is timed must not wait for it in a scheduler of Go's.
 const assistCommand = "assist"
 
-// assistance is what it is told as JSON: one of the two.
+// assistance is what it is told as JSON, and does until its input ends. It answers each further line with its progress.
 type assistance struct {
 	SlowStore string        // address of the store to stand before; it says at which address it does
-	Fetch     *replay.Fetch // to be done until its input ends
+	Echo      bool          // be an echo server, and say at which address
+	Fetch     *replay.Fetch // its progress is in bytes
+	Uncached  string        // with Fetch: the log directory, if what is read is to come from the disk each time
+	Burn      float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds of that
 }
 
 // assistant is such a process.
 type assistant struct {
+	bench    *bench
 	cmd      *exec.Cmd
 	input    io.WriteCloser
+	output   *bufio.Reader
 	says     string // its first line, without the end
 	messages bytes.Buffer
 }
 
-// assist starts one, and returns when it says that it is at work. The context's end kills it. Aside it has the lowest
-// priority: what is timed does not wait for it in the system's scheduler either.
-func assist(ctx context.Context, aside bool, work assistance) (*assistant, error) {
+// aside is the client's processor, whenever the client does not want it.
+func aside() launch.Place { return launch.Place{CPU: launch.AnyCPU, Idle: true} }
+
+// assist starts one, and returns when it says that it is at work. The context's end kills it.
+func (b *bench) assist(ctx context.Context, place launch.Place, work assistance) (*assistant, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	args := []string{program, assistCommand}
-	if aside {
-		args = append([]string{"nice", "-n", "19"}, args...)
-	}
-	a := &assistant{cmd: exec.CommandContext(ctx, args[0], args[1:]...)}
+	args := place.Command(program, assistCommand)
+	a := &assistant{bench: b, cmd: exec.CommandContext(ctx, args[0], args[1:]...)}
 	a.cmd.Stderr = &a.messages
 	output, err := a.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
+	a.output = bufio.NewReader(output)
 	if a.input, err = a.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
 	if err := a.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start what goes on beside: %w", err)
 	}
-	err = json.NewEncoder(a.input).Encode(work)
-	if err == nil {
-		a.says, err = bufio.NewReader(output).ReadString('\n')
+	b.beside = append(b.beside, a.cmd.Process.Pid)
+	if a.says, err = a.ask(work); err != nil {
+		return nil, errors.Join(err, a.stop())
 	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("what goes on beside says nothing: %w", err), a.stop())
-	}
-	a.says = a.says[:len(a.says)-1]
 	return a, nil
 }
 
-// stop ends it and waits for that.
+func (a *assistant) ask(question any) (answer string, err error) {
+	if err = json.NewEncoder(a.input).Encode(question); err == nil {
+		answer, err = a.output.ReadString('\n')
+	}
+	if err != nil {
+		return "", fmt.Errorf("what goes on beside says nothing: %w", err)
+	}
+	return strings.TrimSpace(answer), nil
+}
+
+func (a *assistant) progress() (int64, error) {
+	answer, err := a.ask(nil)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(answer, 10, 64)
+}
+
+// stop ends it and waits for that, unless it is nil or has been stopped.
 func (a *assistant) stop() error {
+	if a == nil || a.cmd.ProcessState != nil {
+		return nil
+	}
+	a.bench.beside = slices.DeleteFunc(a.bench.beside, func(pid int) bool { return pid == a.cmd.Process.Pid })
 	_ = a.input.Close() // it may have ended
 	if err := a.cmd.Wait(); err != nil {
 		return fmt.Errorf("what goes on beside: %w: %s", err, a.messages.String())
@@ -79,41 +108,45 @@ func (a *assistant) stop() error {
 
 // runAssistant is the other side of assist.
 func runAssistant(ctx context.Context, input io.Reader, output io.Writer) error {
-	reader := bufio.NewReader(input)
-	line, err := reader.ReadBytes('\n')
-	if err != nil {
-		return err
-	}
+	questions := json.NewDecoder(input)
 	var work assistance
-	if err := json.Unmarshal(line, &work); err != nil {
+	if err := questions.Decode(&work); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() {
-		_, _ = reader.WriteTo(io.Discard) // ends with the input, or with the process
+	var progress atomic.Int64
+	go func() { // ends with the input, or with the process
+		for questions.Decode(new(any)) == nil {
+			fmt.Fprintln(output, progress.Load())
+		}
 		cancel()
 	}()
-	if work.Fetch != nil {
+	switch {
+	case work.Fetch != nil:
+		work.Fetch.Progress = &progress
+		if work.Uncached != "" {
+			work.Fetch.AtEnd = func(partition int) error { return evict(work.Uncached, work.Fetch.Topic, partition) }
+		}
 		fmt.Fprintln(output, "reading")
 		_, err := work.Fetch.Run(ctx)
 		return err
+	case work.Echo:
+		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(output, listener.Addr())
+		return replay.Echo(ctx, listener)
+	case work.SlowStore != "":
+		store, err := newSlowStore(ctx, work.SlowStore)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(output, store.address)
+		<-ctx.Done()
+		return store.close()
 	}
-	store, err := newSlowStore(ctx, work.SlowStore)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(output, store.address)
-	<-ctx.Done()
-	return store.close()
-}
-
-// fetchBeside reads until the context ends.
-func fetchBeside(ctx context.Context, fetch replay.Fetch) error {
-	reading, err := assist(context.WithoutCancel(ctx), true, assistance{Fetch: &fetch})
-	if err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return reading.stop()
+	fmt.Fprintln(output, "burning")
+	return burn(ctx, work.Burn, &progress)
 }

@@ -38,6 +38,12 @@ type bench struct {
 	clusterSettings []string
 	// foreign is what others used of the machine during each measurement of the row.
 	foreign []float64
+	// subjectOnly says that the row's own base is not needed: the earlier firn takes its place.
+	subjectOnly bool
+	// env is added to the environment of each firn that the row starts.
+	env []string
+	// histories are kept from row to row, by the firn that has written them.
+	histories map[string]*history
 }
 
 // brokerKind names a broker that rows share.
@@ -73,6 +79,7 @@ type running struct {
 
 	kind    brokerKind
 	started time.Time
+	warmed  time.Duration // by all rows
 	client  *kgo.Client
 	admin   *kadm.Client
 }
@@ -100,8 +107,9 @@ func (b *bench) row(ctx context.Context, e entry) report.Result {
 // measure runs a row. Where an earlier firn takes part, a row that is not about Kafka runs with either of them, one
 // after the other, and shows their figures beside each other.
 func (b *bench) measure(ctx context.Context, e entry) report.Result {
+	b.subjectOnly = b.options.earlier != "" && e.Base != "Kafka"
 	result := b.row(ctx, e)
-	if b.options.earlier == "" || e.Base == "Kafka" {
+	if !b.subjectOnly {
 		return result
 	}
 	b.stopAll()
@@ -143,7 +151,15 @@ func (b *bench) folder(name string) (string, error) {
 
 // broker is one that is shared between rows; it is started when it is first asked for.
 func (b *bench) broker(ctx context.Context, kind brokerKind) (*running, error) {
-	return b.shared(kind, func(dir string) (*running, error) { return b.start(ctx, kind, dir) })
+	if kind == apacheKafka { // a second one for the steady rows would have to be warmed again
+		return b.brokerWith(ctx, kind, kind, retainOften, "log.initial.task.delay.ms=1000")
+	}
+	return b.brokerWith(ctx, kind, kind)
+}
+
+// brokerWith is one with settings, shared under a name.
+func (b *bench) brokerWith(ctx context.Context, name, kind brokerKind, settings ...string) (*running, error) {
+	return b.shared(name, func(dir string) (*running, error) { return b.start(ctx, kind, dir, settings...) })
 }
 
 // shared finds what runs under a name, or starts it in a new folder.
@@ -199,6 +215,7 @@ func (b *bench) firn(kind brokerKind, dir string, settings []string) launch.Firn
 	}
 	return launch.Firn{
 		Binary: binary, Dir: dir, CPU: b.options.brokerCPU, Settings: append([]string{deleteSoon}, settings...),
+		Env: b.env,
 	}
 }
 
@@ -236,15 +253,24 @@ func (r *running) kill() {
 // stopAll ends the shared brokers and removes their data: rows that need the machine or the disk for themselves do so,
 // and those after a failure.
 func (b *bench) stopAll() {
-	for kind, r := range b.brokers {
-		r.kill()
-		for _, node := range r.nodes {
-			if err := os.RemoveAll(node.Dir); err != nil {
-				b.say("remove the data of %s: %v", kind, err)
-			}
-		}
-		delete(b.brokers, kind)
+	for name := range b.brokers {
+		b.remove(name)
 	}
+}
+
+// remove ends a shared broker, if it runs, and removes its data.
+func (b *bench) remove(name brokerKind) {
+	r, ok := b.brokers[name]
+	if !ok {
+		return
+	}
+	r.kill()
+	for _, node := range r.nodes {
+		if err := os.RemoveAll(node.Dir); err != nil {
+			b.say("remove the data of %s: %v", name, err)
+		}
+	}
+	delete(b.brokers, name)
 }
 
 func (b *bench) close() {

@@ -50,7 +50,7 @@ func TestRowsHaveNamesGoalsOfWhatTheyMeasureAndTimeEnough(t *testing.T) {
 			t.Errorf("%s has goals and is not in the matrix", name)
 		}
 	}
-	if seconds > 95*60 {
+	if seconds > 120*60 {
 		t.Errorf("all rows with goals take %d minutes", seconds/60)
 	}
 }

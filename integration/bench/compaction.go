@@ -4,11 +4,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,16 +40,6 @@ func compactionRows() []entry {
 			run: func(ctx context.Context, b *bench) (report.Result, error) {
 				return b.eachAlone(ctx, 1, cleanAlone(b))
 			},
-		},
-		{
-			Row: report.Row{
-				Name: "produce-while-cleaning", Section: section, Class: "A", Seconds: 300, ByName: true,
-				What: "Requests of 16 KiB at 10 MB/s, while the log cleaner works on another partition, of 3 GB, as fast as it " +
-					"can",
-				Subject: "while cleaning", Base: "without", Metrics: latencyMetrics(),
-				Goals: []report.Goal{{Metric: report.P99, AtMost: true, Value: 1.2}},
-			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceWhileCleaningRow(ctx) },
 		},
 	}
 }
@@ -214,19 +202,9 @@ func (r *running) cleanedOffset(ctx context.Context, topic string) (int64, error
 
 // compactedBelow is the end of the last pass that has come to its end.
 func (r *running) compactedBelow(ctx context.Context, topic string) (int64, error) {
-	address := fmt.Sprintf("http://%s%s/%s", r.HTTP, view.PathCompaction, topic)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return 0, err
-	}
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
 	var status view.TopicCompaction
-	if err := json.NewDecoder(response.Body).Decode(&status); err != nil {
-		return 0, fmt.Errorf("%s answers with %s: %w", address, response.Status, err)
+	if err := r.get(ctx, view.PathCompaction+"/"+topic, &status); err != nil {
+		return 0, err
 	}
 	for _, partition := range status.Partitions {
 		if !partition.Running && partition.SetAside == "" {
@@ -247,7 +225,7 @@ func cleanAlone(b *bench) alone {
 		}
 		b.say("%s has %.1f GB to clean", r.kind, float64(d.bytes)/1e9)
 		result := sample{bytes: d.bytes, values: report.Values{}}
-		err = r.watch(ctx, &result, func() error {
+		err = r.watch(ctx, samplePeriod, &result, func() error {
 			began := time.Now()
 			err := r.clean(ctx, d)
 			result.elapsed = time.Since(began)
@@ -260,32 +238,4 @@ func cleanAlone(b *bench) alone {
 		result.values[report.RateOfCore] = 1000 / result.values[report.CPUPerGB]
 		return result.values, nil
 	}
-}
-
-func (b *bench) produceWhileCleaningRow(ctx context.Context) (report.Result, error) {
-	r, err := b.broker(ctx, firnOS)
-	if err != nil {
-		return report.Result{}, err
-	}
-	if err := r.soon(ctx); err != nil {
-		return report.Result{}, err
-	}
-	var d dirtyLog
-	return b.disturbedRow(ctx, r, disturber{
-		before: func(ctx context.Context) (err error) {
-			d, err = b.soil(ctx, r, int64(3e9*max(b.options.effort.scale, 1./3)))
-			return err
-		},
-		run: func(ctx context.Context) error {
-			err := r.clean(ctx, d)
-			if err == nil && ctx.Err() == nil {
-				return fmt.Errorf("%d MB are cleaned before the run is over", d.bytes/1e6)
-			}
-			if ctx.Err() != nil {
-				return nil // it is told to end when the run does
-			}
-			return err
-		},
-		after: func(ctx context.Context) error { return r.drop(ctx, d.topic) },
-	})
 }

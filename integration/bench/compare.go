@@ -4,8 +4,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -20,6 +22,11 @@ type side struct {
 	// after, which may be nil, are what each run needs and what it leaves, outside of the measurement.
 	run           func(ctx context.Context, bytes int64) (done int64, values report.Values, err error)
 	before, after func(ctx context.Context) error
+
+	// open says that the workload has a rate of its own, and its times count: nothing is sampled while it runs.
+	open bool
+	// bounded says that a run needs no more room for being longer, so that only time limits it.
+	bounded bool
 
 	bytes int64 // of a run, once it is warm
 }
@@ -38,8 +45,12 @@ type sample struct {
 	elapsed time.Duration
 }
 
+// errAgain is of a run that does not count. Its side limits how often that happens.
+var errAgain = errors.New("the run is to be repeated")
+
 // once does a side's workload once, with what belongs around it.
 func (b *bench) once(ctx context.Context, s *side) (sample, error) {
+	runtime.GC() // not during the run
 	if s.before != nil {
 		if err := s.before(ctx); err != nil {
 			return sample{}, err
@@ -47,8 +58,12 @@ func (b *bench) once(ctx context.Context, s *side) (sample, error) {
 	}
 	result, err := b.measured(ctx, s)
 	result.values.Round()
-	if err == nil && s.after != nil {
+	again := errors.Is(err, errAgain)
+	if (err == nil || again) && s.after != nil {
 		err = s.after(ctx)
+	}
+	if err == nil && again {
+		return b.once(ctx, s)
 	}
 	return result, err
 }
@@ -70,9 +85,13 @@ func (b *bench) measured(ctx context.Context, s *side) (sample, error) {
 		result.elapsed = time.Since(began)
 		return err
 	}
+	period := samplePeriod
+	if s.open {
+		period = time.Hour
+	}
 	if s.broker == nil {
 		err = work()
-	} else if err = s.broker.watch(ctx, &result, work); err != nil {
+	} else if err = s.broker.watch(ctx, period, &result, work); err != nil {
 		err = fmt.Errorf("%s: %w", s.broker.kind, err)
 	}
 	if err != nil {
@@ -81,15 +100,18 @@ func (b *bench) measured(ctx context.Context, s *side) (sample, error) {
 	return result, b.disturbance(machine, used)
 }
 
+// samplePeriod is between two looks at a broker's memory.
+const samplePeriod = 100 * time.Millisecond
+
 // watch adds to a sample what the broker uses while the work is done.
-func (r *running) watch(ctx context.Context, result *sample, work func() error) error {
+func (r *running) watch(ctx context.Context, period time.Duration, result *sample, work func() error) error {
 	before, err := sampler.Of(r.pids()...)
 	if err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(ctx)
 	resident := make(chan int64, 1)
-	go func() { resident <- sampler.Watch(watching, 100*time.Millisecond, r.pids()...) }()
+	go func() { resident <- sampler.Watch(watching, period, r.pids()...) }()
 	err = work()
 	stop()
 	most := <-resident
@@ -152,19 +174,21 @@ type comparison struct {
 	beside  *side // firn with its default policy; nil if the subject has it
 	// steady is the metric of which three runs must agree before it counts; "" needs no warm-up.
 	steady report.Metric
-	// open says that the workload has a rate of its own: its length is given by time, the brokers have been warmed by the
-	// same traffic without one, and a run more is enough.
-	open bool
+	// complete, which may be nil, adds values to the runs of a block that has just been measured.
+	complete func(ctx context.Context, block report.Block) error
 }
 
 // compare warms both sides and runs blocks of base, subject, subject, base.
 func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error) {
 	var result report.Result
+	if b.subjectOnly {
+		c.base, c.complete = nil, nil
+	}
 	for _, s := range []*side{c.base, &c.subject, c.beside} {
 		if s == nil {
 			continue
 		}
-		warm, steady, err := b.warmUp(ctx, s, c)
+		warm, steady, err := b.warmUp(ctx, s, c.steady)
 		if err != nil {
 			return result, err
 		}
@@ -174,6 +198,9 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 	b.foreign = nil
 	for range b.options.effort.blocks {
 		block, err := b.block(ctx, c)
+		if err == nil && c.complete != nil {
+			err = c.complete(ctx, block)
+		}
 		if err != nil {
 			return result, err
 		}
@@ -215,22 +242,27 @@ const agree = 0.05
 // compileTime is how long a new cluster of Kafka is warmed at least.
 const compileTime = 5 * time.Minute
 
-// compiles tells whether this is a cluster of Kafka that needs more than so much warm-up. Its three compilers share
-// one processor and get on so slowly that runs agree long before it is fast. r may be nil.
+// firstWarmUps is how many times a row's least warm-up a new Kafka gets.
+const firstWarmUps = 6
+
+// compiles tells whether Kafka needs more than so much warm-up in a row. Its compiler shares the processor with it and
+// gets on so slowly that runs agree long before it is fast, most of all in a cluster.
 func (r *running) compiles(warmed time.Duration, effort effort) bool {
-	return r != nil && r.kind == apacheKafka && len(r.nodes) > 1 &&
-		(warmed < effort.warmUpTime || time.Since(r.started).Seconds() < compileTime.Seconds()*effort.scale)
+	if len(r.nodes) > 1 {
+		return warmed < 4*effort.leastWarmUp || time.Since(r.started).Seconds() < compileTime.Seconds()*effort.scale
+	}
+	return warmed < effort.leastWarmUp || r.warmed+warmed < firstWarmUps*effort.leastWarmUp
 }
 
-// warmUp runs a side until three runs agree, or it has had enough, and finds out how many bytes make a run of the
-// wanted length. It tells how many bytes it took.
-func (b *bench) warmUp(ctx context.Context, s *side, c comparison) (total int64, steady bool, err error) {
+// warmUp finds out how many bytes make a run of the wanted length, which takes a short run and a whole one. Kafka goes
+// on until three runs agree in a metric, or it has had enough. It tells how many bytes it took.
+func (b *bench) warmUp(ctx context.Context, s *side, metric report.Metric) (total int64, steady bool, err error) {
+	if metric == "" {
+		return 0, true, nil
+	}
 	effort := b.options.effort
 	const first = 32 << 20
 	s.bytes = first
-	if c.steady == "" {
-		return 0, true, nil
-	}
 	var numbers []float64
 	for began := time.Now(); ; {
 		run, err := b.once(ctx, s)
@@ -241,21 +273,21 @@ func (b *bench) warmUp(ctx context.Context, s *side, c comparison) (total int64,
 			return total, false, fmt.Errorf("a run on %s did nothing", s.name())
 		}
 		total += run.bytes
-		if c.open {
-			return total, true, nil
+		numbers = append(numbers, run.values[metric])
+		s.bytes = max(int64(float64(run.bytes)/run.elapsed.Seconds()*effort.runSeconds), 1<<20)
+		if !s.bounded {
+			s.bytes = min(s.bytes, effort.mostPerRun)
 		}
-		rate := float64(run.bytes) / run.elapsed.Seconds()
-		numbers = append(numbers, run.values[c.steady])
-		s.bytes = min(max(int64(rate*effort.runSeconds), 1<<20), effort.mostPerRun)
+		warmed, steady := time.Since(began), report.Steady(numbers, agree)
 		switch {
-		case s.broker.compiles(time.Since(began), effort):
-		case report.Steady(numbers, agree):
-			b.say("%s is warm after %.1f GB: %.4g %s", s.name(), float64(total)/1e9, run.values[c.steady], c.steady)
+		case len(numbers) == 1 && run.elapsed.Seconds() < effort.runSeconds:
+		case s.broker == nil || s.broker.kind != apacheKafka:
 			return total, true, nil
-		case total > effort.warmUpBytes || time.Since(began) > effort.warmUpTime:
-			b.say("%s does not agree with itself after %.1f GB: %.4g %s", s.name(), float64(total)/1e9,
-				run.values[c.steady], c.steady)
-			return total, false, nil
+		case s.broker.compiles(warmed, effort):
+		case steady || warmed > effort.mostWarmUp:
+			s.broker.warmed += warmed
+			b.say("%s is warmed with %.1f GB: %.4g %s", s.name(), float64(total)/1e9, numbers, metric)
+			return total, steady, nil
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
-	"github.com/firnlog/firn/internal/latency"
 )
 
 // smallShape is what a client sends that does not wait for long.
@@ -39,7 +38,7 @@ func endToEndRows() []entry {
 			Name: fmt.Sprintf("endtoend-%dMBs", load.megabytesPerSecond), Section: "Latency at a fixed rate", Class: load.class,
 			What: load.what() + fmt.Sprintf(", at %d MB/s whoever is late; from when a request was due until a consumer of its "+
 				"partition had it", load.megabytesPerSecond),
-			Subject: "firn", Base: "Kafka", Metrics: latencyMetrics(), Seconds: 275,
+			Subject: "firn", Base: "Kafka", Metrics: latencyMetrics(), Seconds: 220,
 			Goals: []report.Goal{
 				{Metric: report.P50, AtMost: true, Value: 0.5}, {Metric: report.P999, AtMost: true, Value: 0.3},
 			},
@@ -78,8 +77,8 @@ func (b *bench) openRow(ctx context.Context, load openLoad) (report.Result, erro
 	if err != nil {
 		return report.Result{}, err
 	}
-	c := comparison{subject: *subject, base: base, steady: report.P50, open: true}
-	if load.class == "A" {
+	c := comparison{subject: *subject, base: base}
+	if load.class == "A" && b.options.effort.withDefault {
 		if c.beside, err = b.openSide(ctx, firnAuto, load, batch); err != nil {
 			return report.Result{}, err
 		}
@@ -89,45 +88,42 @@ func (b *bench) openRow(ctx context.Context, load openLoad) (report.Result, erro
 
 // openSide first warms the broker with as much of the same traffic as it takes: at a fixed rate it would take an hour.
 func (b *bench) openSide(ctx context.Context, kind brokerKind, load openLoad, batch replay.Batch) (*side, error) {
-	s, err := b.produceSide(ctx, kind, load.produceLoad, batch)
+	r, err := b.broker(ctx, kind)
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := b.warmUp(ctx, s, comparison{steady: report.Rate}); err != nil {
-		return nil, err
+	produce := load.to(r, batch)
+	s := &side{
+		broker: r, open: true,
+		before: func(ctx context.Context) (err error) {
+			produce.Topic, err = b.topic(ctx, r, load.partitions, topicSettings(kind, load.class))
+			return err
+		},
+		run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
+			if !load.consumed {
+				return send(ctx, produce, bytes)
+			}
+			produce.Requests = requestsOf(produce, bytes)
+			produced, arrived, err := produce.EndToEnd(ctx, 1<<20)
+			if err != nil {
+				return 0, nil, err
+			}
+			produced.Latency = arrived
+			return produced.Bytes(batch), valuesOf(produced, batch), nil
+		},
+		after: func(ctx context.Context) error { return r.drop(ctx, produce.Topic) },
 	}
-	produce := replay.Produce{
-		Address: s.broker.Address, Partitions: load.partitions, Acks: load.acks, Batch: batch,
-		Connections: load.connections, InFlight: load.inFlight,
-		PerSecond: float64(load.megabytesPerSecond) * 1e6 / float64(len(batch.Data)),
-	}
-	produce.Requests = int64(produce.PerSecond * b.options.effort.openSeconds)
-	s.before = func(ctx context.Context) (err error) {
-		produce.Topic, err = b.topic(ctx, s.broker, load.partitions, topicSettings(kind, load.class))
-		return err
-	}
-	s.run = func(ctx context.Context, _ int64) (int64, report.Values, error) {
-		var (
-			produced  replay.Produced
-			histogram *latency.Histogram
-			err       error
-		)
-		if load.consumed {
-			produced, histogram, err = produce.EndToEnd(ctx, 1<<20)
-		} else {
-			produced, err = produce.Run(ctx)
-			histogram = produced.Latency
-		}
-		if err != nil {
-			return 0, nil, err
-		}
-		done := produced.Bytes(batch)
-		return done, report.Values{
-			report.P50: milliseconds(histogram.Quantile(0.5)), report.P99: milliseconds(histogram.Quantile(0.99)),
-			report.P999: milliseconds(histogram.Quantile(0.999)), report.Max: milliseconds(histogram.Max()),
-			report.Rate: float64(done) / 1e6 / produced.Elapsed.Seconds(),
-		}, nil
-	}
-	s.after = func(ctx context.Context) error { return s.broker.drop(ctx, produce.Topic) }
-	return s, nil
+	produce.PerSecond = 1e6 // more than any broker takes
+	_, _, err = b.warmUp(ctx, s, report.Rate)
+	produce.PerSecond, s.bytes = load.perSecond(batch), load.bytes(b.options.effort)
+	return s, err
+}
+
+func (l openLoad) perSecond(batch replay.Batch) float64 {
+	return float64(l.megabytesPerSecond) * 1e6 / float64(len(batch.Data))
+}
+
+// bytes are those of a run.
+func (l openLoad) bytes(effort effort) int64 {
+	return int64(float64(l.megabytesPerSecond) * 1e6 * effort.openSeconds)
 }

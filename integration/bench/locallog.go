@@ -15,7 +15,6 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"golang.org/x/sys/unix"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -44,16 +43,6 @@ func localLogRows() []entry {
 		},
 		{
 			Row: report.Row{
-				Name: "catchup-8", Section: section, Class: "A", Seconds: 200,
-				What: "Requests of 16 KiB at 10 MB/s, while eight consumers read 8 GB that are kept out of the page cache, " +
-					"as fast as they can",
-				Subject: "with catch-up readers", Base: "without", Metrics: latencyMetrics(),
-				Goals: []report.Goal{{Metric: report.P99, AtMost: true, Value: 1.2}},
-			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.catchUpRow(ctx) },
-		},
-		{
-			Row: report.Row{
 				Name: "append-raw", Section: section, Class: "A", Seconds: 50,
 				What:    "Batches of 1 MiB appended to a log, without a broker around it, and the same bytes written to a file",
 				Subject: "append to a log", Base: "sequential write", Metrics: []report.Metric{report.Rate},
@@ -65,6 +54,7 @@ func localLogRows() []entry {
 }
 
 func (b *bench) segmentsRow(ctx context.Context) (report.Result, error) {
+	b.stopAll()
 	batch, err := b.events.Encode(smallShape(), time.Now().UnixMilli(), 1)
 	if err != nil {
 		return report.Result{}, err
@@ -109,7 +99,8 @@ func (b *bench) segmentsRow(ctx context.Context) (report.Result, error) {
 // segmentsSide appends, and reads from what was there at the begin.
 func (b *bench) segmentsSide(r *running, topic string, batch replay.Batch, batches int64) side {
 	random := rand.New(rand.NewPCG(1, uint64(batches)))
-	return side{broker: r, run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
+	synced := func(context.Context) error { return r.sync() } // or the other side pays for it
+	return side{broker: r, after: synced, run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
 		produced, err := replay.Produce{
 			Address: r.Address, Topic: topic, Partitions: 1, Acks: replay.AcksLeader, Batch: batch, Connections: 1, InFlight: 4,
 			Requests: max(min(bytes, 512<<20)/int64(len(batch.Data)), 100),
@@ -120,7 +111,7 @@ func (b *bench) segmentsSide(r *running, topic string, batch replay.Batch, batch
 		const fetches = 5000
 		fetched, err := replay.Fetch{
 			Address: r.Address, Topic: topic, Consumers: 1, Batch: batch, Batches: batches, MaxBytes: 16 << 10,
-			Bytes: int64(fetches * b.options.effort.scale * float64(len(batch.Data))), Random: random,
+			Bytes: int64(fetches * len(batch.Data)), Random: random,
 		}.Run(ctx)
 		if err != nil {
 			return 0, nil, err
@@ -132,122 +123,6 @@ func (b *bench) segmentsSide(r *running, topic string, batch replay.Batch, batch
 			report.P99:  milliseconds(fetched.Latency.Quantile(0.99)),
 		}, nil
 	}}
-}
-
-func (b *bench) catchUpRow(ctx context.Context) (report.Result, error) {
-	const readers = 8
-	r, err := b.broker(ctx, firnOS)
-	if err != nil {
-		return report.Result{}, err
-	}
-	old, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
-	if err != nil {
-		return report.Result{}, err
-	}
-	topic, err := b.topic(ctx, r, readers, nil)
-	if err != nil {
-		return report.Result{}, err
-	}
-	batches := int64(8e9*b.options.effort.scale) / readers / int64(len(old.Data))
-	if err := r.fill(ctx, topic, readers, old, batches); err != nil {
-		return report.Result{}, err
-	}
-	if err := r.sync(); err != nil {
-		return report.Result{}, err
-	}
-	fetch := replay.Fetch{
-		Address: r.Address, Topic: topic, Consumers: readers, Batch: old, Batches: batches, MaxBytes: 1 << 20,
-	}
-	result, err := b.disturbedRow(ctx, r, disturber{run: func(ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		forgetting := make(chan error, 1)
-		go func() { forgetting <- r.forget(ctx, topic) }()
-		err := fetchBeside(ctx, fetch)
-		cancel()
-		return errors.Join(err, <-forgetting)
-	}})
-	return result, errors.Join(err, r.drop(ctx, topic))
-}
-
-// disturber is what goes on beside a workload: it runs until its context ends. before and after, which may be nil, are
-// what each run needs and what it leaves.
-type disturber struct {
-	before, run, after func(ctx context.Context) error
-}
-
-// disturbedRow compares requests at a fixed rate with and without something beside them.
-func (b *bench) disturbedRow(ctx context.Context, r *running, disturb disturber) (report.Result, error) {
-	batch, err := b.events.Encode(smallShape(), time.Now().UnixMilli(), 1)
-	if err != nil {
-		return report.Result{}, err
-	}
-	load := openLoad{
-		produceLoad: produceLoad{smallShape(), 4, replay.AcksLeader, "A", 4, 5}, megabytesPerSecond: 10,
-	}
-	without, err := b.openSide(ctx, r.kind, load, batch)
-	if err != nil {
-		return report.Result{}, err
-	}
-	with := *without
-	with.before = inTurn(disturb.before, without.before)
-	with.after = inTurn(without.after, disturb.after)
-	with.run = func(ctx context.Context, bytes int64) (int64, report.Values, error) {
-		beside, stop := context.WithCancel(ctx)
-		defer stop()
-		disturbed := make(chan error, 1)
-		go func() { disturbed <- disturb.run(beside) }()
-		done, values, err := without.run(ctx, bytes)
-		stop()
-		return done, values, errors.Join(err, <-disturbed)
-	}
-	return b.compare(ctx, comparison{subject: with, base: without, steady: report.P50, open: true})
-}
-
-// inTurn does all steps that are not nil, until one fails.
-func inTurn(steps ...func(ctx context.Context) error) func(ctx context.Context) error {
-	return func(ctx context.Context) error {
-		for _, step := range steps {
-			if step == nil {
-				continue
-			}
-			if err := step(ctx); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
-// forget takes a topic's files out of the page cache, again and again until the context ends.
-func (r *running) forget(ctx context.Context, topic string) error {
-	again := time.NewTicker(time.Second)
-	defer again.Stop()
-	for {
-		files, err := filepath.Glob(filepath.Join(r.logDir(), topic+"-*", "*.log"))
-		if err != nil {
-			return err
-		}
-		for _, name := range files {
-			if err := forgetFile(name); err != nil {
-				return err
-			}
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-func forgetFile(name string) error {
-	file, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	return unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
 }
 
 func (b *bench) appendRow(ctx context.Context) (report.Result, error) {

@@ -29,6 +29,8 @@ func main() {
 		err = runAssistant(ctx, os.Stdin, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == manyCommand:
 		err = runMany(ctx, os.Stdin, os.Stdout)
+	case len(os.Args) == 2 && os.Args[1] == touchCommand:
+		err = touchMemory(ctx)
 	default:
 		err = run(ctx, os.Args[1:], os.Stdout)
 	}
@@ -53,35 +55,38 @@ type options struct {
 
 // effort is how long a row is looked at.
 type effort struct {
-	name         string // "" for the default
-	blocks       int
-	runSeconds   float64 // that a run is made to take
-	mostPerRun   int64   // bytes
-	warmUpBytes  int64   // at most, for a side of a row
-	warmUpTime   time.Duration
-	openSeconds  float64 // that a run of an open loop takes
-	startRepeats int
-	scale        float64 // of sizes that take long to make: partitions, segments, gigabytes
+	name       string // "" for the default
+	blocks     int
+	runSeconds float64 // that a run is made to take
+	mostPerRun int64   // bytes
+	// A row warms Kafka for leastWarmUp, and on until three runs agree or mostWarmUp is over.
+	leastWarmUp, mostWarmUp time.Duration
+	openSeconds             float64       // that a run of an open loop takes
+	settling                time.Duration // for what a broker does of its own after its start
+	startRepeats            int
+	historyBytes            int64   // of a topic in the bucket: more than the broker keeps in memory
+	scale                   float64 // of sizes that take long to make: partitions, segments, gigabytes
+	withDefault             bool    // firn's default policy is measured, too
 }
 
-// thorough is what the page is made with. Kafka's compiler needs 10 GB of a workload.
+// thorough is what the page is made with.
 var thorough = effort{
-	blocks: 5, runSeconds: 3, mostPerRun: 2e9, warmUpBytes: 12e9, warmUpTime: 2 * time.Minute, openSeconds: 6,
-	startRepeats: 3, scale: 1,
+	blocks: 5, runSeconds: 3, mostPerRun: 2e9, leastWarmUp: 30 * time.Second, mostWarmUp: time.Minute, openSeconds: 6,
+	settling: settling, startRepeats: 3, historyBytes: 4e9, scale: 1, withDefault: true,
 }
 
 // brief has shorter runs, and less time for Kafka's compiler.
 var brief = effort{
 	name:   "brief",
-	blocks: 3, runSeconds: 2, mostPerRun: 1e9, warmUpBytes: 6e9, warmUpTime: time.Minute, openSeconds: 4,
-	startRepeats: 2, scale: 1,
+	blocks: 3, runSeconds: 2, mostPerRun: 1e9, leastWarmUp: 15 * time.Second, mostWarmUp: 20 * time.Second, openSeconds: 2,
+	settling: settling, startRepeats: 2, historyBytes: 15e8, scale: 1,
 }
 
-// quick tells whether rows run, and nothing of how fast.
+// quick tells whether rows run, and large differences between two firns. Kafka stays cold.
 var quick = effort{
 	name:   "quick",
-	blocks: 1, runSeconds: 0.5, mostPerRun: 2e8, warmUpBytes: 1e9, warmUpTime: 5 * time.Second, openSeconds: 2,
-	startRepeats: 1, scale: 0.05,
+	blocks: 1, runSeconds: 0.7, mostPerRun: 5e8, openSeconds: 1.5,
+	settling: time.Second, startRepeats: 1, historyBytes: 6e8, scale: 0.05,
 }
 
 func parse(args []string, out io.Writer) (options, error) {
@@ -162,6 +167,11 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	defer b.close()
+	if o.effort.name != quick.name {
+		if err := touchMemory(ctx); err != nil {
+			return err
+		}
+	}
 	commit := describeCommit(ctx)
 	for i, row := range chosen {
 		b.say("%s (%d of %d)", row.Name, i+1, len(chosen))
@@ -236,6 +246,7 @@ func newBench(o options, out io.Writer) (*bench, error) {
 	}
 	return &bench{
 		options: o, events: events, out: out, dir: dir, began: time.Now(), brokers: map[brokerKind]*running{},
+		histories: map[string]*history{},
 	}, nil
 }
 

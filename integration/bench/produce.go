@@ -25,7 +25,7 @@ func (b *bench) produceRow(ctx context.Context, load produceLoad) (report.Result
 	if err != nil {
 		return report.Result{}, err
 	}
-	if kind == firnOS {
+	if kind == firnOS && b.options.effort.withDefault {
 		if c.beside, err = b.produceSide(ctx, firnAuto, load, batch); err != nil {
 			return report.Result{}, err
 		}
@@ -56,10 +56,7 @@ func (b *bench) produceSide(ctx context.Context, kind brokerKind, load produceLo
 }
 
 func (b *bench) produceOn(r *running, load produceLoad, batch replay.Batch) *side {
-	produce := replay.Produce{
-		Leaders: r.addresses(), Partitions: load.partitions, Acks: load.acks, Batch: batch, Connections: load.connections,
-		InFlight: load.inFlight,
-	}
+	produce := load.to(r, batch)
 	return &side{
 		broker: r,
 		before: func(ctx context.Context) (err error) {
@@ -67,19 +64,40 @@ func (b *bench) produceOn(r *running, load produceLoad, batch replay.Batch) *sid
 			return err
 		},
 		run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
-			produce.Requests = max(bytes/int64(len(batch.Data)), int64(load.connections*load.inFlight))
-			produced, err := produce.Run(ctx)
-			if err != nil {
-				return 0, nil, err
-			}
-			done := produced.Bytes(batch)
-			return done, report.Values{
-				report.Rate: float64(done) / 1e6 / produced.Elapsed.Seconds(),
-				report.P50:  milliseconds(produced.Latency.Quantile(0.5)),
-				report.P99:  milliseconds(produced.Latency.Quantile(0.99)),
-			}, nil
+			return send(ctx, produce, bytes)
 		},
 		after: func(ctx context.Context) error { return r.drop(ctx, produce.Topic) },
+	}
+}
+
+// to is the load as it is sent to a broker, without a topic yet.
+func (l produceLoad) to(r *running, batch replay.Batch) replay.Produce {
+	return replay.Produce{
+		Address: r.Address, Leaders: r.addresses(), Partitions: l.partitions, Acks: l.acks, Batch: batch,
+		Connections: l.connections, InFlight: l.inFlight,
+	}
+}
+
+// send produces about so many bytes.
+func send(ctx context.Context, produce replay.Produce, bytes int64) (int64, report.Values, error) {
+	produce.Requests = requestsOf(produce, bytes)
+	produced, err := produce.Run(ctx)
+	if err != nil {
+		return 0, nil, err
+	}
+	return produced.Bytes(produce.Batch), valuesOf(produced, produce.Batch), nil
+}
+
+func requestsOf(produce replay.Produce, bytes int64) int64 {
+	return max(bytes/int64(len(produce.Batch.Data)), int64(produce.Connections*produce.InFlight))
+}
+
+func valuesOf(produced replay.Produced, batch replay.Batch) report.Values {
+	times := produced.Latency
+	return report.Values{
+		report.P50: milliseconds(times.Quantile(0.5)), report.P99: milliseconds(times.Quantile(0.99)),
+		report.P999: milliseconds(times.Quantile(0.999)), report.Max: milliseconds(times.Max()),
+		report.Rate: float64(produced.Bytes(batch)) / 1e6 / produced.Elapsed.Seconds(),
 	}
 }
 

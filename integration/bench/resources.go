@@ -39,6 +39,7 @@ func resourceRows() []entry {
 			Name: "connections-10000", Class: "–", Seconds: 110,
 			What:    "Resident memory of the process for each of 10 000 connections that have asked for ApiVersions once",
 			Metrics: []report.Metric{report.PerConnected},
+			Goals:   []report.Goal{{Metric: report.PerConnected, Absolute: true, AtMost: true, Value: 5}},
 		}, idleConnections),
 	}
 }
@@ -69,7 +70,7 @@ func (b *bench) eachAlone(ctx context.Context, times int, one alone) (report.Res
 }
 
 func (b *bench) oneAlone(ctx context.Context, kind brokerKind, one alone) (report.Values, error) {
-	r, err := b.broker(ctx, kind)
+	r, err := b.brokerWith(ctx, kind, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ const settling = 10 * time.Second
 
 func memory(b *bench) alone {
 	return func(ctx context.Context, r *running) (report.Values, error) {
-		if err := pause(ctx, settling); err != nil {
+		if err := pause(ctx, b.options.effort.settling); err != nil {
 			return nil, err
 		}
 		idle, err := sampler.Of(r.PID)
@@ -147,14 +148,14 @@ func memory(b *bench) alone {
 
 func idleCPU(b *bench) alone {
 	return func(ctx context.Context, r *running) (report.Values, error) {
-		return idleFor(ctx, r, time.Duration(b.options.effort.openSeconds*2)*time.Second)
+		return b.idleFor(ctx, r, time.Duration(b.options.effort.openSeconds*2)*time.Second)
 	}
 }
 
 // idleFor is the processor time of a broker that nobody asks anything.
-func idleFor(ctx context.Context, r *running, d time.Duration) (report.Values, error) {
+func (b *bench) idleFor(ctx context.Context, r *running, d time.Duration) (report.Values, error) {
 	r.client.Close()
-	if err := pause(ctx, settling); err != nil {
+	if err := pause(ctx, b.options.effort.settling); err != nil {
 		return nil, err
 	}
 	before, err := sampler.Of(r.PID)
@@ -172,9 +173,9 @@ func idleFor(ctx context.Context, r *running, d time.Duration) (report.Values, e
 }
 
 func idleConnections(b *bench) alone {
-	count := int(10_000 * b.options.effort.scale)
+	const count = 10_000
 	return func(ctx context.Context, r *running) (report.Values, error) {
-		if err := pause(ctx, settling); err != nil {
+		if err := pause(ctx, b.options.effort.settling); err != nil {
 			return nil, err
 		}
 		before, err := sampler.Of(r.PID)

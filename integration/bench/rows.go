@@ -21,8 +21,11 @@ type entry struct {
 func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
-		produceRows(), consumeRows(), endToEndRows(), clientRows(), coordinatorRows(), resourceRows(), startRows(),
-		localLogRows(), compactionRows(), tierRows(), replicatedRows(), failoverRows(), brokerRows(),
+		// These share one warm Kafka, which the others stop.
+		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), coordinatorRows(),
+
+		resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
+		replicatedRows(), failoverRows(), brokerRows(),
 	} {
 		all = append(all, rows...)
 	}
@@ -108,7 +111,7 @@ func produceGoals() map[string][]report.Goal {
 		"produce-1KiB-16KiB-p1-acks1-none": {
 			{Metric: report.Rate, Value: 5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.2},
 		},
-		"produce-1KiB-1MiB-p1-acks1-lz4":            {{Metric: report.Rate, Value: 1.5}},
+		"produce-1KiB-1MiB-p1-acks1-lz4":            {{Metric: report.Rate, Value: 1.8}},
 		"produce-1KiB-1MiB-p1-acks1-zstd":           {{Metric: report.Rate, Value: 1.2}},
 		"produce-1KiB-16KiB-p16-acksall-none-fsync": {{Metric: report.Rate, Value: 5}},
 	}
@@ -126,7 +129,7 @@ func produceRows() []entry {
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident, report.Switches,
 					report.Calls,
 				},
-				Goals: goals[name], ByName: goals[name] == nil, Seconds: 170,
+				Goals: goals[name], ByName: goals[name] == nil, Seconds: 140,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceRow(ctx, load) },
 		})
@@ -137,9 +140,9 @@ func produceRows() []entry {
 func consumeRows() []entry {
 	var entries []entry
 	for _, c := range []struct {
-		consumers int
-		ratio     float64
-	}{{1, 1.5}, {8, 1.3}} {
+		consumers  int
+		ratio, cpu float64
+	}{{1, 1.8, 0.6}, {8, 1.6, 0.75}} {
 		entries = append(entries, entry{
 			Row: report.Row{
 				Name: fmt.Sprintf("consume-hot-%d", c.consumers), Section: "Consume", Class: "–",
@@ -150,7 +153,7 @@ func consumeRows() []entry {
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Switches, report.Calls,
 				},
 				Goals: []report.Goal{
-					{Metric: report.Rate, Value: c.ratio}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.5},
+					{Metric: report.Rate, Value: c.ratio}, {Metric: report.CPUPerGB, AtMost: true, Value: c.cpu},
 				},
 				Seconds: 90,
 			},

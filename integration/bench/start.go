@@ -53,6 +53,9 @@ func startRows() []entry {
 		if c.ratio > 0 {
 			row.Goals = []report.Goal{{Metric: report.StartTime, AtMost: true, Value: c.ratio}}
 		}
+		if c.partitions == 0 {
+			row.Goals = append(row.Goals, report.Goal{Metric: report.StartTime, Absolute: true, AtMost: true, Value: 50})
+		}
 		entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.startRow(ctx, c.beginning)
 		}})

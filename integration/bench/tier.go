@@ -27,12 +27,7 @@ func tierRows() []entry {
 	row := func(r report.Row, store storeIs, run func(*bench, context.Context, *tier) (report.Result, error)) entry {
 		r.Section, r.Class = "History", "A"
 		return entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
-			t, err := b.startTier(ctx, store)
-			if err != nil {
-				return report.Result{}, err
-			}
-			result, err := run(b, ctx, t)
-			return result, errors.Join(err, t.close(b))
+			return b.onTier(ctx, store, func(t *tier) (report.Result, error) { return run(b, ctx, t) })
 		}}
 	}
 	const bulkIs = "A topic of one partition is read in bulk, eight splits of 8 MiB at a time, from an S3 server"
@@ -42,21 +37,21 @@ func tierRows() []entry {
 			What: bulkIs + "; the same server is read with ranges of 8 MiB by eight readers. Both are on the broker's " +
 				"processor",
 			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
-		}, storeIs{}, (*bench).bulkRow),
+		}, storeIs{partitions: 1}, (*bench).bulkRow),
 		row(report.Row{
 			Name: "bulk-slow-1", Seconds: 100,
 			What: bulkIs + " " + slowStoreIs + "; the same server is read with ranges of 8 MiB by eight readers. Both are " +
 				"on the broker's processor",
 			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true}, (*bench).bulkRow),
+		}, storeIs{slow: true, partitions: 1}, (*bench).bulkRow),
 		row(report.Row{
 			Name: "cold-replay", Seconds: 120,
 			What: "Four consumers read partitions that lie in an S3 server only; the same server is read with ranges of " +
 				"4 MiB by four readers on the broker's processor",
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
-		}, storeIs{}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
-			return b.coldRow(ctx, t, tierPartitions, tierPartitions)
+		}, storeIs{partitions: tierPartitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
+			return b.coldRow(ctx, t, tierPartitions)
 		}),
 		row(report.Row{
 			Name: "upload", Seconds: 200, ByName: true, // here the broker's processor is the limit
@@ -72,23 +67,11 @@ func tierRows() []entry {
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
 		}, storeIs{slow: true}, (*bench).uploadRow),
 		row(report.Row{
-			Name: "hot-beside-replay", Seconds: 200, ByName: true, // here the broker's processor is the limit
-			What:    "Requests of 16 KiB at 10 MB/s, while four consumers read from an S3 server as fast as they can",
-			Subject: "with the replay", Base: "without", Metrics: latencyMetrics(),
-		}, storeIs{aside: true}, (*bench).hotBesideRow),
-		row(report.Row{
-			Name: "hot-beside-slow-replay", Seconds: 200,
-			What: "Requests of 16 KiB at 10 MB/s, while four consumers read as fast as they can from an S3 server " +
-				slowStoreIs,
-			Subject: "with the replay", Base: "without", Metrics: latencyMetrics(),
-			Goals: []report.Goal{{Metric: report.P99, AtMost: true, Value: 1.1}},
-		}, storeIs{slow: true, aside: true}, (*bench).hotBesideRow),
-		row(report.Row{
 			Name: "cold-first-byte", Seconds: 60,
 			What: "One consumer fetches 128 KiB from a place that was not read before, again and again, from an S3 server " +
 				slowStoreIs + "; one reader gets a range of 4 MiB of it at a time, on the broker's processor",
 			Subject: "fetch", Base: "raw GET", Metrics: []report.Metric{report.P50, report.P99},
-		}, storeIs{slow: true}, (*bench).firstByteRow),
+		}, storeIs{slow: true, partitions: 1}, (*bench).firstByteRow),
 	}
 	for _, partitions := range []int{1, 4, 16} {
 		entries = append(entries, row(report.Row{
@@ -98,8 +81,8 @@ func tierRows() []entry {
 				tierReaders),
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
-			return b.coldRow(ctx, t, partitions, tierReaders)
+		}, storeIs{slow: true, partitions: partitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
+			return b.coldRow(ctx, t, tierReaders)
 		}))
 	}
 	return entries
@@ -110,13 +93,15 @@ const slowStoreIs = "that answers each request 30 ms later and all of them with 
 
 // storeIs is how the object store of a row is started.
 type storeIs struct {
-	slow  bool // behind a slowStore
-	aside bool // at the lowest priority: something that shares its processor is timed
+	slow       bool // behind a slowStore
+	aside      bool // at the lowest priority: something that shares its processor is timed
+	partitions int  // of a topic that has sunk into it; 0 leaves it empty
 }
 
 // tier is a node with its bucket.
 type tier struct {
 	*running
+	*history
 	server *launch.Broker
 	slow   *assistant // nil: the server is reached right away
 	folder string     // in the bucket
@@ -136,59 +121,104 @@ func (t *tier) url(folder string) string {
 	return launch.S3URL(&server, folder)
 }
 
+// history is the folders of a node and its bucket. They outlive a row, since a topic takes long to sink.
+type history struct {
+	bucket, data string
+	cold         replay.Fetch // how to read the topic, once it has sunk
+}
+
+func (h *history) remove() error { return errors.Join(os.RemoveAll(h.bucket), os.RemoveAll(h.data)) }
+
+// takeHistory returns what an earlier row has left, if its topic has so many partitions, or else empty folders.
+func (b *bench) takeHistory(partitions int) (h *history, err error) {
+	if kept, ok := b.histories[b.options.firn]; ok && partitions > 0 {
+		delete(b.histories, b.options.firn)
+		if kept.cold.Consumers == partitions {
+			return kept, nil
+		}
+		if err := kept.remove(); err != nil {
+			return nil, err
+		}
+	}
+	h = &history{}
+	if h.bucket, err = b.folder("s3"); err != nil {
+		return nil, err
+	}
+	h.data, err = b.folder(string(firnTiered))
+	return h, err
+}
+
+// onTier runs a row on a node with a bucket, which have the machine for themselves.
+func (b *bench) onTier(
+	ctx context.Context, store storeIs, run func(*tier) (report.Result, error),
+) (result report.Result, err error) {
+	b.stopAll()
+	t := &tier{folder: "firn"}
+	if t.history, err = b.takeHistory(store.partitions); err != nil {
+		return result, err
+	}
+	if err = b.startTier(ctx, t, store); err == nil {
+		result, err = run(t)
+	}
+	if err = errors.Join(err, t.close(b)); err != nil || store.partitions == 0 {
+		return result, errors.Join(err, t.remove())
+	}
+	b.histories[b.options.firn] = t.history
+	return result, nil
+}
+
 // startTier starts an S3 server on the client's processor and a node on the broker's. The node has no disk cache, since
 // rows read the same again and again, and all but the first time it would come from there.
-func (b *bench) startTier(ctx context.Context, store storeIs) (*tier, error) {
-	b.stopAll()
+func (b *bench) startTier(ctx context.Context, t *tier, store storeIs) error {
 	if _, err := os.Stat(b.options.versitygw); err != nil {
-		return nil, fmt.Errorf("-versitygw: %w; `make versitygw` builds it", err)
-	}
-	dir, err := b.folder("s3")
-	if err != nil {
-		return nil, err
+		return fmt.Errorf("-versitygw: %w; `make versitygw` builds it", err)
 	}
 	// The processor of this process is inherited.
-	server, err := launch.S3{Binary: b.options.versitygw, Dir: dir, CPU: launch.AnyCPU, Nice: store.aside}.Start(ctx)
+	server, err := launch.S3{Binary: b.options.versitygw, Dir: t.bucket, CPU: launch.AnyCPU, Idle: store.aside}.Start(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	t := &tier{server: server, folder: "firn"}
-	b.beside = append(b.beside, server.PID)
+	t.server, b.beside = server, append(b.beside, server.PID)
 	if store.slow {
-		if t.slow, err = assist(ctx, store.aside, assistance{SlowStore: server.Address}); err != nil {
-			return nil, errors.Join(err, t.close(b))
+		place := launch.Place{CPU: launch.AnyCPU, Idle: store.aside}
+		if t.slow, err = b.assist(ctx, place, assistance{SlowStore: server.Address}); err != nil {
+			return err
 		}
-		b.beside = append(b.beside, t.slow.cmd.Process.Pid)
 	}
-	data, err := b.folder(string(firnTiered))
-	if err != nil {
-		return nil, errors.Join(err, t.close(b))
-	}
-	node := b.firn(firnAuto, data, []string{
+	node := b.firn(firnAuto, t.data, []string{
 		"firn.log.flush.policy=os", "firn.object.store=" + t.url(t.folder), "firn.tier.cache.bytes=0",
-		"log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200",
+		retainOften, "remote.log.manager.task.interval.ms=200",
 	})
-	node.Env = launch.S3Environment()
+	node.Env = append(launch.S3Environment(), node.Env...)
 	started, err := node.Start(ctx)
 	if err == nil {
 		t.running, err = connect(firnTiered, started)
 	}
 	if err != nil {
-		return nil, errors.Join(err, t.close(b))
+		return err
 	}
 	b.brokers[firnTiered] = t.running
-	return t, nil
+	if t.cold.Consumers != store.partitions {
+		t.cold, err = b.fillCold(ctx, t, store.partitions)
+	}
+	t.cold.Address = t.Address
+	return err
 }
 
-func (t *tier) close(b *bench) error {
-	b.stopAll()
-	b.beside = nil
-	var err error
-	if t.slow != nil {
-		err = t.slow.stop()
+// close ends what has been started; the folders stay.
+func (t *tier) close(b *bench) (err error) {
+	if t.running != nil {
+		delete(b.brokers, firnTiered)
+		err = t.stop()
 	}
-	t.server.Kill()
-	return errors.Join(err, os.RemoveAll(t.server.Dir))
+	if t.slow != nil {
+		err = errors.Join(err, t.slow.stop())
+	}
+	if t.server != nil {
+		t.server.Kill()
+	}
+	b.beside = nil
+	return err
 }
 
 const tierSegmentBytes = 64 << 20
@@ -226,14 +256,11 @@ func (b *bench) fillCold(ctx context.Context, t *tier, partitions int) (replay.F
 
 // tierBatches are so many that each partition has some segments, and all together far more than a cache.
 func (b *bench) tierBatches(batch replay.Batch, partitions int) int64 {
-	return max(int64(4e9*b.options.effort.scale)/int64(partitions), 2*tierSegmentBytes) / int64(len(batch.Data))
+	return max(b.options.effort.historyBytes/int64(partitions), 2*tierSegmentBytes) / int64(len(batch.Data))
 }
 
-func (b *bench) coldRow(ctx context.Context, t *tier, partitions, readers int) (report.Result, error) {
-	fetch, err := b.fillCold(ctx, t, partitions)
-	if err != nil {
-		return report.Result{}, err
-	}
+func (b *bench) coldRow(ctx context.Context, t *tier, readers int) (report.Result, error) {
+	fetch := t.cold
 	raw := side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
 		return b.raw(ctx, rawWork{Store: t.url(t.folder), Bytes: bytes, Workers: readers})
 	}}
@@ -243,10 +270,7 @@ func (b *bench) coldRow(ctx context.Context, t *tier, partitions, readers int) (
 // bulkRow reads what one partition has in the bucket without asking the broker.
 func (b *bench) bulkRow(ctx context.Context, t *tier) (report.Result, error) {
 	const readers, rangeBytes = 8, 8 << 20
-	fetch, err := b.fillCold(ctx, t, 1)
-	if err != nil {
-		return report.Result{}, err
-	}
+	fetch := t.cold
 	read := func(work rawWork) side {
 		work.Store, work.Workers, work.GetBytes = t.url(t.folder), readers, rangeBytes
 		return side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
@@ -260,25 +284,12 @@ func (b *bench) bulkRow(ctx context.Context, t *tier) (report.Result, error) {
 
 // firstByteRow reads single places, most of which are in no memory.
 func (b *bench) firstByteRow(ctx context.Context, t *tier) (report.Result, error) {
-	fetch, err := b.fillCold(ctx, t, 1)
-	if err != nil {
-		return report.Result{}, err
-	}
+	fetch := t.cold
 	fetch.MaxBytes, fetch.Random = 128<<10, rand.New(rand.NewPCG(1, 1))
 	raw := side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
 		return b.raw(ctx, rawWork{Store: t.url(t.folder), Bytes: bytes, Workers: 1})
 	}}
 	return b.compare(ctx, comparison{subject: *fetchSide(t.running, fetch), base: &raw, steady: report.P50})
-}
-
-func (b *bench) hotBesideRow(ctx context.Context, t *tier) (report.Result, error) {
-	fetch, err := b.fillCold(ctx, t, tierPartitions)
-	if err != nil {
-		return report.Result{}, err
-	}
-	return b.disturbedRow(ctx, t.running, disturber{run: func(ctx context.Context) error {
-		return fetchBeside(ctx, fetch)
-	}})
 }
 
 // uploadRow copies what had been sealed before the topic was tiered.
@@ -332,8 +343,8 @@ func (t *tier) await(
 	ctx context.Context, topic string, partitions int, holds func(view.TierPartition) bool,
 ) (found []view.TierPartition, err error) {
 	err = eventually(ctx, 5*time.Minute, func(ctx context.Context) error {
-		status, err := t.status(ctx)
-		if err != nil {
+		var status view.TierStatus
+		if err := t.get(ctx, view.PathTier, &status); err != nil {
 			return err
 		}
 		found = nil
@@ -350,19 +361,20 @@ func (t *tier) await(
 	return found, err
 }
 
-func (t *tier) status(ctx context.Context) (status view.TierStatus, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+t.HTTP+view.PathTier, nil)
+// get decodes what firn answers at a path.
+func (r *running) get(ctx context.Context, path string, answer any) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.HTTP+path, nil)
 	if err != nil {
-		return status, err
+		return err
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return status, err
+		return err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return status, fmt.Errorf("%s is answered with %s", view.PathTier, response.Status)
+		return fmt.Errorf("%s is answered with %s", path, response.Status)
 	}
-	return status, json.NewDecoder(response.Body).Decode(&status)
+	return json.NewDecoder(response.Body).Decode(answer)
 }

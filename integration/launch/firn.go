@@ -33,7 +33,7 @@ func (f Firn) Start(ctx context.Context) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b, b.await(ctx, func(context.Context) bool {
+	return b, b.await(ctx, readPause, func(context.Context) bool {
 		text, err := os.ReadFile(b.log)
 		if err != nil {
 			return false

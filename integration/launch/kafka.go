@@ -100,7 +100,9 @@ func (k Kafka) Start(ctx context.Context) (*Broker, error) {
 		return nil, err
 	}
 	b.Address = member.address
-	return b, b.await(ctx, func(ctx context.Context) bool { return registered(ctx, b.Address, len(member.voters)) })
+	return b, b.await(ctx, askPause, func(ctx context.Context) bool {
+		return registered(ctx, b.Address, len(member.voters))
+	})
 }
 
 func (k Kafka) java(args ...string) []string {

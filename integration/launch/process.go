@@ -34,17 +34,38 @@ const (
 	stopTimeout = 2 * time.Minute
 	// askPause is between two questions whether a program serves that cannot tell.
 	askPause = 5 * time.Millisecond
+	// readPause is between two looks at a log. They cost its program nothing, and a start of 50 ms is timed by them.
+	readPause = time.Millisecond
 )
 
 // AnyCPU leaves a program where the one is that starts it.
 const AnyCPU = -1
+
+// Place is where a program runs.
+type Place struct {
+	CPU int // the only processor that it may use, or AnyCPU
+	// Idle is SCHED_IDLE: whoever else wakes up gets the processor. With the kernel's autogroups that holds only within
+	// a session, so no program is given one of its own.
+	Idle bool
+}
+
+// Command is a command line that runs another in this place.
+func (p Place) Command(args ...string) []string {
+	if p.Idle {
+		args = append([]string{"chrt", "--idle", "0"}, args...)
+	}
+	if p.CPU != AnyCPU {
+		args = append([]string{"taskset", "--cpu-list", strconv.Itoa(p.CPU)}, args...)
+	}
+	return args
+}
 
 // command is what is to be run.
 type command struct {
 	name string
 	dir  string // for its data and its log
 	cpu  int    // the only processor that it may use, or AnyCPU
-	nice bool   // it has the lowest priority
+	idle bool   // it has the lowest priority
 	args []string
 	env  []string
 }
@@ -56,13 +77,7 @@ func (c command) start() (*Broker, error) {
 		return nil, err
 	}
 	defer output.Close()
-	args := c.args
-	if c.cpu != AnyCPU {
-		args = append([]string{"taskset", "--cpu-list", strconv.Itoa(c.cpu)}, args...)
-	}
-	if c.nice {
-		args = append([]string{"nice", "-n", "19"}, args...)
-	}
+	args := Place{CPU: c.cpu, Idle: c.idle}.Command(c.args...)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = output, output, append(os.Environ(), c.env...)
 	// A signal at the terminal is for whoever started the broker, who then stops it.
@@ -82,10 +97,10 @@ func (c command) start() (*Broker, error) {
 }
 
 // await asks until the answer is yes.
-func (b *Broker) await(ctx context.Context, serves func(context.Context) bool) error {
+func (b *Broker) await(ctx context.Context, pause time.Duration, serves func(context.Context) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	again := time.NewTicker(askPause)
+	again := time.NewTicker(pause)
 	defer again.Stop()
 	for !serves(ctx) {
 		select {

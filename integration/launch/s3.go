@@ -13,7 +13,7 @@ type S3 struct {
 	Binary string
 	Dir    string // for its buckets and its log; it exists
 	CPU    int    // the only processor that it may use, or AnyCPU
-	Nice   bool   // it lets all others go first
+	Idle   bool   // it lets all others go first
 }
 
 // The credentials of the S3 server, and its only bucket.
@@ -35,7 +35,7 @@ func (s S3) Start(ctx context.Context) (*Broker, error) {
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	b, err := command{
-		name: "versitygw", dir: s.Dir, cpu: s.CPU, nice: s.Nice,
+		name: "versitygw", dir: s.Dir, cpu: s.CPU, idle: s.Idle,
 		args: []string{s.Binary, "--port", address, "--keep-alive", "--quiet", "--health", "/health", "posix", buckets},
 		env:  []string{"ROOT_ACCESS_KEY=" + s3AccessKey, "ROOT_SECRET_KEY=" + s3SecretKey},
 	}.start()
@@ -44,7 +44,7 @@ func (s S3) Start(ctx context.Context) (*Broker, error) {
 	}
 	b.Address, b.HTTP = address, address
 	transport := &http.Transport{DisableKeepAlives: true}
-	return b, b.await(ctx, func(ctx context.Context) bool {
+	return b, b.await(ctx, askPause, func(ctx context.Context) bool {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/health", nil)
 		if err != nil {
 			return false

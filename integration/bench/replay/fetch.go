@@ -11,6 +11,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,6 +35,12 @@ type Fetch struct {
 	Patient bool
 	// Random, if it is not nil, picks where each fetch begins. The consumers' own are seeded by it.
 	Random *rand.Rand
+	// First is the number of the batch that consumers begin with.
+	First int64
+	// Progress, if it is not nil, counts the bytes as they come.
+	Progress *atomic.Int64 `json:"-"`
+	// AtEnd, if it is not nil, is called before a consumer begins again.
+	AtEnd func(partition int) error `json:"-"`
 }
 
 // Fetched is what came of it.
@@ -105,7 +112,7 @@ func newConsumer(ctx context.Context, address, topic string, partition, maxBytes
 
 func (c *consumer) loop(until context.Context, f Fetch, random *rand.Rand) error {
 	end := f.Batches * f.Batch.Records
-	offset := int64(0)
+	offset := f.First * f.Batch.Records
 	for f.Bytes == 0 || c.bytes < f.Bytes {
 		if f.Bytes == 0 && until.Err() != nil {
 			return nil
@@ -123,13 +130,22 @@ func (c *consumer) loop(until context.Context, f Fetch, random *rand.Rand) error
 		}
 		c.latency.Record(time.Since(began))
 		c.bytes += int64(size)
+		if f.Progress != nil {
+			f.Progress.Add(int64(size))
+		}
 		// A response may end within a batch, as Kafka sends what fits; what it ends with is read again.
 		batches := int64(size / len(c.batch.Data))
 		if batches == 0 && random == nil && !f.Patient {
 			return fmt.Errorf("partition %d at %d: %d bytes and no whole batch", c.partition, offset, size)
 		}
-		if offset += batches * c.batch.Records; offset >= end {
-			offset = 0
+		if offset += batches * c.batch.Records; offset < end {
+			continue
+		}
+		offset = 0
+		if f.AtEnd != nil {
+			if err := f.AtEnd(int(c.partition)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

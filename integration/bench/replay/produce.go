@@ -50,7 +50,8 @@ func (p Produced) Bytes(batch Batch) int64 { return p.Requests * int64(len(batch
 
 // Run sends all requests and waits for all answers.
 func (p Produce) Run(ctx context.Context) (Produced, error) {
-	return p.run(ctx, latency.NewSchedule(time.Now(), max(p.PerSecond, 1)))
+	const lead = 10 * time.Millisecond // no request of an open loop is due before its connection is there
+	return p.run(ctx, latency.NewSchedule(time.Now().Add(lead), max(p.PerSecond, 1)))
 }
 
 func (p Produce) run(ctx context.Context, schedule latency.Schedule) (Produced, error) {
@@ -72,6 +73,9 @@ func (p Produce) run(ctx context.Context, schedule latency.Schedule) (Produced, 
 		connections[i] = p.connection(i, conn, frames, schedule)
 	}
 	began := time.Now()
+	if p.PerSecond > 0 {
+		began = schedule.At(0)
+	}
 	for _, c := range connections {
 		c.began = began
 		group.Go(func() error { return c.write(ctx) })
@@ -124,12 +128,17 @@ type producing struct {
 const largestWrite = 64
 
 func (c *producing) write(ctx context.Context) error {
+	due, err := newAlarm(ctx)
+	if err != nil {
+		return err
+	}
+	defer due.close()
 	var buffers, list net.Buffers
 	for sent := int64(0); sent < c.count; {
 		most := min(c.count-sent, largestWrite)
 		if c.open {
-			if err := c.schedule.Wait(ctx, c.first+sent*c.step); err != nil {
-				return err
+			if err := due.wait(c.schedule.At(c.first + sent*c.step)); err != nil {
+				return errors.Join(ctx.Err(), err)
 			}
 			most = 1
 		}

@@ -166,13 +166,16 @@ type verdict int
 
 const (
 	met verdict = iota
+	metByFloor
 	missed
 	unknown
 	notJudged
 )
 
 func (v verdict) String() string {
-	return [...]string{"met", "**not met**", "no number", "not judged: the machine was disturbed"}[v]
+	return [...]string{
+		"met", "met by the floor only", "**not met**", "no number", "not judged: the machine was disturbed",
+	}[v]
 }
 
 func (r Result) verdict(goal Goal) verdict {
@@ -180,6 +183,7 @@ func (r Result) verdict(goal Goal) verdict {
 	if goal.Absolute {
 		value, ok = r.Subject(goal.Metric)
 	}
+	floor, hasFloor := r.Ratio(goal.Floor)
 	switch {
 	case !ok:
 		return unknown
@@ -187,6 +191,8 @@ func (r Result) verdict(goal Goal) verdict {
 		return notJudged
 	case goal.met(value.Median):
 		return met
+	case hasFloor && value.Median <= nearFloor*floor.Median:
+		return metByFloor
 	}
 	return missed
 }

@@ -198,3 +198,34 @@ func TestResultsSurviveAndThoseOfOtherRowsStay(t *testing.T) {
 		t.Error("half a file is read")
 	}
 }
+
+func TestAGoalWithAFloor(t *testing.T) {
+	for _, c := range []struct {
+		with  Values
+		floor Metric
+		want  verdict
+	}{
+		{Values{P99: 2.1, FloorP99: 0.5}, FloorP99, met},
+		{Values{P99: 4.7, FloorP99: 2}, FloorP99, metByFloor},
+		{Values{P99: 4.9, FloorP99: 2}, FloorP99, missed},
+		{Values{P99: 4.7}, FloorP99, missed},
+		{Values{P99: 4.7, FloorP99: 2}, "", missed},
+	} {
+		result := Result{Blocks: []Block{{Subject: []Values{c.with}, Base: []Values{{P99: 2, FloorP99: 1}}}}}
+		if got := result.verdict(Goal{Metric: P99, AtMost: true, Value: 1.1, Floor: c.floor}); got != c.want {
+			t.Errorf("%v with the floor %q: %v, want %v", c.with, c.floor, got, c.want)
+		}
+	}
+}
+
+func TestExcessIsWhatTheSubjectHasMore(t *testing.T) {
+	block := Block{
+		Subject: []Values{{Busy: 80, HeavyBusy: 30, P99: 1}, {Busy: 90, HeavyBusy: 40, P99: 1}},
+		Base:    []Values{{Busy: 10, P99: 2}},
+	}
+	for metric, want := range (Values{Busy: 75, HeavyBusy: 35, P99: 0}) {
+		if got := block.Excess(metric); got != want {
+			t.Errorf("%s: %v, want %v", metric, got, want)
+		}
+	}
+}

@@ -29,6 +29,13 @@ type Block struct {
 	Subject []Values `json:"subject"`
 }
 
+// Excess is by how much the subject's runs are above those of the base, which count as 0 if they lack the metric.
+func (b Block) Excess(metric Metric) float64 {
+	subject, _ := SpreadOf(of(metric, b.Subject))
+	base, _ := SpreadOf(of(metric, b.Base))
+	return max(subject.Median-base.Median, 0)
+}
+
 // Result is what a row's last run gave.
 type Result struct {
 	Taken  string `json:"taken"`  // the day

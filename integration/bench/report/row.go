@@ -53,6 +53,13 @@ const (
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
+	HeavyRate     Metric = "heavy work, MB/s"
+	HeavyBusy     Metric = "heavy work on the client's core, %"
+	FloorP50      Metric = "floor: p50, ms"
+	FloorP99      Metric = "floor: p99, ms"
+	BurntAtBroker Metric = "floor: burnt of the broker's core, %"
+	BurntAtClient Metric = "floor: burnt of the client's core, %"
+
 	NewLeaders    Metric = "new leaders after the session, s"
 	ProduceGoesOn Metric = "produce goes on after the kill, s"
 
@@ -77,7 +84,12 @@ type Goal struct {
 	Absolute bool // of the subject's median, not of the ratio
 	AtMost   bool // or at least
 	Value    float64
+	// Floor, if there is one, is the metric whose ratio is what the machine can give. A ratio above Value meets the goal
+	// if it is at most nearFloor times that.
+	Floor Metric
 }
+
+const nearFloor = 1.2
 
 func (g Goal) String() string {
 	sign := "≥"
@@ -87,6 +99,9 @@ func (g Goal) String() string {
 	text := fmt.Sprintf("%s %s", sign, number(g.Value))
 	if g.Absolute {
 		return "value " + text
+	}
+	if g.Floor != "" {
+		text += fmt.Sprintf(", or %s × the floor", number(nearFloor))
 	}
 	return text
 }
