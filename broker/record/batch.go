@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -250,10 +249,7 @@ func (b Batch) VerifyCRC() error {
 	return nil
 }
 
-// computeCRC relies on the standard library keeping one table for Castagnoli's polynomial.
-func (b Batch) computeCRC() uint32 {
-	return crc32.Checksum(b[atAttributes:], crc32.MakeTable(crc32.Castagnoli))
-}
+func (b Batch) computeCRC() uint32 { return checksum(b[atAttributes:]) }
 
 // updateCRC must follow every change to a covered field.
 func (b Batch) updateCRC() { binary.BigEndian.PutUint32(b[atCRC:], b.computeCRC()) }

@@ -108,7 +108,7 @@ func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 	// Reserve what this block can become, not what the header allows: a small batch may claim 4 MiB.
 	capacity := min(f.blockMaxSize, size*lz4MaxRatio)
 	buffer = slices.Grow(buffer[:0], capacity)
-	n, err := lz4.UncompressBlock(block, buffer[:capacity])
+	n, err := decodeLZ4Block(buffer[:capacity], block)
 	if err != nil {
 		return nil, buffer, err
 	}
