@@ -24,6 +24,10 @@ func nearest(name string, known *index) string {
 		if row.Internal || row.Effect == Removed {
 			continue
 		}
+		// A start comes here for each FIRN_ variable that is no setting. It takes an edit to make up for each letter.
+		if max(len(name)-len(row.Name), len(row.Name)-len(name)) >= bestEdits {
+			continue
+		}
 		if edits := editDistance(name, row.Name); edits < bestEdits {
 			best, bestEdits = row.Name, edits
 		}
