@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -33,7 +35,7 @@ func createMissing(options Options) error {
 // to a folder aside, and the folder gets its name. What a crash leaves of it is thrown away by the next attempt.
 //
 // That the database is opened and closed here has a second reason: its first write-ahead log is in an old format, which
-// does not tell damage from a torn tail (see wal.go), and stays empty this way.
+// does not tell damage from a torn tail (see wal.go), and is never written to this way.
 func create(options Options) error {
 	fsys, dir := options.FS, options.Dir
 	if _, err := fsys.Stat(dir); err == nil {
@@ -54,13 +56,20 @@ func create(options Options) error {
 	if err := openAndClose(draft); err != nil {
 		return err
 	}
-	if _, err := vfs.Clone(draft.FS, fsys, draft.Dir, aside, vfs.CloneSync); err != nil {
+	if _, err := vfs.Clone(draft.FS, fsys, draft.Dir, aside, vfs.CloneSync, vfs.CloneSkip(isMadeByOpen)); err != nil {
 		return fmt.Errorf("write it to %s: %w", aside, err)
 	}
 	if err := fsys.Rename(aside, dir); err != nil {
 		return err
 	}
 	return syncDir(fsys, parent)
+}
+
+// isMadeByOpen tells the files of an empty database that Pebble makes anew whenever it opens one. To keep them would
+// cost syncs, and the empty write-ahead log a flush and a new manifest besides.
+func isMadeByOpen(file string) bool {
+	name := path.Base(file)
+	return name == "LOCK" || strings.HasPrefix(name, "OPTIONS-") || strings.HasSuffix(name, ".log")
 }
 
 func openAndClose(options Options) error {
