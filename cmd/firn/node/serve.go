@@ -40,6 +40,7 @@ func ServeCommand() *cobra.Command {
 		if err := cli.CheckFormat(cmd, *format, cli.FormatText, cli.FormatJSON); err != nil {
 			return err
 		}
+		postponeCollection()
 		cfg, err := flags.load()
 		if err != nil {
 			return err
