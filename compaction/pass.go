@@ -222,6 +222,9 @@ func (p *pass) eachBatch(ctx context.Context, s Segment, visit func(record.Batch
 		if err != nil {
 			return err
 		}
+		if b.BaseOffset() >= s.EndOffset { // it was merged with its neighbours since the pass began
+			return fmt.Errorf("segment %d: %w", s.BaseOffset, storage.ErrSegmentsChanged)
+		}
 		if err := p.throttle(ctx, len(b)); err != nil {
 			return err
 		}

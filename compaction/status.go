@@ -43,6 +43,13 @@ func (c *Cleaner) Status(tp kafka.TopicPartition) (Status, error) {
 	return status, nil
 }
 
+// Cleans tells whether a pass over the remote copy of a log is under way. It does not look at the log.
+func (c *Cleaner) Cleans(tp kafka.TopicPartition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.job(target{tp, storage.RemoteCopy}).cleaning
+}
+
 // with is the status of two copies together: what they do is that of the one with a pass under way, or with the last
 // one.
 func (s Status) with(other Status) Status {
