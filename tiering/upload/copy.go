@@ -198,6 +198,7 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 			return state, err
 		}
 		lapsed := errors.Is(err, command.ErrUploadNotReserved)
+		overtaken, proposed := errors.Is(err, command.ErrTierMoved), tier.Version
 		if tier, err = t.settle(ctx, log); err != nil {
 			return tier, err
 		}
@@ -209,6 +210,8 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 			return tier, fmt.Errorf("segment [%d, %d): %w to %d", entry.BaseOffset, entry.EndOffset, errMoved, tier.End)
 		case lapsed:
 			return tier, fmt.Errorf("segment [%d, %d): %w", entry.BaseOffset, entry.EndOffset, errLapsed)
+		case overtaken && tier.Version != proposed:
+			continue // after a wait the next merge would have come first again
 		}
 		if !sleep(ctx, retry.next(), nil) {
 			return tier, ctx.Err()

@@ -32,6 +32,7 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 		return tier, nil
 	}
 	for {
+		seen := tier.Version
 		_, items, err := t.options.Metadata.Items(t.partition.ID)
 		if err == nil {
 			run := t.options.Shape.Due(items)
@@ -46,6 +47,8 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 			t.sealing.retry.reset()
 		case ctx.Err() != nil || errors.Is(err, errFenced):
 			return tier, err
+		case errors.Is(err, command.ErrTierMoved) && tier.Version != seen: // a merge came first, which is no failure
+			return tier, nil
 		default:
 			t.failed(-1, fmt.Errorf("seal a part of the manifest: %w", err))
 			t.sealing.again = time.Now().Add(t.sealing.retry.next())
