@@ -120,7 +120,7 @@ var imports = []importRow{
 	{
 		packages: "node/upkeep",
 		may: "broker/record broker/replica broker/storage compaction retention metastore/command metastore/image " +
-			"tiering/manifest tiering/rewrite",
+			"tiering/manifest tiering/merge tiering/rewrite",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

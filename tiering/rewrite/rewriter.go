@@ -67,7 +67,7 @@ func (r *Rewriter) Prepare() error {
 	return nil
 }
 
-// Log is the remote part of a partition, for one pass of the cleaner.
+// Log is the remote part of a partition, for one pass of the cleaner or one merge.
 type Log struct {
 	*Rewriter
 	tp    kafka.TopicIDPartition
@@ -133,7 +133,7 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 		if entry.EndOffset <= start || entry.BaseOffset >= end || entry.Flags&command.HasAbortedTransactions == 0 {
 			continue
 		}
-		tail, err := l.tail(entry)
+		tail, err := l.tail(context.Background(), entry)
 		if err != nil {
 			return nil, told(err)
 		}
@@ -153,8 +153,8 @@ func (l *Log) key(item command.Item) string {
 	return segment.KeyOfItem(l.topic.OriginID(l.options.ClusterID, item.Summary().Origin()), l.tp, item).String()
 }
 
-func (l *Log) tail(entry command.SegmentEntry) (*segment.Tail, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+func (l *Log) tail(ctx context.Context, entry command.SegmentEntry) (*segment.Tail, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return segment.ReadTail(ctx, l.options.Bucket, l.key(entry), entry.ObjectBytes, entry.TailBytes)
 }
@@ -180,7 +180,7 @@ func (l *Log) Open(base int64) (*Source, error) {
 	if err != nil {
 		return nil, told(err)
 	}
-	tail, err := l.tail(entry)
+	tail, err := l.tail(context.Background(), entry)
 	if err != nil {
 		return nil, told(err)
 	}
@@ -194,7 +194,11 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Sink{log: l, firstBase: firstBase, endBase: endBase}
+	return l.replace(segments, firstBase, endBase)
+}
+
+func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64) (s *Sink, err error) {
+	s = &Sink{log: l, firstBase: firstBase, endBase: endBase}
 	at := firstBase
 	for _, entry := range segments {
 		if entry.BaseOffset == at && entry.EndOffset <= endBase {

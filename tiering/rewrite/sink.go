@@ -29,6 +29,7 @@ type Sink struct {
 	size               int64
 	aborted            []segment.AbortedTransaction
 	index              indexes
+	wanted             func(logStart int64) bool // asked before each attempt to commit; nil: it always is
 }
 
 // Append adds whole batches; their offsets rise.
@@ -75,8 +76,10 @@ func (s *Sink) Abort() {
 }
 
 // Commit puts the segment into the bucket and has it take the place of the old ones, at once.
-func (s *Sink) Commit() error {
-	ctx, cancel := context.WithTimeout(context.Background(), s.log.options.Deadline)
+func (s *Sink) Commit() error { return s.commit(context.Background()) }
+
+func (s *Sink) commit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.log.options.Deadline)
 	defer cancel()
 	entry, err := s.put(ctx)
 	if err == nil {
@@ -94,7 +97,7 @@ func (s *Sink) Commit() error {
 // which some are written anew and some are not.
 func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 	l := s.log
-	last, err := l.tail(s.old[len(s.old)-1])
+	last, err := l.tail(ctx, s.old[len(s.old)-1])
 	if err != nil {
 		return command.SegmentEntry{}, err
 	}
@@ -111,6 +114,11 @@ func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 		LeaderEpochs: last.LeaderEpochs, ProducerSnapshot: last.ProducerSnapshot,
 	}
 	tail.DataBytes = s.size
+	for _, old := range s.old { // a clock may have been set back, and retention must not take any of them earlier
+		if tail.LastAppendedAt >= 0 {
+			tail.LastAppendedAt = max(tail.LastAppendedAt, old.LastAppendedAt)
+		}
+	}
 	object, err := segment.New(ctx, s.file, tail)
 	if err != nil {
 		return command.SegmentEntry{}, err

@@ -43,6 +43,9 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		if err != nil {
 			return err
 		}
+		if s.wanted != nil && !s.wanted(tier.Start) {
+			return storage.ErrSegmentsChanged
+		}
 		cmd.Version = tier.Version
 		_, err = l.options.Metadata.Propose(ctx, cmd)
 		if err == nil {

@@ -1,0 +1,48 @@
+package merge
+
+import (
+	"context"
+	"iter"
+
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+// history shows plan a manifest, and loads as little of it as it can.
+type history struct {
+	ctx     context.Context
+	tree    *manifest.Tree
+	limits  limits
+	floor   int64          // objects that begin below it are left out
+	damaged map[int64]bool // and so are those that begin here
+	err     error          // why a listing has ended early
+}
+
+// from lists what begins at an offset or above. It leaves out the newest object, which its uploader and replicas that
+// begin at the remote end may be looking for.
+func (h *history) from(offset int64) iter.Seq[command.Summary] {
+	return func(yield func(command.Summary) bool) { h.walk(h.tree.Items(), max(offset, h.floor), yield) }
+}
+
+func (h *history) walk(items []command.Item, from int64, yield func(command.Summary) bool) (goesOn bool) {
+	for _, item := range items {
+		s := item.Summary()
+		switch {
+		case s.EndOffset <= from:
+		case s.Segments > 1 && !h.limits.isDense(s), s.Segments > 1 && s.BaseOffset < from && from > h.floor:
+			// The second is a part that merges are under way in, and may have made dense.
+			inner, err := h.tree.Open(h.ctx, item.(command.Reference))
+			if err != nil && !manifest.IsDamaged(err) {
+				h.err = err
+				return false
+			}
+			if !h.walk(inner, from, yield) {
+				return false
+			}
+		case s.BaseOffset < from, s.EndOffset == h.tree.End, h.damaged[s.BaseOffset]:
+		case !yield(s):
+			return false
+		}
+	}
+	return true
+}

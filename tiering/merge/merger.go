@@ -1,0 +1,226 @@
+package merge
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/rewrite"
+)
+
+// Metadata is the cluster's metadata as merges need it.
+type Metadata interface {
+	Image() *image.Image
+	Garbage() ([]command.Garbage, error)
+}
+
+// Partition is a partition of this broker. Its answers are those of the moment.
+type Partition interface {
+	ID() kafka.TopicIDPartition
+	TopicPartition() kafka.TopicPartition
+	Config() *settings.TopicConfig
+	// Cleaned tells below which offset the log cleaner looks after the objects, and whether it is at work on the log.
+	Cleaned() (offset int64, cleaning bool)
+}
+
+// Options are what a Merger is made of.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // nil registers nothing
+	BrokerID   kafka.BrokerID
+	Metadata   Metadata
+	Manifests  *manifest.Manifests
+	Rewriter   *rewrite.Rewriter
+	Partitions func() []Partition
+	// Checkpointed returns once objects of a topic may become part of its logs, as for uploads.
+	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
+	MaxBytes     func() int64  // of the batches of a merged object; 0 merges nothing
+	Interval     time.Duration // between two looks for work
+}
+
+const (
+	// maxGarbage is how many objects may wait for their deletion before merges pause. Each is an entry of the metadata
+	// that the collector holds in memory, some 8 MiB in all, and a backlog would make millions within the grace time.
+	maxGarbage = 32768
+	// maxRest bounds the wait of a partition after a failure, which doubles each time.
+	maxRest = time.Hour
+	// lookTimeout bounds what comes before a merge, so that one partition does not hold up the others for ever.
+	lookTimeout = 5 * time.Minute
+)
+
+// Merger merges the small objects of the partitions that this broker leads.
+type Merger struct {
+	options Options
+	metrics metrics
+
+	// The fields below are Run's alone.
+
+	tasks   map[kafka.TopicIDPartition]*task
+	garbage int // objects that wait for their deletion; −1 until a round needs to know
+}
+
+// task is what is remembered of a partition while its leader epoch and its limits stay. It only saves work.
+type task struct {
+	partition Partition
+	epoch     kafka.LeaderEpoch
+	limits    limits
+	cursor    cursor
+	checked   int64          // version of a tier state in which nothing is due
+	damaged   map[int64]bool // base offsets of objects that cannot be read; one more in a round at most
+	rest      time.Duration  // after the last failure
+	again     time.Time      // not before
+}
+
+// New makes a Merger. Nothing happens before Run.
+func New(options Options) *Merger {
+	return &Merger{options: options, metrics: newMetrics(options.Registerer)}
+}
+
+// Run merges until ctx ends.
+func (m *Merger) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(m.options.Interval):
+		}
+		// Partitions take turns, merge by merge, so that a backlog holds up no other one.
+		m.garbage = -1
+		for due := m.due(); len(due) > 0; {
+			due = slices.DeleteFunc(due, func(t *task) bool { return ctx.Err() != nil || !m.turn(ctx, t) })
+		}
+	}
+}
+
+// due brings the tasks up to date, and lists those whose manifests have changed.
+func (m *Merger) due() (due []*task) {
+	img, maxBytes := m.options.Metadata.Image(), m.options.MaxBytes()
+	tasks := make(map[kafka.TopicIDPartition]*task, len(m.tasks))
+	for _, partition := range m.options.Partitions() {
+		l := limitsOf(partition.Config(), maxBytes)
+		known, found := img.PartitionByID(partition.ID())
+		if l == (limits{}) || !found || known.Tier == nil || known.Leader != m.options.BrokerID {
+			continue
+		}
+		t := m.tasks[partition.ID()]
+		if t == nil || t.limits != l || t.epoch != known.Epoch || t.cursor.offset > known.Tier.End {
+			t = &task{epoch: known.Epoch, limits: l, checked: -1, damaged: map[int64]bool{}}
+		}
+		t.partition, tasks[partition.ID()] = partition, t
+		if t.checked != known.Tier.Version && !time.Now().Before(t.again) {
+			due = append(due, t)
+		}
+	}
+	m.tasks = tasks
+	return due
+}
+
+// turn makes one merge if one is due, and tells whether it has.
+func (m *Merger) turn(ctx context.Context, t *task) bool {
+	next, err := m.look(ctx, t)
+	if err == nil && next.run != nil {
+		err = m.merge(ctx, t, next.run)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.failed(t, err)
+	}
+	if err != nil {
+		return false
+	}
+	t.cursor, t.rest = next.after, 0
+	return next.run != nil
+}
+
+// look finds the merge that can be made now.
+func (m *Merger) look(ctx context.Context, t *task) (step, error) {
+	later := step{after: t.cursor}
+	cleaned, cleaning := t.partition.Cleaned()
+	if cleaning || m.garbage >= maxGarbage || !m.holds(t) {
+		return later, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	tree, err := m.options.Manifests.Get(ctx, t.partition.ID())
+	if err != nil {
+		return later, err
+	}
+	h := &history{ctx: ctx, tree: tree, limits: t.limits, floor: max(tree.Start, cleaned), damaged: t.damaged}
+	next := plan(h.from, t.cursor, t.limits)
+	if h.err != nil {
+		return later, h.err
+	}
+	if next.run == nil {
+		t.checked = tree.Version
+		return next, nil
+	}
+	if m.garbage < 0 {
+		garbage, err := m.options.Metadata.Garbage()
+		if err != nil {
+			return later, err
+		}
+		if m.garbage = len(garbage); m.garbage >= maxGarbage {
+			return later, nil
+		}
+	}
+	return next, m.options.Checkpointed(ctx, t.partition.ID().ID)
+}
+
+// holds tells whether a task still has the leader epoch and the limits of its partition.
+func (m *Merger) holds(t *task) bool {
+	known, found := m.options.Metadata.Image().PartitionByID(t.partition.ID())
+	return found && known.Epoch == t.epoch && limitsOf(t.partition.Config(), m.options.MaxBytes()) == t.limits
+}
+
+func (m *Merger) merge(ctx context.Context, t *task, run []command.Summary) error {
+	log, err := m.options.Rewriter.Log(t.partition.ID())
+	if err != nil {
+		return err
+	}
+	base, end := run[0].BaseOffset, run[len(run)-1].EndOffset
+	err = log.Merge(ctx, base, end, func() bool {
+		cleaned, cleaning := t.partition.Cleaned()
+		return !cleaning && cleaned <= base && m.holds(t)
+	})
+	if err != nil {
+		return err
+	}
+	var bytes int64
+	for _, s := range run {
+		bytes += s.DataBytes
+	}
+	m.garbage += len(run)
+	m.metrics.merges.Inc()
+	m.metrics.objects.Add(float64(len(run)))
+	m.metrics.bytes.Add(float64(bytes))
+	m.options.Logger.Info("small objects are merged", "partition", t.partition.TopicPartition().String(),
+		"base", base, "end", end, "objects", len(run), "bytes", bytes)
+	return nil
+}
+
+// failed decides how a partition goes on after an error.
+func (m *Merger) failed(t *task, err error) {
+	if errors.Is(err, storage.ErrSegmentsChanged) || !m.holds(t) {
+		return // something else came first: the next round plans anew
+	}
+	m.metrics.errors.Inc()
+	logger := m.options.Logger.With("partition", t.partition.TopicPartition().String(), "err", err)
+	var damaged *rewrite.DamagedError
+	if errors.As(err, &damaged) {
+		t.damaged[damaged.BaseOffset] = true
+		logger.Warn("an object is damaged or missing; its neighbours are merged without it")
+		return
+	}
+	t.rest = min(max(2*t.rest, m.options.Interval), maxRest)
+	t.again = time.Now().Add(t.rest)
+	logger.Warn("a merge of small objects has failed and will be tried again")
+}

@@ -1,0 +1,27 @@
+package merge
+
+import "github.com/prometheus/client_golang/prometheus"
+
+type metrics struct {
+	merges  prometheus.Counter
+	objects prometheus.Counter
+	bytes   prometheus.Counter
+	errors  prometheus.Counter
+}
+
+func newMetrics(registerer prometheus.Registerer) metrics {
+	m := metrics{
+		merges: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "firn_tier_merges_total", Help: "Objects that were made of small neighbours."}),
+		objects: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "firn_tier_merged_objects_total", Help: "Small objects that merges have replaced."}),
+		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "firn_tier_merged_bytes_total", Help: "Bytes of batches that merges have written again."}),
+		errors: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "firn_tier_merge_errors_total", Help: "Merges that failed and will be tried again."}),
+	}
+	if registerer != nil {
+		registerer.MustRegister(m.merges, m.objects, m.bytes, m.errors)
+	}
+	return m
+}

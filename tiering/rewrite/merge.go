@@ -1,0 +1,138 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// mergeRequests is how many objects a merge reads at a time: small ones wait for round trips, not for bandwidth. It is
+// a quarter of what a store is asked at once.
+const mergeRequests = 16
+
+// DamagedError is an object that is missing or not what it was, and so will stay.
+type DamagedError struct {
+	BaseOffset int64
+	Err        error
+}
+
+// Error implements error.
+func (e *DamagedError) Error() string { return e.Err.Error() }
+
+// Merge puts one object in the place of those in [base, end), with their batches byte for byte. Each must fit into
+// memory. Right before the commit it asks whether that is still wanted. If not, or if the log start has passed base,
+// the error is storage.ErrSegmentsChanged.
+func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) error {
+	old, err := l.between(ctx, base, end)
+	if err != nil {
+		return err
+	}
+	s, err := l.replace(old, base, end)
+	if err != nil {
+		return err
+	}
+	defer s.Abort()
+	s.wanted = func(logStart int64) bool { return logStart <= base && wanted() }
+	for len(old) > 0 {
+		n, bytes := 1, old[0].ObjectBytes
+		for ; n < len(old) && bytes+old[n].ObjectBytes <= readBytes; n++ {
+			bytes += old[n].ObjectBytes
+		}
+		if err := s.appendObjects(ctx, old[:n]); err != nil {
+			return fmt.Errorf("merge [%d, %d): %w", base, end, err)
+		}
+		old = old[n:]
+	}
+	// Each object that a transaction reaches into has listed it.
+	slices.SortFunc(s.aborted, func(a, b segment.AbortedTransaction) int {
+		return cmp.Or(cmp.Compare(a.LastOffset, b.LastOffset), cmp.Compare(a.FirstOffset, b.FirstOffset))
+	})
+	s.aborted = slices.CompactFunc(s.aborted, func(a, b segment.AbortedTransaction) bool {
+		return a.LastOffset == b.LastOffset
+	})
+	return s.commit(ctx)
+}
+
+// between lists the segments that reach into a range.
+func (l *Log) between(ctx context.Context, base, end int64) (entries []command.SegmentEntry, err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
+	defer cancel()
+	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	if err != nil {
+		return nil, err
+	}
+	if tree.Start > base {
+		return nil, storage.ErrSegmentsChanged
+	}
+	for entry, err := range tree.Segments(ctx, base, end) {
+		if err != nil {
+			return nil, asDamage(base, err)
+		}
+		entries, base = append(entries, entry), entry.EndOffset
+	}
+	return entries, nil
+}
+
+// appendObjects reads objects side by side, and adds them in order.
+func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry) error {
+	batches, tails := make([][]byte, len(entries)), make([]*segment.Tail, len(entries))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(mergeRequests)
+	for i, entry := range entries {
+		group.Go(func() (err error) {
+			if err = ctx.Err(); err == nil {
+				batches[i], tails[i], err = s.log.readWhole(ctx, entry)
+			}
+			return asDamage(entry.BaseOffset, err)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for i, tail := range tails {
+		if err := s.Append(batches[i]); err != nil {
+			return err
+		}
+		s.aborted = append(s.aborted, tail.AbortedTransactions...)
+	}
+	return nil
+}
+
+// readWhole reads an object with one request, and checks it.
+func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte, *segment.Tail, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	key, object := l.key(entry), make([]byte, entry.ObjectBytes)
+	if _, err := l.options.Bucket.Get(ctx, key, 0, object); err != nil {
+		return nil, nil, err
+	}
+	tail, err := segment.ParseTailOf(key, entry.ObjectBytes, object[entry.DataBytes:])
+	if err != nil {
+		return nil, nil, err
+	}
+	batches := object[:tail.DataBytes]
+	if err := tail.VerifyChunks(0, batches); err != nil {
+		return nil, nil, fmt.Errorf("read %s: %w", key, err)
+	}
+	return batches, tail, nil
+}
+
+// asDamage gives an error its place, if it is one that will stay.
+func asDamage(base int64, err error) error {
+	cutShort := errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, objectstore.ErrUnavailable)
+	if cutShort || segment.IsCorrupt(err) || manifest.IsDamaged(err) {
+		return &DamagedError{BaseOffset: base, Err: err}
+	}
+	return err
+}
