@@ -120,6 +120,10 @@ func (a *readAhead) take(tp kafka.TopicIDPartition, offset int64) (others []stre
 // maxChunksAhead bounds how many chunks one read has fetched ahead of it: small segments are many to the window.
 const maxChunksAhead = 32
 
+// tailWindows is how far beyond the window tails are read: the window would stand still at each border for two round
+// trips, one for a leaf of the manifest and one for the tail.
+const tailWindows = 2
+
 // readOn reads ahead of a reader, across segment borders.
 func (r *Reader) readOn(at segmentAt, o *object, got answered) {
 	chunk := o.index(got.end - 1)
@@ -127,24 +131,26 @@ func (r *Reader) readOn(at segmentAt, o *object, got answered) {
 		r.chunks.pass(o.chunk(chunk))
 	}
 	left := r.ahead.note(at.tp, got, chunkID{o.entry.UploadID, chunk})
-	budget := maxChunksAhead
+	budget, tails := maxChunksAhead, tailWindows*left
 	for chunk++; left > 0 && budget > 0 && chunk*o.chunkBytes < o.tail.DataBytes; chunk++ {
 		r.chunks.readAhead(o, chunk)
 		left -= o.chunkSize(chunk)
 		budget--
 	}
-	if left > 0 && budget > 0 {
-		r.work.Go(func() { r.readBeyond(at, left, budget) })
+	left -= max(0, o.tail.DataBytes-chunk*o.chunkBytes)
+	if left+tails > 0 && budget > 0 {
+		r.work.Go(func() { r.readBeyond(at, left, tails, budget) })
 	}
 }
 
-// readBeyond reads the segments behind one ahead. Which they are may have to be read first.
-func (r *Reader) readBeyond(at segmentAt, left int64, budget int) {
+// readBeyond reads the segments behind one ahead: left bytes of them, and the tails for so many bytes more. Which they
+// are may have to be read first.
+func (r *Reader) readBeyond(at segmentAt, left, tails int64, budget int) {
 	for entry, err := range at.tree.Segments(r.background(), at.entry.EndOffset, math.MaxInt64) {
-		if err != nil || left <= 0 || budget <= 0 {
+		if err != nil || left+tails <= 0 || budget <= 0 {
 			return // what fails here fails again when somebody asks for it
 		}
-		bytes := min(left, entry.DataBytes)
+		bytes := max(0, min(left, entry.DataBytes))
 		r.work.Go(func() { r.readAheadIn(segmentOf(at.tree, entry), bytes) })
 		left -= entry.DataBytes
 		budget -= 1 + int(bytes/maxChunkBytes)
