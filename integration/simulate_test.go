@@ -25,7 +25,7 @@ func TestSimulate(t *testing.T) {
 				fmt.Sprint("broker.session.timeout.ms=", simulatedSession.Milliseconds()),
 				fmt.Sprint("replica.lag.time.max.ms=", simulatedSession.Milliseconds()),
 				"leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
-				"group.initial.rebalance.delay.ms=0",
+				"group.initial.rebalance.delay.ms=0", sinking(seed).roll,
 			}, func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
@@ -94,7 +94,9 @@ func newSimulation(c *cluster) *simulation {
 	s.createReplicated(plainTopic, partitionsEach, local...)
 	s.createReplicated(paidTopic, partitionsEach, local...)
 	s.createReplicated(hastyTopic, 1, local...)
-	s.createReplicated(tieredTopic, 1, listed(tiered(map[string]string{"internal.segment.bytes": "5000"}))...)
+	s.createReplicated(tieredTopic, 1, listed(tiered(map[string]string{
+		"internal.segment.bytes": sinking(s.seed).segmentBytes,
+	}))...)
 	s.createReplicated(compactedTopic, 1, listed(compacted(map[string]string{
 		"internal.segment.bytes": "5000", "remote.storage.enable": fmt.Sprint(s.compactsInBucket()),
 	}))...)
@@ -168,6 +170,17 @@ const pageCaches = "firn.log.flush.policy=auto"
 // durability is the setting of a seed that says who waits for a disk: nobody, all, or the leader.
 func durability(seed uint64) string {
 	return []string{pageCaches, "firn.log.flush.policy=group", pageCaches, "broker.rack=one"}[seed%4]
+}
+
+// sinks says what seals the segments of tieredTopic.
+type sinks struct{ roll, segmentBytes string }
+
+// sinking is that of a seed: their size, or their age, so that the objects are small and get merged.
+func sinking(seed uint64) sinks {
+	if seed%5 == 1 || seed%5 == 3 {
+		return sinks{"firn.tier.roll.ms=1000", "8000"}
+	}
+	return sinks{"firn.tier.roll.ms=3600000", "5000"}
 }
 
 // finish has the clients come to an end.

@@ -24,6 +24,7 @@ import (
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -37,6 +38,7 @@ type partitions struct {
 	coordinators *coordination.Coordinators
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner
+	merger       *merge.Merger // of small objects in the bucket
 
 	membership *membership
 }
@@ -101,7 +103,22 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		Partitions: looked.Compacted, Find: looked.Copies, Roll: looked.Roll, Directory: looked.Directory,
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})
+	p.merger = newMerger(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
 	return p
+}
+
+func newMerger(b *base.Base, h *history, tiered func() []merge.Partition) *merge.Merger {
+	return merge.New(merge.Options{
+		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta,
+		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered, Checkpointed: h.checkpoints.Await,
+		Interval: b.Config.Tier.TaskInterval,
+		MaxBytes: func() int64 {
+			if !h.proof.Shared(b.Meta.Image()) { // nothing is written to a bucket that the others do not see
+				return 0
+			}
+			return b.Live().Tier.MergeBytes
+		},
+	})
 }
 
 func newFetcher(p *partitions, b *base.Base) *fetcher.Fetcher {

@@ -31,6 +31,7 @@ func (n *Node) run() {
 	})
 	parts.Run("retention", p.retention.Run)
 	parts.Run("compaction", p.cleaner.Run)
+	parts.Run("merges", p.merger.Run)
 }
 
 // follow has every part that follows the metadata told of each change, one after the other in this order.

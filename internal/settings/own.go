@@ -46,6 +46,10 @@ func ownRows() []row {
 			"Milliseconds that a record of a tiered topic waits at most until its segment is sealed, and copied to the object " +
 				"store, however small it is: what a lost disk can cost. At least 1000; -1 seals by segment.bytes and segment.ms " +
 				"alone."},
+		// A merge holds an object of a quarter of this in memory.
+		{"firn.tier.merge.bytes", Long, "67108864", ClusterWide, between(0, 256<<20), Acts,
+			"Bytes up to which small neighbours in the object store are merged into one object; those with a quarter of it " +
+				"are left alone. 0 merges nothing."},
 		{"firn.tier.gc.grace.ms", Long, "900000", ReadOnly, atLeast(0), Acts,
 			"Milliseconds that an object stays after the last reference to it went, since readers may hold it."},
 		{"firn.tier.scrub.interval.ms", Long, "604800000", ReadOnly, atLeast(0), Acts,

@@ -154,6 +154,7 @@ func tierRows(c *Config) []row {
 		{"firn.tier.roll.ms", into(&c.Tier.UploadRollAfter, within(0, longest))}, // −1 is no limit, as 0 is
 		{"firn.tier.upload.deadline.ms", into(&c.Tier.UploadDeadline, milliseconds)},
 		{"firn.tier.reservation.ms", into(&c.Tier.Reservation, milliseconds)},
+		{"firn.tier.merge.bytes", into(&c.Tier.MergeBytes, settings.ParseLong)},
 		{"firn.tier.gc.grace.ms", into(&c.Tier.Grace, milliseconds)},
 		{"firn.tier.scrub.interval.ms", into(&c.Tier.ScrubInterval, milliseconds)},
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
