@@ -153,12 +153,29 @@ bench: $(BIN)/tools/benchstat ## benchmarks of the hot path beside a saved run (
 
 # The client has a processor of its own, 1; the brokers get 0. See docs/testing.md.
 .PHONY: bench-kafka
+bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
 bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## firn beside Apache Kafka: docs/benchmarks.md (ROWS=list|goals|all|names EFFORT=quick BLOCKS= BASE=commit)
 	CGO_ENABLED=0 $(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench
 	taskset --cpu-list 1 $(BIN)/bench -rows '$(ROWS)' -effort $(EFFORT) -blocks $(BLOCKS) -scratch $(SCRATCH) \
 	  $(if $(BASE),-earlier $(CACHE)/release/$(BASE)/firn) \
 	  $(if $(BASE)$(filter quick,$(EFFORT)),-results $(BENCH_RESULTS).json -page $(BENCH_RESULTS).md)
+
+# That of Debian 12.
+RDKAFKA_VERSION ?= 2.0.2-1
+export FIRN_RDKAFKA_PERFORMANCE ?= $(CACHE)/rdkafka/rdkafka_performance
+
+.PHONY: rdkafka
+rdkafka: $(CACHE)/rdkafka/rdkafka_performance ## librdkafka's own benchmark, from Debian's packages, for ROWS='rdkafka-*'
+
+$(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
+	rm -rf $(@D)
+	mkdir -p $(@D)/src
+	cd $(@D) && apt-get download -qq librdkafka1=$(RDKAFKA_VERSION) librdkafka-dev=$(RDKAFKA_VERSION)
+	cd $(@D) && for package in *.deb; do dpkg --extract $$package .; done
+	cp $< $(@D)/src
+	cd $(@D) && touch src/rdtime.h && mv usr/lib/*/librdkafka.so.1 . && $(CC) -O2 -Isrc -Iusr/include/librdkafka -o $@ \
+	  usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c librdkafka.so.1 -Wl,-rpath,'$$ORIGIN'
 
 .PHONY: bench-page
 bench-page: ## docs/benchmarks.md from docs/benchmarks.json

@@ -32,7 +32,7 @@ type assistance struct {
 	Echo      bool          // be an echo server, and say at which address
 	Fetch     *replay.Fetch // its progress is in bytes
 	Uncached  string        // with Fetch: the log directory, if what is read is to come from the disk each time
-	Burn      float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds of that
+	Burn      float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds
 }
 
 // assistant is such a process.

@@ -133,7 +133,7 @@ func (b *bench) measure(ctx context.Context, e entry) report.Result {
 func (b *bench) anonymous(err error) string {
 	o := b.options
 	paths := strings.NewReplacer(b.dir, "DIR", o.firn, "firn", cmp.Or(o.earlier, o.firn), "firn", o.kafkaLib, "LIB",
-		o.versitygw, "versitygw")
+		o.versitygw, "versitygw", cmp.Or(o.rdkafka, o.firn), "rdkafka_performance")
 	text := paths.Replace(err.Error())
 	const shown = 400 // the end of a log says more than its begin
 	if len(text) > shown {

@@ -130,3 +130,18 @@ func TestAFailureIsShownWithoutTheMachinesPaths(t *testing.T) {
 		t.Errorf("%q", text)
 	}
 }
+
+func TestWhatRdkafkaPerformancePrints(t *testing.T) {
+	for _, output := range []string{
+		"% 900 messages produced (9000 bytes), 10 delivered (offset 9, 0 failed) in 1000ms: 10 msgs/s and 0.00 MB/s\n" +
+			"% 900 messages produced (9000 bytes), 800 delivered (offset 799, 100 failed) in 2000ms: 400 msgs/s and 0.00 MB/s\n",
+		"% 800 messages (8000 bytes) consumed in 2000ms: 400 msgs/s (0.00 MB/s)\n",
+	} {
+		if n, err := rdkafkaRate(output, 800); err != nil || n != 400 {
+			t.Errorf("%q tells %v, %v", output, n, err)
+		}
+		if n, err := rdkafkaRate(output, 900); err == nil {
+			t.Errorf("%q tells %v, though messages are missing", output, n)
+		}
+	}
+}

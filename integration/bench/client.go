@@ -62,6 +62,7 @@ type client struct {
 	reads       bool
 	recordBytes int
 	partitions  int // that it writes to, if more than one
+	blocks      int // 0 leaves it to the effort
 	// least records make a run worth its start.
 	least int64
 	run   func(ctx context.Context, b *bench, r *running, topic string, count int64) (report.Values, error)
@@ -82,7 +83,7 @@ func (b *bench) clientRow(ctx context.Context, made func(*bench) client) (report
 		}
 	}
 	result, err := b.compare(ctx, comparison{
-		subject: sides[firnOS].side, base: &sides[b.rival(firnOS)].side, steady: report.Messages,
+		subject: sides[firnOS].side, base: &sides[b.rival(firnOS)].side, steady: report.Messages, blocks: work.blocks,
 	})
 	for _, kind := range kinds {
 		if work.reads && err == nil {
@@ -129,7 +130,8 @@ func (b *bench) newClientSide(ctx context.Context, r *running, work client) (*cl
 	if err != nil {
 		return nil, err
 	}
-	if err := r.fill(ctx, topic, 1, batch, b.options.effort.mostPerRun/int64(len(batch.Data))+1); err != nil {
+	records := b.options.effort.mostPerRun / int64(work.recordBytes)
+	if err := r.fill(ctx, topic, 1, batch, records/batch.Records+1); err != nil {
 		return nil, err
 	}
 	return s, r.sync()
@@ -204,9 +206,9 @@ func kgoOut(*bench) client {
 	}}
 }
 
-func producerPerformance(*bench) client {
+func producerPerformance(b *bench) client {
 	const size = 1 << 10
-	return client{recordBytes: size, least: 200_000, run: func(
+	return client{recordBytes: size, least: 200_000, blocks: b.options.effort.javaBlocks, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
 	) (report.Values, error) {
 		output, err := b.tool(ctx, "org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", r.Address,
@@ -220,8 +222,9 @@ func producerPerformance(*bench) client {
 	}}
 }
 
-func consumerPerformance(*bench) client {
-	return client{reads: true, recordBytes: clientRecordBytes, least: 200_000, run: func(
+func consumerPerformance(b *bench) client {
+	blocks := b.options.effort.javaBlocks
+	return client{reads: true, recordBytes: clientRecordBytes, least: 200_000, blocks: blocks, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
 	) (report.Values, error) {
 		output, err := b.tool(ctx, "org.apache.kafka.tools.ConsumerPerformance", "--bootstrap-server", r.Address,

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,6 +173,7 @@ type comparison struct {
 	subject side
 	base    *side // nil: nothing to compare with
 	beside  *side // firn with its default policy; nil if the subject has it
+	blocks  int   // 0 leaves it to the effort
 	// steady is the metric of which three runs must agree before it counts; "" needs no warm-up.
 	steady report.Metric
 	// complete, which may be nil, adds values to the runs of a block that has just been measured.
@@ -196,7 +198,7 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 		result.Unsteady = result.Unsteady || !steady
 	}
 	b.foreign = nil
-	for range b.options.effort.blocks {
+	for range cmp.Or(c.blocks, b.options.effort.blocks) {
 		block, err := b.block(ctx, c)
 		if err == nil && c.complete != nil {
 			err = c.complete(ctx, block)

@@ -47,7 +47,7 @@ type options struct {
 	events              string
 	firn, kafkaLib      string
 	earlier             string // the firn that takes Kafka's place; "" is none
-	versitygw           string
+	versitygw, rdkafka  string
 	scratch             string
 	brokerCPU           int
 	effort              effort
@@ -57,6 +57,7 @@ type options struct {
 type effort struct {
 	name       string // "" for the default
 	blocks     int
+	javaBlocks int     // in place of blocks where each run starts Java; 0 is as many
 	runSeconds float64 // that a run is made to take
 	mostPerRun int64   // bytes
 	// A row warms Kafka for leastWarmUp, and on until three runs agree or mostWarmUp is over.
@@ -79,7 +80,7 @@ var thorough = effort{
 var brief = effort{
 	name:   "brief",
 	blocks: 3, runSeconds: 2, mostPerRun: 1e9, leastWarmUp: 15 * time.Second, mostWarmUp: 20 * time.Second, openSeconds: 2,
-	settling: settling, startRepeats: 2, historyBytes: 15e8, scale: 1,
+	settling: settling, startRepeats: 2, historyBytes: 15e8, scale: 1, javaBlocks: 1,
 }
 
 // quick tells whether rows run, and large differences between two firns. Kafka stays cold.
@@ -103,6 +104,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.earlier, "earlier", "", "another firn, to take Kafka's place")
 	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars")
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
+	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
 	flags.StringVar(&o.scratch, "scratch", os.TempDir(), "folder for data, on the disk to measure; some 30 GB")
 	flags.IntVar(&o.brokerCPU, "broker-cpu", 0, "processor of the brokers; the client should be pinned to another")
 	blocks := flags.Int("blocks", 0, "blocks of Kafka, firn, firn, Kafka for a row; 0 leaves it to the effort")
@@ -123,7 +125,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		err = fmt.Errorf("%q: rows are named with -rows", flags.Arg(0))
 	}
 	if *blocks > 0 {
-		o.effort.blocks = *blocks
+		o.effort.blocks, o.effort.javaBlocks = *blocks, 0
 	}
 	return o, err
 }

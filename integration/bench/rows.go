@@ -22,7 +22,7 @@ func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
 		// These share one warm Kafka, which the others stop.
-		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), coordinatorRows(),
+		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
 		resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(),
