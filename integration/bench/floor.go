@@ -76,7 +76,7 @@ func (b *burner) note(values report.Values) error {
 }
 
 // burn uses a share of a processor until the context ends, and counts the nanoseconds. It is the mildest neighbour that
-// takes so much: evenly, outside of the kernel, and without touching memory.
+// takes so much: evenly, giving way, and without touching memory.
 func burn(ctx context.Context, share float64, burnt *atomic.Int64) error {
 	const step = time.Millisecond
 	var first, now unix.Timespec
@@ -86,10 +86,20 @@ func burn(ctx context.Context, share float64, burnt *atomic.Int64) error {
 			wait(ctx.Done(), ahead)
 		}
 		for from := time.Now(); time.Since(from) < step; {
-			continue
+			spin()
 		}
 		err = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &now)
 		burnt.Store(now.Nano() - first.Nano())
 	}
 	return err
+}
+
+// spin burns a moment and offers the processor to others. Even with SCHED_IDLE a thread may be picked while another
+// waits, and would run until the kernel's next tick.
+func spin() {
+	const moment = 20 * time.Microsecond
+	for from := time.Now(); time.Since(from) < moment; {
+		continue
+	}
+	_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) // it never fails
 }
