@@ -19,3 +19,10 @@ func WriteBehind(file File, position, length int64) {
 		})
 	}
 }
+
+// Evict has the kernel take a range of a file out of memory, as far as the disk has it. It is advice.
+func Evict(file File, position, length int64) {
+	if osFile := file.OSFile(); osFile != nil && length > 0 {
+		_ = control(osFile, func(fd int) error { return unix.Fadvise(fd, position, length, unix.FADV_DONTNEED) })
+	}
+}

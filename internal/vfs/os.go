@@ -31,11 +31,11 @@ func (osFS) Open(name string) (File, error) { return openFile(name, os.O_RDONLY)
 
 func (osFS) OpenReadWrite(name string) (File, error) { return openFile(name, os.O_RDWR) }
 
-func (osFS) Remove(name string) error { return os.Remove(name) }
+func (osFS) Remove(name string) error { return remove(name) }
 
 func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
 
-func (osFS) Rename(oldName, newName string) error { return os.Rename(oldName, newName) }
+func (osFS) Rename(oldName, newName string) error { return rename(oldName, newName) }
 
 func (osFS) MkdirAll(dir string) error { return os.MkdirAll(dir, folderMode) }
 
@@ -60,7 +60,7 @@ func (osFS) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(syncAll(folder), folder.Close())
 }
 
 // Lock uses flock: the lock belongs to the open file, so a second holder in this process is refused as well, and the
@@ -117,12 +117,9 @@ func (f osFile) Size() (int64, error) {
 	return info.Size(), nil
 }
 
-func (f osFile) SyncData() error {
-	if err := syncData(f.File); err != nil {
-		return &fs.PathError{Op: string(OpSyncData), Path: f.Name(), Err: err}
-	}
-	return nil
-}
+func (f osFile) Sync() error { return syncAll(f.File) }
+
+func (f osFile) SyncData() error { return syncData(f.File) }
 
 func (f osFile) OSFile() *os.File { return f.File }
 

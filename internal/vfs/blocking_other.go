@@ -1,0 +1,21 @@
+//go:build !linux || !(amd64 || arm64)
+
+package vfs
+
+import "os"
+
+// syncData syncs everything: not every system has an fdatasync that reaches the disk (on macOS only F_FULLFSYNC does,
+// which os.File.Sync uses).
+func syncData(file *os.File) error { return file.Sync() }
+
+func syncAll(file *os.File) error { return file.Sync() }
+
+func remove(name string) error { return os.Remove(name) }
+
+func rename(oldName, newName string) error { return os.Rename(oldName, newName) }
+
+// ReadFromDisk is File.ReadAt.
+func ReadFromDisk(file File, p []byte, off int64) (int, error) { return file.ReadAt(p, off) }
+
+// WriteBack leaves everything to the sync.
+func WriteBack(File, int64, int64) error { return nil }
