@@ -1,0 +1,135 @@
+package heavy
+
+import (
+	"iter"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// liveFor is how long after a live request another one is expected.
+	liveFor = 250 * time.Millisecond
+	// smallStep is how many bytes are copied, summed or sent at once beside live traffic, and smallTurn how long steps may
+	// follow each other, both for each processor. Together they are what a request may have to wait for.
+	smallStep = 64 << 10
+	smallTurn = 20 * time.Microsecond
+	// largeStep and largeTurn are the same without live traffic: the first request after a pause waits so long.
+	largeStep = 1 << 20
+	largeTurn = time.Millisecond
+	// appendTime is how long a write to the page cache takes, about.
+	appendTime = 100 * time.Microsecond
+)
+
+// Budget is what live requests leave of a node. Its methods may be called from any goroutine, but none that yields with
+// a lock that live requests take. A nil Budget never waits.
+type Budget struct {
+	machine Machine
+	share   share
+	width   int // how many times a small step and a small turn
+	began   time.Time
+	disk    chan struct{} // holds one while a step is at the disk
+	buffers sync.Pool     // of *[loadStep]byte
+
+	// Times since began.
+	liveUntil atomic.Int64
+	turnUntil atomic.Int64
+
+	appending atomic.Int32 // live appends under way
+	yielded   atomic.Int64 // nanoseconds
+}
+
+// New makes the budget of a node.
+func New(machine Machine) *Budget {
+	return &Budget{
+		machine: machine, share: share{busy: machine.Busy}, width: min(machine.Processors, largeStep/smallStep),
+		began: time.Now(), disk: make(chan struct{}, 1),
+		buffers: sync.Pool{New: func() any { return new([loadStep]byte) }},
+	}
+}
+
+func (b *Budget) now() int64 { return int64(time.Since(b.began)) }
+
+// BeginLive says that so many bytes of live traffic are being appended, until EndLive.
+func (b *Budget) BeginLive(bytes int) {
+	if b == nil {
+		return
+	}
+	b.appending.Add(1)
+	b.share.appended(bytes)
+	// It is written seldom, so that processors do not take it from each other.
+	if until := b.now() + int64(liveFor); until-b.liveUntil.Load() > int64(liveFor/100) {
+		b.liveUntil.Store(until)
+	}
+}
+
+// EndLive follows each BeginLive.
+func (b *Budget) EndLive() {
+	if b != nil {
+		b.appending.Add(-1)
+	}
+}
+
+// Shared tells whether there is live traffic.
+func (b *Budget) Shared() bool { return b != nil && b.now() < b.liveUntil.Load() }
+
+// Yield is called before a step. If the turn of heavy work is over, it waits for the next one.
+func (b *Budget) Yield() {
+	if b == nil || b.now() < b.turnUntil.Load() {
+		return
+	}
+	turn := largeTurn
+	if b.Shared() {
+		waited := b.standBack()
+		turn = max(smallTurn*time.Duration(b.width), b.share.claim(time.Duration(b.now()), waited))
+	} else {
+		b.machine.GiveWay()
+	}
+	b.turnUntil.Store(b.now() + int64(turn))
+}
+
+// standBack waits for a turn beside live traffic, and tells for how long that has had the processor.
+func (b *Budget) standBack() (waited time.Duration) {
+	began := b.now()
+	if rest := b.share.rest(time.Duration(began)); rest > 0 {
+		<-time.After(rest)
+	}
+	waited = b.machine.GiveWay()
+	if int(b.appending.Load()) >= b.machine.Processors {
+		// They are in the kernel, and Go has given their processors to other threads, which would compete with them.
+		<-time.After(appendTime)
+		waited += appendTime + b.machine.GiveWay()
+	}
+	b.yielded.Add(b.now() - began)
+	return waited
+}
+
+// Yielded is for how long heavy work has stood back for live traffic, summed over all that waited.
+func (b *Budget) Yielded() time.Duration { return time.Duration(b.yielded.Load()) }
+
+// Step yields, and tells how many of the bytes that are left the next step may have.
+func (b *Budget) Step(left int) int {
+	if b == nil {
+		return left
+	}
+	b.Yield()
+	size := min(left, largeStep)
+	if b.Shared() {
+		size = min(left, smallStep*b.width)
+	}
+	b.share.stepped(size)
+	return size
+}
+
+// Steps cuts bytes into steps, and yields before each.
+func (b *Budget) Steps(data []byte) iter.Seq[[]byte] {
+	return func(visit func([]byte) bool) {
+		for rest := data; len(rest) > 0; {
+			size := b.Step(len(rest))
+			if !visit(rest[:size]) {
+				return
+			}
+			rest = rest[size:]
+		}
+	}
+}

@@ -1,0 +1,172 @@
+package heavy
+
+import (
+	"errors"
+	"time"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+const (
+	// diskPatience is how long a step waits for its turn at the disk: one disk that hangs must not stop the others.
+	diskPatience = 250 * time.Millisecond
+	// diskStep is how much is handed to the disk at once beside live traffic. A flush waits for that at most, and not for
+	// a whole file.
+	diskStep = 512 << 10
+	// loadStep is how much Load reads at once.
+	loadStep = 256 << 10
+)
+
+// atDisk runs a step that waits for the disk. Beside live traffic there is one of them at a time.
+func (b *Budget) atDisk(step func()) {
+	if b.Shared() {
+		select {
+		case b.disk <- struct{}{}:
+			defer func() { <-b.disk }()
+		case <-time.After(diskPatience):
+		}
+	}
+	step()
+}
+
+// FS is a file system whose files are read, written and removed in steps.
+func (b *Budget) FS(fsys vfs.FS) vfs.FS {
+	if b == nil {
+		return fsys
+	}
+	return &steppedFS{FS: fsys, budget: b}
+}
+
+type steppedFS struct {
+	vfs.FS
+	budget *Budget
+}
+
+func (s *steppedFS) Create(name string) (vfs.File, error) { return s.stepped(s.FS.Create(name)) }
+
+func (s *steppedFS) Open(name string) (vfs.File, error) { return s.stepped(s.FS.Open(name)) }
+
+func (s *steppedFS) OpenReadWrite(name string) (vfs.File, error) {
+	return s.stepped(s.FS.OpenReadWrite(name))
+}
+
+func (s *steppedFS) Remove(name string) error {
+	s.budget.Evict(s.FS, name)
+	return s.FS.Remove(name)
+}
+
+func (s *steppedFS) stepped(file vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return s.budget.File(file), nil
+}
+
+// File is a file that is read and written in steps.
+func (b *Budget) File(file vfs.File) vfs.File {
+	if b == nil {
+		return file
+	}
+	return &steppedFile{File: file, budget: b}
+}
+
+type steppedFile struct {
+	vfs.File
+	budget *Budget
+}
+
+func (f *steppedFile) ReadAt(p []byte, off int64) (read int, err error) {
+	for step := range f.budget.Steps(p) {
+		n, err := vfs.ReadResident(f.File, step, off+int64(read))
+		if errors.Is(err, vfs.ErrNotResident) {
+			n, err = f.readFromDisk(step, off+int64(read))
+		}
+		if read += n; err != nil {
+			return read, err
+		}
+	}
+	return read, nil
+}
+
+func (f *steppedFile) readFromDisk(p []byte, off int64) (n int, err error) {
+	f.budget.atDisk(func() { n, err = vfs.ReadFromDisk(f.File, p, off) })
+	return n, err
+}
+
+func (f *steppedFile) WriteAt(p []byte, off int64) (written int, err error) {
+	for step := range f.budget.Steps(p) {
+		at := off + int64(written)
+		n, err := f.File.WriteAt(step, at)
+		if written += n; err != nil || n < len(step) {
+			return written, err
+		}
+		if err := f.writeBack(at/diskStep*diskStep, (at+int64(n))/diskStep*diskStep); err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+func (f *steppedFile) writeBack(from, to int64) (err error) {
+	if from < to && f.budget.Shared() {
+		f.budget.atDisk(func() { err = vfs.WriteBack(f.File, from, to-from) })
+	}
+	return err
+}
+
+// Load brings the bytes of a region into memory, where the system keeps them for as long as it likes.
+func (b *Budget) Load(region vfs.Region) error {
+	file := region.File()
+	if stepped, ok := file.(*steppedFile); ok {
+		file = stepped.File
+	}
+	if b.isResident(vfs.NewRegion(file, region.Position(), region.Size(), nil)) {
+		return nil
+	}
+	// All of it is read: a look at a page brings in that page, so a second look proves nothing about those around it.
+	region = vfs.NewRegion(b.File(file), region.Position(), region.Size(), nil)
+	var buffer *[loadStep]byte
+	if b == nil {
+		buffer = new([loadStep]byte)
+	} else {
+		buffer = b.buffers.Get().(*[loadStep]byte)
+		defer b.buffers.Put(buffer)
+	}
+	for at := int64(0); at < region.Size(); at += loadStep {
+		if _, err := region.ReadAt(buffer[:min(region.Size()-at, loadStep)], at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isResident looks in steps, since each look may have the system read ahead.
+func (b *Budget) isResident(region vfs.Region) bool {
+	for at := int64(0); at < region.Size(); at += loadStep {
+		if b.Yield(); !region.Slice(at, min(region.Size()-at, loadStep)).Resident() {
+			return false
+		}
+	}
+	return true
+}
+
+// Evict takes a file out of memory in steps, before it is removed or replaced: the system would do that in one, of a
+// tenth of a second for each GB. It does what it can, and nothing without live traffic.
+func (b *Budget) Evict(fsys vfs.FS, name string) {
+	if !b.Shared() {
+		return
+	}
+	info, err := fsys.Stat(name)
+	if err != nil || info.Size() <= diskStep {
+		return
+	}
+	file, err := fsys.Open(name)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	for at := int64(0); at < info.Size(); at += diskStep {
+		b.Yield()
+		vfs.Evict(file, at, diskStep)
+	}
+}

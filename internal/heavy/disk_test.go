@@ -1,0 +1,124 @@
+package heavy
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// besideLive is a budget that has just seen a live request.
+func besideLive() *Budget {
+	machine := InMemory()
+	machine.Processors = 1
+	b := New(machine)
+	b.BeginLive(1)
+	b.EndLive()
+	return b
+}
+
+func noise(size int) []byte {
+	data := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(data)
+	return data
+}
+
+func TestAFileInStepsHasTheSameBytesAndTheSameEnd(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	synctest.Test(t, func(t *testing.T) {
+		b, content := besideLive(), noise(3*diskStep+77)
+		fsys := b.FS(vfs.OS())
+		file, err := fsys.Create(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		if n, err := file.WriteAt(content, 9); n != len(content) || err != nil {
+			t.Fatal(n, err)
+		}
+		if err := fsys.Remove(name); err != nil { // who has it open reads on, from the disk
+			t.Fatal(err)
+		}
+		got := make([]byte, len(content)+1)
+		if n, err := file.ReadAt(got, 9); err != io.EOF || !bytes.Equal(got[:n], content) {
+			t.Errorf("%d bytes of %d, %v", n, len(content), err)
+		}
+		if _, err := fsys.Open(name); err == nil {
+			t.Error("the file is still there")
+		}
+	})
+}
+
+// farFile has nothing in memory, and takes some time for each read.
+type farFile struct {
+	vfs.File
+	size  int64
+	takes time.Duration
+}
+
+func (farFile) ReadResident([]byte, int64) (int, error) { return 0, vfs.ErrNotResident }
+
+func (farFile) Resident(int64, int64) bool { return false }
+
+func (f farFile) ReadAt(p []byte, off int64) (int, error) {
+	time.Sleep(f.takes)
+	if left := int(f.size - off); left < len(p) {
+		return left, io.EOF
+	}
+	return len(p), nil
+}
+
+func TestBesideLiveTrafficStepsTakeTurnsAtTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		four := func(b *Budget, takes time.Duration) time.Duration {
+			began, file := time.Now(), farFile{size: 100, takes: takes}
+			var readers sync.WaitGroup
+			for range 2 {
+				readers.Go(func() { b.Load(vfs.NewRegion(b.File(file), 0, 100, nil)) })
+				readers.Go(func() { b.File(file).ReadAt(make([]byte, 100), 0) })
+			}
+			readers.Wait()
+			return time.Since(began)
+		}
+		if took := four(New(InMemory()), time.Millisecond); took != time.Millisecond {
+			t.Errorf("alone they take %v", took)
+		}
+		if took := four(besideLive(), time.Millisecond); took != 4*time.Millisecond {
+			t.Errorf("beside live traffic they take %v", took)
+		}
+		if took := four(besideLive(), time.Minute); took != time.Minute+diskPatience {
+			t.Errorf("behind a disk that hangs they take %v", took)
+		}
+	})
+}
+
+func TestLoadTellsOfAFileThatIsTooShort(t *testing.T) {
+	for _, b := range []*Budget{nil, New(InMemory())} {
+		if err := b.Load(vfs.NewRegion(farFile{size: loadStep + 5}, 0, loadStep+6, nil)); err != io.ErrUnexpectedEOF {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAConnectionGoesInSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		stepped, content := besideLive().Conn(near), noise(2*smallStep+1)
+		for _, way := range [][2]net.Conn{{stepped, far}, {far, stepped}} {
+			go way[0].Write(content)
+			got := make([]byte, len(content))
+			first, _ := way[1].Read(got)
+			io.ReadFull(way[1], got[first:])
+			if first != smallStep || !bytes.Equal(got, content) {
+				t.Errorf("the first step has %d bytes, or the bytes differ", first)
+			}
+		}
+	})
+}
