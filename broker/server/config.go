@@ -34,6 +34,8 @@ type Config struct {
 	// socket.receive.buffer.bytes); −1 leaves them to the operating system.
 	SendBuffer    int
 	ReceiveBuffer int
+
+	restAfter time.Duration // takes the place of the constant in tests
 }
 
 // ConnectionLimits bound how many connections there are.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -30,12 +31,13 @@ type connection struct {
 	sender  sender
 
 	metrics  *listenerMetrics
+	requests int64  // that were handled
 	clientID string // of the last request
 	hurry    func() // of the reply to the last request; may be nil
 	queue    chan pendingReply
 	owed     atomic.Int64   // replies in the queue or being sent by the writer
 	unsent   []pendingReply // ready answers that the reader has not sent yet, see mayWait; empty while any are owed
-	writer   chan struct{}  // closed when the writer has ended; nil before it was started
+	writer   chan struct{}  // closed when the writer has ended; nil while there is none
 	holds    chan struct{}  // tells the writer, while it waits for memory, that the connection holds some; as writer
 	// answers counts bytes of answers that wait in the queue, held those of all that are not yet sent.
 	answers *semaphore.Weighted
@@ -49,7 +51,8 @@ type pendingReply struct {
 	wire.Reply
 	api    *apiMetrics
 	times  times
-	bytes  int64 // charged to Server.answers and counted in connection.held
+	bytes  int64 // counted in connection.held, and charged to Server.answers
+	heavy  int64 // those of them that are counted in Server.heavyAnswers instead
 	queued int64 // counted in connection.answers
 }
 
@@ -74,8 +77,6 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 		Draining: s.draining,
 		SendHeld: func() { _ = c.sendUnsent() }, // a connection that fails is found out at its next use
 	}
-	c.queue = make(chan pendingReply, s.config.MaxInFlightReplies-1) // the writer holds one more
-	c.answers = semaphore.NewWeighted(s.config.MaxInFlightBytesPerConnection)
 	c.metrics = s.metrics.listener(listenerName)
 	c.frames = frameReader{connection: c, lastRead: time.Now()}
 	c.sender.init(conn, s.pool, c.metrics, s.answers.contended)
@@ -99,23 +100,44 @@ func (c *connection) tune() {
 	}
 }
 
-// serve runs the connection until it closes. Nothing of it is left when serve returns.
-func (c *connection) serve() {
+// serve runs the connection until it closes, and nothing of it is left, or until it may rest.
+func (c *connection) serve() (closed bool) {
 	// Whatever ends the connection from outside must also end reads and writes that are under way.
 	stopWatching := context.AfterFunc(c.info.Context, func() { _ = c.conn.Close() })
+	c.frames.resumed = c.clock()
 	err := c.readRequests()
+	if err == errSilent {
+		c.shed()
+		if stopWatching() {
+			return false
+		}
+	}
 	_ = c.sendUnsent() // whether that fails or not, the connection ends for the first reason
 	c.logEnd(err)
-	close(c.queue)
-	if c.writer != nil {
-		<-c.writer
-	}
+	c.endWriter()
 	if c.info.Context.Err() == nil && c.sender.sentAny {
 		c.linger()
 	}
 	stopWatching()
 	c.cancel()
 	_ = c.conn.Close() // everything that was owed has been sent, or cannot be
+	return true
+}
+
+func (c *connection) startWriter() {
+	c.queue = make(chan pendingReply, c.server.config.MaxInFlightReplies-1) // the writer holds one more
+	c.answers = semaphore.NewWeighted(c.server.config.MaxInFlightBytesPerConnection)
+	c.writer, c.holds = make(chan struct{}), make(chan struct{}, 1)
+	go c.writeReplies()
+}
+
+// endWriter waits until what is owed has been sent, or given up.
+func (c *connection) endWriter() {
+	if c.writer != nil {
+		close(c.queue)
+		<-c.writer
+		c.queue, c.answers, c.writer, c.holds = nil, nil, nil, nil
+	}
 }
 
 // lingerMax is how long a closing connection waits for the client to close its side. Closing at once while requests of
@@ -175,9 +197,17 @@ func (c *connection) clock() time.Duration { return time.Since(c.sender.opened) 
 
 var errDraining = errors.New("the server is stopping")
 
+// longestTurn is how long a reader goes on while the next request is always there. After 10 ms Go's monitor would step
+// in, and then wake some thousand times a second.
+const longestTurn = time.Millisecond
+
 // readRequests handles requests one after the other. It returns why it ended.
 func (c *connection) readRequests() error {
-	for {
+	for turn := time.Now(); ; {
+		if c.frames.carried > 0 && len(c.unsent) == 0 && c.frames.lastRead.Sub(turn) > longestTurn {
+			runtime.Gosched()
+			turn = time.Now()
+		}
 		frame, err := c.frames.next()
 		if err != nil {
 			return err
@@ -185,6 +215,9 @@ func (c *connection) readRequests() error {
 		c.metrics.received.Add(float64(len(frame.Bytes()) + lengthPrefixSize))
 		if err := c.handle(frame); err != nil {
 			return err
+		}
+		if c.requests++; c.requests <= greetings && c.mayRest() {
+			return errSilent
 		}
 	}
 }
@@ -254,14 +287,15 @@ const countedFrom = 4 << 10
 // charge counts the memory of an answer that is there, in place of what was taken for it.
 func (c *connection) charge(reply *pendingReply, taken int64) {
 	if size := reply.Response.BytesInMemory(); size >= countedFrom {
-		reply.bytes = size
+		reply.bytes, reply.heavy = size, reply.Response.HeavyBytesInMemory()
+		c.server.heavyAnswers.Add(reply.heavy)
 		c.held.Add(size)
 		select {
 		case c.holds <- struct{}{}:
 		default: // the writer was told, or there is none
 		}
 	}
-	c.server.answers.adjust(reply.bytes - taken)
+	c.server.answers.adjust(reply.bytes - reply.heavy - taken)
 }
 
 // run calls the handler. A panic in it costs this connection and no other.
@@ -343,6 +377,9 @@ func (c *connection) sendUnsent() error {
 // enqueue hands a reply to the writer. It blocks while too many replies, or too many bytes of them, are in flight:
 // then the client is not read from.
 func (c *connection) enqueue(reply pendingReply) error {
+	if c.writer == nil {
+		c.startWriter()
+	}
 	ctx := c.info.Context
 	if queued := min(reply.bytes, c.server.config.MaxInFlightBytesPerConnection); queued > 0 {
 		if c.answers.Acquire(ctx, queued) != nil {
@@ -350,10 +387,6 @@ func (c *connection) enqueue(reply pendingReply) error {
 			return ctx.Err()
 		}
 		reply.queued = queued
-	}
-	if c.writer == nil {
-		c.writer, c.holds = make(chan struct{}), make(chan struct{}, 1)
-		go c.writeReplies()
 	}
 	c.owed.Add(1)
 	select {
@@ -374,7 +407,8 @@ func (c *connection) settle(reply pendingReply) {
 	}
 	if reply.bytes > 0 {
 		c.held.Add(-reply.bytes)
-		c.server.answers.adjust(-reply.bytes)
+		c.server.heavyAnswers.Add(-reply.heavy)
+		c.server.answers.adjust(reply.heavy - reply.bytes)
 	}
 	if reply.queued > 0 {
 		c.answers.Release(reply.queued)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -63,10 +64,11 @@ func (f frame) Bytes() []byte { return f.Buffer.Bytes()[:f.size] }
 type frameReader struct {
 	connection *connection
 	prefix     [lengthPrefixSize + wire.PrefixSize]byte
-	carried    int       // bytes of the next frame's prefix that came with the last frame
-	lastRead   time.Time // when bytes came last
-	deadline   time.Time // as set on the connection; the zero time means none
-	frameBegan time.Time // zero between two frames
+	carried    int           // bytes of the next frame's prefix that came with the last frame
+	lastRead   time.Time     // when bytes came last
+	deadline   time.Time     // as set on the connection; the zero time means none
+	frameBegan time.Time     // zero between two frames
+	resumed    time.Duration // when the reader began, since the connection was opened
 	frameSize  int32
 	holding    bool // the frame's memory has been taken
 	ready      readyReader
@@ -273,17 +275,15 @@ func (r *frameReader) arm() error {
 func (r *frameReader) due(now time.Time) (time.Time, error) {
 	config := r.connection.server.config
 	if r.frameBegan.IsZero() {
-		active := r.lastRead
-		if sent := r.connection.sender.lastSent(); sent.After(active) {
-			active = sent
+		active := r.active(now)
+		idle := active.Add(config.IdleTimeout)
+		if resumed := r.connection.sender.opened.Add(r.resumed); resumed.After(active) {
+			active = resumed
 		}
-		if unmuted := r.connection.unmutedAt(); unmuted.After(active) {
-			active = unmuted
+		if silent := active.Add(cmp.Or(config.restAfter, restAfter)); r.connection.sender.raw != nil && silent.Before(idle) {
+			return silent, errSilent
 		}
-		if r.connection.owed.Load() > 0 {
-			active = now // the client waits for us
-		}
-		return active.Add(config.IdleTimeout), errIdle
+		return idle, errIdle
 	}
 	paused := r.lastRead.Add(config.FrameTimeout)
 	whole := r.frameBegan.Add(config.FrameTimeout)
@@ -294,4 +294,19 @@ func (r *frameReader) due(now time.Time) (time.Time, error) {
 		paused = whole
 	}
 	return paused, errFrameTimeout
+}
+
+// active is when the connection was last in use.
+func (r *frameReader) active(now time.Time) time.Time {
+	if r.connection.owed.Load() > 0 || len(r.connection.unsent) > 0 {
+		return now // the client waits for us
+	}
+	active := r.lastRead
+	if sent := r.connection.sender.lastSent(); sent.After(active) {
+		active = sent
+	}
+	if unmuted := r.connection.unmutedAt(); unmuted.After(active) {
+		active = unmuted
+	}
+	return active
 }

@@ -133,7 +133,8 @@ func registerMemory(registry prometheus.Registerer, s *Server) {
 	}
 	gauge("firn_server_buffer_bytes", "Memory for requests.", prometheus.Labels{"state": "in_use"}, s.pool.InUseBytes)
 	gauge("firn_server_buffer_bytes", "Memory for requests.", prometheus.Labels{"state": "idle"}, s.pool.IdleBytes)
-	gauge("firn_server_answer_bytes", "Bytes of answers that are not yet sent.", nil, s.answers.used.Load)
+	gauge("firn_server_answer_bytes", "Bytes of answers that are not yet sent.", nil,
+		func() int64 { return s.answers.used.Load() + s.heavyAnswers.Load() })
 	gauge(memoryPool+"used", "Bytes of requests being read or handled.", nil, s.requests.used.Load)
 	gauge(memoryPool+"available", "Bytes that requests may take besides.", nil,
 		func() int64 { return max(s.requests.limit-s.requests.used.Load(), 0) })

@@ -75,13 +75,42 @@ func (s *sender) add(response *wire.Response) error {
 	}
 	chunks := response.Chunks()
 	for i := range chunks {
-		if len(chunks[i].Bytes) > 0 {
-			s.vectors = append(s.vectors, chunks[i].Bytes)
-			continue
+		add := s.addChunk
+		if chunks[i].Heavy != nil && chunks[i].Size() > smallRegion {
+			add = s.sendInSteps
 		}
-		if err := s.addRegion(chunks[i].Region); err != nil {
+		if err := add(chunks[i]); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (s *sender) addChunk(chunk wire.Chunk) error {
+	if len(chunk.Bytes) > 0 {
+		s.vectors = append(s.vectors, chunk.Bytes)
+		return nil
+	}
+	return s.addRegion(chunk.Region)
+}
+
+// sendInSteps sends a chunk of history, and what was added before it.
+func (s *sender) sendInSteps(chunk wire.Chunk) error {
+	for at, end := int64(0), chunk.Size(); at < end; {
+		size := int64(chunk.Heavy.Step(int(end - at)))
+		var step wire.Chunk
+		if len(chunk.Bytes) > 0 {
+			step.Bytes = chunk.Bytes[at : at+size]
+		} else {
+			step.Region = chunk.Region.Slice(at, size)
+		}
+		if err := s.addChunk(step); err != nil {
+			return err
+		}
+		if err := s.flush(); err != nil {
+			return err
+		}
+		at += size
 	}
 	return nil
 }

@@ -265,6 +265,7 @@ func TestReadyAnswersAreSentTogether(t *testing.T) {
 	s := New(discard(), newRegistry(), network.NewMemory(), Defaults(), echo)
 	c := newConnection(t.Context(), s, "PLAINTEXT", &endless{})
 	defer c.cancel()
+	c.queue = make(chan pendingReply, 4)
 	ready := make(chan struct{})
 	close(ready)
 	waits := []<-chan struct{}{nil, ready, make(chan struct{}), nil}

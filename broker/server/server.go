@@ -42,6 +42,10 @@ type Server struct {
 	answers  *memory       // answers of all connections that are not yet sent
 	draining chan struct{} // closed when the stop begins
 	lastID   atomic.Uint64
+	serving  sync.WaitGroup // connections, those that rest included
+	resting  resting
+	// heavyAnswers counts the bytes of history in answers. They have a bound of their own, and take nothing from answers.
+	heavyAnswers atomic.Int64
 
 	mu          sync.Mutex // guards the fields below
 	listeners   []listener
@@ -74,6 +78,7 @@ func New(
 		draining:    make(chan struct{}),
 		connections: make(map[*connection]struct{}),
 	}
+	s.resting.resume = func(c *connection) { go s.serve(c) }
 	s.metrics = newMetrics(registry, s)
 	return s
 }
@@ -120,17 +125,17 @@ func (s *Server) Run(ctx context.Context) error {
 	// What is in flight when ctx ends shall be finished, so connections live on a context of their own.
 	connections, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
-	var serving sync.WaitGroup
 	accepting, acceptContext := errgroup.WithContext(ctx)
 	for _, l := range s.start() {
-		accepting.Go(func() error { return s.accept(acceptContext, connections, l, &serving) })
+		accepting.Go(func() error { return s.accept(acceptContext, connections, l) })
 	}
 	<-acceptContext.Done()
 	s.drain()
 	err := accepting.Wait()
 	grace := time.AfterFunc(s.config.GracePeriod, cut)
 	defer grace.Stop()
-	serving.Wait()
+	s.resting.end()
+	s.serving.Wait()
 	return err
 }
 
@@ -162,7 +167,7 @@ const (
 
 // accept takes connections of one listener until ctx ends. Errors such as a lack of file descriptors are waited out:
 // they are no reason to stop a broker.
-func (s *Server) accept(ctx, connections context.Context, l listener, serving *sync.WaitGroup) error {
+func (s *Server) accept(ctx, connections context.Context, l listener) error {
 	backoff := acceptBackoffMin
 	for {
 		accepted, err := l.Accept()
@@ -174,7 +179,7 @@ func (s *Server) accept(ctx, connections context.Context, l listener, serving *s
 				continue
 			}
 			if c := s.admit(ctx, connections, l, accepted); c != nil {
-				serving.Go(func() { s.serve(c) })
+				go s.serve(c)
 			}
 			continue
 		case ctx.Err() != nil:
@@ -213,25 +218,29 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 	}
 	c := newConnection(connections, s, l.name, accepted)
 	c.address = address
+	c.metrics.opened.Inc()
+	c.metrics.open.Inc()
+	s.serving.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.connections[c] = struct{}{}
 	return c
 }
 
-// serve runs one connection to its end and gives back its place.
+// serve runs one connection until it rests, or to its end, and then gives back its place.
 func (s *Server) serve(c *connection) {
-	c.metrics.opened.Inc()
-	c.metrics.open.Inc()
-	defer func() {
-		s.slots.giveBack(c.address) // before the metric says so
-		c.metrics.open.Dec()
-		c.metrics.closed.Inc()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.connections, c)
-	}()
-	c.serve()
+	for !c.serve() {
+		if s.resting.take(c, c.frames.active(time.Now()).Add(s.config.IdleTimeout)) {
+			return
+		}
+	}
+	defer s.serving.Done()
+	s.slots.giveBack(c.address) // before the metric says so
+	c.metrics.open.Dec()
+	c.metrics.closed.Inc()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.connections, c)
 }
 
 // warn logs something that clients can provoke at will, at a bounded rate.

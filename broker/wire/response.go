@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -16,6 +17,8 @@ type Chunk struct {
 	Region vfs.Region
 	// Hold, if not nil, is released together with the response: it keeps Bytes valid (cached remote data).
 	Hold vfs.Holder
+	// Heavy, if not nil, is the budget within which the chunk is sent. Who has made its Bytes bounds their memory.
+	Heavy *heavy.Budget
 }
 
 // Size is the number of bytes the chunk puts on the wire.
@@ -64,6 +67,16 @@ func (r *Response) BytesInMemory() int64 {
 	var size int64
 	for i := range r.chunks {
 		size += int64(len(r.chunks[i].Bytes))
+	}
+	return size
+}
+
+// HeavyBytesInMemory is the part of BytesInMemory that is of heavy chunks.
+func (r *Response) HeavyBytesInMemory() (size int64) {
+	for i := range r.chunks {
+		if r.chunks[i].Heavy != nil {
+			size += int64(len(r.chunks[i].Bytes))
+		}
 	}
 	return size
 }

@@ -1,0 +1,68 @@
+package server
+
+import (
+	"errors"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// watch tells which of many sockets have something to read. It is an epoll instance, for which one goroutine waits in
+// Go's own.
+type watch struct {
+	file *os.File
+	fd   int
+}
+
+func newWatch() (*watch, error) {
+	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, os.NewSyscallError("epoll_create1", err)
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	w := &watch{file: os.NewFile(uintptr(fd), "epoll"), fd: fd}
+	if err := w.file.SetReadDeadline(time.Time{}); err != nil { // Go's own has not taken it
+		return nil, errors.Join(err, w.close())
+	}
+	return w, nil
+}
+
+// add watches a socket, and returns what run calls it.
+func (w *watch) add(raw syscall.RawConn) (socket int32, err error) {
+	closed := raw.Control(func(fd uintptr) {
+		socket = int32(fd)
+		err = unix.EpollCtl(w.fd, unix.EPOLL_CTL_ADD, int(fd), &unix.EpollEvent{Events: unix.EPOLLIN, Fd: socket})
+	})
+	return socket, errors.Join(closed, err)
+}
+
+func (w *watch) remove(socket int32) {
+	_ = unix.EpollCtl(w.fd, unix.EPOLL_CTL_DEL, int(socket), nil) // it is open, and was added
+}
+
+// run tells of sockets with bytes, an end or an error until close. ready removes them.
+func (w *watch) run(ready func(socket int32)) {
+	raw, err := w.file.SyscallConn()
+	if err != nil {
+		return
+	}
+	var events [64]unix.EpollEvent
+	for {
+		var n int
+		if raw.Read(func(fd uintptr) (done bool) {
+			n, _ = unix.EpollWait(int(fd), events[:], 0) // −1 after a signal: then it is asked again
+			return n != 0
+		}) != nil {
+			return
+		}
+		for i := range n {
+			ready(events[i].Fd)
+		}
+	}
+}
+
+func (w *watch) close() error { return w.file.Close() }

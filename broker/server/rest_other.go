@@ -1,0 +1,21 @@
+//go:build !linux
+
+package server
+
+import (
+	"errors"
+	"syscall"
+)
+
+// watch cannot be made here: every connection keeps its goroutine.
+type watch struct{}
+
+func newWatch() (*watch, error) { return nil, errors.ErrUnsupported }
+
+func (*watch) add(syscall.RawConn) (int32, error) { return 0, errors.ErrUnsupported }
+
+func (*watch) remove(int32) {}
+
+func (*watch) run(func(int32)) {}
+
+func (*watch) close() error { return nil }
