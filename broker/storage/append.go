@@ -191,6 +191,7 @@ func (l *Log) noteAppended(batch record.Batch, note noted, marker *record.EndMar
 		active.state.FirstAppendedAt = appendedAt
 	}
 	active.state.LastAppendedAt = max(appendedAt, active.state.LastAppendedAt)
+	l.newest = newestBatch{active, placeOf(batch, active.state.Size)}
 	active.note(note)
 	l.noteEpoch(batch.LeaderEpoch(), batch.BaseOffset())
 	if aborted, found := l.producers.update(batch, marker, appendedAt); found {

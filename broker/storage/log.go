@@ -56,6 +56,7 @@ type Log struct {
 	cutting           bool              // what is at the end may go: nobody appends
 	epoch             kafka.LeaderEpoch // in which the log leads or follows
 	segments          []*segment        // ascending, never empty; the last is active
+	newest            newestBatch
 	epochs            leaderEpochs
 	producers         *producerState
 	closing           bool // the next flush writes the active segment's indexes, too

@@ -87,6 +87,7 @@ type segmentView struct {
 	endOffset int64
 	nextBase  int64 // −1 for the active segment
 	logEnd    int64
+	newest    batchPlace // the last batch, if it is known; else it has no size
 
 	file    vfs.File // acquired
 	offsets []byte
@@ -154,6 +155,9 @@ func (l *Log) viewOf(at int) segmentView {
 		endOffset: found.state.EndOffset,
 		nextBase:  -1,
 		logEnd:    l.endOffset.Load(),
+	}
+	if l.newest.in == found && l.newest.end() == view.size {
+		view.newest = l.newest.batchPlace
 	}
 	if at+1 < len(l.segments) {
 		view.nextBase = l.segments[at+1].baseOffset
@@ -241,6 +245,12 @@ type batchPlace struct {
 
 func (b batchPlace) end() int64 { return b.position + b.size }
 
+// newestBatch is the one that was appended last. Readers that keep up want just that, and need not search the file.
+type newestBatch struct {
+	in *segment
+	batchPlace
+}
+
 func placeOf(header record.Batch, position int64) batchPlace {
 	return batchPlace{
 		position:     position,
@@ -253,6 +263,10 @@ func placeOf(header record.Batch, position int64) batchPlace {
 
 // seek finds the first batch that ends at or after an offset, and leaves the walk behind it.
 func (v *segmentView) seek(scan *batchScan, offset int64) (batchPlace, error) {
+	if v.newest.baseOffset <= offset && offset < v.newest.nextOffset {
+		scan.reset(v.file, v.size, v.size)
+		return v.newest, nil
+	}
 	entry, found, err := v.lookupOffset(offset)
 	if err != nil {
 		return batchPlace{}, err
