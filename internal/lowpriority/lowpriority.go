@@ -1,4 +1,5 @@
-// Package lowpriority runs long computations without delaying requests. The log cleaner uses it.
+// Package lowpriority runs long computations without delaying requests, where they cannot go in the steps of package
+// heavy: the log cleaner's codecs, and commands that read in bulk.
 //
 // A goroutine that computes, or waits in a system call such as fdatasync, occupies one of the processors of Go's
 // scheduler (GOMAXPROCS) for up to 10 ms. With few of them, requests wait that long, although the operating system

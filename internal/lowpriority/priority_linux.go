@@ -1,6 +1,8 @@
 package lowpriority
 
 import (
+	"os"
+	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,8 +19,28 @@ const (
 
 // lowerPriority lowers the priority of this thread. Where a sandbox forbids the call, or the process has a lower one
 // already, the thread is like all others.
-func lowerPriority() {
-	_ = unix.SchedSetAttr(0, &unix.SchedAttr{
+func lowerPriority() { lower(0) }
+
+// Process lowers the priority of this process for good: of its threads, from which new ones have theirs.
+func Process() {
+	lowered := map[int]bool{}
+	for before := -1; before < len(lowered); { // a thread may have begun another meanwhile
+		before = len(lowered)
+		threads, _ := os.ReadDir("/proc/self/task") // without it the process is like all others
+		for _, thread := range threads {
+			if id, err := strconv.Atoi(thread.Name()); err == nil {
+				lower(id)
+				lowered[id] = true
+			}
+		}
+	}
+}
+
+func lower(thread int) {
+	if inverted, err := unix.Getpriority(unix.PRIO_PROCESS, thread); err == nil && 20-inverted > niceness {
+		return
+	}
+	_ = unix.SchedSetAttr(thread, &unix.SchedAttr{
 		Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: niceness, Runtime: uint64(slice),
 	}, 0)
 }

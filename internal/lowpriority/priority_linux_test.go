@@ -1,6 +1,8 @@
 package lowpriority
 
 import (
+	"os"
+	"os/exec"
 	"runtime"
 	"testing"
 
@@ -37,6 +39,25 @@ func TestOnlyTheWorkHasLowPriority(t *testing.T) {
 		after := nicenessOfAnother(t)
 		if within != max(ordinary, niceness) || started != ordinary || after != ordinary {
 			t.Fatalf("niceness %d within, %d of what it starts, %d afterwards; ordinary is %d", within, started, after, ordinary)
+		}
+	}
+}
+
+func TestAProcessHasLowPriorityInAllItsThreads(t *testing.T) {
+	const inChild = "LOWPRIORITY_CHILD"
+	if os.Getenv(inChild) == "" { // it cannot be undone
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), inChild+"=1")
+		if said, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, said)
+		}
+		return
+	}
+	want := max(nicenessHere(t), niceness)
+	Process()
+	for range 20 {
+		if got := nicenessOfAnother(t); got != want {
+			t.Fatalf("niceness %d, want %d", got, want)
 		}
 	}
 }

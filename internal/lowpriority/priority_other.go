@@ -4,3 +4,6 @@ package lowpriority
 
 // lowerPriority does nothing: there is no portable way to lower the priority of one thread.
 func lowerPriority() {}
+
+// Process does nothing here.
+func Process() {}

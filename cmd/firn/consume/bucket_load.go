@@ -44,6 +44,7 @@ var errLimit = errors.New("the limit is reached")
 // run prints what is left to read. Where no pin keeps the objects and one has gone, a newer snapshot has what took its
 // place.
 func (l *bucketLoad) run(ctx context.Context) error {
+	cli.GiveWay(ctx)
 	for !l.reading.Finished() {
 		err := l.read(ctx)
 		var gone *bulk.GoneError
