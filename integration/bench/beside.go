@@ -105,7 +105,10 @@ func (b *bench) besideRow(ctx context.Context, r *running, work heavy, v variant
 		produce.Leaders, produce.Topic, produce.PerSecond = []string{address}, topic, load.perSecond(batch)
 		return side{
 			broker: r, open: true, bytes: load.bytes(b.options.effort),
-			run:   func(ctx context.Context, bytes int64) (int64, report.Values, error) { return send(ctx, produce, bytes) },
+			run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
+				defer b.goFirst()()
+				return send(ctx, produce, bytes)
+			},
 			after: func(context.Context) error { return r.sync() },
 		}
 	}

@@ -1,0 +1,32 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// goFirst puts this process before all others on its processor until restore is called. Without that the kernel lets a
+// process of the lowest priority run on to its next tick now and then, and a hundredth of the requests leave late.
+func (b *bench) goFirst() (restore func()) {
+	if err := schedule(unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}); err != nil {
+		b.say("the client has no real-time priority, so its own delays are in the tail (try ulimit -r 1): %v", err)
+	}
+	return func() { _ = schedule(unix.SchedAttr{Policy: unix.SCHED_NORMAL}) } // anybody may give it up
+}
+
+// schedule sets the policy of all threads of this process.
+func schedule(policy unix.SchedAttr) error {
+	threads, err := os.ReadDir("/proc/self/task")
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name()) // there is nothing else
+		if failed := unix.SchedSetAttr(id, &policy, 0); failed != nil && !errors.Is(failed, unix.ESRCH) {
+			return failed
+		}
+	}
+	return err
+}
