@@ -13,8 +13,8 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/lowpriority"
 )
 
 // Config is what the pool is told by the broker's settings.
@@ -32,6 +32,7 @@ type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config
+	Heavy      *heavy.Budget // may be nil
 	// Partitions lists the logs that are to be compacted.
 	Partitions func() []kafka.TopicPartition
 	// Find finds the copies of one of them, in the order of storage.Copy; none says that it is gone, or not to be
@@ -166,7 +167,7 @@ func (c *Cleaner) work(ctx context.Context, config Config) {
 		woken := c.woken
 		c.mu.Unlock()
 		if first, found := c.pick(time.Now()); found {
-			lowpriority.Run(func() { c.cleanAll(ctx, config, first) })
+			c.cleanAll(ctx, config, first)
 			if ctx.Err() != nil {
 				return
 			}
@@ -350,7 +351,7 @@ func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
 func (c *Cleaner) clean(ctx context.Context, at picked, memory *workspace) {
 	started := time.Now()
 	stats, err := clean(ctx, at.log, memory, passOptions{
-		Now: started.UnixMilli(),
+		Now: started.UnixMilli(), Heavy: c.options.Heavy,
 		Throttle: func(ctx context.Context, bytes int) error {
 			_, err := c.budget.Spend(ctx, int64(bytes))
 			return err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,16 +22,9 @@ import (
 
 // lockedLog lets a worker and a test look at a log at the same time.
 type lockedLog struct {
-	full       atomic.Bool  // the disk is
-	processors atomic.Int64 // of Go's when a segment was last opened
-	mu         sync.Mutex   // guards the log
+	full atomic.Bool // the disk is
+	mu   sync.Mutex  // guards the log
 	*memLog
-}
-
-// Open implements Log.
-func (l *lockedLog) Open(base int64) (Source, error) {
-	l.processors.Store(int64(runtime.GOMAXPROCS(0)))
-	return l.memLog.Open(base)
 }
 
 func (l *lockedLog) State() (LogState, error) {
@@ -234,20 +226,6 @@ func TestALogThatIsCleanEnoughWaitsUntilSomebodyAsks(t *testing.T) {
 		})
 		if err := p.Compact(kafka.TopicPartition{Topic: "missing"}); !errors.Is(err, ErrNotCompacted) {
 			t.Errorf("a log that is not there: %v", err)
-		}
-	})
-}
-
-func TestPassesRunInTheBackground(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPool(poolConfig(), map[string]*memLog{"t": dirtyLog()})
-		ordinary := runtime.GOMAXPROCS(0)
-		p.running(t, func() {
-			time.Sleep(time.Second)
-			synctest.Wait()
-		})
-		if got := p.logs["t"].processors.Load(); got <= int64(ordinary) {
-			t.Errorf("%d of Go's processors during a pass, %d without", got, ordinary)
 		}
 	})
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/lowpriority"
 )
 
 // passOptions are what one pass is told beside the log.
@@ -15,6 +17,8 @@ type passOptions struct {
 	Now int64 // ms since 1970
 	// Throttle waits until so many bytes more may be read or written; nil never waits. What it returns ends the pass.
 	Throttle func(ctx context.Context, bytes int) error
+	// Heavy is the budget within which records are worked on; it may be nil.
+	Heavy *heavy.Budget
 	// Progress is told after each segment that was mapped or written; it may be nil.
 	Progress func(Stats)
 }
@@ -177,6 +181,7 @@ func (p *pass) mapBatch(b record.Batch, tracked *transactions) (full bool, err e
 			return false, err
 		}
 		for known := len(p.hashes); known == len(p.hashes); {
+			p.opts.Heavy.Yield()
 			known = p.hashKeys()
 			p.keys.touch(p.hashes[:known])
 			for i, hash := range p.hashes[:known] {
@@ -214,17 +219,36 @@ func (p *pass) eachBatch(ctx context.Context, s Segment, visit func(record.Batch
 		return err
 	}
 	defer source.Close()
-	for {
-		b, err := source.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	return p.walk(ctx, source, nil, func(b record.Batch) error {
 		if b.BaseOffset() >= s.EndOffset { // it was merged with its neighbours since the pass began
 			return fmt.Errorf("segment %d: %w", s.BaseOffset, storage.ErrSegmentsChanged)
 		}
+		return visit(b)
+	})
+}
+
+// largestStep is the largest compressed batch that is unpacked and packed again as one step of heavy work.
+const largestStep = 32 << 10
+
+// walk visits the batches of a source, after one that was taken from it already, if there is one.
+func (p *pass) walk(ctx context.Context, source Source, b record.Batch, visit func(record.Batch) error) (err error) {
+	for ; ; b = nil {
+		if b == nil {
+			if b, err = source.Next(); errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+		budget := p.opts.Heavy
+		if b.Codec() != record.None && len(b) > largestStep && budget.Shared() {
+			// A codec cannot stop half way. The operating system interrupts it, for the rest of the segment.
+			p.opts.Heavy = nil
+			lowpriority.Run(func() { err = p.walk(ctx, source, b, visit) })
+			p.opts.Heavy = budget
+			return err
+		}
+		budget.Yield()
 		if err := p.throttle(ctx, len(b)); err != nil {
 			return err
 		}

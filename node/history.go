@@ -7,6 +7,7 @@ import (
 	mathrand "math/rand/v2"
 	"path"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
@@ -37,7 +38,7 @@ type history struct {
 
 // openHistory opens the bucket and makes the parts, which run once there are partitions.
 func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (*history, error) {
-	bucket, err := OpenBucket(ctx, parts, b.Config, deps)
+	bucket, err := openBucket(ctx, parts, b.Config, deps, b.Heavy)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +58,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
-		Cache: newCache(b), Config: tierConfig(b.Live().Tier), Shared: h.proof.Shared, Now: b.Now,
+		Cache: newCache(b), Heavy: b.Heavy, Config: tierConfig(b.Live().Tier), Shared: h.proof.Shared, Now: b.Now,
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
@@ -67,8 +68,8 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	})
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,
-		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected,
-		Manifests: h.tier.Manifests(), FS: b.FS, Dir: path.Join(b.Config.DataDir, "compaction"),
+		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy,
+		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: path.Join(b.Config.DataDir, "compaction"),
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
 	})
 	return h, h.rewriter.Prepare()
@@ -91,12 +92,18 @@ func newProof(b *base.Base, bucket objectstore.Bucket) *marker.Proof {
 func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
 	objectstore.Bucket, error,
 ) {
+	return openBucket(ctx, parts, cfg, deps, nil)
+}
+
+func openBucket(
+	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, budget *heavy.Budget,
+) (objectstore.Bucket, error) {
 	if deps.Bucket != nil {
 		return deps.Bucket, nil
 	}
 	deps = deps.withDefaults()
 	store, err := objectstore.Open(ctx, cfg.ObjectStore, objectstore.Dependencies{
-		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(),
+		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(), Heavy: budget,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("firn.object.store: %w", err)
@@ -115,8 +122,8 @@ func newRand() *mathrand.Rand {
 // newCache makes the disk cache of what is read from the bucket.
 func newCache(b *base.Base) *cache.Cache {
 	return cache.New(cache.Options{
-		Logger: b.Logger, Registerer: b.Registerer, FS: b.FS, Dir: path.Join(b.Config.DataDir, "cache"),
-		Store: b.State.Space(state.SpaceCache), SyncStore: b.State.Flush,
+		Logger: b.Logger, Registerer: b.Registerer, FS: b.Heavy.FS(b.FS), Dir: path.Join(b.Config.DataDir, "cache"),
+		Store: b.State.Space(state.SpaceCache), SyncStore: b.State.Flush, Heavy: b.Heavy,
 		// Producers are turned away while less than the reserve is free: the cache leaves as much again.
 		Bytes: b.Config.Tier.CacheBytes, LeaveBytes: 2 * b.Config.Log.ReserveBytes,
 	})

@@ -53,7 +53,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),
 	})
 	p.replicas = replica.NewManager(replica.Options{
-		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Logger: b.Logger,
+		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Heavy: b.Heavy, Logger: b.Logger,
 		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
 		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
 		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
@@ -99,7 +99,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 	})
 	h.tier.OnCommit(func(tp kafka.TopicPartition, _ command.SegmentEntry) { p.retention.Wake(tp) })
 	p.cleaner = compaction.New(compaction.Options{
-		Logger: b.Logger, Registerer: b.Registerer, Config: b.Live().Cleaner,
+		Logger: b.Logger, Registerer: b.Registerer, Config: b.Live().Cleaner, Heavy: b.Heavy,
 		Partitions: looked.Compacted, Find: looked.Copies, Roll: looked.Roll, Directory: looked.Directory,
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})

@@ -64,7 +64,7 @@ func New(options Options) *Manager {
 		MaxTopicSeries: options.MaxTopicSeries,
 		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Bucket,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
-		Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue,
+		Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue, Heavy: options.Heavy,
 		MemoryBytes: cfg.FetchMemoryBytes, ReadAheadBytes: cfg.ReadAheadBytes,
 	})
 	m.collector = gc.New(gc.Options{

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -54,7 +55,8 @@ type Options struct {
 	// Checkpointed returns once a checkpoint in the bucket knows a topic as it is now: no segment of it becomes part of
 	// the log before. Nil: there are no checkpoints.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	Cache        *cache.Cache // of what is read; nil keeps nothing on the disk. Run runs it
+	Cache        *cache.Cache  // of what is read; nil keeps nothing on the disk. Run runs it
+	Heavy        *heavy.Budget // paces reads; it may be nil
 	// Layers are the broker's settings below those of a topic.
 	Layers func(*image.Image) settings.BrokerLayers
 	// Shared tells whether the other nodes of the cluster see the same bucket. Nothing is copied into one that they do

@@ -269,7 +269,7 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 		LogStartOffset:       result.LogStartOffset,
 		Cleaned:              result.Cleaned,
 		PreferredReadReplica: kafka.NoBroker,
-		Records:              wire.Chunk{Region: result.Region, Bytes: result.Data},
+		Records:              wire.Chunk{Region: result.Region, Bytes: result.Data, Heavy: result.Heavy},
 	}
 	if result.Referral != replica.NoReferral {
 		answer.PreferredReadReplica = result.ReadReplica

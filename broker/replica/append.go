@@ -97,6 +97,8 @@ func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.
 func (p *Partition) append(log *storage.Log, state *leadership, batch record.Batch, summary record.Summary,
 	request AppendRequest, opts storage.AppendOptions,
 ) (Appended, error) {
+	p.manager.options.Heavy.BeginLive(len(batch))
+	defer p.manager.options.Heavy.EndLive()
 	opts.LeaderEpoch = state.epoch
 	info, err := log.Append(batch, summary, opts)
 	if err != nil {

@@ -162,6 +162,7 @@ func (j *coldJob) read() (storage.RemoteReadResult, error) {
 	if err != nil {
 		return storage.RemoteReadResult{}, err
 	}
+	j.partition.manager.options.Heavy.Yield()
 	found, err := log.Read(storage.ReadRequest(j.request))
 	if err != nil || found.Size == 0 {
 		return storage.RemoteReadResult{FirstOffset: found.FirstOffset, NextOffset: found.NextOffset}, err
@@ -170,7 +171,7 @@ func (j *coldJob) read() (storage.RemoteReadResult, error) {
 		Region: found.Region.Unheld(), Release: found.Region.Release,
 		FirstOffset: found.FirstOffset, NextOffset: found.NextOffset,
 	}
-	if err = found.Region.Load(); err != nil {
+	if err = j.partition.manager.options.Heavy.Load(found.Region); err != nil {
 		err = fmt.Errorf("read %s from %d: %w: %w", j.partition.topicPartition, j.offset, kafka.KafkaStorageError, err)
 	} else if j.isolation == ReadCommitted {
 		result.Aborted, err = log.AbortedTransactions(j.offset, found.NextOffset)

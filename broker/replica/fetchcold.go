@@ -105,6 +105,7 @@ func (f *Fetch) addCold(results []FetchResult) {
 		default:
 			results[i].Data, results[i].Region = read.result.Data, read.result.Region
 			results[i].Hold, results[i].Aborted = read.result.Release, read.result.Aborted
+			results[i].Heavy = f.manager.options.Heavy
 			left -= size
 			empty = empty && size == 0
 		}

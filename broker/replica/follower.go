@@ -72,7 +72,7 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	case answer.Diverging != nil:
 		return p.cut(log, epoch, *answer.Diverging)
 	case len(answer.Records) > 0:
-		if _, err := log.AppendFetched(epoch, answer.Records); err != nil {
+		if err := p.appendFetched(log, epoch, answer); err != nil {
 			return err
 		}
 		if p.groupCommit() {

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/purgatory"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -43,6 +44,8 @@ type Options struct {
 	// ReplicaLagTimeMax is how long a follower may take to have all that the leader has before it is out of sync
 	// (replica.lag.time.max.ms). It goes with ChangeISR.
 	ReplicaLagTimeMax func() time.Duration
+	// Heavy is told of live traffic, and paces readers and followers that are behind. It may be nil.
+	Heavy *heavy.Budget
 	// ReadByRack sends consumers to a follower in their rack (replica.selector.class, KIP-392). InTouch goes with it, and
 	// tells whether this broker hears what the controller decides.
 	ReadByRack bool

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -53,6 +54,8 @@ type FetchResult struct {
 	Region vfs.Region
 	Data   []byte
 	Hold   Hold
+	// Heavy is set where the records are history to the reader: they are sent within this budget.
+	Heavy *heavy.Budget
 	// Aborted are, for readers of committed records, the transactions to leave out of them, by their first offsets.
 	Aborted []storage.AbortedTransaction
 }
@@ -168,6 +171,9 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		}
 	}
 	result.Region = read.Region
+	if isBehind(read, min(upTo, result.HighWatermark)) {
+		result.Heavy = m.options.Heavy
+	}
 	// What was appended but cannot be read yet is not forgotten: the next fetch may have to wait for it.
 	result.AtEnd = f.Offset >= upTo && (params.Follower != nil || result.HighWatermark >= log.EndOffset())
 	return result, nil

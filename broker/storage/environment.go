@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -16,6 +17,7 @@ type environment struct {
 	fs             vfs.FS // waits while there are no descriptors
 	direct         vfs.FS // does not
 	fewDescriptors func() error
+	heavy          *heavy.Budget
 	// When the operator was told, in ns since 1970; 0: never.
 	shortageTold     atomic.Int64
 	postponementTold atomic.Int64

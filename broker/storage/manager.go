@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -48,7 +49,9 @@ type ManagerOptions struct {
 	Deleted func(id kafka.TopicID) bool
 	// Recalls says that RunRecalls is going to run. A log that begins anew behind what the bucket has takes no records
 	// before it has been told of them. Without it such a log knows nothing of them.
-	Recalls    bool
+	Recalls bool
+	// Heavy paces those who read or rewrite whole segments, and the removal of their files. It may be nil.
+	Heavy      *heavy.Budget
 	Events     *Events // Subscribe replaces them
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
@@ -156,6 +159,7 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	}
 	env := &environment{
 		direct:    opts.FS,
+		heavy:     opts.Heavy,
 		store:     opts.Store,
 		syncStore: opts.SyncStore,
 		logger:    opts.Logger,

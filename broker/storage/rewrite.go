@@ -92,7 +92,7 @@ func (w *Rewrite) Append(batches []byte) error {
 	if err := l.dir.checkReserve(len(batches), time.Now().UnixMilli()); err != nil {
 		return fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 	}
-	n, err := w.file.WriteAt(batches, w.into.state.Size)
+	n, err := l.env.heavy.File(w.file).WriteAt(batches, w.into.state.Size)
 	if err == nil && n < len(batches) {
 		err = io.ErrShortWrite
 	}
@@ -146,6 +146,7 @@ func (w *Rewrite) Commit() error {
 	if err := w.writeFiles(); err != nil { // nothing is lost with what was not written
 		return l.dir.judge(storageError(fmt.Sprintf("flush a rewritten segment of %s", l.topicPartition), err))
 	}
+	l.evict(w.replaced...)
 	release := l.holdSegments()
 	defer release()
 	if err := w.check(); err != nil {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -89,7 +90,13 @@ func (s *batchScan) read(p []byte, position int64) (int, error) {
 	if s.resident {
 		return vfs.ReadResident(s.file, p, position)
 	}
-	return s.file.ReadAt(p, position)
+	if len(p) > scanBufferSize { // recovery
+		return s.file.ReadAt(p, position)
+	}
+	if n, err := vfs.ReadResident(s.file, p, position); !errors.Is(err, vfs.ErrNotResident) {
+		return n, err
+	}
+	return vfs.ReadFromDisk(s.file, p, position)
 }
 
 // verify checks the checksum of the batch that next has just returned, reading it piece by piece: a damaged length may

@@ -59,3 +59,10 @@ func (l *Log) removeFiles(baseOffset int64) {
 		}
 	}
 }
+
+// evict takes segments out of memory whose files are about to go. It is called without locks.
+func (l *Log) evict(going ...*segment) {
+	for _, s := range going {
+		l.env.heavy.Evict(l.env.direct, s.path(logSuffix))
+	}
+}

@@ -23,9 +23,10 @@ const segmentReadAhead = 8 << 20
 type SegmentReader struct {
 	log      *Log
 	view     segmentView
-	position int64  // in the file, of the first byte of unread
-	ahead    int64  // in the file, up to where the kernel was told to read
-	unread   []byte // a part of buffer
+	file     vfs.File // of the view, in steps
+	position int64    // in the file, of the first byte of unread
+	ahead    int64    // in the file, up to where the kernel was told to read
+	unread   []byte   // a part of buffer
 	buffer   []byte
 }
 
@@ -42,7 +43,7 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 		}
 		return nil, l.readError(view.segment, err)
 	}
-	return &SegmentReader{log: l, view: view}, nil
+	return &SegmentReader{log: l, view: view, file: l.env.heavy.File(view.file)}, nil
 }
 
 // Next returns the next batch, which is valid until the next call. io.EOF is the end of the segment. A *CorruptError
@@ -95,7 +96,7 @@ func (r *SegmentReader) peek(size int) ([]byte, error) {
 	kept := copy(r.buffer[:cap(r.buffer)], r.unread)
 	r.readAhead()
 	want := int(min(left, int64(cap(r.buffer))))
-	n, err := r.view.file.ReadAt(r.buffer[kept:want], r.position+int64(kept))
+	n, err := r.file.ReadAt(r.buffer[kept:want], r.position+int64(kept))
 	if n < want-kept {
 		return nil, fmt.Errorf("read %s at %d: %w", r.view.file.Name(), r.position, noEOF(err))
 	}
@@ -103,9 +104,9 @@ func (r *SegmentReader) peek(size int) ([]byte, error) {
 	return r.unread[:size:size], nil
 }
 
-// readAhead keeps the disk reading, half of the way ahead at a time.
+// readAhead keeps the disk reading, half of the way ahead at a time, unless live traffic needs the disk.
 func (r *SegmentReader) readAhead() {
-	if r.ahead-r.position > segmentReadAhead/2 || r.ahead == r.view.size {
+	if r.log.env.heavy.Shared() || r.ahead-r.position > segmentReadAhead/2 || r.ahead == r.view.size {
 		return
 	}
 	from := max(r.ahead, r.position)

@@ -78,7 +78,7 @@ func (l *Log) SegmentFiles(baseOffset int64) (SegmentFiles, error) {
 		view.segment.Release()
 		return SegmentFiles{}, l.readError(view.segment, err)
 	}
-	files.Data, files.EndOffset = vfs.NewRegion(view.file, 0, view.size, view.segment), view.nextBase
+	files.Data, files.EndOffset = vfs.NewRegion(l.env.heavy.File(view.file), 0, view.size, view.segment), view.nextBase
 	return files, nil
 }
 

@@ -57,6 +57,7 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 		return 0, err
 	}
 	for _, s := range dropped {
+		l.evict(s)
 		if err := l.forget(s.baseOffset); err != nil {
 			return 0, err
 		}

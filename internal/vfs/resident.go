@@ -1,9 +1,6 @@
 package vfs
 
-import (
-	"errors"
-	"io"
-)
+import "errors"
 
 // ErrNotResident says that the bytes are on the disk only: reading them takes as long as the disk does.
 var ErrNotResident = errors.New("not in memory")
@@ -25,42 +22,12 @@ func ReadResident(file File, p []byte, off int64) (int, error) {
 	return file.ReadAt(p, off)
 }
 
-const (
-	// residentStep is how far the pages lie apart that are looked at: the system reads ahead at least as much at once.
-	residentStep = 128 << 10
-	// loadStep is how much Load reads at once.
-	loadStep = 256 << 10
-)
+// residentStep is how far the pages lie apart that are looked at: the system reads ahead at least as much at once.
+const residentStep = 128 << 10
 
 // Resident tells whether sending the region would find its bytes in memory, as far as a look at some of its pages can
 // tell. Of a file that does not know it is true.
 func (r Region) Resident() bool {
 	known, ok := r.file.(residency)
 	return !ok || r.size == 0 || known.Resident(r.position, r.size)
-}
-
-// Load brings the region's bytes into memory, where the system keeps them for as long as it likes. It waits for the
-// disk, and reads nothing of a file that does not know what is in memory.
-func (r Region) Load() error {
-	known, ok := r.file.(residency)
-	if !ok {
-		return nil
-	}
-	var buffer []byte
-	for at := int64(0); at < r.size; at += loadStep {
-		size := min(r.size-at, loadStep)
-		if known.Resident(r.position+at, size) {
-			continue
-		}
-		if buffer == nil {
-			buffer = make([]byte, min(r.size, loadStep))
-		}
-		if n, err := r.file.ReadAt(buffer[:size], r.position+at); n < int(size) {
-			if err == nil || err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return err
-		}
-	}
-	return nil
 }

@@ -56,8 +56,9 @@ func TestWhatIsOnTheDiskOnlyIsNotWaitedFor(t *testing.T) {
 		t.Errorf("what is on the disk: %v", err)
 	}
 	part := all.Slice(1<<20, 1<<20)
-	if err := part.Load(); err != nil {
-		t.Fatal(err)
+	loaded := make([]byte, part.Size())
+	if n, err := ReadFromDisk(file, loaded, part.Position()); err != nil || !bytes.Equal(loaded[:n], content[1<<20:2<<20]) {
+		t.Fatalf("%d bytes from the disk: %v", n, err)
 	}
 	if !part.Resident() || read(size/2) != nil {
 		t.Error("what has been loaded is not in memory")
@@ -65,8 +66,8 @@ func TestWhatIsOnTheDiskOnlyIsNotWaitedFor(t *testing.T) {
 	if all.Resident() {
 		t.Error("all of it is, although only a part was loaded")
 	}
-	if err := NewRegion(file, size-10, 20, nil).Load(); err != nil && err != io.ErrUnexpectedEOF {
-		t.Error(err)
+	if n, err := ReadFromDisk(file, loaded, size-10); n != 10 || err != io.EOF {
+		t.Errorf("beyond the end, from the disk: %d, %v", n, err)
 	}
 	allocs := testing.AllocsPerRun(100, func() {
 		if !part.Resident() {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
@@ -19,7 +20,8 @@ import (
 // Base is the first stage of a node. The caller subscribes to the logs and runs them.
 type Base struct {
 	*Metadata
-	Logs *storage.Manager
+	Logs  *storage.Manager
+	Heavy *heavy.Budget // of all parts
 	// leftIn is the broker epoch of the last stop if that was a clean one, else −1.
 	leftIn int64
 }
@@ -30,7 +32,7 @@ func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, 
 	if err != nil {
 		return nil, err
 	}
-	b := &Base{Metadata: metadata}
+	b := &Base{Metadata: metadata, Heavy: options.newHeavy(parts)}
 	if err := b.openLogs(ctx, parts); err != nil {
 		return nil, err
 	}
@@ -46,7 +48,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		dirs[i] = storage.Directory{Path: dir}
 	}
 	logs, err := storage.NewManager(storage.ManagerOptions{
-		FS: m.FS, Dirs: dirs, Owner: m.owner(),
+		FS: m.FS, Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy,
 		Store: m.State.Space(state.SpaceStorage), SyncStore: m.State.Flush,
 		Policy: m.FlushPolicy(), ReserveBytes: m.Config.Log.ReserveBytes,
 		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -43,6 +44,7 @@ type Options struct {
 	Bytes      int64        // of all files; 0 keeps nothing, and gives up what was kept
 	// LeaveBytes is how much of the disk stays free: the cache fills up to there, and shrinks when others want more.
 	LeaveBytes int64
+	Heavy      *heavy.Budget // paces checksums; it may be nil
 }
 
 const (

@@ -112,8 +112,9 @@ func (r *Reservation) Fill(data []byte) bool {
 		c.failed("number a file", err)
 		return false
 	}
-	next := &entry{
-		id: r.id, number: number, size: int64(len(data)), sum: crc32.Checksum(data, castagnoli), verified: true,
+	next := &entry{id: r.id, number: number, size: int64(len(data)), verified: true}
+	for step := range c.options.Heavy.Steps(data) {
+		next.sum = crc32.Update(next.sum, castagnoli, step)
 	}
 	err = c.write(next, data)
 	if err == nil {

@@ -35,7 +35,7 @@ func (o *object) answer(
 	switch {
 	case start+size <= in.size && in.file != nil:
 		result.Region = vfs.NewRegion(in.file.File(), start, size, nil)
-		if err := result.Region.Load(); err != nil {
+		if err := o.reader.options.Heavy.Load(result.Region); err != nil {
 			return result, nil, fmt.Errorf("read the cache: %w", err)
 		}
 		result.Release = func() { o.reader.chunks.release(in) }
@@ -56,9 +56,12 @@ func (o *object) answer(
 		return result, nil, errNotAdmitted
 	}
 	result.inMemory = true
-	result.Release = func() { o.reader.letGo(holds) }
-	result.Data, err = o.copyOf(ctx, position, size)
-	if err != nil {
+	data := o.reader.buffers.take(size)
+	result.Data, result.Release = data, func() {
+		o.reader.buffers.give(data)
+		o.reader.letGo(holds)
+	}
+	if err = o.copyInto(data, position); err != nil {
 		result.Release()
 	}
 	return result, nil, err

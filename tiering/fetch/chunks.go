@@ -122,10 +122,19 @@ func (c *chunks) release(held *chunk) {
 	held.holders--
 	invariant.Check(held.holders >= 0, "chunk %d of upload %s is released more often than acquired",
 		held.id.index, held.id.upload)
+	c.recycle(held)
 	idle := c.idleFile(held)
 	c.mu.Unlock()
 	if idle != nil {
 		idle.Release()
+	}
+}
+
+// recycle gives back the memory of a chunk that is evicted, and that nobody holds; it needs mu.
+func (c *chunks) recycle(old *chunk) {
+	if old.loaded && old.place == nil && old.holders == 0 {
+		c.reader.buffers.give(old.data)
+		old.data = nil
 	}
 }
 
@@ -255,9 +264,12 @@ func (c *chunks) fetch(o *object, next *chunk, ticket *ticket) {
 	close(next.ready)
 	if failed {
 		keep.Cancel()
-	} else if keep.Fill(data) {
+		return
+	}
+	if keep.Fill(data) {
 		c.written(next)
 	}
+	c.release(next)
 }
 
 // written lets a chunk leave memory before all others: the disk has it.
@@ -271,14 +283,15 @@ func (c *chunks) download(ctx context.Context, o *object, next *chunk) ([]byte, 
 	if err := c.reserve(ctx, next); err != nil {
 		return nil, err
 	}
-	data := make([]byte, next.size)
+	data := c.reader.buffers.take(next.size)
 	position := next.id.index * o.chunkBytes
 	for attempt := 1; ; attempt++ {
+		c.reader.options.Heavy.Yield()
 		c.reader.metrics.gets.WithLabelValues("chunk").Inc()
 		if _, err := c.reader.options.Bucket.Get(ctx, o.key, position, data); err != nil {
 			return nil, fmt.Errorf("chunk %d of %s: %w", next.id.index, o.key, err)
 		}
-		err := o.tail.VerifyChunks(position, data)
+		err := o.tail.VerifyChunksWithin(c.reader.options.Heavy, position, data)
 		if err == nil {
 			return data, nil
 		}
@@ -299,6 +312,7 @@ func (c *chunks) evict(old *chunk) {
 	old.place = nil
 	delete(c.known, old.id)
 	c.bytes -= old.size
+	c.recycle(old)
 	if old.ahead {
 		old.ahead = false
 		c.aheadBytes -= old.size
@@ -313,6 +327,7 @@ func (c *chunks) settle(arrived *chunk) {
 	arrived.ticket = nil
 	if arrived.err == nil {
 		arrived.loaded = true
+		arrived.holders++ // until the disk has it
 		arrived.place = c.used.PushBack(arrived)
 		switch {
 		case arrived.passed:

@@ -100,27 +100,20 @@ func (o *object) load(ctx context.Context, position, size int64) error {
 	return nil
 }
 
-// copyOf gives a range of the data as memory of its own.
-func (o *object) copyOf(ctx context.Context, position, size int64) ([]byte, error) {
-	if err := o.load(ctx, position, size); err != nil {
-		return nil, err
-	}
-	data := make([]byte, 0, size)
-	for index := o.index(position); index <= o.index(position+size-1); index++ {
-		part := o.chunk(index)
-		start := max(position-index*o.chunkBytes, 0)
-		end := min(position+size-index*o.chunkBytes, part.size)
+// copyInto copies a range of the data that is loaded.
+func (o *object) copyInto(data []byte, position int64) error {
+	for len(data) > 0 {
+		part := o.chunk(o.index(position))
+		start := position - part.id.index*o.chunkBytes
+		step := data[:o.reader.options.Heavy.Step(min(len(data), int(part.size-start)))]
 		if part.file == nil {
-			data = append(data, part.data[start:end]...)
-			continue
+			copy(step, part.data[start:])
+		} else if err := readFile(part.file, step, start); err != nil {
+			return err
 		}
-		at := len(data)
-		data = data[:at+int(end-start)]
-		if err := readFile(part.file, data[at:], start); err != nil {
-			return nil, err
-		}
+		data, position = data[len(step):], position+int64(len(step))
 	}
-	return data, nil
+	return nil
 }
 
 func readFile(file *cache.Handle, p []byte, position int64) error {
@@ -140,7 +133,8 @@ func (o *object) bytes(ctx context.Context, position, size int64) ([]byte, error
 	if start := position - first.id.index*o.chunkBytes; first.file == nil && start+size <= first.size {
 		return first.data[start : start+size : start+size], nil
 	}
-	return o.copyOf(ctx, position, size)
+	data := make([]byte, size)
+	return data, o.copyInto(data, position)
 }
 
 // windowBytes is what is read at once of a file for the sake of headers.

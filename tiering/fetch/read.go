@@ -168,7 +168,7 @@ func (r *Reader) readLocal(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	}
 	transactions, err := log.AbortedTransactions(offset, local.NextOffset)
 	if err == nil {
-		err = local.Region.Load()
+		err = r.options.Heavy.Load(local.Region)
 	}
 	if err != nil {
 		local.Region.Release()

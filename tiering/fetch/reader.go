@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/cache"
@@ -37,6 +38,8 @@ type Options struct {
 	Local func(tp kafka.TopicIDPartition) (*storage.Log, error)
 	// Cache is the disk's; nil keeps nothing there.
 	Cache *cache.Cache
+	// Heavy paces what is checked, copied and read from the disk. It may be nil.
+	Heavy *heavy.Budget
 
 	Concurrency    int   // requests to the bucket at a time
 	Queue          int   // reads that may be under way beyond that
@@ -55,6 +58,7 @@ type Reader struct {
 	tails   tails
 	chunks  chunks
 	ahead   readAhead
+	buffers buffers
 	slots   *slots
 	answers *semaphore.Weighted // bytes of reads under way, and of answers that have not been given back
 	// mostSlots: what is being downloaded cannot be evicted, so no more may be than there is room for.
@@ -197,6 +201,7 @@ func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req s
 			done(storage.RemoteReadResult{}, err)
 			return
 		}
+		r.options.Heavy.Yield()
 		topic := r.topicName(tp)
 		r.metrics.requests.WithLabelValues(topic).Inc()
 		result, err := r.readHeld(ctx, tp, req)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -41,6 +42,8 @@ type Dependencies struct {
 	Policy RetryPolicy
 	// Transport of s3:// and minio:// requests, below the limiter. Nil: a TCP transport of the store's own.
 	Transport http.RoundTripper
+	// Heavy paces the files of a file:// bucket, and the store's own transport. It may be nil.
+	Heavy *heavy.Budget
 }
 
 // Open makes the store that a URL names and probes it. A store that cannot be reached is no error: it is probed again
@@ -86,9 +89,9 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 	var bucket Bucket
 	switch location.Scheme {
 	case schemeS3, schemeMinio:
-		bucket, err = store.openS3(ctx, location, deps.Transport, metrics)
+		bucket, err = store.openS3(ctx, location, deps, metrics)
 	case "file":
-		bucket, err = store.openDirectory(location, deps.FS, directory)
+		bucket, err = store.openDirectory(location, deps.Heavy.FS(deps.FS), directory)
 	case "mem":
 		bucket, store.place, store.label = NewMemory(), "mem:", "mem:"
 	default:
@@ -133,7 +136,7 @@ func (s *Store) openDirectory(location *url.URL, fsys vfs.FS, open func(vfs.FS, 
 	return directory, nil
 }
 
-func (s *Store) openS3(ctx context.Context, location *url.URL, transport http.RoundTripper, metrics *Metrics) (
+func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies, metrics *Metrics) (
 	Bucket, error,
 ) {
 	cfg, err := parseS3URL(location)
@@ -146,13 +149,16 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, transport http.Ro
 			return nil, fmt.Errorf("the folder in the object store's URL: %w", err)
 		}
 	}
+	transport := deps.Transport
 	if transport == nil {
-		tcp := newTransport()
+		tcp := newTransport(deps.Heavy)
 		transport, s.closer = tcp, closeIdle{tcp}
 	}
 	s.label = cfg.Scheme + "://" + cfg.Bucket
-	s.traffic = &traffic{next: transport, requests: metrics.http.MustCurryWith(prometheus.Labels{"bucket": s.label})}
-	cfg.Transport = NewLimiter().Transport(s.traffic)
+	s.traffic = &traffic{
+		next: transport, heavy: deps.Heavy, requests: metrics.http.MustCurryWith(prometheus.Labels{"bucket": s.label}),
+	}
+	cfg.Transport, cfg.Heavy = NewLimiter().Transport(s.traffic), deps.Heavy
 	library, credentials, err := connect(ctx, &cfg, transport, func(expires time.Time, err error) {
 		metrics.renewed(s.label, expires, err)
 	})

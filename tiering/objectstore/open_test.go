@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -30,8 +31,11 @@ func openWith(t *testing.T, location string, transport http.RoundTripper) (*Stor
 }
 
 func testDependencies(logged *lines, transport http.RoundTripper, registry prometheus.Registerer) Dependencies {
+	budget := heavy.New(heavy.InMemory())
+	budget.BeginLive(1) // so that the first requests go in small steps
+	budget.EndLive()
 	return Dependencies{Logger: slog.New(slog.NewTextHandler(logged, nil)), Registerer: registry, FS: vfs.NewMem(),
-		Rand: rand.New(rand.NewPCG(1, 2)), Transport: transport}
+		Rand: rand.New(rand.NewPCG(1, 2)), Transport: transport, Heavy: budget}
 }
 
 func setCredentials(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/firnlog/firn/internal/heavy"
 )
 
 // S3Config says where a bucket is and how its store is to be spoken to.
@@ -28,6 +30,8 @@ type S3Config struct {
 	IdleTimeout time.Duration
 	// Transport carries the requests.
 	Transport http.RoundTripper
+	// Heavy is the budget within which they are made; it may be nil.
+	Heavy *heavy.Budget
 }
 
 // S3 is a bucket in a store that speaks Amazon's protocol. Every request is made once: repeating is Retrying's, except

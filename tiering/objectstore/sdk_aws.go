@@ -49,6 +49,7 @@ func newAWS(cfg S3Config, credentials *credentialCache) *awsSDK {
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	}, func(options *s3.Options) {
+		options.APIOptions = append(options.APIOptions, inSteps(cfg.Heavy))
 		if cfg.Endpoint != "" {
 			options.BaseEndpoint = aws.String(cfg.Endpoint)
 		}

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"strings"
@@ -8,19 +9,28 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/heavy"
 )
 
 const (
 	dialTimeout    = 5 * time.Second  // a host that takes longer is taken for away; the next attempt asks DNS anew
 	idleConnection = 90 * time.Second // less than what stores, and balancers before them, keep idle connections for
-	bufferBytes    = 256 << 10        // of each connection and direction: fewer system calls, and less CPU, per byte
+	bufferBytes    = 32 << 10         // of each connection and direction; large bodies go past them
 )
 
-func newTransport() *http.Transport {
+func newTransport(budget *heavy.Budget) *http.Transport {
 	dialer := &net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return budget.Conn(conn), nil
+	}
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dialer.DialContext,
+		DialContext:         dial,
 		TLSHandshakeTimeout: dialTimeout,
 		MaxConnsPerHost:     maxRequestsInFlight, // as many as can be used
 		MaxIdleConnsPerHost: maxRequestsInFlight,
@@ -44,6 +54,7 @@ func (c closeIdle) Close() error {
 // traffic watches the requests as they go out: what an operator is billed for, and what the store's clock says.
 type traffic struct {
 	next     http.RoundTripper
+	heavy    *heavy.Budget          // to make a request is a step, and to read its answer another
 	requests *prometheus.CounterVec // by kind of request
 	clock    atomic.Int64           // the store's clock less ours, in nanoseconds, as of the last answer
 }
@@ -59,7 +70,9 @@ func (t *traffic) skew() time.Duration {
 // RoundTrip implements http.RoundTripper.
 func (t *traffic) RoundTrip(request *http.Request) (*http.Response, error) {
 	t.requests.WithLabelValues(requestKind(request)).Inc()
+	t.heavy.Yield()
 	response, err := t.next.RoundTrip(request)
+	t.heavy.Yield()
 	if err != nil {
 		return nil, err
 	}

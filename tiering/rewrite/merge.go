@@ -122,7 +122,7 @@ func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte
 		return nil, nil, err
 	}
 	batches := object[:tail.DataBytes]
-	if err := tail.VerifyChunks(0, batches); err != nil {
+	if err := tail.VerifyChunksWithin(l.options.Heavy, 0, batches); err != nil {
 		return nil, nil, fmt.Errorf("read %s: %w", key, err)
 	}
 	return batches, tail, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -32,6 +33,7 @@ type Options struct {
 	ClusterID kafka.UUID
 	Bucket    objectstore.Bucket
 	Metadata  Metadata
+	Heavy     *heavy.Budget // paces checksums; it may be nil
 	// Checkpoints lists the newest checkpoints that are durable; Uncollected is the highest index of the metadata log at
 	// which something became garbage that has to wait for them, 0 if nothing does.
 	Checkpoints func() ([]command.CheckpointID, error)
@@ -185,7 +187,7 @@ func (l *Log) Open(base int64) (*Source, error) {
 		return nil, told(err)
 	}
 	unit := max(readBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
-	return &Source{bucket: l.options.Bucket, key: l.key(entry), tail: tail, unit: unit}, nil
+	return &Source{bucket: l.options.Bucket, heavy: l.options.Heavy, key: l.key(entry), tail: tail, unit: unit}, nil
 }
 
 // Replace begins a segment that takes the place of those in [firstBase, endBase).

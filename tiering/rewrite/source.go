@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -18,6 +19,7 @@ const readBytes = 8 << 20
 // Source reads the batches of a segment object, in order. It is for one goroutine.
 type Source struct {
 	bucket segment.Getter
+	heavy  *heavy.Budget
 	key    string
 	tail   *segment.Tail
 	unit   int64  // bytes of a request: a whole number of what has a checksum
@@ -83,7 +85,7 @@ func (s *Source) read(into []byte) error {
 	if _, err := s.bucket.Get(ctx, s.key, s.next, into); err != nil {
 		return err
 	}
-	return s.tail.VerifyChunks(s.next, into)
+	return s.tail.VerifyChunksWithin(s.heavy, s.next, into)
 }
 
 func sortByFirst(all []storage.AbortedTransaction) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/heavy"
 )
 
 // DefaultChunkBytes is the chunk that has a checksum of its own: small enough that a short read from a bucket can be
@@ -35,6 +36,11 @@ func chunks(dataBytes, chunkBytes int64) int64 { return (dataBytes + chunkBytes 
 
 // VerifyChunks checks a part of the data that begins at a chunk and ends at one, or at the end of the data.
 func (c *Contents) VerifyChunks(position int64, data []byte) error {
+	return c.VerifyChunksWithin(nil, position, data)
+}
+
+// VerifyChunksWithin is VerifyChunks in the steps of a budget.
+func (c *Contents) VerifyChunksWithin(budget *heavy.Budget, position int64, data []byte) error {
 	end := position + int64(len(data))
 	if position%c.ChunkBytes != 0 || end%c.ChunkBytes != 0 && end != c.DataBytes || end > c.DataBytes {
 		return fmt.Errorf("verify [%d, %d) of %d bytes: not a whole number of chunks of %d", position, end, c.DataBytes,
@@ -42,7 +48,10 @@ func (c *Contents) VerifyChunks(position int64, data []byte) error {
 	}
 	for len(data) > 0 {
 		chunk := data[:min(int64(len(data)), c.ChunkBytes)]
-		want, got := c.Checksums[position/c.ChunkBytes], crc32.Checksum(chunk, castagnoli)
+		want, got := c.Checksums[position/c.ChunkBytes], uint32(0)
+		for step := range budget.Steps(chunk) {
+			got = crc32.Update(got, castagnoli, step)
+		}
 		if want != got {
 			return corrupt(position, "the checksum of the chunk is %08x but its bytes have %08x", want, got)
 		}

@@ -1,0 +1,27 @@
+package base
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/node/lifecycle"
+)
+
+// newHeavy makes the node's one budget for heavy work.
+func (o *Options) newHeavy(parts *lifecycle.Parts) *heavy.Budget {
+	machine := heavy.InMemory()
+	if o.Network == network.TCP() {
+		var release func() error
+		machine, release = heavy.ThisMachine()
+		parts.OnClose("the budget of heavy work", release)
+	}
+	budget := heavy.New(machine)
+	if o.Registerer != nil {
+		o.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "firn_heavy_work_yielded_seconds_total",
+			Help: "Time for which replay, catch-up, cleaning and uploads have stood back for live traffic.",
+		}, func() float64 { return budget.Yielded().Seconds() }))
+	}
+	return budget
+}
