@@ -40,7 +40,7 @@ BREAK ?=
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
 	./broker/storage ./broker/txn ./broker/wire \
-	./compaction ./integration ./internal/network ./internal/vfs ./metastore/... ./retention ./tiering/...
+	./compaction ./integration ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention ./tiering/...
 
 # The integration tests are told where everything is.
 export FIRN_BIN ?= $(BIN)/firn
@@ -96,7 +96,7 @@ RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground)$$
 # share the detector's state for that. It finds races with one processor, too.
 .PHONY: race
 race: ## the tests under the race detector (RACE=packages); needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' $(RACE)
+	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' $(RACE)
 
 SIMULATOR := $(CACHE)/simulate/test
 # A seed has a process of its own, which is quickest on one processor. With -test.v one that hangs has said how far it came.
@@ -107,7 +107,7 @@ BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enab
 
 .PHONY: simulator
 simulator:
-	CGO_ENABLED=0 $(GO) test -c -tags breakages -o $(SIMULATOR) ./integration
+	CGO_ENABLED=0 $(GO) test -c -vet=off -tags breakages -o $(SIMULATOR) ./integration
 
 # What a seed says that fails is kept in .cache/simulate.
 .PHONY: simulate
@@ -131,14 +131,17 @@ breakages: simulator ## breaks each rule of replication in turn: some seed of th
 invariants: ## the tests with the expensive assertions
 	$(GO) test -tags invariants ./...
 
-# Go runs one fuzz target of one package at a time.
+FUZZER := $(CACHE)/fuzz/test
+
+# Go runs one fuzz target of one package at a time. The targets of a package share one build.
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME
 	@for package in $$(git grep -lE '^func Fuzz' -- '*_test.go' | xargs -n 1 dirname | sort -u); do \
-	  for target in $$($(GO) test -list '^Fuzz' ./$$package | grep '^Fuzz'); do \
+	  CGO_ENABLED=0 $(GO) test -c -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
+	  for target in $$(cd $$package && $(FUZZER) -test.list '^Fuzz' | grep '^Fuzz'); do \
 	    echo "fuzz $$package $$target"; \
-	    CGO_ENABLED=0 $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x \
-	      ./$$package; \
+	    (cd $$package && $(FUZZER) -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) \
+	      -test.fuzzminimizetime 1x -test.fuzzcachedir $(CACHE)/fuzz/$$package); \
 	  done; \
 	done
 
@@ -182,11 +185,9 @@ bench-page: ## docs/benchmarks.md from docs/benchmarks.json
 	$(GO) run ./integration/bench -rows none
 
 .PHONY: lint
-lint: $(BIN)/tools/golangci-lint ## gofmt, go vet, golangci-lint
+lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
 	@unformatted=$$(git ls-files -z --cached --others --exclude-standard '*.go' | xargs -0 gofmt -l); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) vet -tags integration,release ./integration/...
 	$(GO) -C $(GOPEERS) vet ./...
 	$(GO) -C $(PROMQL) vet ./...
 	$(BIN)/tools/golangci-lint run --build-tags integration,release ./...
