@@ -71,6 +71,9 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 // producers at its end are the state that the rest of the log begins with.
 func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
 	defer l.holdSegments()()
+	if border, settled := l.settledBelow(offset); settled { // then a flush, however long, is of other segments
+		return l.takeBelow(border), nil
+	}
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
 	l.mu.Lock()
@@ -84,6 +87,18 @@ func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
 		}
 	}
 	return l.takeBelow(offset), nil
+}
+
+// settledBelow tells where the segments end that lie below an offset, and whether no flush has anything left to do for
+// them.
+func (l *Log) settledBelow(offset int64) (border int64, settled bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return 0, false
+	}
+	below := l.countBelow(offset)
+	return l.segments[below].baseOffset, below <= l.unflushedFrom && !slices.ContainsFunc(l.segments[:below], l.unsettled)
 }
 
 // countBelow is how many segments end at or below an offset, the active one never; it needs mu.
