@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -137,4 +139,34 @@ func TestHoleAtTheEndOfASegment(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestRetentionDoesNotWaitForAFlushOfOtherSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var syncTakes atomic.Int64
+		d := newDisk()
+		d.fs = vfs.NewSlowSync(d.fs, func() time.Duration { return time.Duration(syncTakes.Load()) })
+		m, l := d.open(t, Config{SegmentBytes: 1})
+		defer m.Close()
+		for i := range int64(6) { // a segment each
+			appendBatch(t, l, batchOf(1, i), 0, i)
+			if i == 3 {
+				l.Flush()
+			}
+		}
+		syncTakes.Store(int64(time.Minute))
+		var flush errgroup.Group
+		flush.Go(l.Flush)
+		synctest.Wait()
+		began := time.Now()
+		if removed, err := l.MoveLocalStart(3, "test"); removed != 3 || err != nil || time.Since(began) > 0 {
+			t.Errorf("%d flushed segments are removed after %v: %v", removed, time.Since(began), err)
+		}
+		if removed, err := l.MoveLocalStart(5, "test"); removed != 2 || err != nil || l.FlushedOffset() != 6 {
+			t.Errorf("%d more are removed with %d flushed: %v", removed, l.FlushedOffset(), err)
+		}
+		if err := flush.Wait(); err != nil {
+			t.Error(err)
+		}
+	})
 }
