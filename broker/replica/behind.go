@@ -37,6 +37,9 @@ func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, ans
 		}
 		rest = rest[size:]
 	}
+	if budget.Shared() && log.Policy() == storage.FlushSoon {
+		log.RequestFlush() // a whole second of this would keep the disk from live traffic
+	}
 	return nil
 }
 
