@@ -52,7 +52,8 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-follower", "one of three nodes has been started again and copies what it has missed of another " +
-				"topic from the same leader",
+				"topic from the same leader. The followers run where the heavy consumers of other rows do, but their time " +
+				"counts as the broker's",
 			1.2, true, (*bench).followerScene,
 		},
 	} {

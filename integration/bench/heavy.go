@@ -196,6 +196,11 @@ func (b *bench) followerScene(ctx context.Context, measure measureBeside) (repor
 	if err != nil {
 		return report.Result{}, err
 	}
+	for _, node := range r.nodes[1:] { // they stand for other machines
+		if err := putAside(node.PID); err != nil {
+			return report.Result{}, err
+		}
+	}
 	var missed replay.Fetch
 	return measure(r, heavy{
 		start: func(ctx context.Context, backlog int64) error {
@@ -220,10 +225,11 @@ func (b *bench) followerScene(ctx context.Context, measure measureBeside) (repor
 				return err
 			}
 			node, err := r.startNode(ctx, follower)
-			if err == nil {
-				r.nodes[follower] = node
+			if err != nil {
+				return err
 			}
-			return err
+			r.nodes[follower] = node
+			return putAside(node.PID)
 		},
 		progress: func(ctx context.Context) (progress, error) { return r.copied(ctx, follower, missed) },
 		stop:     func(ctx context.Context) error { return r.drop(ctx, missed.Topic) },
