@@ -204,7 +204,9 @@ const longestTurn = time.Millisecond
 // readRequests handles requests one after the other. It returns why it ended.
 func (c *connection) readRequests() error {
 	for turn := time.Now(); ; {
-		if c.frames.carried > 0 && len(c.unsent) == 0 && c.frames.lastRead.Sub(turn) > longestTurn {
+		if c.frames.carried == 0 || c.owed.Load() > 0 { // it is going to wait, and its requests share a flush or a fetch
+			turn = c.frames.lastRead
+		} else if len(c.unsent) == 0 && c.frames.lastRead.Sub(turn) > longestTurn {
 			runtime.Gosched()
 			turn = time.Now()
 		}
