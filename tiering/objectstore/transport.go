@@ -16,7 +16,8 @@ import (
 const (
 	dialTimeout    = 5 * time.Second  // a host that takes longer is taken for away; the next attempt asks DNS anew
 	idleConnection = 90 * time.Second // less than what stores, and balancers before them, keep idle connections for
-	bufferBytes    = 32 << 10         // of each connection and direction; large bodies go past them
+	writeBuffer    = 256 << 10        // of each connection: fewer system calls, and less CPU, per byte
+	readBuffer     = 32 << 10         // large bodies go past it
 )
 
 func newTransport(budget *heavy.Budget) *http.Transport {
@@ -35,8 +36,8 @@ func newTransport(budget *heavy.Budget) *http.Transport {
 		MaxConnsPerHost:     maxRequestsInFlight, // as many as can be used
 		MaxIdleConnsPerHost: maxRequestsInFlight,
 		IdleConnTimeout:     idleConnection,
-		WriteBufferSize:     bufferBytes,
-		ReadBufferSize:      bufferBytes,
+		WriteBufferSize:     writeBuffer,
+		ReadBufferSize:      readBuffer,
 		DisableCompression:  true, // ranges of what is stored, not of what a proxy makes of it
 		ForceAttemptHTTP2:   false,
 	}
