@@ -34,8 +34,8 @@ type Config struct {
 	// socket.receive.buffer.bytes); −1 leaves them to the operating system.
 	SendBuffer    int
 	ReceiveBuffer int
-
-	restAfter time.Duration // takes the place of the constant in tests
+	// RestAfter is how long a client is silent before its connection gives up its goroutines; 0 is 6 s.
+	RestAfter time.Duration
 }
 
 // ConnectionLimits bound how many connections there are.

@@ -280,7 +280,7 @@ func (r *frameReader) due(now time.Time) (time.Time, error) {
 		if resumed := r.connection.sender.opened.Add(r.resumed); resumed.After(active) {
 			active = resumed
 		}
-		if silent := active.Add(cmp.Or(config.restAfter, restAfter)); r.connection.sender.raw != nil && silent.Before(idle) {
+		if silent := active.Add(cmp.Or(config.RestAfter, restAfter)); r.connection.sender.raw != nil && silent.Before(idle) {
 			return silent, errSilent
 		}
 		return idle, errIdle

@@ -31,7 +31,7 @@ func TestSilentConnectionsHaveNoGoroutinesAndGoOn(t *testing.T) {
 	r := start(t, network.TCP(), func(_ context.Context, req *wire.Request) wire.Reply {
 		answer := text(req, "by the writer")
 		return wire.Reply{Finish: func() *wire.Response { return answer }}
-	}, func(c *Config) { c.restAfter = 5 * time.Millisecond })
+	}, func(c *Config) { c.RestAfter = 5 * time.Millisecond })
 	before := runtime.NumGoroutine()
 	var clients []*client
 	for range count {
@@ -56,7 +56,7 @@ func TestSilentConnectionsHaveNoGoroutinesAndGoOn(t *testing.T) {
 }
 
 func TestAConnectionRestsAfterItsGreeting(t *testing.T) {
-	r := start(t, network.TCP(), echo, func(c *Config) { c.restAfter = time.Hour })
+	r := start(t, network.TCP(), echo, func(c *Config) { c.RestAfter = time.Hour })
 	c := r.dial()
 	c.send(request(1))
 	c.expect(1)
@@ -64,7 +64,7 @@ func TestAConnectionRestsAfterItsGreeting(t *testing.T) {
 }
 
 func TestAConnectionAtRestIsClosedWhenItIsIdleForTooLong(t *testing.T) {
-	r := start(t, network.TCP(), echo, func(c *Config) { c.restAfter, c.IdleTimeout = time.Millisecond, 100*time.Millisecond })
+	r := start(t, network.TCP(), echo, func(c *Config) { c.RestAfter, c.IdleTimeout = time.Millisecond, 100*time.Millisecond })
 	r.dial().expectClosed()
 }
 
@@ -73,7 +73,7 @@ func TestAConnectionDoesNotRestWhileItIsOwedAnAnswer(t *testing.T) {
 	r := start(t, network.TCP(), func(_ context.Context, req *wire.Request) wire.Reply {
 		asked <- struct{}{}
 		return wire.Reply{Wait: ready, Response: text(req, "late")}
-	}, func(c *Config) { c.restAfter = time.Millisecond })
+	}, func(c *Config) { c.RestAfter = time.Millisecond })
 	c := r.dial()
 	c.send(request(1))
 	<-asked
