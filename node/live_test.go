@@ -35,7 +35,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 		return []any{
 			c.Server.ConnectionLimits, c.Log.ProducerIDExpiration, uploadLimits(c.Tier), c.Tier.FetchConcurrency,
 			c.Tier.FetchMaxWait, c.Tier.ListOffsetsTimeout, c.Cleaner, c.GroupIntervals.Default, c.VerifyTransactions,
-			c.Followers.Threads,
+			c.Followers.Threads, c.Tier.MergeBytes,
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
