@@ -41,8 +41,37 @@ type Conn struct {
 	// SendHeld sends the answers that the server holds back until the next one is ready. A handler that waits calls
 	// BeforeWait. Nil: nothing is held back.
 	SendHeld func()
+	// Rights and Quotas are where the authorizer and the quotas remember what they have looked up for this connection.
+	Rights, Quotas atomic.Value
 
-	software atomic.Pointer[Software]
+	software    atomic.Pointer[Software]
+	principal   atomic.Pointer[string]
+	sessionEnds atomic.Pointer[time.Time]
+}
+
+// Anonymous is the principal of a client that has shown neither a login nor a certificate.
+const Anonymous = "User:ANONYMOUS"
+
+// SetPrincipal says who the client is, such as "User:alice". Before that only ApiVersions may have been handled.
+func (c *Conn) SetPrincipal(principal string) { c.principal.Store(&principal) }
+
+// Principal is who the client is.
+func (c *Conn) Principal() string {
+	if known := c.principal.Load(); known != nil {
+		return *known
+	}
+	return Anonymous
+}
+
+// SetSessionEnds says until when the client's login holds (KIP-368); the zero time means for ever.
+func (c *Conn) SetSessionEnds(at time.Time) { c.sessionEnds.Store(&at) }
+
+// SessionEnds is until when the client's login holds; the zero time means for ever.
+func (c *Conn) SessionEnds() time.Time {
+	if known := c.sessionEnds.Load(); known != nil {
+		return *known
+	}
+	return time.Time{}
 }
 
 // BeforeWait is called by a handler that is going to wait, so that no earlier answer does.

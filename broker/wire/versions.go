@@ -135,7 +135,7 @@ var served = [...]API{
 	{KeyAlterConfigs, "AlterConfigs", 0, 2, 0, 2, maxListRequest},
 	{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 1, 2, 1, 2, maxListRequest},
 	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 4, 1, 2, maxListRequest},
-	{KeySASLAuthenticate, "SaslAuthenticate", 0, 2, 0, 2, maxSmallRequest},
+	{KeySASLAuthenticate, "SaslAuthenticate", 0, 2, 0, 2, maxListRequest},
 	{KeyCreatePartitions, "CreatePartitions", 0, 3, 0, 2, maxListRequest},
 	{KeyCreateDelegationToken, "CreateDelegationToken", 1, 3, 1, 2, maxSmallRequest},
 	{KeyRenewDelegationToken, "RenewDelegationToken", 1, 2, 1, 2, maxSmallRequest},
