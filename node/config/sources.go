@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,8 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
-
+	"github.com/firnlog/firn/internal/propfile"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -69,53 +67,12 @@ func readSources(sources Sources) (*Settings, error) {
 
 // parseFile reads Kafka's properties format. Nothing like ${…} in a value is expanded.
 func parseFile(name string, data []byte) ([]assignment, error) {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	data = decodeText(data)
-	var assignments []assignment
-	for line := range logicalLines(data) {
-		origin := fmt.Sprintf("%s line %d", name, line.number)
-		parsed, err := loader.LoadBytes(line.text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", origin, err)
-		}
-		for _, key := range parsed.Keys() {
-			value, _ := parsed.Get(key)
-			assignments = append(assignments, assignment{name: key, value: value, origin: origin})
-		}
+	entries, err := propfile.Parse(name, data)
+	assignments := make([]assignment, len(entries))
+	for i, entry := range entries {
+		assignments[i] = assignment{name: entry.Name, value: entry.Value, origin: entry.Origin}
 	}
-	return assignments, nil
-}
-
-type logicalLine struct {
-	number int
-	text   []byte
-}
-
-// logicalLines yields the lines of a properties file with what continues them: a line that ends in an odd number of
-// backslashes goes on in the next, unless it is a comment.
-func logicalLines(data []byte) func(yield func(logicalLine) bool) {
-	return func(yield func(logicalLine) bool) {
-		data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
-		lines := bytes.Split(bytes.ReplaceAll(data, []byte("\r"), []byte("\n")), []byte("\n"))
-		for i := 0; i < len(lines); i++ {
-			line := logicalLine{number: i + 1, text: lines[i]}
-			trimmed := bytes.TrimLeft(line.text, " \t\f")
-			if len(trimmed) == 0 || trimmed[0] == '#' || trimmed[0] == '!' {
-				continue
-			}
-			for continues(lines[i]) && i+1 < len(lines) {
-				i++
-				line.text = slices.Concat(line.text, []byte("\n"), lines[i])
-			}
-			if !yield(line) {
-				return
-			}
-		}
-	}
-}
-
-func continues(line []byte) bool {
-	return (len(line)-len(bytes.TrimRight(line, `\`)))%2 == 1
+	return assignments, err
 }
 
 func parseFlags(set []string, dataDir string) ([]assignment, error) {
@@ -148,23 +105,17 @@ func parseEnvironment(environ []string) []assignment {
 		if notForNode(variable) {
 			continue
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_CFG_"); ok {
-			a.name = settingName(rest)
+			a.name = propfile.NameOfVariable(rest)
 			older = append(older, a)
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_"); ok {
-			a.name = settingName(rest)
+			a.name = propfile.NameOfVariable(rest)
 			kafka = append(kafka, a)
 		} else if rest, ok := strings.CutPrefix(variable, "FIRN_"); ok {
-			a.name = ownName(settingName(rest))
+			a.name = ownName(propfile.NameOfVariable(rest))
 			own = append(own, a)
 		}
 	}
 	return slices.Concat(older, kafka, own)
-}
-
-// settingName undoes the rule of Kafka's image: a dot is written _, an underscore __, a hyphen ___.
-func settingName(variable string) string {
-	name := strings.ReplaceAll(strings.ToLower(variable), "_", ".")
-	return strings.ReplaceAll(strings.ReplaceAll(name, "...", "-"), "..", "_")
 }
 
 // ownName is Kafka's name where Kafka has it, else firn's own.
@@ -181,8 +132,8 @@ func notForNode(variable string) bool {
 	case "KAFKA_VERSION", "KAFKA_HEAP_OPTS", "KAFKA_OPTS", "KAFKA_JMX_OPTS", "KAFKA_JMX_HOSTNAME", "KAFKA_JMX_PORT",
 		"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_LOG4J_ROOT_LOGLEVEL",
 		"KAFKA_LOG4J_LOGGERS", "KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_HOME", "KAFKA_DEBUG", "KAFKA_CLUSTER_ID",
-		"KAFKA_BROKERS", "FIRN_BROKERS":
+		"KAFKA_BROKERS", "FIRN_BROKERS", "FIRN_COMMAND_CONFIG":
 		return true
 	}
-	return false
+	return strings.HasPrefix(variable, "FIRN_CLIENT_") && !strings.HasPrefix(variable, "FIRN_CLIENT_QUOTA_")
 }

@@ -1,0 +1,72 @@
+package propfile
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/magiconair/properties"
+)
+
+// Entry is one property.
+type Entry struct {
+	Name, Value string
+	Origin      string // file and line, for messages
+}
+
+// Parse reads the properties of the file with a name, in their order. Nothing like ${…} in a value is expanded.
+func Parse(name string, data []byte) ([]Entry, error) {
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	var entries []Entry
+	for line := range logicalLines(decodeText(data)) {
+		origin := fmt.Sprintf("%s line %d", name, line.number)
+		parsed, err := loader.LoadBytes(line.text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", origin, err)
+		}
+		for _, key := range parsed.Keys() {
+			value, _ := parsed.Get(key)
+			entries = append(entries, Entry{Name: key, Value: value, Origin: origin})
+		}
+	}
+	return entries, nil
+}
+
+// NameOfVariable undoes the rule of Kafka's image: a dot is written _, an underscore __, a hyphen ___.
+func NameOfVariable(variable string) string {
+	name := strings.ReplaceAll(strings.ToLower(variable), "_", ".")
+	return strings.ReplaceAll(strings.ReplaceAll(name, "...", "-"), "..", "_")
+}
+
+type logicalLine struct {
+	number int
+	text   []byte
+}
+
+// logicalLines yields the lines of a properties file with what continues them: a line that ends in an odd number of
+// backslashes goes on in the next, unless it is a comment.
+func logicalLines(data []byte) func(yield func(logicalLine) bool) {
+	return func(yield func(logicalLine) bool) {
+		data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
+		lines := bytes.Split(bytes.ReplaceAll(data, []byte("\r"), []byte("\n")), []byte("\n"))
+		for i := 0; i < len(lines); i++ {
+			line := logicalLine{number: i + 1, text: lines[i]}
+			trimmed := bytes.TrimLeft(line.text, " \t\f")
+			if len(trimmed) == 0 || trimmed[0] == '#' || trimmed[0] == '!' {
+				continue
+			}
+			for continues(lines[i]) && i+1 < len(lines) {
+				i++
+				line.text = slices.Concat(line.text, []byte("\n"), lines[i])
+			}
+			if !yield(line) {
+				return
+			}
+		}
+	}
+}
+
+func continues(line []byte) bool {
+	return (len(line)-len(bytes.TrimRight(line, `\`)))%2 == 1
+}
