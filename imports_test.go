@@ -52,6 +52,7 @@ var imports = []importRow{
 	{packages: "broker/record", never: "net os " + modulePath + "/internal/network"},
 	{packages: "broker/wire", may: "broker/record", never: "net/http os"},
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
+	{packages: "broker/auth/audit", never: pebbleAndRaft + " os"},
 	{packages: "broker/purgatory", never: "net os"},
 	{packages: "broker/coordinator", may: "broker/record", never: pebbleAndRaft + " net os"},
 	{
@@ -71,7 +72,7 @@ var imports = []importRow{
 	{
 		packages: "broker/api",
 		may: "broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
-			"metastore/image metastore/command",
+			"broker/auth/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
 		testsMay: "broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
@@ -124,7 +125,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
-		packages: "node/base", may: "node/config node/lifecycle metastore/... broker/storage broker/replica",
+		packages: "node/base", may: "node/config node/lifecycle metastore/... broker/auth/... broker/storage broker/replica",
 		never: buckets + " net os", // a node that only keeps metadata has it, too
 	},
 	{

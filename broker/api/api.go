@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
@@ -39,6 +40,8 @@ type Options struct {
 	Metadata  Metadata
 	Replicas  *replica.Manager
 	Placement Placement
+	// Audit is told of changes of rights and settings; nil: nobody is.
+	Audit *audit.Log
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
 	Forwarder Forwarder
 	// ProducerIDs hands out ids for InitProducerId.

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -51,6 +52,7 @@ type Metadata struct {
 	Options
 	Meta  *metastore.Store
 	State *state.DB
+	Audit *audit.Log
 
 	deleted *deletions
 	ballast *state.Ballast                // nil if nothing is reserved
@@ -74,6 +76,8 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := vfs.MkdirAllDurable(options.FS, cfg.MetadataDir); err != nil {
 		return nil, fmt.Errorf("metadata.log.dir: %w", err)
 	}
+	m.Audit = audit.New(options.Logger)
+	parts.Run("audit", m.Audit.Run)
 	raft, err := m.openState(parts)
 	if err != nil {
 		return nil, err

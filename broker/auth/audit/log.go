@@ -1,0 +1,225 @@
+package audit
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// interval is how long an event that has its line is only counted.
+	interval = time.Minute
+	// maxDistinct bounds the lines of each kind in an interval, and with maxText the memory: a few megabytes at most.
+	maxDistinct = 1000
+	// maxOfOneClient keeps one client from using up the lines, and so from hiding what others do.
+	maxOfOneClient = 100
+	// maxChanges lets two of the largest requests of an interval have a line for each of their ACLs.
+	maxChanges = 20_000
+	// maxText is how many bytes of a name or a reason are kept. The name of a topic has at most 249.
+	maxText = 512
+)
+
+// kind is a kind of events. Each has its own limit, so that a flood of one does not hide the others.
+type kind uint8
+
+const (
+	denied kind = iota
+	loggedIn
+	loginFailed
+	changed
+	kinds
+)
+
+func (k kind) String() string {
+	return [kinds]string{"denied", "logged in", "login failed", "changed"}[k]
+}
+
+// event is what makes two things that happened the same.
+type event struct {
+	kind  kind
+	who   Who
+	texts [3]string
+}
+
+// repeats is an event that has its line.
+type repeats struct {
+	attrs []any
+	count int // since the line
+}
+
+// window is what has happened in one interval.
+type window struct {
+	seen     map[event]*repeats
+	byClient map[event]int // lines; the keys have no texts
+	lines    [kinds]int
+	leftOut  [kinds]int
+}
+
+// Log is the audit log of a node. Its methods do nothing on nil.
+type Log struct {
+	logger *slog.Logger
+	begun  chan struct{} // a token when a window has begun
+
+	mu     sync.Mutex // guards the field below
+	window *window    // nil while nothing happens
+}
+
+// New makes a Log whose lines have their fields in the group "audit".
+func New(logger *slog.Logger) *Log {
+	return &Log{logger: logger.WithGroup("audit"), begun: make(chan struct{}, 1)}
+}
+
+// Run writes the counts at the end of each interval, and when ctx ends.
+func (l *Log) Run(ctx context.Context) error {
+	defer l.flush()
+	for {
+		select {
+		case <-l.begun:
+		case <-ctx.Done():
+			return nil
+		}
+		select {
+		case <-time.After(interval):
+			l.flush()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Denial is a right that a client lacks for what it has asked.
+type Denial struct {
+	Operation, ResourceType, ResourceName string
+	API                                   string
+	// Reason names the rule, or says that there is none. It is called only if a line is written.
+	Reason func() string
+}
+
+// Denied notes a refusal. Refusals of the same right are one event, whatever the API.
+func (l *Log) Denied(who Who, denial Denial) {
+	texts := [3]string{denial.Operation, denial.ResourceType, denial.ResourceName}
+	l.note(event{denied, who, texts}, func(t [3]string) []any {
+		return []any{"operation", t[0], "resource", t[1] + ":" + t[2], "api", strings.Clone(cut(denial.API)),
+			"reason", strings.Clone(cut(denial.Reason()))}
+	})
+}
+
+// Login notes that a client has proved who it is.
+func (l *Log) Login(who Who, listener, mechanism string) {
+	l.note(event{loggedIn, who, [3]string{listener, mechanism}}, func(t [3]string) []any {
+		return []any{"listener", t[0], "mechanism", t[1]}
+	})
+}
+
+// LoginFailed notes that a client has not proved who it is. The principal is the one that it claims, if any.
+func (l *Log) LoginFailed(who Who, listener, mechanism, reason string) {
+	l.note(event{loginFailed, who, [3]string{listener, mechanism, reason}}, func(t [3]string) []any {
+		return []any{"listener", t[0], "mechanism", t[1], "reason", t[2]}
+	})
+}
+
+// Changed notes a change of ACLs, users, quotas or settings. Each has its own line, also one that repeats another.
+func (l *Log) Changed(who Who, what string, attrs ...any) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	room := l.current().takeLine(changed, maxChanges)
+	l.mu.Unlock()
+	if room {
+		l.logger.Info(what, append(who.attrs(), attrs...)...)
+	}
+}
+
+func (l *Log) note(e event, describe func(texts [3]string) []any) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	attrs := l.current().add(e.mapped(cut), describe)
+	l.mu.Unlock()
+	if attrs != nil {
+		l.logger.Info(e.kind.String(), attrs...)
+	}
+}
+
+// current needs the lock.
+func (l *Log) current() *window {
+	if l.window == nil {
+		l.window = &window{seen: map[event]*repeats{}, byClient: map[event]int{}}
+		select {
+		case l.begun <- struct{}{}:
+		default: // Run has ended
+		}
+	}
+	return l.window
+}
+
+// add returns the fields of the event's line, or nil if it gets none.
+func (w *window) add(e event, describe func(texts [3]string) []any) []any {
+	if known := w.seen[e]; known != nil {
+		known.count++
+		return nil
+	}
+	if w.byClient[e.client()] >= maxOfOneClient {
+		w.leftOut[e.kind]++
+		return nil
+	}
+	if !w.takeLine(e.kind, maxDistinct) {
+		return nil
+	}
+	e = e.mapped(strings.Clone) // a text that was cut would keep all of its bytes alive
+	attrs := append(e.who.attrs(), describe(e.texts)...)
+	w.seen[e] = &repeats{attrs: attrs}
+	w.byClient[e.client()]++
+	return attrs
+}
+
+func (w *window) takeLine(k kind, limit int) bool {
+	if w.lines[k] >= limit {
+		w.leftOut[k]++
+		return false
+	}
+	w.lines[k]++
+	return true
+}
+
+// client is whose share of lines an event takes. A client that fails to log in can claim any name.
+func (e event) client() event {
+	if e.kind == loginFailed {
+		e.who.Principal = ""
+	}
+	return event{kind: e.kind, who: e.who}
+}
+
+func (e event) mapped(change func(string) string) event {
+	e.who.Principal = change(e.who.Principal)
+	for i, text := range e.texts {
+		e.texts[i] = change(text)
+	}
+	return e
+}
+
+func cut(text string) string { return text[:min(len(text), maxText)] }
+
+func (l *Log) flush() {
+	l.mu.Lock()
+	w := l.window
+	l.window = nil
+	l.mu.Unlock()
+	if w == nil {
+		return
+	}
+	for e, known := range w.seen {
+		if known.count > 0 {
+			l.logger.With(known.attrs...).Info(e.kind.String()+" again", "times", known.count)
+		}
+	}
+	for k, count := range w.leftOut {
+		if count > 0 {
+			l.logger.Warn("too many events for a line each", "event", kind(k).String(), "left_out", count)
+		}
+	}
+}

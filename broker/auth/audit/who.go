@@ -1,0 +1,34 @@
+package audit
+
+import (
+	"net"
+	"net/netip"
+)
+
+// Who is a client: as whom it is known, such as "User:alice", and from where it comes.
+type Who struct {
+	Principal string
+	Address   netip.Addr // zero if it is not known
+}
+
+// AddressOf is the IP address of one end of a connection, or zero if it has none. An IPv4 client of an IPv6 socket gets
+// its IPv4 address.
+func AddressOf(end net.Addr) netip.Addr {
+	var address netip.AddrPort
+	switch end := end.(type) {
+	case nil:
+	case *net.TCPAddr:
+		address = end.AddrPort()
+	default:
+		address, _ = netip.ParseAddrPort(end.String())
+	}
+	return address.Addr().Unmap().WithZone("")
+}
+
+func (w Who) attrs() []any {
+	host := "unknown"
+	if w.Address.IsValid() {
+		host = w.Address.String()
+	}
+	return []any{"principal", w.Principal, "host", host}
+}
