@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/firnlog/firn/internal/propfile"
 )
 
 func TestPrecedence(t *testing.T) {
@@ -45,7 +47,7 @@ func TestEnvironmentNames(t *testing.T) {
 		"Foo_BAR": "foo.bar", "KAFKA_METRICS_REPORTERS": "kafka.metrics.reporters",
 		"LISTENER_NAME_INTERNAL_SSL_KEYSTORE_LOCATION": "listener.name.internal.ssl.keystore.location",
 	} {
-		if got := settingName(variable); got != want {
+		if got := propfile.NameOfVariable(variable); got != want {
 			t.Errorf("%s is %s, want %s", variable, got, want)
 		}
 	}
