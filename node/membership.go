@@ -150,7 +150,7 @@ func (m *membership) join(ctx context.Context, parts *lifecycle.Parts, listening
 	}
 	for i, listener := range cfg.Listeners {
 		m.listeners = append(m.listeners, command.Endpoint{
-			Name: listener.Name, Host: told[i].Host, Port: told[i].Port, Protocol: config.Plaintext,
+			Name: listener.Name, Host: told[i].Host, Port: told[i].Port, Protocol: listener.Protocol(),
 		})
 	}
 	if err := m.member.Join(ctx); err != nil {

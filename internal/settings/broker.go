@@ -19,6 +19,9 @@ func LookupBroker(name string) (Setting, bool) {
 	if setting, ok := removedSetting(name); ok {
 		return setting, true
 	}
+	if setting, ok := securedSetting(name); ok {
+		return setting, true
+	}
 	return familySetting(name)
 }
 
@@ -46,7 +49,9 @@ func brokerSettings() []Setting {
 	for _, row := range brokerRows() {
 		s := row.setting()
 		s.Synonyms = sameAs(row.name)
-		s.ReadOnly = row.update == ReadOnly || row.effect == Refused || readAtStart(row.name)
+		s.ReadOnly = row.update == ReadOnly || row.effect == Refused || readAtStart(row.name) ||
+			row.kind == Password || // it would lie in the metadata, and so in the bucket
+			row.effect == Acts && PerListener(row.name)
 		s.Internal = slices.Contains(internalBrokerSettings(), row.name)
 		if departure, ok := departures[row.name]; ok {
 			s.Default, s.HasDefault, s.Reason = departure.value, true, departure.reason
@@ -125,6 +130,7 @@ func departures() map[string]departure {
 // familySetting makes a setting of a name that is partly of the user's making.
 func familySetting(name string) (Setting, bool) {
 	s := Setting{Name: name, Type: String, ReadOnly: true, Effect: NoEffect, Synonyms: []string{name}}
+	s.Sensitive = soundsSecret(name)
 	switch {
 	case strings.HasPrefix(name, "rsm.config."):
 		s.Doc = "No Java classes are loaded: the object store is firn.object.store."
@@ -132,8 +138,8 @@ func familySetting(name string) (Setting, bool) {
 		s.Doc = "What is remote is recorded in the metadata of the cluster."
 	case ofMetadataTopic(name):
 		s.Doc = MetadataTopicDoc
-	case strings.HasPrefix(name, "listener.name."):
-		s.Doc = "Settings of one listener alone have no effect."
+	case strings.HasPrefix(name, ListenerPrefix):
+		s.Doc = "Of the settings of one listener, only those of TLS and SASL have an effect."
 		if strings.Contains(name, ".ssl.") || strings.Contains(name, ".sasl.") ||
 			strings.HasSuffix(name, ".principal.builder.class") {
 			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, refusedDoc, Password, true
@@ -191,6 +197,9 @@ func CheckBrokerChange(name string, value *string, everywhere bool) error {
 		return refused("unknown broker setting %s%s", name, suggestion(Nearest(name)))
 	case setting.Effect == Removed:
 		return refused("%s is not a setting of Kafka 4.4: %s", name, setting.Doc)
+	case setting.Effect == Acts && strings.HasSuffix(name, "store.location"):
+		return refused("%s cannot be changed while the node runs: replace the file, which the node reads again by itself",
+			name)
 	case setting.ReadOnly:
 		return refused("%s cannot be changed while the node runs: set it in the node's configuration and start again", name)
 	}

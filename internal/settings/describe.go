@@ -44,6 +44,8 @@ type BrokerLayers struct {
 	// not empty replaces the default of the table, for defaults that depend on other settings. Nil is a node on which
 	// nothing is set.
 	Static BrokerLookup
+	// Hidden tells whether a value of Static came from a config provider, and is not shown. Nil hides none.
+	Hidden func(name string) bool
 }
 
 // Lookup answers a setting's value and whether somebody has set it. It is the BrokerLookup of ResolveTopic.
@@ -67,6 +69,8 @@ func (l BrokerLayers) static(name string) (value string, ok bool) {
 	value, explicit := l.Static(name)
 	return value, explicit
 }
+
+func (l BrokerLayers) hides(name string) bool { return l.Hidden != nil && l.Hidden(name) }
 
 func (l BrokerLayers) builtIn(name string) (value string, ok bool) {
 	if l.Static != nil {
@@ -110,6 +114,7 @@ func DescribeBroker(layers BrokerLayers) []Entry {
 		if setting.Internal && !explicit {
 			continue
 		}
+		setting.Sensitive = setting.Sensitive || layers.hides(setting.Name)
 		entry := Entry{Setting: setting, Source: BuiltIn, Synonyms: layers.synonyms(setting.Name, setting.Synonyms)}
 		if _, hasDefault := layers.builtIn(setting.Name); explicit || hasDefault {
 			entry.Value = setting.shown(value)
@@ -147,6 +152,7 @@ func (l BrokerLayers) synonyms(name string, names []string) []Synonym {
 				continue
 			}
 			setting, _ := LookupBroker(synonym)
+			setting.Sensitive = setting.Sensitive || l.hides(synonym)
 			found = append(found, Synonym{synonym, setting.shown(text), source})
 		}
 	}

@@ -106,6 +106,8 @@ type Listener struct {
 	// Advertised is the address that clients of this listener are told (advertised.listeners); nil tells each the one it
 	// has reached.
 	Advertised *HostPort
+	// TLS and SASL are its security protocol (listener.security.protocol.map). Keys and users are among the Settings.
+	TLS, SASL bool
 }
 
 // HostPort is an address that clients are told.

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Plaintext is the only security protocol there is yet.
+// Plaintext is the security protocol without TLS and SASL.
 const Plaintext = "PLAINTEXT"
 
 // endpoint is NAME://HOST:PORT.
@@ -58,7 +58,7 @@ func (r *reader) listeners(cfg *Config) {
 			r.failAt(listenersSetting, fmt.Errorf("listener.security.protocol.map has no security protocol for %s; if it is "+
 				"the controller's, name it in controller.listener.names", client.name))
 		default:
-			r.failAt(listenersSetting, fmt.Errorf("%s is a %s listener: %s", client.name, protocol, noSecurity))
+			r.failAt(listenersSetting, unsupported(Listener{Name: client.name}.speaking(protocol)))
 		}
 	}
 	if len(clients) == 0 && cfg.Quorum.Roles.Broker {
@@ -69,11 +69,28 @@ func (r *reader) listeners(cfg *Config) {
 	for _, client := range clients {
 		cfg.Listeners = append(cfg.Listeners, Listener{
 			Name: client.name, Address: client.address(), Advertised: advertised[client.name],
-		})
+		}.speaking(protocols[client.name]))
 	}
 	r.controllerListener(cfg, ofControllers, endpoints, protocols, advertised)
 	r.clientMistakes(cfg, clients)
 	r.noteListeners(cfg, clients, controllers)
+	names := slices.Clone(ofControllers)
+	for _, client := range clients {
+		names = append(names, client.name)
+	}
+	r.settings.noteStrays(names)
+}
+
+// unsupported refuses a listener whose protocol is not enforced.
+func unsupported(l Listener) error {
+	switch {
+	case l.TLS:
+		return fmt.Errorf("%s is a %s listener: %s", l.Name, l.Protocol(), noSecurity)
+
+	case l.SASL:
+		return fmt.Errorf("%s is a %s listener: %s", l.Name, l.Protocol(), noSecurity)
+	}
+	return nil
 }
 
 // noteListeners says which listeners stay closed, and which are open to everybody.

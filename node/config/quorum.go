@@ -24,6 +24,9 @@ type Quorum struct {
 	// listeners, nil without. Its Advertised address is that of advertised.listeners, else the node's own among Voters,
 	// else nil. See Config.ControllerListener, which tells whether to open it.
 	Listener *Listener
+	// ToControllers has name and protocol of the listener over which this node reaches controllers: the first of
+	// controller.listener.names. It is zero where that is PLAINTEXT.
+	ToControllers Listener
 	// BrokerListener names the listener over which brokers reach each other (inter.broker.listener.name, PLAINTEXT).
 	BrokerListener string
 	// HeartbeatInterval is the time between two heartbeats of a broker (broker.heartbeat.interval.ms, 2 s).
@@ -76,6 +79,7 @@ func (c Config) CheckQuorum() error {
 func (c Config) Apart() Config {
 	c.Quorum.Roles = Roles{Broker: true, Controller: true}
 	c.Quorum.Voters, c.Quorum.Servers, c.Quorum.Listener = nil, nil, nil
+	c.Quorum.ToControllers = Listener{}
 	return c
 }
 

@@ -121,7 +121,13 @@ func (r *reader) controllerListener(
 		}
 		r.mistake(protocolsSetting, r.checkController(name, protocols))
 		if i >= 0 && q.Listener == nil {
-			q.Listener = &Listener{Name: name, Address: all[i].address(), Advertised: advertised[name]}
+			own := Listener{Name: name, Address: all[i].address(), Advertised: advertised[name]}.speaking(protocols[name])
+			q.Listener = &own
+		}
+	}
+	if len(named) > 0 {
+		if first := (Listener{Name: named[0]}).speaking(protocols[named[0]]); first.TLS || first.SASL {
+			q.ToControllers = first
 		}
 	}
 	if len(named) == 0 && q.Roles.Controller {

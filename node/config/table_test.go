@@ -82,6 +82,9 @@ func TestExactlyTheSettingsThatActAct(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, setting := range settings.Broker() {
+		if settings.PerListener(setting.Name) {
+			continue // they act on listeners with TLS or SASL, and are tested there
+		}
 		value, ok := changed()[setting.Name]
 		if setting.Effect != settings.Acts {
 			if ok && setting.Effect == settings.Refused {
@@ -129,6 +132,9 @@ func TestTheLoaderReadsExactlyWhatActs(t *testing.T) {
 		}
 	}
 	for _, setting := range settings.Broker() {
+		if settings.PerListener(setting.Name) {
+			continue
+		}
 		if acts := setting.Effect == settings.Acts; r.read[setting.Name] != acts && (acts || !topicDefaults[setting.Name]) {
 			t.Errorf("%s: effect %s, read %v", setting.Name, setting.Effect, r.read[setting.Name])
 		}

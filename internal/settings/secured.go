@@ -1,0 +1,65 @@
+package settings
+
+import (
+	"slices"
+	"strings"
+)
+
+const (
+	// ListenerPrefix starts the settings of one listener: listener.name.NAME.KEY, or listener.name.NAME.MECHANISM.KEY.
+	ListenerPrefix = "listener.name."
+	// FileSuffix ends the name of a setting that names the file with the value of a password.
+	FileSuffix = ".file"
+)
+
+// PerListener tells whether each listener can have a value of its own for a setting.
+func PerListener(name string) bool {
+	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
+		name == "connections.max.reauth.ms" || name == "principal.builder.class"
+}
+
+// listenerSetting finds the setting with whose name that of one listener ends.
+func listenerSetting(name string) (Setting, bool) {
+	rest, more := strings.CutPrefix(name, ListenerPrefix)
+	for more {
+		_, rest, more = strings.Cut(rest, ".")
+		if s, ok := brokerIndex.lookup(rest); ok && PerListener(rest) {
+			s.Name, s.Synonyms, s.ReadOnly = name, []string{name}, true
+			return s, true
+		}
+	}
+	return Setting{}, false
+}
+
+// PasswordInFile tells the password whose file a setting names.
+func PasswordInFile(name string) (password string, ok bool) {
+	password, ok = strings.CutSuffix(name, FileSuffix)
+	if _, own := brokerIndex.lookup(name); own || !ok {
+		return "", false
+	}
+	s, ok := brokerIndex.lookup(password)
+	if !ok {
+		s, ok = listenerSetting(password)
+	}
+	return password, ok && s.Type == Password
+}
+
+// securedSetting makes the settings of listeners, of files with passwords and of config providers.
+func securedSetting(name string) (Setting, bool) {
+	s := Setting{Name: name, Type: String, ReadOnly: true, Effect: Acts, Synonyms: []string{name}}
+	if password, ok := PasswordInFile(name); ok {
+		s.Doc = "The file that holds " + password + "."
+		return s, true
+	}
+	if strings.HasPrefix(name, "config.providers.") {
+		s.Doc, s.Sensitive = "The class or a parameter of a config provider.", soundsSecret(name)
+		return s, true
+	}
+	return listenerSetting(name)
+}
+
+// soundsSecret tells whether a setting of a Java plug-in, whose type firn cannot know, is better not shown.
+func soundsSecret(name string) bool {
+	return slices.ContainsFunc([]string{"password", "secret", "token", "credential", "jaas"},
+		func(word string) bool { return strings.Contains(name, word) }) || strings.HasSuffix(name, ".key")
+}
