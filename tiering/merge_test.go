@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/merge"
@@ -144,6 +145,29 @@ func TestAMergedObjectSaysWhatItsPartsSaid(t *testing.T) {
 			}
 		}
 		b.expectMerged(batches)
+	})
+}
+
+func TestAPinKeepsThePartsOfAMergedObject(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, batches := startQuiet(t)
+		pin := command.Pin{
+			ID: kafka.UUID{1}, TopicID: testTopic, DeadlineMs: b.meta.ElapsedMs() + time.Hour.Milliseconds(),
+			Ranges: []command.PartitionRange{{To: 12}},
+		}
+		b.propose(command.PinSnapshot{Pin: pin, ElapsedMs: b.meta.ElapsedMs()})
+		options := bulk.Options{Bucket: b.bucket, Snapshot: b.pinned(0, 12)}
+		b.merge(keptForEver(), 1, nil)
+		b.expectBases(0, 11)
+		b.sleep(time.Minute)
+		if _, next, err := bulkRead(t.Context(), options, 0, 12); err != nil || next != 12 {
+			t.Fatalf("the read ends at %d: %v", next, err)
+		}
+		b.propose(command.Unpin{ID: pin.ID})
+		b.expectMerged(batches)
+		if _, _, err := bulkRead(t.Context(), options, 0, 12); !errors.As(err, new(*bulk.GoneError)) {
+			t.Errorf("without the pin: %v", err)
+		}
 	})
 }
 

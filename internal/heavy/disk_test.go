@@ -99,6 +99,30 @@ func TestBesideLiveTrafficStepsTakeTurnsAtTheDisk(t *testing.T) {
 	})
 }
 
+// Somebody else keeps the disk, so each visit to it shows as a wait.
+func TestBesideLiveTrafficEachFullStepOfAWriteGoesToTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file, err := vfs.OS().Create(filepath.Join(t.TempDir(), "file"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		visits := func(b *Budget, position int64) bool {
+			b.disk <- struct{}{}
+			began := time.Now()
+			if _, err := b.File(file).WriteAt([]byte{1}, position); err != nil {
+				t.Fatal(err)
+			}
+			return time.Since(began) >= diskPatience
+		}
+		for position, want := range map[int64]bool{diskStep - 2: false, diskStep - 1: true, diskStep: false, 2*diskStep - 1: true} {
+			if got := visits(besideLive(), position); got != want {
+				t.Errorf("byte %d goes to the disk: %v", position, got)
+			}
+		}
+	})
+}
+
 func TestLoadTellsOfAFileThatIsTooShort(t *testing.T) {
 	for _, b := range []*Budget{nil, New(InMemory())} {
 		if err := b.Load(vfs.NewRegion(farFile{size: loadStep + 5}, 0, loadStep+6, nil)); err != io.ErrUnexpectedEOF {
