@@ -40,7 +40,18 @@ BREAK ?=
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
 	./broker/storage ./broker/txn ./broker/wire \
-	./compaction ./integration ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention ./tiering/...
+	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
+	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
+# These take longest under the detector. `make ci` runs one test of each part that is at work in them, and
+# `make integration-long` all.
+RACE_LONG := ./integration ./tiering
+RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsEndAlthoughLeadersDie ConsumersShareATopic \
+	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
+	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode
+# Names of tests, or parts of them, for `make race`.
+TESTS ?= .
+# The packages that have tests behind the tag; `make test` runs the others.
+TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integration' -- '*_test.go'))))
 
 # The integration tests are told where everything is.
 export FIRN_BIN ?= $(BIN)/firn
@@ -65,7 +76,7 @@ test: ## unit, golden, data-driven, property and in-process cluster tests; needs
 
 .PHONY: integration
 integration: build versitygw gopeers ## the built binary, an S3 server and other people's clients (FIRN_CI=1: none may miss)
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m ./integration/...
+	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 25m $(TAGGED)
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
 .PHONY: integration-long
@@ -74,6 +85,8 @@ integration-long: build $(CACHE)/release/$(RELEASE)/firn ## what takes too long 
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 	$(MAKE) breakages simulate SEEDS=1000
+	$(MAKE) race RACE="$(RACE_LONG)"
+	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
 
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
@@ -95,8 +108,9 @@ RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground)$$
 # With several processors the detector of Go 1.26 crashes: two of them may fire timers of one synctest bubble at once, and
 # share the detector's state for that. It finds races with one processor, too.
 .PHONY: race
-race: ## the tests under the race detector (RACE=packages); needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' $(RACE)
+race: ## the tests under the race detector (RACE=packages TESTS=names); needs a C compiler
+	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' \
+	  -run "$$(tr -s ' ' '|' <<<'$(TESTS)')" $(RACE)
 
 SIMULATOR := $(CACHE)/simulate/test
 # A seed has a process of its own, which is quickest on one processor. With -test.v one that hangs has said how far it came.
@@ -196,10 +210,10 @@ lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
 ci: ## all that CI runs besides `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
+	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
 	$(MAKE) simulate SEEDS=100
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
-	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
 
 .PHONY: clean
 clean: ## remove what was built and downloaded here
