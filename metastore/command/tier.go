@@ -122,7 +122,9 @@ func readCommitSegment(c *Cursor, version uint8) Command {
 		Entry:       c.segmentEntry(),
 	}
 	if version > version1 {
-		cmd.EndEpoch = c.LeaderEpoch()
+		if cmd.EndEpoch = c.LeaderEpoch(); cmd.EndEpoch < 0 {
+			c.Fail("the epoch of the last record is negative") // one that is not known is written as version 1
+		}
 	}
 	return cmd
 }
