@@ -19,6 +19,9 @@ import (
 //	'o' group                  settings of a group
 //	'v'                        nodes that ought to vote on the metadata
 //	'u' name                   finalized level of a feature
+//	'a' ACL                    ACL
+//	's' user mechanism(1)      SCRAM credential
+//	'q' entity key(1)          quota
 //
 // Keys of the tier space (state.SpaceTier):
 //
@@ -41,6 +44,9 @@ const (
 	keyGroupConfig  = 'o'
 	keyVoters       = 'v'
 	keyFeature      = 'u'
+	keyACL          = 'a'
+	keyCredential   = 's'
+	keyQuota        = 'q'
 
 	keyTier         = 's'
 	keyHead         = 'h'

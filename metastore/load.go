@@ -29,7 +29,9 @@ func loadImage(db *state.DB) (*image.Image, error) {
 	}
 	img.Index = index
 	l := loader{image: img, metadata: db.Space(state.SpaceMetadata), tier: db.Space(state.SpaceTier)}
-	for _, load := range []func() error{l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics} {
+	for _, load := range []func() error{
+		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess,
+	} {
 		if err := load(); err != nil {
 			return nil, fmt.Errorf("load the metadata: %w", err)
 		}
@@ -83,6 +85,9 @@ func (l *loader) loadBrokers() error {
 func (l *loader) loadConfigs() error {
 	for _, kind := range []byte{keyBrokerConfig, keyGroupConfig} {
 		err := l.metadata.Scan([]byte{kind}, func(key, value []byte) error {
+			if string(key) == accessGuard {
+				return nil
+			}
 			configs, err := parseConfigs(value)
 			switch {
 			case err != nil:

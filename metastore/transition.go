@@ -44,6 +44,12 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 		return t.setNextProducerID(cmd)
 	case command.AlterVoters:
 		return nil, t.alterVoters(cmd)
+	case command.AlterACLs:
+		return nil, t.alterACLs(cmd)
+	case command.AlterCredentials:
+		return nil, t.alterCredentials(cmd)
+	case command.AlterQuotas:
+		return nil, t.alterQuotas(cmd)
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
 		command.SetFeatureLevel, command.WantReplicas:
 		return t.applyDecision(cmd)

@@ -41,6 +41,9 @@ const (
 	TypeSetFeatureLevel     Type = 30
 	TypeWantReplicas        Type = 31
 	TypeTierCleaned         Type = 32
+	TypeAlterACLs           Type = 33
+	TypeAlterCredentials    Type = 34
+	TypeAlterQuotas         Type = 35
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -78,6 +81,9 @@ func (t Type) String() string {
 		TypeSetFeatureLevel:     "set_feature_level",
 		TypeWantReplicas:        "want_replicas",
 		TypeTierCleaned:         "tier_cleaned",
+		TypeAlterACLs:           "alter_acls",
+		TypeAlterCredentials:    "alter_credentials",
+		TypeAlterQuotas:         "alter_quotas",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -185,6 +191,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return SetNextProducerID{AtLeast: c.Int64()}
 	case TypeAlterVoters:
 		return readAlterVoters(c)
+	case TypeAlterACLs, TypeAlterCredentials, TypeAlterQuotas:
+		return readAccessBody(kind, c)
 	default:
 		if cmd := readClusterBody(kind, version, c); cmd != nil {
 			return cmd

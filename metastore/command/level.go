@@ -3,7 +3,7 @@ package command
 import "slices"
 
 // Feature says in which versions a cluster writes what it stores. At level 0, where it is not finalized, everything is
-// written as the first release reads it.
+// written as the first release reads it, except for ACLs, credentials and quotas: data that has any, it must refuse.
 const Feature = "firn.version"
 
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What

@@ -3,6 +3,7 @@ package command
 import (
 	"math"
 
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -189,5 +190,26 @@ func samples() []Command {
 		AdmitBroker{ID: 3, Replaces: -1, Changes: sampleDetailedChanges(), Boot: id(0x70), Flush: FlushAlways},
 		AdmitBroker{ID: 3, Replaces: -1, Flush: FlushAlone},
 		CommitSegment{Partition: tp, LeaderEpoch: 7, Version: 5, Entry: sampleEntry(), EndEpoch: 6},
+		AlterACLs{
+			Remove: []access.ACL{{
+				Resource: access.Resource{Type: access.Group, Name: "*"}, Pattern: access.Literal, Principal: "User:*",
+				Host: "10.0.0.1", Operation: access.All, Permission: access.Deny,
+			}},
+			Add: []access.ACL{{
+				Resource: access.Resource{Type: access.Topic, Name: "fli"}, Pattern: access.Prefixed, Principal: "User:alice",
+				Host: "*", Operation: access.Read, Permission: access.Allow,
+			}},
+		},
+		AlterCredentials{
+			First: true, Remove: []access.CredentialID{{User: "bob", Mechanism: access.ScramSHA512}},
+			Set: []access.Credential{{
+				User: "alice", Mechanism: access.ScramSHA256, Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2, 2},
+				ServerKey: []byte{3, 3},
+			}},
+		},
+		AlterQuotas{Quotas: []access.Quota{
+			{Entity: access.Entity{User: access.Named("alice"), ClientID: access.Default()}, Key: access.RequestPercentage, Value: 1.5},
+			{Entity: access.Entity{IP: access.Named("::1")}, Key: access.ConnectionCreationRate},
+		}},
 	}
 }

@@ -1,6 +1,9 @@
 package image
 
-import "github.com/firnlog/firn/internal/kafka"
+import (
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+)
 
 // ConfigResource names what a setting belongs to: a topic by its name, or a broker ("" is the default of all).
 type ConfigResource struct {
@@ -26,6 +29,15 @@ type Delta struct {
 	FeaturesChanged     bool
 	CheckpointWritten   bool // to the bucket, by the tier
 	ControllerChanged   bool
+
+	ACLsChanged        bool
+	QuotasChanged      bool
+	CredentialsChanged []access.CredentialID // set or removed
+}
+
+// AccessChanged tells whether ACLs, credentials or quotas changed.
+func (d *Delta) AccessChanged() bool {
+	return d.ACLsChanged || d.QuotasChanged || len(d.CredentialsChanged) > 0
 }
 
 // Empty tells whether nothing changed that a watcher could care about.
@@ -33,5 +45,5 @@ func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten &&
 		len(d.TopicsCreated) == 0 && len(d.TopicsDeleted) == 0 && len(d.PartitionsChanged) == 0 &&
 		len(d.ConfigsChanged) == 0 && len(d.GroupConfigsChanged) == 0 && len(d.TierChanged) == 0 &&
-		len(d.BrokersChanged) == 0
+		len(d.BrokersChanged) == 0 && !d.AccessChanged()
 }

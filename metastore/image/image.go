@@ -7,6 +7,7 @@ import (
 
 	radix "github.com/hashicorp/go-immutable-radix"
 
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -25,6 +26,9 @@ type Image struct {
 	brokerConfigs map[string]map[string]string
 	groupConfigs  map[string]map[string]string
 	features      map[string]int16
+	acls          *aclIndex // nil before the first one
+	credentials   table[access.Credential]
+	quotas        table[access.Quota]
 }
 
 // Endpoint is an advertised address of a broker.

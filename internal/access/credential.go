@@ -1,0 +1,79 @@
+package access
+
+import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"fmt"
+	"log/slog"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Mechanism is a kind of SCRAM.
+type Mechanism int8
+
+// The mechanisms.
+const (
+	ScramSHA256 Mechanism = iota + 1
+	ScramSHA512
+)
+
+func (m Mechanism) String() string { return nameOf(m, "SCRAM-SHA-256", "SCRAM-SHA-512") }
+
+// Kafka's bounds on how often a password is hashed.
+const (
+	MinIterations = 4096
+	MaxIterations = 16384
+)
+
+// maxSaltBytes is far above the 16 to 64 that clients draw.
+const maxSaltBytes = 1024
+
+// CredentialID names a credential: a user has at most one for each mechanism.
+type CredentialID struct {
+	User      string
+	Mechanism Mechanism
+}
+
+// Credential is what SCRAM needs to check a password (RFC 5802). Who reads it can try passwords, so it prints without
+// salt and keys.
+type Credential struct {
+	User       string // without "User:"
+	Mechanism  Mechanism
+	Iterations int32
+	Salt       []byte
+	StoredKey  []byte
+	ServerKey  []byte
+}
+
+// ID names the credential.
+func (c Credential) ID() CredentialID { return CredentialID{User: c.User, Mechanism: c.Mechanism} }
+
+func (c Credential) String() string {
+	return fmt.Sprintf("%s of %s with %d iterations", c.Mechanism, c.User, c.Iterations)
+}
+
+// LogValue is String, also for a log in JSON.
+func (c Credential) LogValue() slog.Value { return slog.StringValue(c.String()) }
+
+// Validate tells why the credential cannot be stored.
+func (c Credential) Validate() error {
+	keyBytes := sha256.Size
+	if c.Mechanism == ScramSHA512 {
+		keyBytes = sha512.Size
+	}
+	switch {
+	case c.User == "" || len(c.User) > MaxNameBytes:
+		return fmt.Errorf("the name of a user has 1 to %d bytes: %w", MaxNameBytes, kafka.UnacceptableCredential)
+	case c.Mechanism != ScramSHA256 && c.Mechanism != ScramSHA512:
+		return fmt.Errorf("SCRAM mechanism %d is not known: %w", c.Mechanism, kafka.UnsupportedSASLMechanism)
+	case c.Iterations < MinIterations || c.Iterations > MaxIterations:
+		return fmt.Errorf("a credential has %d to %d iterations, not %d: %w",
+			MinIterations, MaxIterations, c.Iterations, kafka.UnacceptableCredential)
+	case len(c.Salt) == 0 || len(c.Salt) > maxSaltBytes:
+		return fmt.Errorf("a salt has 1 to %d bytes: %w", maxSaltBytes, kafka.UnacceptableCredential)
+	case len(c.StoredKey) != keyBytes || len(c.ServerKey) != keyBytes:
+		return fmt.Errorf("a key of %s has %d bytes: %w", c.Mechanism, keyBytes, kafka.UnacceptableCredential)
+	}
+	return nil
+}

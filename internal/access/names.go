@@ -1,0 +1,100 @@
+package access
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ResourceType is the kind of thing that an ACL is about.
+type ResourceType int8
+
+// The types of resources. AnyResource is for filters.
+const (
+	AnyResource ResourceType = iota + 1
+	Topic
+	Group
+	Cluster
+	TransactionalID
+	DelegationToken
+	User
+)
+
+func (t ResourceType) String() string {
+	return nameOf(t, "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER")
+}
+
+// PatternType says how the name in an ACL is compared with that of a resource.
+type PatternType int8
+
+// The types of patterns. AnyPattern and Match are for filters.
+const (
+	AnyPattern PatternType = iota + 1
+	Match
+	Literal
+	Prefixed
+)
+
+func (t PatternType) String() string { return nameOf(t, "ANY", "MATCH", "LITERAL", "PREFIXED") }
+
+// Operation is what is done with a resource.
+type Operation int8
+
+// The operations. AnyOperation is for filters.
+const (
+	AnyOperation Operation = iota + 1
+	All
+	Read
+	Write
+	Create
+	Delete
+	Alter
+	Describe
+	ClusterAction
+	DescribeConfigs
+	AlterConfigs
+	IdempotentWrite
+	CreateTokens
+	DescribeTokens
+	TwoPhaseCommit
+)
+
+func (o Operation) String() string {
+	return nameOf(o, "ANY", "ALL", "READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION",
+		"DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "CREATE_TOKENS", "DESCRIBE_TOKENS", "TWO_PHASE_COMMIT")
+}
+
+// Permission says whether an ACL allows or denies.
+type Permission int8
+
+// The permissions. AnyPermission is for filters.
+const (
+	AnyPermission Permission = iota + 1
+	Deny
+	Allow
+)
+
+func (p Permission) String() string { return nameOf(p, "ANY", "DENY", "ALLOW") }
+
+// Names with a meaning of their own.
+const (
+	ClusterName = "kafka-cluster" // the only resource of type Cluster
+	Wildcard    = "*"             // every host or, in a literal pattern, every name
+	Everybody   = "User:*"
+	Anonymous   = "User:ANONYMOUS"
+)
+
+// MaxNameBytes bounds every name, as all nodes keep them in memory. The subject of a certificate has some hundred.
+const MaxNameBytes = 4096
+
+// nameOf gives the name of a number that counts from one.
+func nameOf[T ~int8](number T, names ...string) string {
+	if number < 1 || int(number) > len(names) {
+		return "UNKNOWN"
+	}
+	return names[number-1]
+}
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), kafka.InvalidRequest)
+}

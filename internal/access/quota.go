@@ -1,0 +1,142 @@
+package access
+
+import (
+	"math"
+	"net/netip"
+	"strconv"
+	"strings"
+)
+
+// QuotaKey is what a quota limits. The numbers are stored.
+type QuotaKey int8
+
+// The keys of quotas. The last one is for addresses, the others for users and client ids.
+const (
+	ProducerByteRate QuotaKey = iota + 1
+	ConsumerByteRate
+	RequestPercentage
+	ControllerMutationRate
+	ConnectionCreationRate
+)
+
+func (k QuotaKey) String() string {
+	return nameOf(k, "producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
+		"connection_creation_rate")
+}
+
+// ParseQuotaKey finds a key by Kafka's name for it.
+func ParseQuotaKey(text string) (QuotaKey, bool) {
+	for key := ProducerByteRate; key <= ConnectionCreationRate; key++ {
+		if key.String() == text {
+			return key, true
+		}
+	}
+	return 0, false
+}
+
+// NameKind says whom a part of an entity means. The numbers are stored.
+type NameKind uint8
+
+// The kinds of names.
+const (
+	NoName      NameKind = iota // the entity lacks this part
+	DefaultName                 // each one that has no quota under its own name
+	GivenName
+)
+
+// Name is a part of an entity.
+type Name struct {
+	Kind NameKind
+	Text string // of a GivenName
+}
+
+// Default stands for each user, client id or address that has no quota under its own name.
+func Default() Name { return Name{Kind: DefaultName} }
+
+// Named stands for one user, client id or address.
+func Named(text string) Name { return Name{Kind: GivenName, Text: text} }
+
+// Entity is who a quota is for: a user, a client id, both, or an address.
+type Entity struct {
+	User, ClientID, IP Name
+}
+
+// EntityTypes are Kafka's words for the parts of an entity.
+func EntityTypes() [3]string { return [...]string{"user", "client-id", "ip"} }
+
+// Names are the parts of the entity, in the order of EntityTypes.
+func (e *Entity) Names() [3]*Name { return [...]*Name{&e.User, &e.ClientID, &e.IP} }
+
+func (e Entity) String() string {
+	var parts []string
+	for i, name := range e.Names() {
+		switch name.Kind {
+		case DefaultName:
+			parts = append(parts, EntityTypes()[i]+"=<default>")
+		case GivenName:
+			parts = append(parts, EntityTypes()[i]+"="+name.Text)
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+// Validate tells why the entity cannot have quotas.
+func (e Entity) Validate() error {
+	for i, name := range e.Names() {
+		if name.Kind > GivenName || (name.Kind == GivenName) != (name.Text != "") || len(name.Text) > MaxNameBytes {
+			return invalid("the %s of a quota has 1 to %d bytes, or is the default", EntityTypes()[i], MaxNameBytes)
+		}
+	}
+	switch {
+	case e == Entity{}:
+		return invalid("a quota needs a user, a client id or an ip")
+	case e.IP.Kind != NoName && e != Entity{IP: e.IP}:
+		return invalid("a quota for an ip cannot name a user or a client id")
+	case e.IP.Kind == GivenName:
+		if _, err := netip.ParseAddr(e.IP.Text); err != nil {
+			return invalid("%q is not an IP address", e.IP.Text)
+		}
+	}
+	return nil
+}
+
+// Quota is one limit of an entity, which each broker keeps by itself.
+type Quota struct {
+	Entity Entity
+	Key    QuotaKey
+	Value  float64 // 0: none
+}
+
+func (q Quota) String() string {
+	if q.Value == 0 {
+		return "no " + q.Key.String() + " for " + q.Entity.String()
+	}
+	return q.Key.String() + "=" + strconv.FormatFloat(q.Value, 'f', -1, 64) + " for " + q.Entity.String()
+}
+
+// Validate tells why the quota cannot be set or, if its value is 0, removed.
+func (q Quota) Validate() error {
+	if err := q.Entity.Validate(); err != nil {
+		return err
+	}
+	whole, most := true, float64(math.MaxInt64)
+	switch q.Key {
+	case ProducerByteRate, ConsumerByteRate:
+	case RequestPercentage, ControllerMutationRate:
+		whole, most = false, math.MaxFloat64
+	case ConnectionCreationRate:
+		most = math.MaxInt32
+	default:
+		return invalid("quota key %d is not known", q.Key)
+	}
+	switch {
+	case (q.Key == ConnectionCreationRate) != (q.Entity.IP.Kind != NoName):
+		return invalid("%s cannot have %s: an ip has %s, users and client ids have the other quotas",
+			q.Entity, q.Key, ConnectionCreationRate)
+	case math.IsNaN(q.Value) || q.Value < 0 || q.Value > most:
+		return invalid("%s must be above 0 and at most %g, not %g", q.Key, most, q.Value)
+	case whole && q.Value != math.Trunc(q.Value):
+		return invalid("%s must be a whole number, not %g", q.Key, q.Value)
+	}
+	return nil
+}

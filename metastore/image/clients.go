@@ -1,0 +1,100 @@
+package image
+
+import (
+	"encoding/binary"
+	"iter"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// table is a tree that knows its size.
+type table[V any] struct {
+	rows  *tree[*V]
+	count int
+}
+
+// with sets a row, or removes it if it is nil.
+func (t table[V]) with(key string, row *V) table[V] {
+	if t.rows.get(key) != nil {
+		t.count--
+	}
+	if row == nil {
+		return table[V]{t.rows.without(key), t.count}
+	}
+	return table[V]{t.rows.with(key, row), t.count + 1}
+}
+
+func (t table[V]) all(yield func(V) bool) { t.rows.each(func(row *V) bool { return yield(*row) }) }
+
+func credentialKey(id access.CredentialID) string {
+	return id.User + "\x00" + string(rune(id.Mechanism))
+}
+
+// Credential finds what checks the password of a user. Its bytes must not be changed.
+func (i *Image) Credential(user string, mechanism access.Mechanism) (access.Credential, bool) {
+	key := credentialKey(access.CredentialID{User: user, Mechanism: mechanism})
+	if found := i.credentials.rows.get(key); found != nil {
+		return *found, true
+	}
+	return access.Credential{}, false
+}
+
+// Credentials yields all SCRAM credentials, by user and mechanism.
+func (i *Image) Credentials() iter.Seq[access.Credential] { return i.credentials.all }
+
+// CredentialCount is the number of SCRAM credentials.
+func (i *Image) CredentialCount() int { return i.credentials.count }
+
+// WithCredential adds or replaces a credential. The image keeps its bytes.
+func (i *Image) WithCredential(c access.Credential) *Image {
+	return i.With(func(next *Image) { next.credentials = i.credentials.with(credentialKey(c.ID()), &c) })
+}
+
+// WithoutCredential removes a credential.
+func (i *Image) WithoutCredential(id access.CredentialID) *Image {
+	return i.With(func(next *Image) { next.credentials = i.credentials.with(credentialKey(id), nil) })
+}
+
+func quotaKey(entity access.Entity, key access.QuotaKey) string {
+	text := make([]byte, 0, 128)
+	for _, name := range entity.Names() {
+		text = append(binary.AppendUvarint(append(text, byte(name.Kind)), uint64(len(name.Text))), name.Text...)
+	}
+	return string(append(text, byte(key)))
+}
+
+// Quota gives what is set for exactly this entity; 0 if nothing is.
+func (i *Image) Quota(entity access.Entity, key access.QuotaKey) float64 {
+	if found := i.quotas.rows.get(quotaKey(entity, key)); found != nil {
+		return found.Value
+	}
+	return 0
+}
+
+// Quotas yields all quotas. Those of one entity follow each other.
+func (i *Image) Quotas() iter.Seq[access.Quota] { return i.quotas.all }
+
+// QuotaCount is the number of quotas.
+func (i *Image) QuotaCount() int { return i.quotas.count }
+
+// WithQuota sets a quota, or removes it if its value is 0.
+func (i *Image) WithQuota(quota access.Quota) *Image {
+	row := &quota
+	if quota.Value == 0 {
+		row = nil
+	}
+	return i.With(func(next *Image) { next.quotas = i.quotas.with(quotaKey(quota.Entity, quota.Key), row) })
+}
+
+// HasAccessRules tells whether there is any ACL, credential or quota.
+func (i *Image) HasAccessRules() bool { return i.ACLCount()+i.CredentialCount()+i.QuotaCount() > 0 }
+
+// AccessVersion is equal in two images only if their ACLs, credentials and quotas are.
+type AccessVersion struct {
+	acls        *aclIndex
+	credentials table[access.Credential]
+	quotas      table[access.Quota]
+}
+
+// AccessVersion changes with ACLs, credentials and quotas, and stays when other things change.
+func (i *Image) AccessVersion() AccessVersion { return AccessVersion{i.acls, i.credentials, i.quotas} }

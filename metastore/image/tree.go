@@ -1,0 +1,129 @@
+package image
+
+import (
+	"slices"
+	"strings"
+)
+
+// tree is a prefix tree that never changes: with and without copy one path and share the rest. Nil is the empty tree.
+// The library that holds the topics gives each node two channels and wants keys as bytes, which is too much for a tree
+// in each of 100 000 ACLs.
+type tree[V any] struct {
+	edge     string // the part of the key between the parent and here
+	firsts   string // the first byte of each child's edge, ascending
+	children []*tree[V]
+	value    V
+	has      bool
+}
+
+// get gives the value of a key; the zero value if it has none.
+func (t *tree[V]) get(key string) (value V) {
+	for t != nil && strings.HasPrefix(key, t.edge) {
+		if key = key[len(t.edge):]; key == "" {
+			return t.value
+		}
+		t = t.child(key[0])
+	}
+	return value
+}
+
+// appendPrefixes appends the values of all keys that key begins with, the shortest first.
+func (t *tree[V]) appendPrefixes(dst []V, key string) []V {
+	for t != nil && strings.HasPrefix(key, t.edge) {
+		if t.has {
+			dst = append(dst, t.value)
+		}
+		if key = key[len(t.edge):]; key == "" {
+			break
+		}
+		t = t.child(key[0])
+	}
+	return dst
+}
+
+func (t *tree[V]) child(first byte) *tree[V] {
+	if at := strings.IndexByte(t.firsts, first); at >= 0 {
+		return t.children[at]
+	}
+	return nil
+}
+
+// each visits the values in the order of their keys, and tells whether visit wanted all of them.
+func (t *tree[V]) each(visit func(V) bool) bool {
+	if t == nil {
+		return true
+	}
+	if t.has && !visit(t.value) {
+		return false
+	}
+	for _, child := range t.children {
+		if !child.each(visit) {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *tree[V]) with(key string, value V) *tree[V] {
+	if t == nil {
+		return &tree[V]{edge: key, value: value, has: true}
+	}
+	shared := 0
+	for shared < min(len(key), len(t.edge)) && key[shared] == t.edge[shared] {
+		shared++
+	}
+	next := *t
+	if shared < len(t.edge) {
+		lower := *t
+		lower.edge = t.edge[shared:]
+		next = tree[V]{edge: t.edge[:shared], firsts: lower.edge[:1], children: []*tree[V]{&lower}}
+	}
+	if key = key[shared:]; key == "" {
+		next.value, next.has = value, true
+	} else {
+		next.setChild(key[0], next.child(key[0]).with(key, value))
+	}
+	return &next
+}
+
+func (t *tree[V]) without(key string) *tree[V] {
+	if t == nil || !strings.HasPrefix(key, t.edge) {
+		return t
+	}
+	next := *t
+	if key = key[len(t.edge):]; key == "" {
+		var none V
+		next.value, next.has = none, false
+	} else {
+		next.setChild(key[0], t.child(key[0]).without(key))
+	}
+	switch {
+	case next.has || len(next.children) > 1:
+	case len(next.children) == 0:
+		return nil
+	default:
+		next = *next.children[0]
+		next.edge = t.edge + next.edge
+	}
+	return &next
+}
+
+// setChild changes a node that nobody else has seen yet. A nil child is removed.
+func (t *tree[V]) setChild(first byte, child *tree[V]) {
+	at := 0
+	for at < len(t.firsts) && t.firsts[at] < first {
+		at++
+	}
+	found := at < len(t.firsts) && t.firsts[at] == first
+	switch {
+	case found && child != nil:
+		t.children = slices.Clone(t.children)
+		t.children[at] = child
+	case found:
+		t.firsts = t.firsts[:at] + t.firsts[at+1:]
+		t.children = slices.Concat(t.children[:at], t.children[at+1:])
+	case child != nil:
+		t.firsts = t.firsts[:at] + child.edge[:1] + t.firsts[at:]
+		t.children = slices.Concat(t.children[:at], []*tree[V]{child}, t.children[at:])
+	}
+}
