@@ -1,0 +1,128 @@
+package keystore
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+)
+
+// HandshakeTimeout is how long a client may take from its connection to the end of its handshake.
+const HandshakeTimeout = 10 * time.Second
+
+// ErrSilent is the error of a client that left, or let the time pass, without a hello: load balancers do so.
+var ErrSilent = errors.New("the client has not begun a handshake")
+
+// Accept shakes hands with a client. It also returns the name of the host that the client asked for, which decides
+// nothing. Its error says what went wrong in the same words each time. CheckServer must have passed.
+func (s *Store) Accept(ctx context.Context, conn net.Conn) (_ *tls.Conn, serverName string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	var (
+		greeted bool
+		leave   func()
+	)
+	first := s.policy.config()
+	first.GetConfigForClient = func(hello *tls.ClientHelloInfo) (_ *tls.Config, err error) {
+		const longestName = 253 // of DNS
+		greeted, serverName = true, hello.ServerName[:min(len(hello.ServerName), longestName)]
+		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+		leave, err = s.handshakes.enter(ctx, host) // only here, so that a client that says nothing takes no place
+		return s.current.Load().server, err
+	}
+	secured := tls.Server(conn, first)
+	err = secured.HandshakeContext(ctx)
+	if leave != nil {
+		leave()
+	}
+	switch {
+	case err == nil:
+		return secured, serverName, nil
+	case !greeted && (ctx.Err() != nil || gone(err)):
+		return nil, "", ErrSilent
+	case greeted && leave == nil:
+		return nil, serverName, errors.New("too many handshakes are under way")
+	}
+	return nil, serverName, explain(err)
+}
+
+// Connect shakes hands with the server on a host.
+func (s *Store) Connect(ctx context.Context, conn net.Conn, host string) (*tls.Conn, error) {
+	config := s.current.Load().client.Clone()
+	config.ServerName = host
+	secured := tls.Client(conn, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		return nil, explain(err)
+	}
+	return secured, nil
+}
+
+// gone tells whether the other end has closed or reset the connection.
+func gone(err error) bool {
+	var failed *net.OpError
+	return errors.Is(err, io.EOF) || errors.As(err, &failed) && (failed.Op == "read" || failed.Op == "write")
+}
+
+// explain puts the failure of a handshake into words for an operator, without ports and times of the moment.
+func explain(err error) error {
+	var (
+		header     tls.RecordHeaderError
+		unverified *tls.CertificateVerificationError
+		alert      *net.OpError
+	)
+	switch {
+	case errors.As(err, &header) && header.Conn != nil:
+		return fmt.Errorf("the other end speaks %s", protocolOf(string(header.RecordHeader[:])))
+	case errors.As(err, &unverified):
+		return explainCertificate(unverified.UnverifiedCertificates[0], unverified.Err)
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		return fmt.Errorf("the other end refuses (%w): does it trust this node's CA, and does the certificate name "+
+			"the host?", alert.Err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("the handshake took too long: %w", err)
+	case gone(err):
+		return errors.New("the other end left during the handshake: does it use TLS, and trust this node's CA?")
+	case strings.Contains(err.Error(), "bad record MAC"): // OpenSSL does not encrypt its refusal in TLS 1.3
+		return fmt.Errorf("the other end broke the handshake off (%w): does it trust this node's CA?", err)
+	case strings.Contains(err.Error(), "didn't provide a certificate"):
+		return errors.New("the client has sent no certificate, and ssl.client.auth is required: it has no key store, " +
+			"or none of a CA in this listener's trust store")
+	}
+	return err
+}
+
+func protocolOf(start string) string {
+	switch {
+	case start[0] == 0:
+		return "Kafka without TLS: set its security.protocol to SSL or SASL_SSL"
+	case strings.HasPrefix(start, "firn"):
+		return "as a node without TLS: give all nodes the same listener.security.protocol.map"
+	case strings.HasPrefix(start, "GET "), start == "POST ", start == "HEAD ":
+		return "HTTP without TLS"
+	}
+	return "no TLS"
+}
+
+func explainCertificate(c *x509.Certificate, err error) error {
+	var (
+		invalid x509.CertificateInvalidError
+		unknown x509.UnknownAuthorityError
+	)
+	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return fmt.Errorf("the certificate of %s has expired or is not valid yet: it holds from %s to %s",
+			Subject(invalid.Cert), invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339))
+	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
+		return fmt.Errorf("the certificate of %s lacks an extended key usage: a client needs clientAuth, a node "+
+			"serverAuth and clientAuth", Subject(c))
+	case errors.As(err, &unknown):
+		return fmt.Errorf("the certificate of %s is signed by %s, which is not in the trust store: %w", Subject(c),
+			distinguishedName(c.RawIssuer), err)
+	}
+	return fmt.Errorf("the certificate of %s: %w", Subject(c), err)
+}

@@ -1,0 +1,160 @@
+package keystore
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// policy is what the settings say besides keys and certificates.
+type policy struct {
+	tls12, tls13 bool
+	dials12      bool     // as a client, nothing newer is offered
+	suites       []uint16 // of TLS 1.2; nil leaves them to Go
+	someOf13     bool     // the settings leave out a suite of TLS 1.3, which Go cannot do
+	checksHost   bool
+	clientAuth   tls.ClientAuthType
+	rules        Rules
+}
+
+func (s Source) policy() (policy, error) {
+	r, p := reading{source: s}, policy{}
+	for _, field := range []struct {
+		key string
+		set func(text string) error
+	}{
+		{"ssl.enabled.protocols", p.setVersions},
+		{"ssl.cipher.suites", p.setSuites},
+		{"ssl.protocol", p.setProtocol},
+		{"ssl.endpoint.identification.algorithm", p.setIdentification},
+		{"ssl.client.auth", p.setClientAuth},
+		{"ssl.principal.mapping.rules", func(text string) (err error) { p.rules, err = ParseRules(text); return err }},
+	} {
+		r.fail(field.key, field.set(strings.TrimSpace(r.get(field.key))))
+	}
+	return p, r.err
+}
+
+func words(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
+
+func (p *policy) setVersions(text string) error {
+	names := words(text)
+	for _, name := range names {
+		if name != "TLSv1.2" && name != "TLSv1.3" {
+			return fmt.Errorf("take %s out: firn speaks TLSv1.2 and TLSv1.3", name)
+		}
+	}
+	p.tls12 = len(names) == 0 || slices.Contains(names, "TLSv1.2")
+	p.tls13 = len(names) == 0 || slices.Contains(names, "TLSv1.3")
+	return nil
+}
+
+func (p *policy) setProtocol(text string) error {
+	if !slices.Contains([]string{"", "TLS", "TLSv1.2", "TLSv1.3"}, text) {
+		return fmt.Errorf("must be TLSv1.2 or TLSv1.3, not %s", text)
+	}
+	p.dials12 = text == "TLSv1.2" && p.tls12
+	return nil
+}
+
+// setSuites also switches off a version for which no suite is named, as Java does.
+func (p *policy) setSuites(text string) error {
+	if text == "" {
+		return nil
+	}
+	const suitesOf13 = 3
+	known, of13 := tls.CipherSuites(), map[string]bool{}
+	for _, name := range words(text) {
+		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
+		switch {
+		case i < 0:
+			return fmt.Errorf("firn does not have %s: take it out; the nearest is %s", name, nearestSuite(name, known))
+		case slices.Contains(known[i].SupportedVersions, tls.VersionTLS13):
+			of13[name] = true
+		default:
+			p.suites = append(p.suites, known[i].ID)
+		}
+	}
+	p.tls12, p.tls13 = p.tls12 && len(p.suites) > 0, p.tls13 && len(of13) > 0
+	p.someOf13 = p.tls13 && len(of13) < suitesOf13
+	if !p.tls12 && !p.tls13 {
+		return errors.New("none of them is for a version of ssl.enabled.protocols")
+	}
+	return nil
+}
+
+// nearestSuite is the one whose name has the most parts of the given one.
+func nearestSuite(name string, known []*tls.CipherSuite) string {
+	parts := strings.Split(name, "_")
+	shared := func(s *tls.CipherSuite) int {
+		return len(slices.DeleteFunc(strings.Split(s.Name, "_"), func(p string) bool { return !slices.Contains(parts, p) }))
+	}
+	return slices.MaxFunc(known, func(a, b *tls.CipherSuite) int { return shared(a) - shared(b) }).Name
+}
+
+func (p *policy) setIdentification(text string) error {
+	if p.checksHost = strings.EqualFold(text, "https"); !p.checksHost && text != "" && text != "none" {
+		return fmt.Errorf("must be https, or empty to leave the name of the host unchecked, not %s", text)
+	}
+	return nil
+}
+
+func (p *policy) setClientAuth(text string) error {
+	switch strings.ToLower(text) {
+	case "", "none":
+	case "requested":
+		p.clientAuth = tls.VerifyClientCertIfGiven
+	case "required":
+		p.clientAuth = tls.RequireAndVerifyClientCert
+	default:
+		return fmt.Errorf("must be required, requested or none, not %s", text)
+	}
+	return nil
+}
+
+// config is what both ends have. Sessions are not resumed: connections are long, and a ticket would outlive a CA.
+func (p *policy) config() *tls.Config {
+	c := &tls.Config{
+		MinVersion: tls.VersionTLS12, CipherSuites: p.suites,
+		SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
+	}
+	if !p.tls12 {
+		c.MinVersion = tls.VersionTLS13
+	}
+	if !p.tls13 {
+		c.MaxVersion = tls.VersionTLS12
+	}
+	return c
+}
+
+func (p *policy) server(own *tls.Certificate, trusted *trust) *tls.Config {
+	c := p.config()
+	c.ClientAuth, c.ClientCAs = p.clientAuth, trusted.certPool()
+	if own != nil {
+		c.Certificates = []tls.Certificate{*own}
+	}
+	return c
+}
+
+func (p *policy) client(own *tls.Certificate, trusted *trust) *tls.Config {
+	c := p.config()
+	c.RootCAs = trusted.certPool()
+	if p.dials12 {
+		c.MaxVersion = tls.VersionTLS12
+	}
+	if own != nil {
+		// It is also sent to a server that names other CAs, which can then say whom it refuses.
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
+	}
+	if !p.checksHost {
+		c.InsecureSkipVerify = true // the next line checks all but the name
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			return trusted.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, time.Now())
+		}
+	}
+	return c
+}

@@ -1,0 +1,92 @@
+package keystore
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Rules make the name of a user of a certificate's subject (ssl.principal.mapping.rules).
+type Rules struct{ rules []rule }
+
+// rule is DEFAULT if it has no pattern.
+type rule struct {
+	pattern, whole *regexp.Regexp
+	replacement    string // in Go's form
+	letters        string // L for small ones, U for capitals
+}
+
+// ParseRules reads a list of RULE:PATTERN/REPLACEMENT/[LU] and DEFAULT. An empty one is DEFAULT.
+func ParseRules(text string) (Rules, error) {
+	if text = strings.TrimSpace(text); text == "" || text == "DEFAULT" {
+		return Rules{[]rule{{}}}, nil
+	}
+	const part = `((?:\\.|[^\\/])*)/`
+	first := regexp.MustCompile(`^(?:(DEFAULT)|RULE:` + part + part + `([LU]?))\s*(?:,[,\s]*|$)`)
+	var rules []rule
+	for text != "" {
+		found := first.FindStringSubmatch(text)
+		if found == nil {
+			return Rules{}, fmt.Errorf("rule %d is neither DEFAULT nor RULE:PATTERN/REPLACEMENT/ with L, U or nothing "+
+				"at its end", len(rules)+1)
+		}
+		text = text[len(found[0]):]
+		r := rule{letters: found[4]}
+		if found[1] == "" {
+			if err := r.compile(found[2], found[3]); err != nil {
+				return Rules{}, fmt.Errorf("rule %d: %w", len(rules)+1, err)
+			}
+		}
+		rules = append(rules, r)
+	}
+	return Rules{rules}, nil
+}
+
+func (r *rule) compile(pattern, replacement string) (err error) {
+	if r.pattern, err = regexp.Compile(pattern); err == nil {
+		r.whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
+	}
+	if err != nil {
+		return fmt.Errorf("%w (patterns are RE2's, without look-ahead and back-references)", err)
+	}
+	special := regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`)
+	r.replacement = special.ReplaceAllStringFunc(replacement, func(java string) string {
+		switch {
+		case java[0] == '\\':
+			return strings.ReplaceAll(java[1:], "$", "$$")
+		case strings.HasPrefix(java, "${"):
+			if r.pattern.SubexpIndex(java[2:len(java)-1]) < 0 {
+				err = fmt.Errorf("the pattern has no group with the name in %s", java)
+			}
+			return java
+		}
+		for end := len(java); end > 1; end-- { // as many digits as name a group
+			if group, err := strconv.Atoi(java[1:end]); err == nil && group <= r.pattern.NumSubexp() {
+				return "${" + strconv.Itoa(group) + "}" + java[end:]
+			}
+		}
+		return "$" + java // it stands for itself, as in Kafka
+	})
+	return err
+}
+
+// Apply gives the name by the first rule that matches the whole subject.
+func (r Rules) Apply(subject string) (name string, err error) {
+	for _, rule := range r.rules {
+		if rule.pattern == nil {
+			return subject, nil
+		}
+		if !rule.whole.MatchString(subject) {
+			continue
+		}
+		switch name = rule.pattern.ReplaceAllString(subject, rule.replacement); rule.letters {
+		case "L":
+			name = strings.ToLower(name)
+		case "U":
+			name = strings.ToUpper(name)
+		}
+		return name, nil
+	}
+	return "", fmt.Errorf("no rule of ssl.principal.mapping.rules matches %s: add one, or DEFAULT at the end", subject)
+}
