@@ -77,7 +77,8 @@ var imports = []importRow{
 		testsMay: "broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
-	{packages: "broker/server", may: "broker/wire broker/record", never: pebbleAndRaft + " net/http"},
+	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/image", never: pebbleAndRaft},
+	{packages: "broker/server", may: "broker/auth/login broker/wire broker/record", never: pebbleAndRaft + " net/http"},
 	{packages: "broker/admin/view", never: "net net/http os"},
 	{
 		packages: "broker/admin", // read only: it shows what the others have

@@ -1,0 +1,91 @@
+package login
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+)
+
+// maxTokenBytes has room for the token of a user in a thousand groups.
+const maxTokenBytes = 128 << 10
+
+// bearerStep is the exchange of OAUTHBEARER (RFC 7628). Extensions (KIP-342) are ignored.
+func (l *Listener) bearerStep(ctx context.Context, message []byte) ([]byte, *identity, *refusal) {
+	actsFor, pairs, ok := cutHeader(string(message))
+	_, value, _ := strings.Cut(pairs, "\x01auth=")
+	value, _, _ = strings.Cut(value, "\x01")
+	scheme, token, _ := strings.Cut(value, " ")
+	if !ok || !strings.HasSuffix(pairs, "\x01\x01") || !strings.EqualFold(scheme, "Bearer") {
+		return nil, nil, refuse(malformed, "the message has no bearer token")
+	}
+	who, err := l.verify(ctx, strings.TrimSpace(token))
+	switch {
+	case err != nil:
+		return []byte(`{"status":"invalid_token"}`), nil, refuse(badToken, err.Error())
+	case actsFor != "" && actsFor != who.user:
+		return nil, nil, refuseProxy()
+	}
+	return nil, who, nil
+}
+
+// algorithms are those with a public key. With HMAC anybody who knows that key could sign.
+func algorithms() []jose.SignatureAlgorithm {
+	return []jose.SignatureAlgorithm{
+		jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
+		jose.EdDSA,
+	}
+}
+
+// verify checks the signature of a token, and then its claims. The library's errors are dropped: they quote the token.
+func (l *Listener) verify(ctx context.Context, text string) (*identity, error) {
+	if len(text) > maxTokenBytes {
+		return nil, errors.New("the token is too long")
+	}
+	token, err := jwt.ParseSigned(text, algorithms())
+	if err != nil {
+		return nil, errors.New("the token is no JWT with a signature by RSA, ECDSA or EdDSA")
+	}
+	header := token.Headers[0]
+	if !slices.ContainsFunc(l.keys.find(ctx, header.KeyID), func(key jose.JSONWebKey) bool {
+		return (key.Algorithm == "" || key.Algorithm == header.Algorithm) && token.Claims(key.Key) == nil
+	}) {
+		return nil, errors.New("no key from sasl.oauthbearer.jwks.endpoint.url has signed the token")
+	}
+	var (
+		claims jwt.Claims
+		all    map[string]any
+	)
+	if token.UnsafeClaimsWithoutVerification(&claims, &all) != nil { // verified above
+		return nil, errors.New("the claims of the token cannot be read")
+	}
+	subject, _ := all[l.config.Tokens.SubjectClaim].(string)
+	return l.config.Tokens.judge(claims, strings.TrimSpace(subject), time.Now())
+}
+
+// judge decides on the claims of a token whose signature is good.
+func (c *TokenConfig) judge(claims jwt.Claims, subject string, now time.Time) (*identity, error) {
+	expires, latest := claims.Expiry.Time(), now.Add(c.ClockSkew)
+	if !expires.After(now) {
+		expires = expires.Add(c.ClockSkew)
+	}
+	switch {
+	case claims.Expiry == nil || claims.IssuedAt == nil:
+		return nil, errors.New("the token lacks exp or iat")
+	case !expires.After(now):
+		return nil, errors.New("the token has expired")
+	case claims.IssuedAt.Time().After(latest) || claims.NotBefore.Time().After(latest):
+		return nil, errors.New("the token is not valid yet: compare the clocks")
+	case c.Issuer != "" && claims.Issuer != c.Issuer:
+		return nil, errors.New("the token's issuer is not sasl.oauthbearer.expected.issuer")
+	case len(c.Audiences) > 0 && !slices.ContainsFunc(c.Audiences, claims.Audience.Contains):
+		return nil, errors.New("the token's audience is not in sasl.oauthbearer.expected.audience")
+	case subject == "":
+		return nil, errors.New("the token lacks the claim of sasl.oauthbearer.sub.claim.name")
+	}
+	return &identity{user: subject, expires: expires}, nil
+}

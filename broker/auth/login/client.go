@@ -1,0 +1,114 @@
+package login
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// nodeClientID is what nodes call themselves when they log in.
+	nodeClientID = "firn-node"
+	// maxNodeFrame bounds the frames of a login between nodes, which has no tokens.
+	maxNodeFrame = 2 * maxScramMessage
+	// correlationIDSize is the whole header of an answer in a version that is not flexible.
+	correlationIDSize = 4
+)
+
+// Client is how a node logs in at another one: by PLAIN or SCRAM.
+type Client struct {
+	Mechanism string
+	User      string
+	Password  Secret
+}
+
+// LogIn logs in on a new connection. It reads nothing beyond the login. After an error the connection is of no use.
+func (c *Client) LogIn(ctx context.Context, conn net.Conn) error {
+	if err := bounded(ctx, conn, func(ctx context.Context) error { return c.logIn(ctx, conn) }); err != nil {
+		return fmt.Errorf("log in as %s by %s: %w", c.User, c.Mechanism, err)
+	}
+	return nil
+}
+
+func (c *Client) logIn(ctx context.Context, conn net.Conn) error {
+	var offer kmsg.SASLHandshakeResponse
+	if err := roundTrip(conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: c.Mechanism}, &offer); err != nil {
+		return err
+	}
+	if code := kafka.Errno(offer.ErrorCode); code != kafka.None {
+		return fmt.Errorf("the listener offers [%s]: %w", strings.Join(offer.SupportedMechanisms, ", "), code)
+	}
+	session, message, err := c.mechanism().Authenticate(ctx, conn.RemoteAddr().String())
+	for done := false; err == nil && !done; {
+		var answer kmsg.SASLAuthenticateResponse
+		if err := roundTrip(conn, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, &answer); err != nil {
+			return err
+		}
+		if code := kafka.Errno(answer.ErrorCode); code != kafka.None {
+			return fmt.Errorf("the other node does not take username and password of sasl.jaas.config: %w", code)
+		}
+		done, message, err = session.Challenge(answer.SASLAuthBytes)
+	}
+	return err
+}
+
+func (c *Client) mechanism() sasl.Mechanism {
+	switch salted := (scram.Auth{User: c.User, Pass: string(c.Password)}); c.Mechanism {
+	case ScramSHA256:
+		return salted.AsSha256Mechanism()
+	case ScramSHA512:
+		return salted.AsSha512Mechanism()
+	}
+	return plain.Auth{User: c.User, Pass: string(c.Password)}.AsMechanism()
+}
+
+// bounded ends the reads and writes of a login when ctx ends, or after Timeout.
+func bounded(ctx context.Context, conn net.Conn, talk func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	if err := talk(ctx); stop() {
+		return err
+	}
+	return ctx.Err()
+}
+
+func roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(nodeClientID))
+	if _, err := conn.Write(formatter.AppendRequest(nil, request, 0)); err != nil {
+		return err
+	}
+	frame, err := readFrame(conn)
+	if err != nil {
+		return err
+	}
+	response.SetVersion(request.GetVersion())
+	return response.ReadFrom(frame[correlationIDSize:])
+}
+
+var errNoSASL = errors.New("the other side does not speak SASL: compare listener.security.protocol.map of the nodes")
+
+func readFrame(from io.Reader) ([]byte, error) {
+	var size uint32
+	if err := binary.Read(from, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	if size < correlationIDSize || size > maxNodeFrame {
+		return nil, errNoSASL
+	}
+	frame := make([]byte, size)
+	_, err := io.ReadFull(from, frame)
+	return frame, err
+}

@@ -1,0 +1,94 @@
+package login
+
+import (
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/sha512"
+	"errors"
+	"fmt"
+	"hash"
+	"strings"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// NewCredentials makes what is stored of a password, for some mechanisms or else for both. The password is taken as it
+// is, without SASLprep, as in Kafka.
+func NewCredentials(user, password string, iterations int32, mechanisms ...access.Mechanism) (
+	[]access.Credential, error,
+) {
+	if len(mechanisms) == 0 {
+		mechanisms = []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
+	}
+	var all []access.Credential
+	for _, mechanism := range mechanisms {
+		credential := blank(user, mechanism)
+		credential.Iterations = iterations
+		credential, err := derive(credential, password)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, credential)
+	}
+	return all, nil
+}
+
+// blank is a credential without keys. Its salt looks like those of Kafka's tools.
+func blank(user string, mechanism access.Mechanism) access.Credential {
+	return access.Credential{
+		User: user, Mechanism: mechanism, Iterations: access.MinIterations, Salt: []byte(strings.ToLower(rand.Text())),
+	}
+}
+
+// derive gives a credential the keys of a password. That takes milliseconds, so the rest is checked first.
+func derive(credential access.Credential, password string) (access.Credential, error) {
+	if password == "" {
+		return credential, errors.New("the password is empty")
+	}
+	if err := WithKeys(credential, nil).Validate(); err != nil {
+		return credential, err
+	}
+	h := hashOf(credential.Mechanism)
+	salted, err := pbkdf2.Key(h, password, credential.Salt, int(credential.Iterations), h().Size())
+	if err != nil {
+		return credential, fmt.Errorf("hash the password: %w", err)
+	}
+	return WithKeys(credential, salted), nil
+}
+
+// WithKeys gives a credential the keys of a salted password (RFC 5802). One can log in with the latter, but not with
+// the keys.
+func WithKeys(credential access.Credential, saltedPassword []byte) access.Credential {
+	mechanism := credential.Mechanism
+	credential.StoredKey = digest(mechanism, sign(mechanism, saltedPassword, "Client Key"))
+	credential.ServerKey = sign(mechanism, saltedPassword, "Server Key")
+	return credential
+}
+
+func scramMechanism(name string) (access.Mechanism, bool) {
+	if name == ScramSHA512 {
+		return access.ScramSHA512, true
+	}
+	return access.ScramSHA256, name == ScramSHA256
+}
+
+func hashOf(mechanism access.Mechanism) func() hash.Hash {
+	if mechanism == access.ScramSHA512 {
+		return sha512.New
+	}
+	return sha256.New
+}
+
+func digest(mechanism access.Mechanism, data []byte) []byte {
+	h := hashOf(mechanism)()
+	h.Write(data)
+	return h.Sum(nil)
+}
+
+func sign(mechanism access.Mechanism, key []byte, text string) []byte {
+	h := hmac.New(hashOf(mechanism), key)
+	h.Write([]byte(text))
+	return h.Sum(nil)
+}

@@ -1,0 +1,109 @@
+package login
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// FirstUsersName is the file in a data directory with the users that a cluster gets while it has none. Its form is in
+// docs/format.md.
+const FirstUsersName = "first-users.json"
+
+const firstUsersVersion = 1
+
+type firstUsersFile struct {
+	Version     int               `json:"version"`
+	Credentials []firstCredential `json:"credentials"`
+}
+
+type firstCredential struct {
+	User       string `json:"user"`
+	Mechanism  string `json:"mechanism"`
+	Iterations int32  `json:"iterations"`
+	Salt       []byte `json:"salt"`
+	StoredKey  []byte `json:"stored_key"`
+	ServerKey  []byte `json:"server_key"`
+}
+
+// ReadFirstUsers reads the first users of a data directory, which need not have any.
+func ReadFirstUsers(fsys vfs.FS, dataDir string) (credentials []access.Credential, err error) {
+	name := path.Join(dataDir, FirstUsersName)
+	data, err := vfs.ReadFile(fsys, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if credentials, err = decodeFirstUsers(data); err != nil {
+		return nil, fmt.Errorf("%s: %w; remove the file and add the users again", name, err)
+	}
+	return credentials, nil
+}
+
+func decodeFirstUsers(data []byte) (credentials []access.Credential, err error) {
+	var file firstUsersFile
+	if err := json.Unmarshal(data, &file); err != nil {
+		return nil, err
+	}
+	if file.Version != firstUsersVersion {
+		return nil, fmt.Errorf("version %d is not known to this program", file.Version)
+	}
+	for _, one := range file.Credentials {
+		mechanism, known := scramMechanism(one.Mechanism)
+		if !known {
+			return nil, fmt.Errorf("mechanism %q is not known", one.Mechanism)
+		}
+		credential := access.Credential{
+			User: one.User, Mechanism: mechanism, Iterations: one.Iterations, Salt: one.Salt, StoredKey: one.StoredKey,
+			ServerKey: one.ServerKey,
+		}
+		if err := credential.Validate(); err != nil {
+			return nil, err
+		}
+		credentials = append(credentials, credential)
+	}
+	return credentials, nil
+}
+
+// WriteFirstUsers replaces the first users of a data directory, which it makes if need be.
+func WriteFirstUsers(fsys vfs.FS, dataDir string, credentials []access.Credential) error {
+	file := firstUsersFile{Version: firstUsersVersion, Credentials: []firstCredential{}}
+	for _, one := range credentials {
+		file.Credentials = append(file.Credentials, firstCredential{
+			one.User, one.Mechanism.String(), one.Iterations, one.Salt, one.StoredKey, one.ServerKey,
+		})
+	}
+	data, err := json.MarshalIndent(file, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := vfs.MkdirAllDurable(fsys, dataDir); err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(fsys, path.Join(dataDir, FirstUsersName), append(data, '\n'))
+}
+
+// AddFirstUsers adds to the first users of a data directory, as Merge does.
+func AddFirstUsers(fsys vfs.FS, dataDir string, credentials []access.Credential) error {
+	before, err := ReadFirstUsers(fsys, dataDir)
+	if err != nil {
+		return err
+	}
+	return WriteFirstUsers(fsys, dataDir, Merge(before, credentials))
+}
+
+// Merge joins lists of credentials. Of two for one user and mechanism the later holds.
+func Merge(lists ...[]access.Credential) (merged []access.Credential) {
+	for _, credential := range slices.Concat(lists...) {
+		merged = append(slices.DeleteFunc(merged, withID(credential.ID())), credential)
+	}
+	return merged
+}

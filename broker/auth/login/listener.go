@@ -1,0 +1,137 @@
+package login
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// ErrRefused is all that a client learns of a login that has failed, whatever the cause.
+var ErrRefused = errors.New("Authentication failed: invalid user name, password or token")
+
+// Listener checks the logins at one listener.
+type Listener struct {
+	name      string
+	config    Config
+	audit     *audit.Log
+	metrics   *metrics
+	users     *users
+	passwords map[string][sha256.Size]byte // of PLAIN; hashed, so that all are of one length
+	own       access.Credential            // of this node, at a controller listener with SCRAM
+	keys      *keySet                      // nil without OAUTHBEARER
+	checked   *checkedPasswords
+}
+
+func newListener(options Options, name string, users *users) (l *Listener, err error) {
+	config := options.Listeners[name]
+	l = &Listener{
+		name: name, config: config, audit: options.Audit, metrics: newMetrics(options.Registerer, name), users: users,
+		passwords: map[string][sha256.Size]byte{}, checked: newCheckedPasswords(),
+	}
+	for user, password := range config.Passwords {
+		l.passwords[user] = sha256.Sum256([]byte(password))
+	}
+	if node := config.Node; node != nil && config.OfControllers {
+		if mechanism, ok := scramMechanism(node.Mechanism); ok {
+			if l.own, err = derive(blank(node.User, mechanism), string(node.Password)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if config.Tokens != nil {
+		l.keys, err = newKeySet(options.Logger.With("listener", name), options.Network, config.Tokens, l.metrics)
+	}
+	return l, err
+}
+
+// identity is who has logged in.
+type identity struct {
+	user    string
+	expires time.Time           // of a token; else zero
+	stored  access.CredentialID // what must stay in the metadata; zero if the login does not depend on it
+}
+
+func principalOf(user string) string { return "User:" + user }
+
+// exchange is the server's side of one login by one mechanism. It takes a message of the client, which it must not
+// keep. The login goes on until there is an identity or a refusal. A refusal that comes with an answer is told after
+// the client's next message.
+type exchange func(ctx context.Context, message []byte) (answer []byte, who *identity, refused *refusal)
+
+// begin starts a login by a mechanism that is offered.
+func (l *Listener) begin(name string) exchange {
+	if mechanism, ok := scramMechanism(name); ok {
+		return (&scramExchange{listener: l, mechanism: mechanism}).step
+	}
+	if name == OAuthBearer {
+		return l.bearerStep
+	}
+	return l.plainStep
+}
+
+// reason is why logins fail, as the metrics tell it.
+type reason string
+
+const (
+	noLogin        reason = "no_login"
+	wrongMechanism reason = "mechanism"
+	malformed      reason = "malformed"
+	unknownUser    reason = "unknown_user"
+	wrongPassword  reason = "password"
+	badToken       reason = "token"
+	otherUser      reason = "other_user"
+)
+
+// refusal is why a login has failed, for the operator. Nothing that the client has sent is in it, but for the name of a
+// user who exists: people type passwords into the wrong field.
+type refusal struct {
+	reason reason
+	detail string
+	user   string
+}
+
+func refuse(why reason, detail string) *refusal { return &refusal{reason: why, detail: detail} }
+
+func refusePassword(user string, known bool) *refusal {
+	if !known {
+		return refuse(unknownUser, "there is no such user for this mechanism")
+	}
+	return &refusal{reason: wrongPassword, detail: "the password is wrong", user: user}
+}
+
+// refuseProxy refuses a client that wants to act for somebody else (CVE-2017-12610).
+func refuseProxy() *refusal { return refuse(otherUser, "the authorization id is not the user's name") }
+
+// report counts and audits a refusal, and makes an error of it for this node's log.
+func (l *Listener) report(from netip.Addr, mechanism string, refused *refusal) error {
+	who := audit.Who{Address: from}
+	if refused.user != "" {
+		who.Principal = principalOf(refused.user)
+	}
+	l.metrics.reasons.WithLabelValues(string(refused.reason)).Inc()
+	l.audit.LoginFailed(who, l.name, mechanism, refused.detail)
+	return fmt.Errorf("the login has failed: %s", refused.detail)
+}
+
+// after is closed when some time has passed.
+func after(wait time.Duration) <-chan struct{} {
+	over := make(chan struct{})
+	time.AfterFunc(wait, func() { close(over) })
+	return over
+}
+
+// await waits for a channel, if there is one, as long as ctx lasts.
+func await(ctx context.Context, done <-chan struct{}) {
+	if done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package login
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// metrics are those of one listener. A node without SASL has none of them.
+type metrics struct {
+	first, again            outcomes
+	expired, revoked        prometheus.Counter
+	repeatedNonces          prometheus.Counter
+	keyFetches, keyFailures prometheus.Counter
+	reasons                 *prometheus.CounterVec
+}
+
+type outcomes struct{ successful, failed prometheus.Counter }
+
+func newMetrics(registry prometheus.Registerer, listener string) *metrics {
+	const kafka = "kafka_server_socket_server_metrics_"
+	labels := prometheus.Labels{"listener": listener}
+	counter := func(name, help string) prometheus.Counter {
+		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
+		registry.MustRegister(c)
+		return c
+	}
+	m := &metrics{
+		first: outcomes{
+			counter(kafka+"successful_authentication_total", "Connections that have logged in."),
+			counter(kafka+"failed_authentication_total", "Connections whose login has failed."),
+		},
+		again: outcomes{
+			counter(kafka+"successful_reauthentication_total", "Logins that were renewed."),
+			counter(kafka+"failed_reauthentication_total", "Logins whose renewal has failed."),
+		},
+		expired:        counter(kafka+"expired_connections_killed_count", "Connections closed because their login was over."),
+		revoked:        counter("firn_login_revoked_total", "Connections closed because their user was deleted."),
+		repeatedNonces: counter("firn_login_repeated_nonces_total", "SCRAM logins as librdkafka before 2.6.1 makes them."),
+		keyFetches:     counter("firn_login_key_set_fetches_total", "Tries to fetch the keys of the issuer of tokens."),
+		keyFailures:    counter("firn_login_key_set_failures_total", "Those of these tries that have failed."),
+		reasons: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "firn_login_failures_total", Help: "Failed logins, those over HTTP included.", ConstLabels: labels,
+		}, []string{"reason"}),
+	}
+	for _, why := range []reason{noLogin, wrongMechanism, malformed, unknownUser, wrongPassword, badToken, otherUser} {
+		m.reasons.WithLabelValues(string(why))
+	}
+	registry.MustRegister(m.reasons)
+	return m
+}

@@ -1,0 +1,31 @@
+package login
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"strings"
+)
+
+// plainStep is the exchange of PLAIN (RFC 4616), which has one message.
+func (l *Listener) plainStep(_ context.Context, message []byte) ([]byte, *identity, *refusal) {
+	parts := strings.SplitN(string(message), "\x00", 4)
+	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {
+		return nil, nil, refuse(malformed, "the message is not an authorization id, a name and a password")
+	}
+	actsFor, user, password := parts[0], parts[1], parts[2]
+	if actsFor != "" && actsFor != user {
+		return nil, nil, refuseProxy()
+	}
+	if right, known := l.checkPlain(user, password); !right {
+		return nil, nil, refusePassword(user, known)
+	}
+	return nil, &identity{user: strings.Clone(user)}, nil
+}
+
+// checkPlain takes the same time whether the user is known and however much of the password is right (CVE-2021-38153).
+func (l *Listener) checkPlain(user, password string) (right, known bool) {
+	want, known := l.passwords[user]
+	got := sha256.Sum256([]byte(password))
+	return subtle.ConstantTimeCompare(want[:], got[:]) == 1 && known, known
+}

@@ -1,0 +1,129 @@
+package login
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+const (
+	// maxScramMessage is far above a name and a nonce. The first message is kept until the second has come.
+	maxScramMessage = 8 << 10
+	// usualBinding is the header "n,," as the last message repeats it. Some clients send it whatever their header was.
+	usualBinding = "c=biws"
+)
+
+// scramExchange is the server's side of SCRAM (RFC 5802), without channel binding.
+type scramExchange struct {
+	listener  *Listener
+	mechanism access.Mechanism
+
+	credential access.Credential
+	binding    string
+	nonce      string // the client's and ours
+	transcript string // the first two messages; empty before them
+}
+
+func (e *scramExchange) step(_ context.Context, message []byte) ([]byte, *identity, *refusal) {
+	switch {
+	case len(message) > maxScramMessage:
+		return nil, nil, refuse(malformed, "the message is too long")
+	case strings.Contains(string(message), ",m="):
+		return nil, nil, refuse(malformed, "the client demands an extension of SCRAM")
+	case e.transcript == "":
+		challenge, refused := e.first(string(message))
+		return challenge, nil, refused
+	}
+	return e.last(string(message))
+}
+
+// first answers name and nonce with salt and iterations, also where there is no such user. Extensions are ignored.
+func (e *scramExchange) first(message string) ([]byte, *refusal) {
+	actsFor, bare, ok := cutHeader(message)
+	fields := strings.SplitN(bare, ",", 3)
+	if !ok || len(fields) < 2 {
+		return nil, refuse(malformed, "the first message is not of SCRAM")
+	}
+	user, named := parseName(fields[0], "n=")
+	nonce, found := strings.CutPrefix(fields[1], "r=")
+	switch {
+	case !named || !found || nonce == "":
+		return nil, refuse(malformed, "the first message lacks a nonce, or a name with , and = written as =2C and =3D")
+	case actsFor != "" && actsFor != user:
+		return nil, refuseProxy()
+	}
+	e.credential, _ = e.listener.credential(access.CredentialID{User: user, Mechanism: e.mechanism})
+	e.binding = "c=" + base64.StdEncoding.EncodeToString([]byte(strings.TrimSuffix(message, bare)))
+	e.nonce = nonce + rand.Text()
+	challenge := fmt.Sprintf("r=%s,s=%s,i=%d", e.nonce, base64.StdEncoding.EncodeToString(e.credential.Salt),
+		e.credential.Iterations)
+	e.transcript = bare + "," + challenge
+	return []byte(challenge), nil
+}
+
+// last checks the client's proof and answers with ours.
+func (e *scramExchange) last(message string) ([]byte, *identity, *refusal) {
+	proved, encoded, _ := strings.Cut(message, ",p=")
+	proof, err := base64.StdEncoding.DecodeString(encoded)
+	fields := strings.SplitN(proved, ",", 3)
+	if err != nil || len(proof) != hashOf(e.mechanism)().Size() || len(fields) < 2 ||
+		fields[0] != e.binding && fields[0] != usualBinding {
+		return nil, nil, refuse(malformed, "the last message is not of SCRAM")
+	}
+	// librdkafka before 2.6.1 puts its own nonce in front once more. The proof covers ours all the same.
+	nonce, found := strings.CutPrefix(fields[1], "r=")
+	if !found || !strings.HasSuffix(nonce, e.nonce) {
+		return nil, nil, refuse(malformed, "the nonce is not that of this login")
+	}
+	id := e.credential.ID()
+	credential, known := e.listener.credential(id) // anew: the password may have been changed since
+	transcript := e.transcript + "," + proved
+	subtle.XORBytes(proof, proof, sign(e.mechanism, credential.StoredKey, transcript))
+	if !hmac.Equal(digest(e.mechanism, proof), credential.StoredKey) || !known {
+		return nil, nil, refusePassword(id.User, known)
+	}
+	if nonce != e.nonce {
+		e.listener.metrics.repeatedNonces.Inc()
+	}
+	who := &identity{user: id.User}
+	if id != e.listener.own.ID() {
+		who.stored = id
+	}
+	return base64.StdEncoding.AppendEncode([]byte("v="), sign(e.mechanism, credential.ServerKey, transcript)), who, nil
+}
+
+// credential is that of a user, or a decoy that no password fits.
+func (l *Listener) credential(id access.CredentialID) (credential access.Credential, known bool) {
+	if id == l.own.ID() {
+		return l.own, true
+	}
+	return l.users.credential(id)
+}
+
+// cutHeader takes the GS2 header (RFC 5801) off a first message of SCRAM or OAUTHBEARER.
+func cutHeader(message string) (actsFor, rest string, ok bool) {
+	fields := strings.SplitN(message, ",", 3)
+	if len(fields) != 3 || fields[0] != "n" && fields[0] != "y" {
+		return "", "", false
+	}
+	if fields[1] == "" {
+		return "", fields[2], true
+	}
+	actsFor, ok = parseName(fields[1], "a=")
+	return actsFor, fields[2], ok
+}
+
+// parseName reads a name behind a prefix. Its commas and equals signs are escaped.
+func parseName(field, prefix string) (string, bool) {
+	name, found := strings.CutPrefix(field, prefix)
+	if !found || name == "" || strings.Count(name, "=") != strings.Count(name, "=2C")+strings.Count(name, "=3D") {
+		return "", false
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(name, "=2C", ","), "=3D", "="), true
+}

@@ -1,0 +1,75 @@
+package login
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Options are what a Service is made of.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+	Audit      *audit.Log
+	// Network leads to the issuers of tokens.
+	Network network.Network
+	// Listeners are those with SASL, by name.
+	Listeners map[string]Config
+	// FirstUsers may log in until the metadata has had a user: nodes need them to get at it.
+	FirstUsers []access.Credential
+}
+
+// Service serves the logins of one node.
+type Service struct {
+	users     *users
+	listeners map[string]*Listener
+}
+
+// New makes a Service, which knows the users of the metadata by Apply and the keys of issuers by Run.
+func New(options Options) (*Service, error) {
+	s := &Service{users: newUsers(options.FirstUsers), listeners: map[string]*Listener{}}
+	for name := range options.Listeners {
+		listener, err := newListener(options, name, s.users)
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", name, err)
+		}
+		s.listeners[name] = listener
+	}
+	return s, nil
+}
+
+// Listener finds a listener by its name; nil if it has no SASL, or if s is nil.
+func (s *Service) Listener(name string) *Listener {
+	if s == nil {
+		return nil
+	}
+	return s.listeners[name]
+}
+
+// Apply takes over the users of an image, and cuts the connections of those that are gone.
+func (s *Service) Apply(img *image.Image, delta image.Delta) {
+	for _, session := range s.users.apply(img, delta) {
+		session.revoke()
+	}
+}
+
+// Run keeps the keys of issuers fresh until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var all sync.WaitGroup
+	for _, listener := range s.listeners {
+		if listener.keys != nil {
+			all.Go(func() { listener.keys.run(ctx) })
+		}
+	}
+	<-ctx.Done()
+	all.Wait()
+	return nil
+}

@@ -1,0 +1,246 @@
+package login
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// Timeout is how long a new connection may take to log in.
+	Timeout = 30 * time.Second
+	// maxGreetings bounds the ApiVersions before a login. A client asks again if its version was too high.
+	maxGreetings = 3
+	// renewEvery is the least time between two renewals of a login (KIP-368).
+	renewEvery = time.Second
+)
+
+var (
+	errExpired = errors.New("the login is over and was not renewed")
+	errRevoked = errors.New("the user was deleted")
+)
+
+// Session is the login of one connection: ApiVersions, SaslHandshake, the messages of a mechanism, and then all other
+// requests, until a further SaslHandshake renews it. It belongs to the connection's reader.
+type Session struct {
+	listener *Listener
+	conn     *wire.Conn
+	cut      func()
+	revoked  atomic.Bool
+
+	greetings int
+	mechanism string
+	exchange  exchange  // nil unless a login is under way
+	bare      bool      // its messages come without headers: the handshake was of version 0
+	ofNode    bool      // the client says that it is a node
+	failure   error     // why the login has failed
+	who       *identity // nil before the first login
+	renewed   time.Time
+}
+
+// NewSession begins the session of a connection; Close ends it. cut is called, from any goroutine, when the user is
+// deleted, and must not wait.
+func (l *Listener) NewSession(conn *wire.Conn, cut func()) *Session {
+	return &Session{listener: l, conn: conn, cut: cut}
+}
+
+// Close forgets the session.
+func (s *Session) Close() {
+	if s.who != nil {
+		s.listener.users.leave(s.who.stored, s)
+	}
+}
+
+func (s *Session) revoke() {
+	s.revoked.Store(true)
+	s.listener.metrics.revoked.Inc()
+	s.cut()
+}
+
+// LoggedIn tells whether the connection has ever logged in.
+func (s *Session) LoggedIn() bool { return s.who != nil }
+
+// Bare tells whether the next frame is a message of the mechanism without a header, for HandleBare. To Admit it is a
+// SaslAuthenticate.
+func (s *Session) Bare() bool { return s.bare }
+
+// Handles tells whether requests of an API are for Session.Handle.
+func Handles(key int16) bool { return key == wire.KeySASLHandshake || key == wire.KeySASLAuthenticate }
+
+// Admit judges a request by its API and size before it is read. After an error the connection must be closed.
+func (s *Session) Admit(key int16, size int32, now time.Time) error {
+	switch {
+	case s.revoked.Load():
+		return errRevoked
+	case s.who != nil && s.exchange == nil && !Handles(key):
+		if ends := s.conn.SessionEnds(); !ends.IsZero() && now.After(ends) {
+			s.listener.metrics.expired.Inc()
+			return errExpired
+		}
+	case !s.expects(key):
+		return s.fail(refuse(noLogin, "the client asks without a login: its security.protocol must be one with SASL"))
+	case size < 0 || size > s.listener.config.MaxFrameBytes:
+		return s.fail(refuse(malformed, "a request is larger than sasl.server.max.receive.size"))
+	case key == wire.KeyApiVersions:
+		s.greetings++
+	}
+	return nil
+}
+
+// expects tells whether a request has its place in a login.
+func (s *Session) expects(key int16) bool {
+	if s.exchange != nil {
+		return key == wire.KeySASLAuthenticate
+	}
+	return s.who != nil || key == wire.KeySASLHandshake || key == wire.KeyApiVersions && s.greetings < maxGreetings
+}
+
+// Handle serves SaslHandshake v0–v1 and SaslAuthenticate v0–v2, once they are admitted.
+func (s *Session) Handle(req *wire.Request) wire.Reply {
+	request := kmsg.RequestForKey(req.Key)
+	if err := wire.BoundedDecode(req, request); err != nil {
+		return wire.Reply{Close: err}
+	}
+	var (
+		body  kmsg.Response
+		reply wire.Reply
+	)
+	switch request := request.(type) {
+	case *kmsg.SASLHandshakeRequest:
+		s.ofNode = req.ClientID == nodeClientID
+		body, reply = s.handshake(request)
+	case *kmsg.SASLAuthenticateRequest:
+		body, reply = s.authenticate(request)
+	}
+	reply.Response = wire.EncodeResponse(req.Version, req.CorrelationID, body)
+	return reply
+}
+
+func (s *Session) handshake(request *kmsg.SASLHandshakeRequest) (kmsg.Response, wire.Reply) {
+	response := &kmsg.SASLHandshakeResponse{SupportedMechanisms: s.listener.config.Mechanisms}
+	if s.who != nil {
+		response.SupportedMechanisms = []string{s.mechanism}
+	}
+	if !slices.Contains(response.SupportedMechanisms, request.Mechanism) {
+		response.ErrorCode = int16(kafka.UnsupportedSASLMechanism)
+		return response, s.delayed(s.fail(refuse(wrongMechanism,
+			"the client's sasl.mechanism is not in sasl.enabled.mechanisms, or not that of its first login")))
+	}
+	s.mechanism, s.exchange, s.bare = request.Mechanism, s.listener.begin(request.Mechanism), request.Version == 0
+	var reply wire.Reply
+	if s.who != nil {
+		wait := max(time.Until(s.renewed.Add(renewEvery)), 0)
+		s.renewed, reply.Wait = time.Now().Add(wait), after(wait)
+	}
+	return response, reply
+}
+
+func (s *Session) authenticate(request *kmsg.SASLAuthenticateRequest) (kmsg.Response, wire.Reply) {
+	response := kmsg.NewPtrSASLAuthenticateResponse()
+	if s.exchange == nil {
+		response.ErrorCode = int16(kafka.IllegalSASLState)
+		response.ErrorMessage = new("the connection has logged in: a new login begins with SaslHandshake")
+		return response, wire.Reply{}
+	}
+	var reply wire.Reply
+	response.SASLAuthBytes, reply = s.step(request.SASLAuthBytes)
+	switch ends := s.conn.SessionEnds(); {
+	case reply.Close != nil:
+		response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(ErrRefused.Error())
+	case s.exchange == nil && !ends.IsZero():
+		response.SessionLifetimeMillis = max(time.Until(ends).Milliseconds(), 1) // 0 would be for ever
+	}
+	return response, reply
+}
+
+// HandleBare serves a message that has come without a header. There is no way to tell of a failure but to close.
+func (s *Session) HandleBare(message []byte) wire.Reply {
+	answer, reply := s.step(message)
+	reply.Response = wire.NewResponse()
+	if reply.Close == nil {
+		length := binary.BigEndian.AppendUint32(nil, uint32(len(answer)))
+		reply.Response.AppendChunk(wire.Chunk{Bytes: append(length, answer...)})
+	}
+	return reply
+}
+
+// step hands a message to the mechanism. The reply says when the answer goes out, and whether it is the last.
+func (s *Session) step(message []byte) (answer []byte, reply wire.Reply) {
+	if s.failure != nil {
+		return nil, wire.Reply{Close: s.failure}
+	}
+	s.conn.BeforeWait() // for the keys of an issuer, perhaps
+	answer, who, refused := s.exchange(s.conn.Context, message)
+	if who != nil {
+		if refused = s.accept(who); refused != nil {
+			answer = nil
+		}
+	}
+	if refused != nil {
+		if reply = s.delayed(s.fail(refused)); answer != nil {
+			reply.Close = nil // the client acknowledges it first
+		}
+	}
+	return answer, reply
+}
+
+// accept makes the connection that of somebody who has proved who they are.
+func (s *Session) accept(who *identity) *refusal {
+	l := s.listener
+	if s.who != nil && s.who.user != who.user {
+		return &refusal{reason: otherUser, detail: "the connection is that of another user", user: who.user}
+	}
+	if who.stored.User != "" && !l.users.enter(who.stored, s) {
+		return refusePassword(who.user, false)
+	}
+	s.outcomes().successful.Inc()
+	s.who, s.exchange, s.bare = who, nil, false
+	s.conn.SetPrincipal(principalOf(who.user))
+	s.conn.SetSessionEnds(s.ends())
+	l.audit.Login(audit.Who{Principal: s.conn.Principal(), Address: audit.AddressOf(s.conn.Remote)}, l.name, s.mechanism)
+	return nil
+}
+
+// ends is when a login that begins now is over; zero for never. A token's end counts even without a setting
+// (KAFKA-13848). Nodes do not renew their logins: their password changes by a restart only.
+func (s *Session) ends() time.Time {
+	config := &s.listener.config
+	limit := config.MaxSession[s.mechanism]
+	if limit <= 0 || s.ofNode && config.Node != nil && config.Node.User == s.who.user {
+		return s.who.expires
+	}
+	if ends := time.Now().Add(limit); s.who.expires.IsZero() || ends.Before(s.who.expires) {
+		return ends
+	}
+	return s.who.expires
+}
+
+// fail reports the failure of a login, once.
+func (s *Session) fail(refused *refusal) error {
+	if s.failure == nil {
+		s.outcomes().failed.Inc()
+		s.failure = s.listener.report(audit.AddressOf(s.conn.Remote), s.mechanism, refused)
+	}
+	return s.failure
+}
+
+// delayed closes the connection after the pause that slows down who guesses passwords (KIP-306).
+func (s *Session) delayed(failure error) wire.Reply {
+	return wire.Reply{Wait: after(s.listener.config.FailureDelay), Close: failure}
+}
+
+func (s *Session) outcomes() outcomes {
+	if s.who == nil {
+		return s.listener.metrics.first
+	}
+	return s.listener.metrics.again
+}

@@ -1,0 +1,100 @@
+package login
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// maxListedUsers keeps the hashing of their passwords, at every start, below a second.
+const maxListedUsers = 100
+
+// ParseUserList reads the file of firn.bootstrap.user.file. Each line is NAME:PASSWORD, which gets both mechanisms, or
+// what ParseAddScram takes. Errors never quote the text.
+func ParseUserList(text string) (all []access.Credential, err error) {
+	users := 0
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimLeft(strings.TrimSuffix(line, "\r"), " \t")
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		if users++; users > maxListedUsers {
+			return nil, fmt.Errorf("it has more than %d users: add the others with `firn user add`", maxListedUsers)
+		}
+		credentials, err := parseUserLine(line)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		all = append(all, credentials...)
+	}
+	if users == 0 {
+		return nil, errors.New("it has no line NAME:PASSWORD")
+	}
+	return all, nil
+}
+
+func parseUserLine(line string) ([]access.Credential, error) {
+	if strings.HasPrefix(line, "SCRAM-") {
+		credential, err := ParseAddScram(line)
+		return []access.Credential{credential}, err
+	}
+	user, password, found := strings.Cut(line, ":")
+	if !found {
+		return nil, errors.New("NAME:PASSWORD is expected")
+	}
+	return NewCredentials(strings.TrimSpace(user), password, access.MinIterations)
+}
+
+var errAddScram = errors.New(`SCRAM-SHA-256=[name=NAME,password=PASSWORD] or the same with SCRAM-SHA-512 is ` +
+	`expected, perhaps with iterations, salt, and saltedpassword in place of password; a value with a comma needs "quotes"`)
+
+// ParseAddScram reads an argument of `kafka-storage.sh format --add-scram`. Errors never quote the text.
+func ParseAddScram(text string) (credential access.Credential, err error) {
+	name, list, _ := strings.Cut(strings.TrimSpace(text), "=[")
+	mechanism, known := scramMechanism(name)
+	list, closed := strings.CutSuffix(list, "]")
+	fields, ok := scramFields(list)
+	if !known || !closed || !ok {
+		return credential, errAddScram
+	}
+	credential = blank(fields["name"], mechanism)
+	if text, given := fields["iterations"]; given {
+		iterations, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			return credential, errors.New("iterations is no number")
+		}
+		credential.Iterations = int32(iterations)
+	}
+	if text, given := fields["salt"]; given {
+		if credential.Salt, err = base64.StdEncoding.DecodeString(text); err != nil {
+			return credential, errors.New("salt is not in base64")
+		}
+	}
+	if fields["saltedpassword"] == "" {
+		return derive(credential, fields["password"])
+	}
+	salted, err := base64.StdEncoding.DecodeString(fields["saltedpassword"])
+	if err != nil || len(salted) != hashOf(mechanism)().Size() || fields["salt"] == "" || fields["password"] != "" {
+		return credential, errors.New("saltedpassword must be a hash of the mechanism in base64, with salt and no password")
+	}
+	credential = WithKeys(credential, salted)
+	return credential, credential.Validate()
+}
+
+func scramFields(list string) (map[string]string, bool) {
+	field := regexp.MustCompile(`^\s*(name|password|iterations|salt|saltedpassword)=(?:"(.*?)"|([^,]*))(?:,|$)`)
+	fields := map[string]string{}
+	for list != "" {
+		match := field.FindStringSubmatch(list)
+		if match == nil {
+			return nil, false
+		}
+		fields[match[1]], list = match[2]+match[3], list[len(match[0]):]
+	}
+	return fields, true
+}
