@@ -52,6 +52,7 @@ var imports = []importRow{
 	{packages: "broker/record", never: "net os " + modulePath + "/internal/network"},
 	{packages: "broker/wire", may: "broker/record", never: "net/http os"},
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
+	{packages: "broker/auth/acl", may: "broker/auth/audit metastore/image", never: pebbleAndRaft + " os time"},
 	{packages: "broker/auth/audit", never: pebbleAndRaft + " os"},
 	{packages: "broker/purgatory", never: "net os"},
 	{packages: "broker/coordinator", may: "broker/record", never: pebbleAndRaft + " net os"},
@@ -74,11 +75,12 @@ var imports = []importRow{
 		may: "broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
 			"broker/auth/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
-		testsMay: "broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
+		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/image", never: pebbleAndRaft},
 	{packages: "broker/server", may: "broker/auth/login broker/wire broker/record", never: pebbleAndRaft + " net/http"},
+	{packages: "broker/api/apitest", may: "broker/record"},
 	{packages: "broker/admin/view", never: "net net/http os"},
 	{
 		packages: "broker/admin", // read only: it shows what the others have
@@ -103,8 +105,9 @@ var imports = []importRow{
 	},
 
 	{
-		packages: "node/config", may: "broker/fetcher broker/group/... broker/record broker/server broker/txn compaction",
-		never: pebbleAndRaft + " " + buckets,
+		packages: "node/config",
+		may:      "broker/auth/... broker/fetcher broker/group/... broker/record broker/server broker/txn compaction",
+		never:    pebbleAndRaft + " " + buckets,
 	},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},
 	{

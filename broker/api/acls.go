@@ -1,54 +1,189 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
-// noAuthorizer is what requests about ACLs are told, as by Apache Kafka without an authorizer: tools that ask when they
-// start go on without them.
-const noAuthorizer = "there is no authorizer on this broker: everybody may do everything"
+// errNoAuthorizer is what requests about ACLs are told, as by Apache Kafka without an authorizer: tools that ask when
+// they start go on without them.
+var errNoAuthorizer = fmt.Errorf("there is no authorizer on this broker: everybody may do everything: %w",
+	kafka.SecurityDisabled)
 
-// describeACLs serves DescribeAcls v1–v3.
+// describeACLs serves DescribeAcls v1–v3. The answer has what any broker had acknowledged before.
 func (h *Handlers) describeACLs(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrDescribeACLsRequest()); err != nil {
+	request, err := decode(req, kmsg.NewPtrDescribeACLsRequest())
+	if err != nil {
 		return malformed(err)
 	}
+	if h.caller(req).unchecked() {
+		return refused(req, request, errNoAuthorizer)
+	}
+	filter := aclFilter(&kmsg.DeleteACLsRequestFilter{
+		ResourceType: request.ResourceType, ResourceName: request.ResourceName,
+		ResourcePatternType: request.ResourcePatternType, Principal: request.Principal, Host: request.Host,
+		Operation: request.Operation, PermissionType: request.PermissionType,
+	})
+	if err := filter.Validate(); err != nil {
+		return refused(req, request, err)
+	}
+	h.catchUp(req.Conn)
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	resp.ErrorCode, resp.ErrorMessage = int16(kafka.SecurityDisabled), kmsg.StringPtr(noAuthorizer)
+	resp.ErrorMessage = new(string) // as Kafka says that nothing is wrong
+	var last access.ACL
+	for rule := range h.options.Metadata.Image().FindACLs(filter) {
+		if rule.Resource != last.Resource || rule.Pattern != last.Pattern {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceType(rule.Resource.Type), ResourceName: rule.Resource.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(rule.Pattern),
+			})
+		}
+		resource := &resp.Resources[len(resp.Resources)-1]
+		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: rule.Principal, Host: rule.Host,
+			Operation: kmsg.ACLOperation(rule.Operation), PermissionType: kmsg.ACLPermissionType(rule.Permission),
+		})
+		last = rule
+	}
 	return now(req, resp)
 }
 
-// createACLs serves CreateAcls v1–v3.
+func aclFilter(asked *kmsg.DeleteACLsRequestFilter) access.Filter {
+	return access.Filter{
+		Type: access.ResourceType(asked.ResourceType), Name: asked.ResourceName,
+		Pattern: access.PatternType(asked.ResourcePatternType), Principal: asked.Principal, Host: asked.Host,
+		Operation: access.Operation(asked.Operation), Permission: access.Permission(asked.PermissionType),
+	}
+}
+
+// createACLs serves CreateAcls v1–v3. The valid ones of a request come into force together.
 func (h *Handlers) createACLs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrCreateACLsRequest())
 	if err != nil {
 		return malformed(err)
 	}
-	resp := kmsg.NewPtrCreateACLsResponse()
-	for range request.Creations {
-		result := kmsg.NewCreateACLsResponseResult()
-		result.ErrorCode, result.ErrorMessage = int16(kafka.SecurityDisabled), kmsg.StringPtr(noAuthorizer)
-		resp.Results = append(resp.Results, result)
+	c := h.caller(req)
+	if c.unchecked() {
+		return refused(req, request, errNoAuthorizer)
 	}
-	return now(req, resp)
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+		defer cancel()
+		var change command.AlterACLs
+		invalid := make([]error, len(request.Creations))
+		for i := range request.Creations {
+			rule := createdACL(&request.Creations[i])
+			if invalid[i] = rule.Validate(); invalid[i] == nil {
+				change.Add = append(change.Add, rule)
+			}
+		}
+		failed := h.alterACLs(ctx, c.who, change)
+		resp := kmsg.NewPtrCreateACLsResponse()
+		for _, err := range invalid {
+			result := kmsg.NewCreateACLsResponseResult()
+			result.ErrorCode, result.ErrorMessage = fail(cmp.Or(err, failed))
+			resp.Results = append(resp.Results, result)
+		}
+		return resp
+	})
 }
 
-// deleteACLs serves DeleteAcls v1–v3.
+func createdACL(asked *kmsg.CreateACLsRequestCreation) access.ACL {
+	return access.ACL{
+		Resource: access.Resource{Type: access.ResourceType(asked.ResourceType), Name: asked.ResourceName},
+		Pattern:  access.PatternType(asked.ResourcePatternType), Principal: asked.Principal, Host: asked.Host,
+		Operation: access.Operation(asked.Operation), Permission: access.Permission(asked.PermissionType),
+	}
+}
+
+// deleteACLs serves DeleteAcls v1–v3. An ACL that several filters match is listed with each.
 func (h *Handlers) deleteACLs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDeleteACLsRequest())
 	if err != nil {
 		return malformed(err)
 	}
-	resp := kmsg.NewPtrDeleteACLsResponse()
-	for range request.Filters {
-		result := kmsg.NewDeleteACLsResponseResult()
-		result.ErrorCode, result.ErrorMessage = int16(kafka.SecurityDisabled), kmsg.StringPtr(noAuthorizer)
-		resp.Results = append(resp.Results, result)
+	c := h.caller(req)
+	if c.unchecked() {
+		return refused(req, request, errNoAuthorizer)
 	}
-	return now(req, resp)
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+		defer cancel()
+		// A controller that was elected a moment ago may not have applied the ACL that is to go.
+		if err := h.options.Metadata.CatchUp(ctx); err != nil {
+			return refusal(request, commitError(err))
+		}
+		resp, matched, err := matchACLs(h.options.Metadata.Image(), request.Filters)
+		if err == nil {
+			err = h.alterACLs(ctx, c.who, command.AlterACLs{Remove: matched})
+		}
+		if err != nil {
+			return refusal(request, err)
+		}
+		return resp
+	})
+}
+
+// matchACLs lists what filters match: by filter in the answer, and each ACL once.
+func matchACLs(img *image.Image, filters []kmsg.DeleteACLsRequestFilter) (
+	resp *kmsg.DeleteACLsResponse, matched []access.ACL, err error,
+) {
+	resp = &kmsg.DeleteACLsResponse{Results: make([]kmsg.DeleteACLsResponseResult, len(filters))}
+	seen, listed := map[access.ACL]bool{}, 0
+	for i := range filters {
+		filter, result := aclFilter(&filters[i]), &resp.Results[i]
+		if result.ErrorCode, result.ErrorMessage = fail(filter.Validate()); result.ErrorCode != 0 {
+			continue
+		}
+		for rule := range img.FindACLs(filter) {
+			if listed++; listed > command.MaxAccessChanges {
+				return nil, nil, fmt.Errorf("the filters match more than %d ACLs, so none was deleted: use narrower ones: %w",
+					command.MaxAccessChanges, kafka.InvalidRequest)
+			}
+			if !seen[rule] {
+				seen[rule], matched = true, append(matched, rule)
+			}
+			result.MatchingACLs = append(result.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
+				ResourceType: kmsg.ACLResourceType(rule.Resource.Type), ResourceName: rule.Resource.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(rule.Pattern), Principal: rule.Principal, Host: rule.Host,
+				Operation: kmsg.ACLOperation(rule.Operation), PermissionType: kmsg.ACLPermissionType(rule.Permission),
+			})
+		}
+	}
+	return resp, matched, nil
+}
+
+func (h *Handlers) alterACLs(ctx context.Context, who audit.Who, change command.AlterACLs) error {
+	if len(change.Add)+len(change.Remove) == 0 {
+		return nil
+	}
+	_, err := h.options.Metadata.Propose(ctx, change)
+	err = commitError(err)
+	for _, rule := range change.Remove {
+		h.auditChange(who, err, "ACL deleted", "acl", rule.String())
+	}
+	for _, rule := range change.Add {
+		h.auditChange(who, err, "ACL created", "acl", rule.String())
+	}
+	return err
+}
+
+// auditChange also tells of a change that was not seen to be committed: else a client could hide one by hanging up.
+func (h *Handlers) auditChange(who audit.Who, outcome error, what string, attrs ...any) {
+	switch kafka.CodeOf(outcome) {
+	case kafka.None:
+		h.options.Audit.Changed(who, what, attrs...)
+	case kafka.RequestTimedOut, kafka.UnknownServerError:
+		h.options.Audit.Changed(who, what, append(attrs, "outcome", "unknown")...)
+	}
 }

@@ -19,6 +19,9 @@ func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Re
 	if err != nil {
 		return malformed(err)
 	}
+	if err := h.caller(req).needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
+		return refused(req, request, err)
+	}
 	answer := func(outcomes []txn.Outcome) kmsg.Response {
 		resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 		resp.ErrorCode = txnCode(outcomes[0].Err, request.Version, producerFencedFrom)

@@ -5,9 +5,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -22,15 +24,20 @@ func (h *Handlers) addPartitionsToTxn(_ context.Context, req *wire.Request) wire
 	if err != nil {
 		return malformed(err)
 	}
-	transactions := request.Transactions
+	transactions, client := request.Transactions, h.caller(req)
 	if req.Version < addPartitionsManyFrom {
 		transactions = []kmsg.AddPartitionsToTxnRequestTransaction{oneTransaction(request)}
+	} else {
+		if err := client.need(access.ClusterAction, acl.Cluster()); err != nil {
+			return refused(req, request, err)
+		}
+		client = caller{} // the broker that asks has authorized it
 	}
 	calls := make([]*addPartitionsCall, len(transactions))
 	promises := make([]*txn.Promise, len(transactions))
 	for i := range transactions {
 		calls[i] = newAddPartitionsCall(&transactions[i], req.Version)
-		promises[i] = calls[i].begin(h)
+		promises[i] = calls[i].begin(h, client)
 	}
 	return awaitOutcomes(req, promises, func(outcomes []txn.Outcome) kmsg.Response {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
@@ -82,8 +89,11 @@ func newAddPartitionsCall(request *kmsg.AddPartitionsToTxnRequestTransaction, ve
 }
 
 // begin asks the coordinator, if all partitions are there.
-func (c *addPartitionsCall) begin(h *Handlers) *txn.Promise {
-	if !c.check(h) {
+func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
+	if err := client.need(access.Write, acl.TransactionalID(c.request.TransactionalID)); err != nil {
+		return coordinator.Resolved(txn.Outcome{Err: err})
+	}
+	if !c.check(h, client) {
 		return coordinator.Resolved(txn.Outcome{})
 	}
 	producer := txn.Producer{ID: c.request.ProducerID, Epoch: c.request.ProducerEpoch}
@@ -97,12 +107,13 @@ func (c *addPartitionsCall) begin(h *Handlers) *txn.Promise {
 }
 
 // check refuses what clients may not write to, and what is not there; the rest is not attempted then.
-func (c *addPartitionsCall) check(h *Handlers) bool {
+func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 	img, good := h.options.Metadata.Image(), true
 	for i, tp := range c.partitions {
 		topic, exists := img.Topic(tp.Topic)
 		switch {
-		case c.version < addPartitionsManyFrom && kafka.IsInternalTopic(tp.Topic):
+		case c.version < addPartitionsManyFrom && kafka.IsInternalTopic(tp.Topic),
+			client.need(access.Write, acl.Topic(tp.Topic)) != nil:
 			c.errs[i], good = kafka.TopicAuthorizationFailed, false
 		case !exists || tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 			c.errs[i], good = kafka.UnknownTopicOrPartition, false

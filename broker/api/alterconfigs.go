@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -20,18 +21,23 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	c, who := h.caller(req), whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		incremental := h.incremental(request)
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {
-			err := missingValue(&request.Resources[i])
+			asked := &request.Resources[i]
+			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
 			if err == nil {
-				err = h.alter(ctx, incremental, i)
+				err = missingValue(asked)
+			}
+			if err == nil {
+				err = h.alter(ctx, who, incremental, i)
 			}
 			answer := kmsg.NewAlterConfigsResponseResource()
-			answer.ResourceType, answer.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
+			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
 			answer.ErrorCode, answer.ErrorMessage = fail(err)
 			resp.Resources = append(resp.Resources, answer)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
@@ -40,6 +41,8 @@ type Options struct {
 	Metadata  Metadata
 	Replicas  *replica.Manager
 	Placement Placement
+	// Authorizer says who may do what; nil: everybody everything.
+	Authorizer *acl.Authorizer
 	// Audit is told of changes of rights and settings; nil: nobody is.
 	Audit *audit.Log
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
@@ -84,6 +87,7 @@ type Handlers struct {
 	calls    fetchCalls
 	internal internalTopics
 	routes   map[int16]route
+	carried  map[int16]route // for other brokers
 
 	failureLogged atomic.Int64 // when a failure was last logged, in Unix nanoseconds
 }
@@ -96,7 +100,7 @@ func New(options Options) *Handlers {
 	if h.joiner == nil && options.Transactions != nil {
 		h.joiner = options.Transactions
 	}
-	h.routes = h.table()
+	h.routes, h.carried = h.table(), h.guarded(h.controllerRoutes())
 	return h
 }
 

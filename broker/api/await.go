@@ -14,6 +14,9 @@ import (
 // promise is the answer of a coordinator.
 type promise = coordinator.Promise[kmsg.Response]
 
+// kept is a promise for which no coordinator is asked.
+func kept(body kmsg.Response) *promise { return coordinator.Resolved(body) }
+
 // await answers with what a coordinator's promise brings.
 func await(req *wire.Request, promised *promise) wire.Reply {
 	return awaitAll(req, []*promise{promised}, func(bodies []kmsg.Response) kmsg.Response { return bodies[0] })
@@ -40,10 +43,14 @@ func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.R
 }
 
 // clientOf says from where a request came, as groups tell of their members: the host in Kafka's way, after a slash.
-func clientOf(req *wire.Request) machine.Client {
+func (h *Handlers) clientOf(req *wire.Request) machine.Client {
 	host := req.Conn.Remote.String()
 	if alone, _, err := net.SplitHostPort(host); err == nil {
 		host = alone
 	}
-	return machine.Client{ID: req.ClientID, Host: "/" + host}
+	client := machine.Client{ID: req.ClientID, Host: "/" + host}
+	if c := h.caller(req); !c.unchecked() {
+		client.Sight = c
+	}
+	return client
 }

@@ -1,10 +1,197 @@
 package api
 
 import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
+
+// caller is who has sent a request, as far as rights go. It outlives the request's frame. The zero value is the caller
+// of a broker without an authorizer, who may do everything.
+type caller struct {
+	*standing
+	key int16 // of the API, for the audit log
+}
+
+// standing is what a connection keeps of its rights. Its principal does not change once requests are authorized.
+type standing struct {
+	authorizer *acl.Authorizer
+	metadata   Metadata
+	who        audit.Who
+
+	mu              sync.Mutex // guards the fields below
+	version         image.ACLVersion
+	granted         map[grant]struct{} // by that version of the ACLs
+	transactionalID string             // of the last Produce, so that the next one need not copy it from its frame
+}
+
+type grant struct {
+	op       access.Operation
+	resource access.Resource
+}
+
+// A connection remembers so many grants, of names no longer than a topic's: some 100 KiB at worst. Others are decided
+// each time.
+const maxGrants, maxGrantName = 256, 249
 
 func whoOf(conn *wire.Conn) audit.Who {
 	return audit.Who{Principal: conn.Principal(), Address: audit.AddressOf(conn.Remote)}
 }
+
+func (h *Handlers) caller(req *wire.Request) caller {
+	s, known := req.Conn.Rights.Load().(*standing)
+	if !known && h.options.Authorizer != nil {
+		s = h.judgeBy(h.options.Authorizer, req.Conn)
+	}
+	return caller{s, req.Key}
+}
+
+// judgeBy says which authorizer decides about the requests of a connection.
+func (h *Handlers) judgeBy(authorizer *acl.Authorizer, conn *wire.Conn) *standing {
+	s := &standing{authorizer: authorizer, metadata: h.options.Metadata, who: whoOf(conn)}
+	conn.Rights.Store(s)
+	return s
+}
+
+func (c caller) unchecked() bool { return c.standing == nil }
+
+// may asks without an audit line: for what a list leaves out, and for the first of two rights of which one will do.
+func (c caller) may(op access.Operation, resource access.Resource) bool {
+	return c.unchecked() || c.authorizer.Decide(c.who, op, resource).Allowed
+}
+
+// SeesTopic implements machine.Sight.
+func (c caller) SeesTopic(name string) bool { return c.may(access.Describe, acl.Topic(name)) }
+
+// need returns Kafka's error for a right that the caller lacks, and audits that. The error does not name the resource,
+// which the caller may know by its id only.
+func (c caller) need(op access.Operation, resource access.Resource) error {
+	if c.unchecked() || c.authorizer.Authorize(c.who, op, resource, kmsg.NameForKey(c.key)) {
+		return nil
+	}
+	return fmt.Errorf("this user lacks the right %s on the %s: %w", op, resource.Type, deniedCode(resource.Type))
+}
+
+// needTopicOr is need for a topic, where a right on the cluster does as well.
+func (c caller) needTopicOr(onCluster, op access.Operation, topic string) error {
+	if c.may(onCluster, acl.Cluster()) {
+		return nil
+	}
+	return c.need(op, acl.Topic(topic))
+}
+
+// needOften is need for Produce and Fetch: a grant holds until any ACL changes.
+func (c caller) needOften(op access.Operation, resource access.Resource) error {
+	if c.unchecked() {
+		return nil
+	}
+	version := c.metadata.Image().ACLVersion() // before the decision, which so is never the older one
+	c.mu.Lock()
+	if c.version != version {
+		c.version = version
+		clear(c.granted)
+	}
+	_, granted := c.granted[grant{op, resource}]
+	c.mu.Unlock()
+	if granted {
+		return nil
+	}
+	err := c.need(op, resource)
+	if err == nil {
+		c.remember(version, grant{op, resource})
+	}
+	return err
+}
+
+func (s *standing) remember(version image.ACLVersion, granted grant) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.granted == nil {
+		s.granted = map[grant]struct{}{}
+	}
+	if s.version == version && len(s.granted) < maxGrants && len(granted.resource.Name) <= maxGrantName {
+		s.granted[granted] = struct{}{}
+	}
+}
+
+// needTransaction is the right to write records of a transaction. Nobody has it for an id that is not named.
+func (c caller) needTransaction(id []byte) error {
+	switch {
+	case id == nil:
+		return kafka.TransactionalIDAuthorizationFailed
+	case c.unchecked():
+		return nil
+	}
+	c.mu.Lock()
+	if c.transactionalID != string(id) {
+		c.transactionalID = string(id)
+	}
+	resource := acl.TransactionalID(c.transactionalID)
+	c.mu.Unlock()
+	return c.needOften(access.Write, resource)
+}
+
+// needAbsent is need for a topic whose partition is not here: who lacks the right does not learn whether it exists. An
+// id that no topic has needs no right, since ACLs go by names.
+func (c caller) needAbsent(op access.Operation, name string, id kafka.TopicID, absent error) error {
+	if c.unchecked() {
+		return absent
+	}
+	if !id.IsZero() {
+		topic, found := c.metadata.Image().TopicByID(id)
+		if !found {
+			return absent
+		}
+		name = topic.Name
+	}
+	if err := c.need(op, acl.Topic(name)); err != nil {
+		return err
+	}
+	return absent
+}
+
+// operations are those among all, as bits, that the caller may do with a resource (KIP-430).
+func (c caller) operations(all int32, resource access.Resource) int32 {
+	for op := access.Read; op <= access.IdempotentWrite; op++ {
+		if bit := int32(1) << op; all&bit != 0 && !c.may(op, resource) {
+			all &^= bit
+		}
+	}
+	return all
+}
+
+func (c caller) clusterOperations() int32 {
+	if !c.may(access.Describe, acl.Cluster()) {
+		return 0
+	}
+	return c.operations(allClusterOperations, acl.Cluster())
+}
+
+const (
+	groupAuthorizationFailed   kafka.Errno = 30
+	clusterAuthorizationFailed kafka.Errno = 31
+)
+
+func deniedCode(kind access.ResourceType) kafka.Errno {
+	switch kind {
+	case access.Topic:
+		return kafka.TopicAuthorizationFailed
+	case access.Group:
+		return groupAuthorizationFailed
+	case access.TransactionalID:
+		return kafka.TransactionalIDAuthorizationFailed
+	}
+	return clusterAuthorizationFailed
+}
+
+// isAbsent tells a partition that was not found from one that was, and from one that the caller has no right to.
+func isAbsent(err error) bool { return err != nil && !errors.Is(err, kafka.TopicAuthorizationFailed) }

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // consumerGroupDescribe serves ConsumerGroupDescribe v0–v1 (KIP-848): groups of the consumer protocol with their
@@ -16,24 +18,49 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrConsumerGroupDescribeResponse())
 	}
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
-		promised[i] = h.options.Groups.ConsumerDescribe(h.groupNamed(name))
+		name = h.groupNamed(name)
+		if c.need(access.Describe, acl.Group(name)) != nil {
+			denied := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			promised[i] = kept(&kmsg.ConsumerGroupDescribeResponse{Groups: denied})
+			continue
+		}
+		promised[i] = h.options.Groups.ConsumerDescribe(name)
 	}
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
+			if err := needAssignedTopics(c, described.Members); err != nil {
+				described = kmsg.NewConsumerGroupDescribeResponseGroup()
+				described.ErrorCode, described.ErrorMessage = fail(err)
+			}
 			described.Group = request.Groups[i] // as the client compares it
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
-				described.AuthorizedOperations = allGroupOperations
+				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.Group))
 			}
 			resp.Groups = append(resp.Groups, described)
 		}
 		return resp
 	})
+}
+
+// needAssignedTopics is the right to hear of all topics that members have, or are to have.
+func needAssignedTopics(c caller, members []kmsg.ConsumerGroupDescribeResponseGroupMember) error {
+	for i := range members {
+		for _, assignment := range [...]*kmsg.Assignment{&members[i].Assignment, &members[i].TargetAssignment} {
+			for _, topic := range assignment.TopicPartitions {
+				if err := c.need(access.Describe, acl.Topic(topic.Topic)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }

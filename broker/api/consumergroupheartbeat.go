@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // consumerGroupHeartbeat serves ConsumerGroupHeartbeat v0–v1 (KIP-848): membership and assignment of the consumer
@@ -15,5 +17,14 @@ func (h *Handlers) consumerGroupHeartbeat(_ context.Context, req *wire.Request) 
 	if err != nil {
 		return malformed(err)
 	}
-	return await(req, h.options.Groups.ConsumerHeartbeat(request, clientOf(req)))
+	c := h.caller(req)
+	if err := c.need(access.Read, acl.Group(request.Group)); err != nil {
+		return refused(req, request, err)
+	}
+	for _, topic := range request.SubscribedTopicNames {
+		if err := c.need(access.Describe, acl.Topic(topic)); err != nil {
+			return refused(req, request, err)
+		}
+	}
+	return await(req, h.options.Groups.ConsumerHeartbeat(request, h.clientOf(req)))
 }

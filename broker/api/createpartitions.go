@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -19,6 +21,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
@@ -40,7 +43,8 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 				err = fmt.Errorf("topic %q stands more than once in the request: %w",
 					asked.Topic, kafka.InvalidRequest)
 			default:
-				for again := true; again; {
+				err = c.need(access.Alter, acl.Topic(asked.Topic))
+				for again := err == nil; again; {
 					again, err = h.addPartitions(ctx, asked, request.ValidateOnly)
 				}
 			}

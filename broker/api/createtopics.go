@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -32,14 +34,16 @@ func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
-		return h.createAll(ctx, request)
+		return h.createAll(ctx, c, request)
 	})
 }
 
-func (h *Handlers) createAll(ctx context.Context, request *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+func (h *Handlers) createAll(ctx context.Context, c caller, request *kmsg.CreateTopicsRequest,
+) *kmsg.CreateTopicsResponse {
 	img := h.options.Metadata.Image()
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	named := map[string]int{}
@@ -59,13 +63,13 @@ func (h *Handlers) createAll(ctx context.Context, request *kmsg.CreateTopicsRequ
 				"topic %q stands more than once in the request: %w", asked.Topic, kafka.InvalidRequest)))
 			continue
 		}
-		topic, err := h.newTopic(img, asked)
+		topic, err := h.newTopic(c, img, asked)
 		if err != nil {
 			resp.Topics = append(resp.Topics, createFailed(asked.Topic, err))
 			continue
 		}
 		creating = append(creating, len(resp.Topics))
-		resp.Topics = append(resp.Topics, h.created(img, &topic))
+		resp.Topics = append(resp.Topics, h.created(c, img, &topic))
 		create.Topics = append(create.Topics, topic)
 		img = withNewTopic(img, &topic)
 	}
@@ -115,10 +119,14 @@ func commitError(err error) error {
 }
 
 // newTopic checks one topic as a real creation would and decides where its replicas go.
-func (h *Handlers) newTopic(img *image.Image, asked *kmsg.CreateTopicsRequestTopic) (command.NewTopic, error) {
+func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopicsRequestTopic,
+) (command.NewTopic, error) {
 	topic := command.NewTopic{Name: asked.Topic, Configs: map[string]string{}}
 	if asked.Topic == metadataTopicName {
 		return topic, fmt.Errorf("%s is the metadata quorum's own: %w", metadataTopicName, kafka.InvalidRequest)
+	}
+	if err := c.needTopicOr(access.Create, access.Create, asked.Topic); err != nil {
+		return topic, err
 	}
 	if err := img.CheckNewTopicName(asked.Topic); err != nil {
 		return topic, err
@@ -200,9 +208,14 @@ func createFailed(name string, err error) kmsg.CreateTopicsResponseTopic {
 	return answer
 }
 
-func (h *Handlers) created(img *image.Image, topic *command.NewTopic) kmsg.CreateTopicsResponseTopic {
+func (h *Handlers) created(c caller, img *image.Image, topic *command.NewTopic) kmsg.CreateTopicsResponseTopic {
 	answer := kmsg.NewCreateTopicsResponseTopic()
 	answer.Topic, answer.TopicID = topic.Name, topic.ID
+	if !c.may(access.DescribeConfigs, acl.Topic(topic.Name)) {
+		answer.ConfigErrorCode = int16(kafka.TopicAuthorizationFailed)
+		answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+		return answer
+	}
 	answer.NumPartitions = int32(len(topic.Partitions))
 	answer.ReplicationFactor = int16(len(topic.Partitions[0].Replicas))
 	for _, setting := range h.topicSettings(img, topic.Configs) {

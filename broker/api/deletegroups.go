@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // deleteGroups serves DeleteGroups v0–v2: groups without members go, with their offsets.
@@ -14,12 +16,19 @@ func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDeleteGroupsResponse())
 	}
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
-		promised[i] = h.options.Groups.Delete(h.groupNamed(name))
+		name = h.groupNamed(name)
+		if c.need(access.Delete, acl.Group(name)) != nil {
+			denied := []kmsg.DeleteGroupsResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			promised[i] = kept(&kmsg.DeleteGroupsResponse{Groups: denied})
+			continue
+		}
+		promised[i] = h.options.Groups.Delete(name)
 	}
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrDeleteGroupsResponse()

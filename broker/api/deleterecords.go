@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -17,6 +19,8 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 	if err != nil {
 		return malformed(err)
 	}
+	var denied []kmsg.DeleteRecordsResponseTopic
+	request.Topics, denied = topicsToCut(h.caller(req), request.Topics)
 	var written ownWrites
 	for i := range request.Topics {
 		for _, asked := range request.Topics[i].Partitions {
@@ -37,6 +41,7 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 		defer cancel()
 		resp := h.deleteAll(ctx, request, &written)
 		h.awaitDeletions(ctx, resp, timeout)
+		resp.Topics = append(resp.Topics, denied...)
 		return resp
 	})
 	reply.Wait = written.await(h.options.Replicas, timeout)
@@ -93,4 +98,25 @@ func (h *Handlers) awaitDeletions(ctx context.Context, resp *kmsg.DeleteRecordsR
 			}
 		}
 	}
+}
+
+// topicsToCut keeps the topics that the caller has the right to, and answers for the others.
+func topicsToCut(c caller, topics []kmsg.DeleteRecordsRequestTopic) (
+	allowed []kmsg.DeleteRecordsRequestTopic, denied []kmsg.DeleteRecordsResponseTopic,
+) {
+	allowed = topics[:0]
+	for _, asked := range topics {
+		if c.need(access.Delete, acl.Topic(asked.Topic)) == nil {
+			allowed = append(allowed, asked)
+			continue
+		}
+		topic := kmsg.DeleteRecordsResponseTopic{Topic: asked.Topic}
+		for _, one := range asked.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsResponseTopicPartition{
+				Partition: one.Partition, LowWatermark: -1, ErrorCode: int16(kafka.TopicAuthorizationFailed),
+			})
+		}
+		denied = append(denied, topic)
+	}
+	return allowed, denied
 }

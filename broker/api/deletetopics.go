@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -21,12 +23,14 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	request.Topics = deletedTopics(request)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
 		resp := kmsg.NewPtrDeleteTopicsResponse()
 		img := h.options.Metadata.Image()
+		request.Topics, resp.Topics = topicsToDelete(c, img, request.Topics)
 		named := map[topicKey]int{}
 		for i := range request.Topics {
 			named[keyOf(img, &request.Topics[i])]++
@@ -41,6 +45,37 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 		}
 		return resp
 	})
+}
+
+// topicsToDelete keeps the topics that the caller has the right to, and answers for the others. Who may not describe a
+// topic learns neither whether it exists, nor its name from its id.
+func topicsToDelete(c caller, img *image.Image, topics []kmsg.DeleteTopicsRequestTopic) (
+	allowed []kmsg.DeleteTopicsRequestTopic, denied []kmsg.DeleteTopicsResponseTopic,
+) {
+	if c.may(access.Delete, acl.Cluster()) {
+		return topics, nil
+	}
+	for _, asked := range topics {
+		answer, name := kmsg.DeleteTopicsResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}, asked.Topic
+		topic, absent := findTopic(img, &asked)
+		if absent == nil {
+			name = &topic.Name
+		}
+		var err error
+		if name != nil {
+			err = c.need(access.Describe, acl.Topic(*name))
+		}
+		if err == nil && absent == nil {
+			answer.Topic, err = name, c.need(access.Delete, acl.Topic(topic.Name))
+		}
+		if err == nil {
+			allowed = append(allowed, asked)
+			continue
+		}
+		answer.ErrorCode, answer.ErrorMessage = fail(err)
+		denied = append(denied, answer)
+	}
+	return allowed, denied
 }
 
 // deletedTopics are the topics of a request in the form of v6.

@@ -12,8 +12,7 @@ import (
 // authorizedOperationsUnknown is what Kafka answers when the client did not ask for them, or nobody can tell.
 const authorizedOperationsUnknown = -2147483648
 
-// What a client may do, as bits of Kafka's operations: everything that there is to do with the cluster, or a topic, as
-// nobody is refused anything here.
+// Everything that there is to do with the cluster, or a topic, as bits of Kafka's operations.
 const (
 	allClusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 	allTopicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
@@ -44,7 +43,7 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 		return now(req, resp)
 	}
 	if request.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = allClusterOperations
+		resp.ClusterAuthorizedOperations = h.caller(req).clusterOperations()
 	}
 	img := h.options.Metadata.Image()
 	resp.EndpointType = endpointBrokers

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -22,13 +23,18 @@ func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Re
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	img := h.options.Metadata.Image()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range request.Resources {
 		asked := &request.Resources[i]
 		answer := kmsg.NewDescribeConfigsResponseResource()
 		answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
-		entries, err := h.entries(img, command.ResourceType(asked.ResourceType), asked.ResourceName)
+		var entries []settings.Entry
+		err := c.need(access.DescribeConfigs, configResource(asked.ResourceType, asked.ResourceName))
+		if err == nil {
+			entries, err = h.entries(img, command.ResourceType(asked.ResourceType), asked.ResourceName)
+		}
 		answer.ErrorCode, answer.ErrorMessage = fail(err)
 		if err == nil {
 			answer.ErrorMessage = new(string) // as Kafka says that nothing is wrong

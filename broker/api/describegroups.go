@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // allGroupOperations are Kafka's operations on a group, as bits: everything that there is to do with one.
@@ -18,12 +20,19 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDescribeGroupsResponse())
 	}
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
-		promised[i] = h.options.Groups.Describe(h.groupNamed(name), request.Version)
+		name = h.groupNamed(name)
+		if c.need(access.Describe, acl.Group(name)) != nil {
+			denied := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			promised[i] = kept(&kmsg.DescribeGroupsResponse{Groups: denied})
+			continue
+		}
+		promised[i] = h.options.Groups.Describe(name, request.Version)
 	}
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -32,7 +41,7 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 			described.Group = request.Groups[i] // as the client compares it
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
-				described.AuthorizedOperations = allGroupOperations
+				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.Group))
 			}
 			resp.Groups = append(resp.Groups, described)
 		}

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -20,16 +22,20 @@ func (h *Handlers) describeProducers(_ context.Context, req *wire.Request) wire.
 		topic := kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic = request.Topics[i].Topic
 		for _, partition := range request.Topics[i].Partitions {
-			topic.Partitions = append(topic.Partitions, h.producersOf(topic.Topic, partition))
+			topic.Partitions = append(topic.Partitions, h.producersOf(h.caller(req), topic.Topic, partition))
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return now(req, resp)
 }
 
-func (h *Handlers) producersOf(topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
+func (h *Handlers) producersOf(c caller, topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
 	answer := kmsg.NewDescribeProducersResponseTopicPartition()
 	answer.Partition = partition
+	if err := c.need(access.Read, acl.Topic(topic)); err != nil {
+		answer.ErrorCode, answer.ErrorMessage = fail(err)
+		return answer
+	}
 	if _, ok := h.options.Metadata.Image().Topic(topic); !ok {
 		answer.ErrorCode, answer.ErrorMessage = fail(unknownTopicError(topic))
 		return answer

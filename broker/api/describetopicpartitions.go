@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -24,7 +26,7 @@ func (h *Handlers) describeTopicPartitions(_ context.Context, req *wire.Request)
 	}
 	page := describedPage{
 		image: h.options.Metadata.Image(), response: kmsg.NewPtrDescribeTopicPartitionsResponse(),
-		left: min(maxDescribedPartitions, max(int(request.ResponsePartitionLimit), 1)),
+		caller: h.caller(req), left: min(maxDescribedPartitions, max(int(request.ResponsePartitionLimit), 1)),
 	}
 	if cursorFits(request) {
 		page.describe(request)
@@ -48,6 +50,7 @@ func cursorFits(request *kmsg.DescribeTopicPartitionsRequest) bool {
 
 // describedPage is one answer being made.
 type describedPage struct {
+	caller   caller
 	image    *image.Image
 	response *kmsg.DescribeTopicPartitionsResponse
 	left     int // partitions that still fit
@@ -60,7 +63,9 @@ func (p *describedPage) describe(request *kmsg.DescribeTopicPartitionsRequest) {
 	}
 	if len(names) == 0 {
 		for topic := range p.image.Topics() {
-			names = append(names, topic.Name)
+			if p.caller.SeesTopic(topic.Name) {
+				names = append(names, topic.Name)
+			}
 		}
 	}
 	slices.Sort(names)
@@ -98,7 +103,13 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 		return false
 	}
 	answer := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	answer.Topic, answer.AuthorizedOperations = &name, allTopicOperations
+	answer.Topic = &name
+	if err := p.caller.need(access.Describe, acl.Topic(name)); err != nil {
+		answer.ErrorCode = int16(kafka.CodeOf(err))
+		p.response.Topics = append(p.response.Topics, answer)
+		return true
+	}
+	answer.AuthorizedOperations = p.caller.operations(allTopicOperations, acl.Topic(name))
 	topic, ok := p.image.Topic(name)
 	if !ok {
 		answer.ErrorCode = int16(kafka.UnknownTopicOrPartition)

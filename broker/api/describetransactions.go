@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -16,14 +19,27 @@ func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wi
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrDescribeTransactionsResponse()
 		for _, id := range request.TransactionalIDs {
-			described, err := h.options.Transactions.Describe(ctx, h.transactionNamed(ctx, id))
+			described, err := h.visibleTransaction(ctx, c, h.transactionNamed(ctx, id))
 			resp.TransactionStates = append(resp.TransactionStates, describedTransaction(id, described, err))
 		}
 		return resp
 	})
+}
+
+// visibleTransaction is a transaction without the topics that the caller may not describe.
+func (h *Handlers) visibleTransaction(ctx context.Context, c caller, id string) (txn.Transaction, error) {
+	if err := c.need(access.Describe, acl.TransactionalID(id)); err != nil {
+		return txn.Transaction{}, err
+	}
+	t, err := h.options.Transactions.Describe(ctx, id)
+	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp kafka.TopicPartition) bool {
+		return !c.SeesTopic(tp.Topic)
+	})
+	return t, err
 }
 
 func describedTransaction(id string, t txn.Transaction, err error,

@@ -3,6 +3,6 @@
 // on the connection and returns a wire.Reply. Work that may wait for the disk, new records, the object store or the
 // metastore happens behind that reply.
 //
-// Handlers keep no state except fetch sessions. The server calls them through a function and does not import this
-// package.
+// rights.go says what each API needs where there is an authorizer. Handlers keep no state except fetch sessions and a
+// connection's grants. The server calls them through a function and does not import this package.
 package api

@@ -5,8 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // endTxnBumpsFrom is the version of EndTxn that gives each transaction an epoch of its own.
@@ -18,6 +20,9 @@ func (h *Handlers) endTxn(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrEndTxnRequest())
 	if err != nil {
 		return malformed(err)
+	}
+	if err := h.caller(req).need(access.Write, acl.TransactionalID(request.TransactionalID)); err != nil {
+		return refused(req, request, err)
 	}
 	version := classicTransactions
 	if req.Version >= endTxnBumpsFrom {

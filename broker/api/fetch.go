@@ -19,6 +19,7 @@ type fetchCall struct {
 	version       int16
 	correlationID int32
 	conn          *wire.Conn
+	caller        caller
 	request       kmsg.FetchRequest
 
 	session    *fetchSession    // nil without one
@@ -26,6 +27,7 @@ type fetchCall struct {
 	partitions []replica.FetchPartition
 	isolation  replica.Isolation
 	replicates bool // for a follower
+	impostor   bool // it claims to be a follower's, without the right
 	fetch      *replica.Fetch
 	results    []replica.FetchResult
 
@@ -73,7 +75,12 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	if err := wire.BoundedDecode(req, &call.request); err != nil {
 		return malformed(err)
 	}
-	if err := call.begin(); err != nil {
+	call.caller = h.caller(req)
+	follower, err := call.admit()
+	if err == nil {
+		err = call.begin()
+	}
+	if err != nil {
 		call.response.ErrorCode = kafka.CodeOf(err)
 		return wire.Reply{Response: call.encode()}
 	}
@@ -83,11 +90,11 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 		MinBytes:  int(call.request.MinBytes),
 		MaxBytes:  min(int(call.request.MaxBytes), h.options.FetchMaxBytes),
 		Isolation: replica.Isolation(call.request.IsolationLevel),
-		Follower:  followerOf(&call.request),
+		Follower:  follower,
 		Rack:      call.request.Rack,
 		Listener:  req.Conn.Listener,
 	}
-	call.isolation, call.replicates = params.Isolation, params.Follower != nil
+	call.isolation = params.Isolation
 	req.FromFollower = call.replicates
 	call.fetch = h.options.Replicas.Fetch(req.Conn.Context, params, call.partitions, call.results)
 	if call.fetch.Done() == nil {
@@ -116,7 +123,7 @@ const fetchReplicaStateFrom = 15
 
 // begin finds out which partitions are wanted: those of the request, or of its session.
 func (c *fetchCall) begin() (err error) {
-	c.session, c.wanted, err = c.handlers.sessions.begin(&c.request, c.wanted)
+	c.session, c.wanted, err = c.handlers.sessions.begin(c.conn.Principal(), &c.request, c.wanted)
 	if c.session != nil {
 		c.response.SessionID = c.session.id
 	}
@@ -135,7 +142,7 @@ func (c *fetchCall) resolve() *replica.Session {
 	caughtUp := false
 	for i := range c.wanted {
 		p, err := c.find(&c.wanted[i])
-		if err != nil && !caughtUp {
+		if isAbsent(err) && !caughtUp {
 			caughtUp = true
 			c.handlers.catchUp(c.conn)
 			p, err = c.find(&c.wanted[i])
@@ -151,17 +158,18 @@ func (c *fetchCall) resolve() *replica.Session {
 func (c *fetchCall) resolveSession() (missing bool) {
 	c.session.lock()
 	defer c.session.mu.Unlock()
+	c.review()
 	c.session.fetched.Resolve(func(sub *replica.Subscription) (*replica.Partition, error) {
 		entry := sub.Owner.(*sessionEntry)
 		p, err := c.find(&entry.wanted)
-		missing = missing || err != nil && !entry.missing
-		entry.missing = err != nil
+		missing = missing || isAbsent(err) && !entry.missing
+		entry.missing = isAbsent(err)
 		return p, err
 	})
 	return missing
 }
 
-func (c *fetchCall) find(wanted *fetchPartition) (*replica.Partition, error) {
+func (c *fetchCall) look(wanted *fetchPartition) (*replica.Partition, error) {
 	if c.byID() {
 		return c.handlers.options.Replicas.PartitionByID(wanted.idPartition())
 	}
@@ -297,10 +305,10 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 	return answer
 }
 
-// unknown tells whether an error says that there is no such partition: its answer is not one of a log, and not null
-// where that of a log would be.
+// unknown tells whether an error says that the client has no such partition: its answer is not one of a log, and not
+// null where that of a log would be.
 func unknown(code kafka.Errno) bool {
-	return code == kafka.UnknownTopicOrPartition || code == kafka.UnknownTopicID
+	return code == kafka.UnknownTopicOrPartition || code == kafka.UnknownTopicID || code == kafka.TopicAuthorizationFailed
 }
 
 // noneAborted is the answer to read_committed where nothing was aborted: an empty list, where null would mean

@@ -82,6 +82,7 @@ const untold = -1
 // session stands for a request without one.
 type fetchSession struct {
 	id      int32
+	owner   string // the principal; to others the session does not exist
 	byID    bool
 	created time.Time
 	// replicates is set for the session of a follower, which takes no slot and makes room for nobody.
@@ -94,6 +95,7 @@ type fetchSession struct {
 	full     bool // the answer being made is to the request that began the session: it carries everything
 	// isolation of the last request; where the next one has another, each partition must be looked at again.
 	isolation int8
+	rights    fetchRights
 
 	fetched replica.Session // has a lock of its own, but is changed under this one
 }
@@ -218,14 +220,14 @@ func newSessionCache(slots int) *sessionCache {
 
 // begin finds or makes the session of a request, or appends what it wants to wanted if it gets none. Errors are those
 // of KIP-227: FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH.
-func (c *sessionCache) begin(request *kmsg.FetchRequest, wanted []fetchPartition) (
+func (c *sessionCache) begin(owner string, request *kmsg.FetchRequest, wanted []fetchPartition) (
 	*fetchSession, []fetchPartition, error,
 ) {
 	if request.SessionEpoch == sessionEpochInitial || request.SessionEpoch == sessionEpochFinal {
-		c.remove(request.SessionID)
+		c.remove(owner, request.SessionID)
 		var session *fetchSession
 		if request.SessionEpoch == sessionEpochInitial && request.Version >= fetchSessionsFrom {
-			session = c.create(request)
+			session = c.create(owner, request)
 		}
 		if session == nil {
 			eachPartition(request, func(one fetchPartition) { wanted = append(wanted, one) })
@@ -236,7 +238,7 @@ func (c *sessionCache) begin(request *kmsg.FetchRequest, wanted []fetchPartition
 	c.mu.Lock()
 	session, ok := c.sessions[request.SessionID]
 	c.mu.Unlock()
-	if !ok {
+	if !ok || session.owner != owner {
 		return nil, wanted, kafka.FetchSessionIDNotFound
 	}
 	session.mu.Lock()
@@ -265,7 +267,7 @@ func nextSessionEpoch(epoch int32) int32 {
 
 // create makes a session, or returns nil when all slots are in use: the client then sends full requests, and loses
 // nothing but some bytes.
-func (c *sessionCache) create(request *kmsg.FetchRequest) *fetchSession {
+func (c *sessionCache) create(owner string, request *kmsg.FetchRequest) *fetchSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(request.Topics) == 0 {
@@ -273,7 +275,7 @@ func (c *sessionCache) create(request *kmsg.FetchRequest) *fetchSession {
 	}
 	now := time.Now()
 	session := &fetchSession{
-		byID: request.Version >= fetchTopicIDsFrom, created: now,
+		byID: request.Version >= fetchTopicIDsFrom, created: now, owner: owner,
 		epoch: 1, lastUsed: now, full: true, entries: map[sessionKey]*sessionEntry{},
 		isolation: request.IsolationLevel, replicates: followerOf(request) != nil,
 	}
@@ -347,13 +349,13 @@ func (c *sessionCache) endFollowers(now time.Time) {
 	}
 }
 
-func (c *sessionCache) remove(id int32) {
+func (c *sessionCache) remove(owner string, id int32) {
 	if id == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if session, known := c.sessions[id]; known {
+	if session, known := c.sessions[id]; known && session.owner == owner {
 		c.end(session)
 	}
 }

@@ -246,7 +246,7 @@ func TestFollowersKeepTheirSessions(t *testing.T) {
 		begin := func(replica, partitions int32) int32 {
 			req := fetchRequest("", kafka.TopicID{1}, make([]int64, partitions)...)
 			req.Version, req.ReplicaState.ID, req.SessionEpoch = 17, replica, 0
-			session, _, err := cache.begin(req, nil)
+			session, _, err := cache.begin("", req, nil)
 			if session == nil || err != nil {
 				t.Fatalf("no session for %d partitions of replica %d: %v", partitions, replica, err)
 			}
@@ -256,7 +256,7 @@ func TestFollowersKeepTheirSessions(t *testing.T) {
 		time.Sleep(sessionIdle + time.Second)
 		use := fetchRequest("", kafka.TopicID{})
 		use.Topics, use.Version, use.SessionID, use.SessionEpoch = nil, 17, follower, 1
-		if _, _, err := cache.begin(use, nil); err != nil {
+		if _, _, err := cache.begin("", use, nil); err != nil {
 			t.Fatal(err)
 		}
 		next := begin(-1, 9)

@@ -357,7 +357,7 @@ func TestFetchSessionsGiveWay(t *testing.T) {
 		begin := func(partitions int) int32 {
 			req := fetchRequest("a", kafka.TopicID{}, make([]int64, partitions)...)
 			req.Version, req.SessionEpoch = 12, 0
-			session, _, err := cache.begin(req, nil)
+			session, _, err := cache.begin("", req, nil)
 			check(t, err)
 			if session == nil {
 				return 0
@@ -368,7 +368,7 @@ func TestFetchSessionsGiveWay(t *testing.T) {
 		use := func(id int32) {
 			req := fetchRequest("a", kafka.TopicID{})
 			req.Version, req.SessionID, req.SessionEpoch, req.Topics = 12, id, cache.sessions[id].epoch, nil
-			_, _, err := cache.begin(req, nil)
+			_, _, err := cache.begin("", req, nil)
 			check(t, err)
 		}
 		small, large := begin(1), begin(3)
@@ -390,7 +390,7 @@ func TestFetchSessionsGiveWay(t *testing.T) {
 		if begin(1) == 0 || alive(large) || !alive(medium) {
 			t.Error("an idle session gives way to any")
 		}
-		if newSessionCache(0).create(fetchRequest("a", kafka.TopicID{}, 0)) != nil {
+		if newSessionCache(0).create("", fetchRequest("a", kafka.TopicID{}, 0)) != nil {
 			t.Error("there is a session where none may be")
 		}
 	})

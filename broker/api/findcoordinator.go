@@ -1,14 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -30,11 +33,16 @@ func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Re
 	}
 	topicName, err := topicOfCoordinator(request)
 	if err != nil {
-		return now(req, h.coordinators(req.Conn, request, nil, err))
+		return now(req, h.coordinators(req.Conn, request, nil, func(string) error { return err }))
 	}
-	runtime, keys := h.coordinatorsOf(request.CoordinatorType), keysOf(request)
+	keys, denied := keysToFind(h.caller(req), request)
+	failure := func(key string) error { return denied[key] }
+	if len(keys) == 0 && !h.caller(req).unchecked() { // no topic is made for them
+		return now(req, h.coordinators(req.Conn, request, nil, failure))
+	}
+	runtime := h.coordinatorsOf(request.CoordinatorType)
 	if topic, ok := h.servedInternalTopic(topicName); ok && !runtime.Loading(keys...) {
-		return now(req, h.coordinators(req.Conn, request, topic, nil))
+		return now(req, h.coordinators(req.Conn, request, topic, failure))
 	}
 	conn := req.Conn
 	return later(req, func(ctx context.Context) kmsg.Response {
@@ -49,7 +57,7 @@ func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Re
 			defer cancel()
 			runtime.AwaitLoaded(loaded, keys...)
 		}
-		return h.coordinators(conn, request, topic, err)
+		return h.coordinators(conn, request, topic, func(key string) error { return cmp.Or(denied[key], err) })
 	})
 }
 
@@ -62,6 +70,22 @@ func (h *Handlers) coordinatorsOf(kind int8) *coordinator.Runtime {
 		return h.options.Groups.Runtime()
 	}
 	return h.options.Transactions.Runtime()
+}
+
+// keysToFind are those that the caller may ask for, and the errors of the others.
+func keysToFind(c caller, request *kmsg.FindCoordinatorRequest) (allowed []string, denied map[string]error) {
+	resource, denied := acl.Group, map[string]error{}
+	if request.CoordinatorType == transactionCoordinator {
+		resource = acl.TransactionalID
+	}
+	for _, key := range keysOf(request) {
+		if err := c.need(access.Describe, resource(key)); err != nil {
+			denied[key] = err
+		} else {
+			allowed = append(allowed, key)
+		}
+	}
+	return allowed, denied
 }
 
 func keysOf(request *kmsg.FindCoordinatorRequest) []string {
@@ -88,18 +112,19 @@ func topicOfCoordinator(request *kmsg.FindCoordinatorRequest) (string, error) {
 // manyCoordinatorsFrom is the version from which on a request names any number of keys.
 const manyCoordinatorsFrom = 4
 
-// coordinators answers for each key. failed holds for all of them.
-func (h *Handlers) coordinators(conn *wire.Conn, request *kmsg.FindCoordinatorRequest, topic *image.Topic, failed error,
+// coordinators answers for each key. failure tells why one has no coordinator.
+func (h *Handlers) coordinators(conn *wire.Conn, request *kmsg.FindCoordinatorRequest, topic *image.Topic,
+	failure func(key string) error,
 ) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	if request.Version < manyCoordinatorsFrom {
-		one := h.coordinator(conn, request.CoordinatorKey, topic, failed)
+		one := h.coordinator(conn, request.CoordinatorKey, topic, failure(request.CoordinatorKey))
 		resp.ErrorCode, resp.ErrorMessage = one.ErrorCode, one.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = one.NodeID, one.Host, one.Port
 		return resp
 	}
 	for _, key := range request.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, h.coordinator(conn, key, topic, failed))
+		resp.Coordinators = append(resp.Coordinators, h.coordinator(conn, key, topic, failure(key)))
 	}
 	return resp
 }

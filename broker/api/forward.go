@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -27,10 +30,10 @@ type Forwarder interface {
 // connection ends without an answer.
 func (h *Handlers) atController(handle route) route {
 	return func(ctx context.Context, req *wire.Request) wire.Reply {
-		if h.options.Forwarder == nil || h.options.Metadata.Image().Controller == h.options.BrokerID || aboutBroker(req) {
+		if h.options.Forwarder == nil || h.options.Metadata.Image().Controller == h.options.BrokerID || h.staysHere(req) {
 			return handle(ctx, req)
 		}
-		request, conn := encodeForwarded(req), req.Conn
+		request, conn := encodeForwarded(req, h.options.Authorizer.Policy()), req.Conn
 		return wire.Reply{Finish: func() *wire.Response {
 			ctx, cancel := context.WithTimeout(conn.Context, forwardTimeout)
 			defer cancel()
@@ -51,6 +54,12 @@ func (h *Handlers) atController(handle route) route {
 			return response
 		}}
 	}
+}
+
+// staysHere tells whether this broker answers a request that is of an API for the controller.
+func (h *Handlers) staysHere(req *wire.Request) bool {
+	aboutACLs := req.Key == wire.KeyCreateACLs || req.Key == wire.KeyDeleteACLs
+	return aboutACLs && h.options.Authorizer == nil || aboutBroker(req)
 }
 
 // aboutBroker tells whether a request changes the settings of one broker. That one judges the change: it alone knows
@@ -77,8 +86,7 @@ const forwardTimeout = 2 * time.Minute
 
 // Carry answers, on the controller, a request that a client has sent to another broker.
 func (h *Handlers) Carry(ctx context.Context, request []byte) (frame []byte, err error) {
-	conn := &wire.Conn{Context: ctx, Draining: make(chan struct{})}
-	response, err := h.carryOut(ctx, request, conn)
+	response, err := h.carryOut(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -90,13 +98,16 @@ func (h *Handlers) Carry(ctx context.Context, request []byte) (frame []byte, err
 }
 
 // carryOut serves a request that stands alone.
-func (h *Handlers) carryOut(ctx context.Context, request []byte, conn *wire.Conn) (*wire.Response, error) {
-	req, err := parseForwarded(request)
+func (h *Handlers) carryOut(ctx context.Context, request []byte) (*wire.Response, error) {
+	req, policy, err := parseForwarded(request)
 	if err != nil {
 		return nil, err
 	}
-	req.Conn = conn
-	handle := h.controllerRoutes()[req.Key]
+	req.Conn.Context, req.Conn.Draining = ctx, make(chan struct{})
+	if h.options.Authorizer == nil && policy.Enabled { // else the way through a broker would lead past all ACLs
+		h.judgeBy(acl.NewAuthorizer(policy, h.options.Metadata.Image, h.options.Audit), req.Conn)
+	}
+	handle := h.carried[req.Key]
 	if handle == nil {
 		return nil, fmt.Errorf("API %d is not for the controller: %w", req.Key, kafka.InvalidRequest)
 	}
@@ -120,31 +131,70 @@ func (h *Handlers) carryOut(ctx context.Context, request []byte, conn *wire.Conn
 	return nil, reply.Close
 }
 
-// forwardedVersion is the first byte of a forwarded request: its key, version, correlation id, client id, listener and
-// body follow, in the building blocks of package command.
-const forwardedVersion = 1
+// The first byte of a forwarded request. Its key, version, correlation id, client id, listener and body follow, in the
+// building blocks of package command. The second version goes on with the client's principal and address, and a byte
+// with the broker's policy. A broker without security writes the first, which every release reads.
+const (
+	forwardedAnonymous  = 1
+	forwardedWithCaller = 2
+)
 
-func encodeForwarded(req *wire.Request) []byte {
-	dst := binary.AppendVarint([]byte{forwardedVersion}, int64(req.Key))
+// The bits of the broker's policy, as far as it concerns the client.
+const (
+	forwardedAuthorizer byte = 1 << iota
+	forwardedSuperUser
+	forwardedAllowWithoutACL
+)
+
+func encodeForwarded(req *wire.Request, policy acl.Policy) []byte {
+	dst := binary.AppendVarint([]byte{forwardedAnonymous}, int64(req.Key))
 	dst = binary.AppendVarint(dst, int64(req.Version))
 	dst = binary.AppendVarint(dst, int64(req.CorrelationID))
 	dst = command.AppendString(dst, req.ClientID)
 	dst = command.AppendString(dst, req.Conn.Listener)
-	return command.AppendString(dst, string(req.Body))
+	dst = command.AppendString(dst, string(req.Body))
+	who := whoOf(req.Conn)
+	if !policy.Enabled && who.Principal == access.Anonymous {
+		return dst
+	}
+	dst[0] = forwardedWithCaller
+	dst = command.AppendString(dst, who.Principal)
+	dst = command.AppendString(dst, string(who.Address.AsSlice()))
+	var bits byte
+	if policy.Enabled {
+		bits |= forwardedAuthorizer
+	}
+	if slices.Contains(policy.SuperUsers, who.Principal) {
+		bits |= forwardedSuperUser
+	}
+	if policy.AllowWithoutACL {
+		bits |= forwardedAllowWithoutACL
+	}
+	return append(dst, bits)
 }
 
-func parseForwarded(data []byte) (*wire.Request, error) {
+func parseForwarded(data []byte) (req *wire.Request, policy acl.Policy, err error) {
 	c := command.NewCursor(data)
-	if version := c.Uint8(); version != forwardedVersion {
+	version := c.Uint8()
+	if version != forwardedAnonymous && version != forwardedWithCaller {
 		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
 	}
-	req := &wire.Request{
+	req = &wire.Request{
 		Key: int16(c.Int32()), Version: int16(c.Int32()), CorrelationID: c.Int32(), ClientID: c.String(),
 		Conn: &wire.Conn{Listener: c.String()}, ReceivedAt: time.Now(),
 	}
 	req.Body = []byte(c.String())
-	if err := c.Finish(); err != nil {
-		return nil, fmt.Errorf("a request of another broker: %w", err)
+	if version == forwardedWithCaller {
+		req.Conn.SetPrincipal(c.String())
+		req.Conn.Remote = &net.TCPAddr{IP: net.IP(c.String())}
+		bits := c.Uint8()
+		policy.Enabled, policy.AllowWithoutACL = bits&forwardedAuthorizer != 0, bits&forwardedAllowWithoutACL != 0
+		if bits&forwardedSuperUser != 0 {
+			policy.SuperUsers = []string{req.Conn.Principal()}
+		}
 	}
-	return req, nil
+	if err := c.Finish(); err != nil {
+		return nil, policy, fmt.Errorf("a request of another broker: %w", err)
+	}
+	return req, policy, nil
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/api/apitest"
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -115,6 +117,7 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 	broker, forwarder := otherBroker(newTestNode(t, nil))
 	broker.createTopic("flights", 1)
 	forwarder.away = true
+	broker.handlers.options.Authorizer = acl.NewAuthorizer(acl.Policy{Enabled: true}, broker.meta.Image, nil)
 	name := "unknown"
 	requests := map[int16]kmsg.Request{
 		wire.KeyCreateTopics: &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{
@@ -139,7 +142,7 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 	for key := range broker.handlers.controllerRoutes() {
 		request := requests[key]
 		if request == nil {
-			request = kmsg.RequestForKey(key)
+			request = apitest.Names{Topic: name}.Request(key)
 		}
 		served, _ := wire.LookupAPI(key)
 		for version := served.ServedFrom; version <= served.Max; version++ {
@@ -167,7 +170,7 @@ func TestARequestThatMayHaveBeenCarriedOutIsNotDoneAgain(t *testing.T) {
 
 func TestTheControllerCarriesOutOnlyWhatChangesTheCluster(t *testing.T) {
 	controller := newTestNode(t, nil)
-	produce := encodeForwarded(&wire.Request{Key: wire.KeyProduce, Version: 9, Conn: controller.conn})
+	produce := encodeForwarded(&wire.Request{Key: wire.KeyProduce, Version: 9, Conn: controller.conn}, acl.Policy{})
 	for name, request := range map[string][]byte{
 		"another API": produce, "nothing": nil, "another version": {9}, "cut short": produce[:4],
 	} {

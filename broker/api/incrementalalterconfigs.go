@@ -9,7 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -23,13 +25,17 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	if err != nil {
 		return malformed(err)
 	}
+	c, who := h.caller(req), whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for i := range request.Resources {
 			asked := &request.Resources[i]
-			err := h.alter(ctx, request, i)
+			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
+			if err == nil {
+				err = h.alter(ctx, who, request, i)
+			}
 			answer := kmsg.NewIncrementalAlterConfigsResponseResource()
 			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
 			answer.ErrorCode, answer.ErrorMessage = fail(err)
@@ -39,7 +45,7 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
-func (h *Handlers) alter(ctx context.Context, request *kmsg.IncrementalAlterConfigsRequest, i int) error {
+func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest, i int) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
 		other := &request.Resources[j]
@@ -64,7 +70,14 @@ func (h *Handlers) alter(ctx context.Context, request *kmsg.IncrementalAlterConf
 		return err
 	}
 	_, err = h.options.Metadata.Propose(ctx, change)
-	return commitError(err)
+	err = commitError(err)
+	names := make([]string, len(change.Ops)) // without the values, which may be secrets
+	for j, op := range change.Ops {
+		names[j] = op.Name
+	}
+	h.auditChange(who, err, "settings changed", "resource", asked.ResourceType.String()+":"+asked.ResourceName,
+		"settings", strings.Join(names, ","))
+	return err
 }
 
 func (h *Handlers) alterTopic(asked *kmsg.IncrementalAlterConfigsRequestResource) ([]command.ConfigOp, error) {

@@ -5,8 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -18,6 +20,9 @@ func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Rep
 	request, err := decode(req, kmsg.NewPtrInitProducerIDRequest())
 	if err != nil {
 		return malformed(err)
+	}
+	if err := needProducerID(h.caller(req), request.TransactionalID); err != nil {
+		return now(req, producerIDError(err, req.Version))
 	}
 	owner := txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}
 	if (owner.ID == txn.NoProducer.ID) != (owner.Epoch == txn.NoProducer.Epoch) {
@@ -39,6 +44,17 @@ func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Rep
 		resp.ProducerID, resp.ProducerEpoch = owner.ID, owner.Epoch
 		return resp
 	})
+}
+
+// needProducerID lets everybody be idempotent who may write somewhere (KIP-679).
+func needProducerID(c caller, transactionalID *string) error {
+	switch {
+	case transactionalID != nil:
+		return c.need(access.Write, acl.TransactionalID(*transactionalID))
+	case c.unchecked() || c.authorizer.AllowsSome(c.who, access.Write, access.Topic):
+		return nil
+	}
+	return c.need(access.IdempotentWrite, acl.Cluster())
 }
 
 func (h *Handlers) idempotentProducer(ctx context.Context) (txn.Producer, error) {

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // joinGroup serves JoinGroup v0–v9. v0 has no rebalance timeout; from v4 on a new member is told its id first
@@ -16,5 +18,8 @@ func (h *Handlers) joinGroup(_ context.Context, req *wire.Request) wire.Reply {
 	if err != nil {
 		return malformed(err)
 	}
-	return await(req, h.options.Groups.Join(request, clientOf(req)))
+	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
+		return refused(req, request, err)
+	}
+	return await(req, h.options.Groups.Join(request, h.clientOf(req)))
 }

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // leaveGroup serves LeaveGroup v0–v5. From v3 on several members leave, static ones by their instances (KIP-345).
@@ -13,6 +15,9 @@ func (h *Handlers) leaveGroup(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrLeaveGroupRequest())
 	if err != nil {
 		return malformed(err)
+	}
+	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
+		return refused(req, request, err)
 	}
 	return await(req, h.options.Groups.Leave(request))
 }

@@ -2,10 +2,13 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 )
 
 // listGroups serves ListGroups v0–v5: the groups that this broker coordinates. v4 filters by state (KIP-518), v5 by
@@ -15,5 +18,14 @@ func (h *Handlers) listGroups(_ context.Context, req *wire.Request) wire.Reply {
 	if err != nil {
 		return malformed(err)
 	}
-	return later(req, func(context.Context) kmsg.Response { return h.options.Groups.List(request) })
+	c := h.caller(req)
+	return later(req, func(context.Context) kmsg.Response {
+		resp := h.options.Groups.List(request)
+		if !c.may(access.Describe, acl.Cluster()) {
+			resp.Groups = slices.DeleteFunc(resp.Groups, func(listed kmsg.ListGroupsResponseGroup) bool {
+				return !c.may(access.Describe, acl.Group(listed.Group))
+			})
+		}
+		return resp
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -21,6 +22,8 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 	if err != nil {
 		return malformed(err)
 	}
+	var denied []kmsg.ListOffsetsResponseTopic
+	request.Topics, denied = topicsToList(h.caller(req), request.Topics)
 	timeout := h.options.RemoteListOffsetsTimeout()
 	if req.Version >= 10 && request.TimeoutMillis > 0 {
 		timeout = min(timeout, time.Duration(request.TimeoutMillis)*time.Millisecond)
@@ -38,7 +41,9 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 	reply := later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return h.listAll(ctx, request, &written)
+		resp := h.listAll(ctx, request, &written)
+		resp.Topics = append(resp.Topics, denied...)
+		return resp
 	})
 	reply.Wait = written.await(h.options.Replicas, timeout)
 	return reply
@@ -147,4 +152,24 @@ func specialTimestampFrom(timestamp int64) int16 {
 // partition finds a partition by name.
 func (h *Handlers) partition(topic string, partition int32) (*replica.Partition, error) {
 	return h.options.Replicas.Partition(kafka.TopicPartition{Topic: topic, Partition: partition})
+}
+
+// topicsToList keeps the topics that the caller has the right to, and answers for the others. Brokers ask each other
+// about all topics, for the lag of groups.
+func topicsToList(c caller, topics []kmsg.ListOffsetsRequestTopic) (
+	allowed []kmsg.ListOffsetsRequestTopic, denied []kmsg.ListOffsetsResponseTopic,
+) {
+	allowed = topics[:0]
+	for _, asked := range topics {
+		if c.needTopicOr(access.ClusterAction, access.Describe, asked.Topic) == nil {
+			allowed = append(allowed, asked)
+			continue
+		}
+		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
+		for _, one := range asked.Partitions {
+			topic.Partitions = append(topic.Partitions, notListed(one.Partition, kafka.TopicAuthorizationFailed))
+		}
+		denied = append(denied, topic)
+	}
+	return allowed, denied
 }

@@ -9,8 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -21,7 +23,11 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	if journals := wire.InquiredJournals(request); len(journals) > 0 { // another broker asks
+		if err := c.need(access.ClusterAction, acl.Cluster()); err != nil {
+			return refused(req, request, err)
+		}
 		return later(req, func(ctx context.Context) kmsg.Response {
 			return wire.AnswerInquiry(h.options.Transactions.Inquire(ctx, journals, request.ProducerIDFilters))
 		})
@@ -39,6 +45,9 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 		}
 		resp.UnknownStateFilters = filter.unknownStates
 		for _, one := range listed {
+			if !c.may(access.Describe, acl.TransactionalID(one.TransactionalID)) {
+				continue
+			}
 			state := kmsg.NewListTransactionsResponseTransactionState()
 			state.TransactionalID, state.ProducerID = one.TransactionalID, one.ID
 			state.TransactionState = one.State.String()

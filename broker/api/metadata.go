@@ -8,7 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -25,26 +27,26 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 		return now(req, refusedMetadata(request))
 	}
 	brokers := h.brokers(h.options.Metadata.Image().AliveBrokers(), req.Conn)
-	missing := h.missingTopics(request)
+	c, failed := h.caller(req), map[string]int16{}
+	missing := h.missingTopics(c, request, failed)
 	if len(missing.Topics) == 0 {
-		return now(req, h.metadataResponse(request, brokers, nil))
+		return now(req, h.metadataResponse(c, request, brokers, failed))
 	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
-		failed := map[string]int16{}
 		if h.options.Metadata.CatchUp(ctx) != nil {
-			return h.metadataResponse(request, brokers, failed) // nobody can create them; the others are not to wait
+			return h.metadataResponse(c, request, brokers, failed) // nobody can create them; the others are not to wait
 		}
-		for _, created := range h.createAll(ctx, missing).Topics {
+		for _, created := range h.createAll(ctx, c, missing).Topics {
 			failed[created.Topic] = created.ErrorCode
 		}
-		return h.metadataResponse(request, brokers, failed)
+		return h.metadataResponse(c, request, brokers, failed)
 	})
 }
 
 // metadataResponse answers from the newest image. failed holds what became of topics that should have been created.
-func (h *Handlers) metadataResponse(request *kmsg.MetadataRequest, brokers []kmsg.MetadataResponseBroker,
+func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, brokers []kmsg.MetadataResponseBroker,
 	failed map[string]int16,
 ) *kmsg.MetadataResponse {
 	img := h.options.Metadata.Image()
@@ -55,30 +57,42 @@ func (h *Handlers) metadataResponse(request *kmsg.MetadataRequest, brokers []kms
 	resp.ControllerID = int32(h.controllerFor(img))
 	resp.AuthorizedOperations = authorizedOperationsUnknown
 	if request.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = allClusterOperations
+		resp.AuthorizedOperations = c.clusterOperations()
 	}
 	if asksForAll(request) {
 		for topic := range img.Topics() {
-			resp.Topics = append(resp.Topics, metadataTopic(img, topic))
+			if c.SeesTopic(topic.Name) {
+				resp.Topics = append(resp.Topics, metadataTopic(img, topic))
+			}
 		}
 	} else {
-		resp.Topics = h.askedTopics(img, request, failed)
+		resp.Topics = h.askedTopics(c, img, request, failed)
 	}
 	if request.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
-			resp.Topics[i].AuthorizedOperations = allTopicOperations
+			switch topic := &resp.Topics[i]; {
+			case c.unchecked():
+				topic.AuthorizedOperations = allTopicOperations
+			case topic.Topic != nil && topic.ErrorCode != int16(kafka.TopicAuthorizationFailed):
+				topic.AuthorizedOperations = c.operations(allTopicOperations, acl.Topic(*topic.Topic))
+			}
 		}
 	}
 	return resp
 }
 
 // askedTopics answers for each topic that is asked for, once, however often and by whatever it is named.
-func (h *Handlers) askedTopics(img *image.Image, request *kmsg.MetadataRequest, failed map[string]int16,
+func (h *Handlers) askedTopics(c caller, img *image.Image, request *kmsg.MetadataRequest, failed map[string]int16,
 ) []kmsg.MetadataResponseTopic {
 	topics := make([]kmsg.MetadataResponseTopic, 0, len(request.Topics))
 	named := make(map[string]bool, len(request.Topics))
 	for i := range request.Topics {
-		answer := h.metadataFor(img, &request.Topics[i])
+		asked := &request.Topics[i]
+		answer := h.metadataFor(img, asked)
+		if answer.Topic != nil && c.need(access.Describe, acl.Topic(*answer.Topic)) != nil {
+			answer = kmsg.NewMetadataResponseTopic() // no more than the client has said
+			answer.Topic, answer.TopicID, answer.ErrorCode = asked.Topic, asked.TopicID, int16(kafka.TopicAuthorizationFailed)
+		}
 		if name := answer.Topic; name != nil {
 			if named[*name] {
 				continue
@@ -125,8 +139,9 @@ func asksForAll(request *kmsg.MetadataRequest) bool {
 
 // missingTopics is the request to create what is asked for and missing, if that is allowed. Requests before v4 cannot
 // say that they do not want it. Kafka's internal topics are made by the parts that need them, with settings of their
-// own (ME-08).
-func (h *Handlers) missingTopics(request *kmsg.MetadataRequest) *kmsg.CreateTopicsRequest {
+// own (ME-08). What the caller may not create goes into failed.
+func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed map[string]int16,
+) *kmsg.CreateTopicsRequest {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	if !h.createsTopics(request) {
 		return create
@@ -137,7 +152,11 @@ func (h *Handlers) missingTopics(request *kmsg.MetadataRequest) *kmsg.CreateTopi
 		if name == nil || kafka.IsInternalTopic(*name) || *name == metadataTopicName || image.CheckTopicName(*name) != nil {
 			continue
 		}
-		if _, exists := img.Topic(*name); exists {
+		if _, exists := img.Topic(*name); exists || !c.SeesTopic(*name) {
+			continue
+		}
+		if err := c.needTopicOr(access.Create, access.Create, *name); err != nil {
+			failed[*name] = int16(kafka.CodeOf(err))
 			continue
 		}
 		topic := kmsg.NewCreateTopicsRequestTopic()

@@ -1,13 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -25,7 +29,11 @@ func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply
 	if request.Generation < 0 { // a tool's; members have joined under the name that they send
 		request.Group = h.groupNamed(request.Group)
 	}
-	known, whole := h.splitCommit(request)
+	c := h.caller(req)
+	if err := c.need(access.Read, acl.Group(request.Group)); err != nil {
+		return now(req, group.CommitRefused(request, kafka.CodeOf(err)))
+	}
+	known, whole := h.splitCommit(c, request)
 	if !slices.ContainsFunc(known.Topics, hasCommits) {
 		return now(req, whole)
 	}
@@ -37,7 +45,7 @@ func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply
 
 // splitCommit takes what exists out of a commit, each topic with its name and its id, and makes the answer with the
 // errors of what does not. As for Kafka a topic without partitions is not answered.
-func (h *Handlers) splitCommit(request *kmsg.OffsetCommitRequest) (
+func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 	known *kmsg.OffsetCommitRequest, whole *kmsg.OffsetCommitResponse,
 ) {
 	img := h.options.Metadata.Image()
@@ -50,6 +58,9 @@ func (h *Handlers) splitCommit(request *kmsg.OffsetCommitRequest) (
 	for i := range request.Topics {
 		topic := request.Topics[i]
 		found, err := commitTopic(img, &topic.Topic, (*kafka.TopicID)(&topic.TopicID), request.Version >= offsetTopicIDsFrom)
+		if !errors.Is(err, kafka.UnknownTopicID) {
+			err = cmp.Or(c.need(access.Read, acl.Topic(topic.Topic)), err)
+		}
 		topic.Partitions = nil
 		for j, partition := range request.Topics[i].Partitions {
 			switch {

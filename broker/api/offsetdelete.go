@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -20,8 +22,16 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 	var unknown []kmsg.OffsetDeleteResponseTopic
 	known := *request
 	known.Group, known.Topics = h.groupNamed(request.Group), nil
+	c := h.caller(req)
+	if err := c.need(access.Delete, acl.Group(known.Group)); err != nil {
+		return refused(req, request, err)
+	}
 	for _, topic := range request.Topics {
 		found, ok := img.Topic(topic.Topic)
+		code := kafka.UnknownTopicOrPartition
+		if err := c.need(access.Read, acl.Topic(topic.Topic)); err != nil {
+			ok, code = false, kafka.CodeOf(err)
+		}
 		there := kmsg.OffsetDeleteRequestTopic{Topic: topic.Topic}
 		missing := kmsg.OffsetDeleteResponseTopic{Topic: topic.Topic}
 		for _, partition := range topic.Partitions {
@@ -30,7 +40,7 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 				continue
 			}
 			missing.Partitions = append(missing.Partitions, kmsg.OffsetDeleteResponseTopicPartition{
-				Partition: partition.Partition, ErrorCode: int16(kafka.UnknownTopicOrPartition),
+				Partition: partition.Partition, ErrorCode: int16(code),
 			})
 		}
 		if len(there.Partitions) > 0 {

@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -25,6 +28,7 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	if err != nil {
 		return malformed(err)
 	}
+	c := h.caller(req)
 	img := h.options.Metadata.Image()
 	asked := fetchedGroups(request)
 	if len(asked) == 0 {
@@ -33,9 +37,15 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	promised := make([]*promise, len(asked))
 	unknown := make([][]kmsg.OffsetFetchResponseGroupTopic, len(asked))
 	for i := range asked {
-		unknown[i] = resolveFetched(img, &asked[i], request.Version >= offsetTopicIDsFrom)
+		name := h.groupNamed(asked[i].Group)
+		if c.need(access.Describe, acl.Group(name)) != nil {
+			denied := []kmsg.OffsetFetchResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			promised[i] = kept(&kmsg.OffsetFetchResponse{Groups: denied})
+			continue
+		}
+		unknown[i] = resolveFetched(c, img, &asked[i], request.Version >= offsetTopicIDsFrom)
 		wanted := asked[i]
-		wanted.Group = h.groupNamed(wanted.Group)
+		wanted.Group = name
 		promised[i] = h.options.Groups.Fetch(&wanted, request.RequireStable)
 	}
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
@@ -43,6 +53,11 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 		for i, body := range bodies {
 			one := body.(*kmsg.OffsetFetchResponse).Groups[0]
 			one.Group = asked[i].Group
+			if asked[i].Topics == nil {
+				one.Topics = slices.DeleteFunc(one.Topics, func(topic kmsg.OffsetFetchResponseGroupTopic) bool {
+					return !c.SeesTopic(topic.Topic)
+				})
+			}
 			switch {
 			case one.ErrorCode == 0 && asked[i].Topics == nil && request.Version >= offsetTopicIDsFrom:
 				one.Topics = fetchedIDs(img, one.Topics)
@@ -75,8 +90,8 @@ func fetchedGroups(request *kmsg.OffsetFetchRequest) []kmsg.OffsetFetchRequestGr
 }
 
 // resolveFetched fills in the names or the ids of topics. Those with an id that nobody has are taken out and answered
-// with an error; a name that nobody has may still have offsets, for a moment.
-func resolveFetched(img *image.Image, asked *kmsg.OffsetFetchRequestGroup, byID bool,
+// with an error, as are those that the caller may not describe. A name that nobody has may still have offsets.
+func resolveFetched(c caller, img *image.Image, asked *kmsg.OffsetFetchRequestGroup, byID bool,
 ) []kmsg.OffsetFetchResponseGroupTopic {
 	if asked.Topics == nil {
 		return nil
@@ -86,12 +101,16 @@ func resolveFetched(img *image.Image, asked *kmsg.OffsetFetchRequestGroup, byID 
 		if byID {
 			found, ok := img.TopicByID(topic.TopicID)
 			if !ok {
-				unknown = append(unknown, unknownFetched(topic))
+				unknown = append(unknown, notFetched(topic, kafka.UnknownTopicID))
 				continue
 			}
 			topic.Topic = found.Name
 		} else if found, ok := img.Topic(topic.Topic); ok {
 			topic.TopicID = found.ID
+		}
+		if err := c.need(access.Describe, acl.Topic(topic.Topic)); err != nil {
+			unknown = append(unknown, notFetched(topic, kafka.CodeOf(err)))
+			continue
 		}
 		known = append(known, topic)
 	}
@@ -102,12 +121,12 @@ func resolveFetched(img *image.Image, asked *kmsg.OffsetFetchRequestGroup, byID 
 	return unknown
 }
 
-func unknownFetched(asked kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchResponseGroupTopic {
+func notFetched(asked kmsg.OffsetFetchRequestGroupTopic, code kafka.Errno) kmsg.OffsetFetchResponseGroupTopic {
 	topic := kmsg.NewOffsetFetchResponseGroupTopic()
-	topic.TopicID = asked.TopicID
+	topic.Topic, topic.TopicID = asked.Topic, asked.TopicID // each version sends only what its request has
 	for _, partition := range asked.Partitions {
 		answer := group.NoOffset(partition)
-		answer.ErrorCode = int16(kafka.UnknownTopicID)
+		answer.ErrorCode = int16(code)
 		topic.Partitions = append(topic.Partitions, answer)
 	}
 	return topic

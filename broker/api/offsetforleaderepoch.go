@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -21,10 +22,13 @@ func (h *Handlers) offsetForLeaderEpoch(_ context.Context, req *wire.Request) wi
 		asked := &request.Topics[i]
 		topic := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		topic.Topic = asked.Topic
+		denied := h.caller(req).needTopicOr(access.ClusterAction, access.Describe, asked.Topic)
 		for _, one := range asked.Partitions {
 			answer := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			answer.Partition, answer.LeaderEpoch, answer.EndOffset = one.Partition, -1, -1
-			if p, err := h.partition(asked.Topic, one.Partition); err != nil {
+			if denied != nil {
+				answer.ErrorCode = int16(kafka.CodeOf(denied))
+			} else if p, err := h.partition(asked.Topic, one.Partition); err != nil {
 				answer.ErrorCode = int16(kafka.CodeOf(err))
 			} else if end, err := p.EndOffsetForEpoch(
 				kafka.LeaderEpoch(one.LeaderEpoch), kafka.LeaderEpoch(one.CurrentLeaderEpoch)); err != nil {

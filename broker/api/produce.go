@@ -5,9 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -27,6 +29,7 @@ type produceCall struct {
 	version       int16
 	correlationID int32
 	conn          *wire.Conn
+	caller        caller
 	response      wire.ProduceResponse
 	failed        bool
 	caughtUp      bool // with what other brokers know
@@ -59,6 +62,7 @@ func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 		return malformed(err)
 	}
 	call := &produceCall{handlers: h, version: req.Version, correlationID: req.CorrelationID, conn: req.Conn}
+	call.caller = h.caller(req)
 	call.judge(&view)
 	call.append(&view)
 	if call.refused > 0 && call.refused == view.PartitionCount {
@@ -178,13 +182,28 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 // find finds a partition. If it is not here, this broker first hears what others know, and with it the requests behind
 // this one wait: their records come after these.
 func (c *produceCall) find(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
-	p, err := c.look(topics, partition)
-	if err != nil && !c.caughtUp {
+	p, err := c.writable(topics, partition)
+	if isAbsent(err) && !c.caughtUp {
 		c.caughtUp = true
 		c.handlers.catchUp(c.conn)
-		return c.look(topics, partition)
+		return c.writable(topics, partition)
 	}
 	return p, err
+}
+
+// writable looks for a partition that the caller may write to.
+func (c *produceCall) writable(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
+	p, err := c.look(topics, partition)
+	switch {
+	case c.caller.unchecked():
+		return p, err
+	case err != nil:
+		return nil, c.caller.needAbsent(access.Write, string(topics.Name()), topics.ID(), err)
+	}
+	if err := c.caller.needOften(access.Write, acl.Topic(p.TopicPartition().Topic)); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 func (c *produceCall) look(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {

@@ -46,10 +46,7 @@ type transactionStart struct {
 // (KIP-890). It waits, and with it the requests behind this one: their records come after these. An error refuses the
 // whole request.
 func (c *produceCall) verify(view *wire.ProduceView) error {
-	start, transactional, err := c.findTransaction(view)
-	if err == nil && transactional && view.TransactionalID == nil {
-		err = kafka.TransactionalIDAuthorizationFailed // nobody may write for a transactional id that is not named
-	}
+	start, err := c.findTransaction(view)
 	switch {
 	case err != nil:
 		for i := range c.verified {
@@ -75,20 +72,26 @@ func (c *produceCall) verify(view *wire.ProduceView) error {
 func (h *Handlers) verifies(joins bool) bool { return joins || h.options.VerifyTransactions() }
 
 // findTransaction looks for transactional batches, and begins a verification where their transaction is not open yet.
-func (c *produceCall) findTransaction(view *wire.ProduceView) (start transactionStart, transactional bool, err error) {
-	known := false // start.producer is
+func (c *produceCall) findTransaction(view *wire.ProduceView) (start transactionStart, err error) {
+	authorized := false // for the transactional id
+	known := false      // start.producer is
 	entry := -1
 	for topics := view.Topics(); topics.Next(); {
 		for entries := topics.Partitions(); entries.Next(); {
 			entry++
 			batch, found := transactionalBatch(entries.Records())
-			transactional = transactional || found
+			if found && !authorized {
+				if err := c.caller.needTransaction(view.TransactionalID); err != nil {
+					return start, err
+				}
+				authorized = true
+			}
 			if !found || !batch.HasProducerID() { // the append will say so
 				continue
 			}
 			producer := txn.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}
 			if known && producer != start.producer {
-				return start, true, fmt.Errorf("the transactional records are of several producers: %w",
+				return start, fmt.Errorf("the transactional records are of several producers: %w",
 					kafka.InvalidProducerIDMapping)
 			}
 			start.producer, known = producer, true
@@ -106,7 +109,7 @@ func (c *produceCall) findTransaction(view *wire.ProduceView) (start transaction
 			}
 		}
 	}
-	return start, transactional, nil
+	return start, nil
 }
 
 // transactionalBatch looks at the first header in a partition's data, which nobody has validated yet.

@@ -1,12 +1,14 @@
 package api
 
-import "github.com/firnlog/firn/broker/wire"
+import (
+	"github.com/firnlog/firn/broker/wire"
+)
 
 // table is the one place that says which API is served by what. It has the keys of wire's versions table, no more and
 // no fewer: a test compares them.
 func (h *Handlers) table() map[int16]route {
-	routes := h.brokerRoutes()
-	for key, handle := range h.controllerRoutes() {
+	routes := h.guarded(h.brokerRoutes())
+	for key, handle := range h.guarded(h.controllerRoutes()) {
 		routes[key] = h.atController(handle)
 	}
 	return routes
@@ -17,6 +19,8 @@ func (h *Handlers) controllerRoutes() map[int16]route {
 	return map[int16]route{
 		wire.KeyCreateTopics:              h.createTopics,
 		wire.KeyDeleteTopics:              h.deleteTopics,
+		wire.KeyCreateACLs:                h.createACLs,
+		wire.KeyDeleteACLs:                h.deleteACLs,
 		wire.KeyIncrementalAlterConfigs:   h.incrementalAlterConfigs,
 		wire.KeyCreatePartitions:          h.createPartitions,
 		wire.KeyAlterConfigs:              h.alterConfigs,
@@ -71,8 +75,6 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyConsumerGroupDescribe:      h.consumerGroupDescribe,
 
 		wire.KeyDescribeACLs:                 h.describeACLs,
-		wire.KeyCreateACLs:                   h.createACLs,
-		wire.KeyDeleteACLs:                   h.deleteACLs,
 		wire.KeySASLAuthenticate:             h.saslAuthenticate,
 		wire.KeyCreateDelegationToken:        h.createDelegationToken,
 		wire.KeyRenewDelegationToken:         h.renewDelegationToken,

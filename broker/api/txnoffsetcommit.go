@@ -27,7 +27,11 @@ func (h *Handlers) txnOffsetCommit(_ context.Context, req *wire.Request) wire.Re
 	if err != nil {
 		return malformed(err)
 	}
-	known, whole := h.splitCommit(plainCommit(request))
+	c := h.caller(req)
+	if err := c.needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
+		return now(req, transactionalResponse(group.CommitRefused(plainCommit(request), kafka.CodeOf(err))))
+	}
+	known, whole := h.splitCommit(c, plainCommit(request))
 	if !slices.ContainsFunc(known.Topics, hasCommits) {
 		return now(req, transactionalResponse(whole))
 	}

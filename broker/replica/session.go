@@ -83,6 +83,16 @@ func (s *Session) Resolve(find func(*Subscription) (*Partition, error)) {
 	s.stale = stale
 }
 
+// Withhold has a subscription answered with an error until Resolve finds its partition again. The rule for Want holds.
+func (s *Session) Withhold(sub *Subscription, err error) {
+	sub.unfollow()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sub.wanted.Partition, sub.wanted.Err = nil, err
+	sub.changes++
+	sub.enqueue()
+}
+
 // Forget takes a subscription out of the session.
 func (s *Session) Forget(sub *Subscription) {
 	sub.unfollow()

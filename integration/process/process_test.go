@@ -92,7 +92,7 @@ func TestAWrongConfigurationRefusesTheStart(t *testing.T) {
 		"a value that is none":    {[]string{"--set", "num.partitions=many"}, 1, []string{"num.partitions", "many"}},
 		"TLS, which is not there": {[]string{"--set", "listeners=SSL://127.0.0.1:0"}, 1, []string{"SSL"}},
 		"an authorizer": {
-			[]string{"--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, 1,
+			[]string{"--set", "authorizer.class.name=com.example.Authorizer"}, 1,
 			[]string{"authorizer.class.name"},
 		},
 		"no equals sign":         {[]string{"--set", "node.id"}, 1, []string{"node.id"}},

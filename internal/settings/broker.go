@@ -16,6 +16,9 @@ func LookupBroker(name string) (Setting, bool) {
 	if setting, ok := brokerIndex.lookup(name); ok {
 		return setting, true
 	}
+	if setting, ok := authorizerIndex.lookup(name); ok {
+		return setting, true
+	}
 	if setting, ok := removedSetting(name); ok {
 		return setting, true
 	}
@@ -144,8 +147,6 @@ func familySetting(name string) (Setting, bool) {
 			strings.HasSuffix(name, ".principal.builder.class") {
 			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, refusedDoc, Password, true
 		}
-	case name == "super.users" || name == "allow.everyone.if.no.acl.found":
-		s.Effect, s.Doc = Refused, refusedDoc // of Kafka's own authorizer
 	default:
 		return Setting{}, false
 	}

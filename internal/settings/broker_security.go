@@ -4,7 +4,8 @@ package settings
 // renewed do nothing without one, in Kafka too: tools may set them.
 func brokerSecurityRows() []row {
 	return []row{
-		{"authorizer.class.name", String, "", ReadOnly, nil, Refused, ""},
+		{"authorizer.class.name", String, "", ReadOnly, authorizerClass, Acts,
+			"Set it to " + StandardAuthorizer + " to have ACLs decide who may do what."},
 		{"connections.max.reauth.ms", Long, "0", ReadOnly, nil, NoEffect, ""},
 		{"delegation.token.expiry.check.interval.ms", Long, "3600000", ReadOnly, atLeast(1), NoEffect, ""},
 		{"delegation.token.expiry.time.ms", Long, "86400000", ReadOnly, atLeast(1), NoEffect, ""},

@@ -79,6 +79,9 @@ func (l BrokerLayers) builtIn(name string) (value string, ok bool) {
 		}
 	}
 	setting, ok := brokerIndex.lookup(name)
+	if !ok {
+		setting, ok = authorizerIndex.lookup(name)
+	}
 	return setting.Default, ok && setting.HasDefault
 }
 
@@ -109,7 +112,7 @@ func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 // DescribeBroker answers every setting of a broker, sorted by name; Kafka's internal ones only where they are set.
 func DescribeBroker(layers BrokerLayers) []Entry {
 	var entries []Entry
-	for _, setting := range brokerIndex.rows {
+	for _, setting := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
 		value, explicit := layers.Lookup(setting.Name)
 		if setting.Internal && !explicit {
 			continue

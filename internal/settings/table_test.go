@@ -143,7 +143,7 @@ func TestTheEnvironmentKnowsOneSettingPerName(t *testing.T) {
 
 func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 	other := []string{
-		"authorizer.class.name", "delegation.token.secret.key", "principal.builder.class", "security.inter.broker.protocol",
+		"delegation.token.secret.key", "principal.builder.class", "security.inter.broker.protocol",
 		"security.providers",
 	}
 	renewals := []string{

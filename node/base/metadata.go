@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,6 +22,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
@@ -53,8 +55,11 @@ type Metadata struct {
 	Meta  *metastore.Store
 	State *state.DB
 	Audit *audit.Log
+	// Authorizer is nil without authorizer.class.name. It has no ACLs until the metadata is up to date.
+	Authorizer *acl.Authorizer
 
 	deleted *deletions
+	current atomic.Bool                   // Meta has caught up with the cluster
 	ballast *state.Ballast                // nil if nothing is reserved
 	live    atomic.Pointer[config.Config] // with what was altered at run time
 }
@@ -78,6 +83,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	}
 	m.Audit = audit.New(options.Logger)
 	parts.Run("audit", m.Audit.Run)
+	m.Authorizer = acl.NewAuthorizer(cfg.Authorization, m.currentImage, m.Audit)
 	raft, err := m.openState(parts)
 	if err != nil {
 		return nil, err
@@ -102,6 +108,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
+	m.current.Store(true)
 	if err := m.claim(ctx); err != nil {
 		return nil, err
 	}
@@ -131,6 +138,14 @@ func (m *Metadata) openState(parts *lifecycle.Parts) (raft state.Options, err er
 	}
 	parts.OnClose("the state database", m.State.Close)
 	return raft, nil
+}
+
+// currentImage is empty while the node catches up: what its disk has may grant rights that were taken away since.
+func (m *Metadata) currentImage() *image.Image {
+	if !m.current.Load() {
+		return image.Empty()
+	}
+	return m.Meta.Image()
 }
 
 func (m *Metadata) await(ctx context.Context) error {

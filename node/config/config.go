@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/group/consumer"
@@ -51,6 +52,8 @@ type Config struct {
 	PProf bool
 	// Server bounds connections, requests and answers (socket.*, max.connections*, connections.max.idle.ms, …).
 	Server server.Config
+	// Authorization says whether ACLs count, and what does beside them (authorizer.class.name, super.users, …).
+	Authorization acl.Policy
 
 	// Log is how logs are kept.
 	Log LogConfig

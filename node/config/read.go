@@ -35,6 +35,7 @@ func (r *reader) config() Config {
 	r.quorum(&cfg)
 	r.places(&cfg)
 	r.listeners(&cfg)
+	r.checkAuthorization(&cfg)
 	if _, err := settings.ResolveTopic(nil, r.lookup); err != nil {
 		r.fail(err)
 	}

@@ -19,6 +19,9 @@ func rows(c *Config) []row {
 func nodeRows(c *Config) []row {
 	return []row{
 		{"node.id", into(&c.NodeID, integer)},
+		{"authorizer.class.name", into(&c.Authorization.Enabled, isSet)},
+		{"super.users", into(&c.Authorization.SuperUsers, superUsers)},
+		{"allow.everyone.if.no.acl.found", into(&c.Authorization.AllowWithoutACL, settings.ParseBool)},
 		{"broker.rack", into(&c.Rack, text)},
 		{"firn.data.dir", into(&c.DataDir, text)},
 		{"firn.http.listener", into(&c.HTTPListener, text)},

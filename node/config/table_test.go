@@ -69,7 +69,7 @@ func changed() map[string]string {
 		"transaction.state.log.num.partitions": "5", "transaction.state.log.replication.factor": "5",
 		"transaction.state.log.segment.bytes": "5", "transactional.id.expiration.ms": "5",
 		"unclean.leader.election.enable": "true", "controlled.shutdown.enable": "false",
-		"replica.selector.class": rackSelector,
+		"replica.selector.class": rackSelector, "authorizer.class.name": settings.StandardAuthorizer,
 	}
 }
 

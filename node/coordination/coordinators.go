@@ -98,6 +98,9 @@ func New(options Options) *Coordinators {
 // Apply follows the metadata. It is called after the partitions have followed the same image.
 func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	c.applyGroupSettings(img, delta)
+	if delta.ACLsChanged {
+		c.topics.Store(&topics{img}) // regular expressions may match other topics
+	}
 	if !delta.Reset && len(delta.PartitionsChanged) == 0 && len(delta.BrokersChanged) == 0 &&
 		len(delta.TopicsDeleted) == 0 {
 		return

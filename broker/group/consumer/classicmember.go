@@ -55,7 +55,7 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	}
 	after := before.with(func(next *member) { next.subscribeClassic(j, subscription) })
 	epoch := g.epoch
-	if err := c.update(before, after); err != nil {
+	if err := c.update(before, after, j.Client.Sight); err != nil {
 		return c.refused(err)
 	}
 	if g.epoch != epoch {

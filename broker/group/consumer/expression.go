@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -36,11 +37,11 @@ func (e *expression) matches(topic string) bool {
 	return found
 }
 
-// match lists the topics whose names match.
-func match(pattern *regexp.Regexp, topics Topics) []string {
+// match lists the topics whose names match. As in Kafka, the member whose request leads here must see them.
+func match(pattern *regexp.Regexp, topics Topics, sight machine.Sight) []string {
 	var matched []string
 	for name := range topics.Names() {
-		if pattern.MatchString(name) {
+		if pattern.MatchString(name) && (sight == nil || sight.SeesTopic(name)) {
 			matched = append(matched, name)
 		}
 	}
@@ -50,7 +51,7 @@ func match(pattern *regexp.Regexp, topics Topics) []string {
 
 // resolve makes sure that what a member subscribes to is resolved. What others subscribe to already is not resolved
 // again: all of a group's expressions are refreshed together, so that a new topic makes for one rebalance.
-func (c *change) resolve(regex string, topics Topics) error {
+func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error {
 	if _, known := c.expressions[regex]; known || regex == "" {
 		return nil
 	}
@@ -58,19 +59,19 @@ func (c *change) resolve(regex string, topics Topics) error {
 	if err != nil {
 		return err
 	}
-	c.setExpression(regex, &expression{pattern: pattern, topics: match(pattern, topics)})
+	c.setExpression(regex, &expression{pattern: pattern, topics: match(pattern, topics, sight)})
 	return nil
 }
 
 // refresh resolves all expressions again if topics may have come or gone, and tells whether any matches others now.
-func (c *change) refresh(topics Topics) bool {
+func (c *change) refresh(topics Topics, sight machine.Sight) bool {
 	if len(c.expressions) == 0 || topics == c.resolved || c.now.Before(c.resolvedAt.Add(resolveInterval)) {
 		return false
 	}
 	changed := false
 	for _, regex := range sortedKeys(c.expressions) {
 		e := c.expressions[regex]
-		if matched := match(e.pattern, topics); !slices.Equal(matched, e.topics) {
+		if matched := match(e.pattern, topics, sight); !slices.Equal(matched, e.topics) {
 			c.setExpression(regex, &expression{pattern: e.pattern, topics: matched})
 			changed = true
 		}

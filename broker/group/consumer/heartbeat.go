@@ -83,7 +83,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (machine.Step, error) {
 		return c.refused(err)
 	}
 	after := before.with(func(next *member) { next.subscribe(h) })
-	if err := c.update(before, after); err != nil {
+	if err := c.update(before, after, h.Client.Sight); err != nil {
 		return c.refused(err)
 	}
 	after = c.reconcile(after, ownedOf(h.Request.Topics), subscriptionDiffers(before, after))
@@ -217,16 +217,16 @@ func subscriptionDiffers(before, after *member) bool {
 const firstEpoch = 2
 
 // update records a member that has changed, and what follows for the group: its expressions, its epoch, its target.
-func (c *change) update(before, after *member) error {
+func (c *change) update(before, after *member, sight machine.Sight) error {
 	topics := c.topics()
 	if _, known := c.members[after.id]; !known || !after.subscribesAs(before) {
 		c.setSubscription(after)
 	}
-	if err := c.resolve(after.regex(), topics); err != nil {
+	if err := c.resolve(after.regex(), topics, sight); err != nil {
 		return err
 	}
 	c.forgetExpressions()
-	bump := c.refresh(topics)
+	bump := c.refresh(topics, sight)
 	if bump || c.epoch == 0 || subscriptionDiffers(before, after) {
 		c.setEpoch(max(c.epoch+1, firstEpoch), c.hash(topics))
 	} else if topics != c.hashed {

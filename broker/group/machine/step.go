@@ -23,7 +23,12 @@ type Reply struct {
 type Client struct {
 	ID   string // client.id of the request's header
 	Host string // the peer's address, as Kafka writes it: "/127.0.0.1"
+	// Sight keeps topics from the client's regular expressions; nil: it sees all.
+	Sight Sight
 }
+
+// Sight tells which topics a client may know of.
+type Sight interface{ SeesTopic(name string) bool }
 
 // Rebalance is why the members of a group have to join anew: for the log, as Kafka tells it (KIP-800).
 type Rebalance struct {

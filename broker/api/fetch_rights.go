@@ -1,0 +1,72 @@
+package api
+
+import (
+	"net/netip"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// fetchRights is what the partitions of a session were authorized by.
+type fetchRights struct {
+	version    image.ACLVersion
+	address    netip.Addr
+	replicates bool
+}
+
+// admit judges a request that claims to be a follower's, which moves high watermarks and reads above them. One without
+// the right is served as a consumer's that may read nothing, and without a session.
+func (c *fetchCall) admit() (*replica.Follower, error) {
+	follower := followerOf(&c.request)
+	if follower == nil {
+		return nil, nil
+	}
+	if c.caller.needOften(access.ClusterAction, acl.Cluster()) == nil {
+		c.replicates = true
+		return follower, nil
+	}
+	if epoch := c.request.SessionEpoch; epoch != sessionEpochInitial && epoch != sessionEpochFinal {
+		return nil, kafka.FetchSessionIDNotFound // its next request lists all partitions
+	}
+	c.impostor, c.request.SessionEpoch, c.request.MaxWaitMillis = true, sessionEpochFinal, 0
+	return nil, nil
+}
+
+// find finds a partition that the caller may read.
+func (c *fetchCall) find(wanted *fetchPartition) (*replica.Partition, error) {
+	if c.impostor {
+		return nil, kafka.TopicAuthorizationFailed
+	}
+	p, err := c.look(wanted)
+	switch {
+	case c.caller.unchecked(), c.replicates:
+		return p, err
+	case err != nil:
+		return nil, c.caller.needAbsent(access.Read, wanted.topic, wanted.id, err)
+	}
+	if err := c.caller.needOften(access.Read, acl.Topic(p.TopicPartition().Topic)); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// review takes from a session the partitions that its client may not read any more: a request does not name those that
+// it still wants. The caller holds the session's lock.
+func (c *fetchCall) review() {
+	if c.caller.unchecked() {
+		return
+	}
+	current := fetchRights{c.caller.metadata.Image().ACLVersion(), c.caller.who.Address, c.replicates}
+	if c.session.rights == current {
+		return
+	}
+	c.session.rights = current
+	for _, entry := range c.session.entries {
+		if _, err := c.find(&entry.wanted); err != nil {
+			c.session.fetched.Withhold(&entry.subscription, err)
+		}
+	}
+}

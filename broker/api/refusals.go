@@ -1,0 +1,178 @@
+package api
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/wire"
+)
+
+// refused answers that nothing of a request was done. Where the API has no way to say so, the connection ends.
+func refused(req *wire.Request, request kmsg.Request, err error) wire.Reply {
+	body := refusal(request, err)
+	if body == nil {
+		return wire.Reply{Close: err}
+	}
+	return now(req, body)
+}
+
+// refusal puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
+func refusal(request kmsg.Request, err error) kmsg.Response {
+	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{refuseResources, refusePartitions, refuseAccess} {
+		if response := refuse(request, err); response != nil {
+			return response
+		}
+	}
+	code, message := fail(err)
+	response := request.ResponseKind()
+	fields := reflect.ValueOf(response).Elem() // kmsg has no interface for them, but names them alike
+	field := fields.FieldByName("ErrorCode")
+	if !field.IsValid() {
+		return nil
+	}
+	field.SetInt(int64(code))
+	if field := fields.FieldByName("ErrorMessage"); field.IsValid() {
+		field.Set(reflect.ValueOf(message))
+	}
+	return response
+}
+
+// refuseResources is refusal for the APIs that answer for each topic, broker or group.
+func refuseResources(request kmsg.Request, err error) kmsg.Response {
+	code, message := fail(err)
+	switch request := request.(type) {
+	case *kmsg.CreateTopicsRequest:
+		response := kmsg.NewPtrCreateTopicsResponse()
+		for i := range request.Topics {
+			response.Topics = append(response.Topics, createFailed(request.Topics[i].Topic, err))
+		}
+		return response
+	case *kmsg.DeleteTopicsRequest:
+		response := kmsg.NewPtrDeleteTopicsResponse()
+		for _, asked := range deletedTopics(request) {
+			response.Topics = append(response.Topics, kmsg.DeleteTopicsResponseTopic{
+				Topic: asked.Topic, TopicID: asked.TopicID, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	case *kmsg.CreatePartitionsRequest:
+		response := kmsg.NewPtrCreatePartitionsResponse()
+		for i := range request.Topics {
+			response.Topics = append(response.Topics, kmsg.CreatePartitionsResponseTopic{
+				Topic: request.Topics[i].Topic, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	case *kmsg.AlterConfigsRequest:
+		response := kmsg.NewPtrAlterConfigsResponse()
+		for i := range request.Resources {
+			response.Resources = append(response.Resources, kmsg.AlterConfigsResponseResource{
+				ResourceType: request.Resources[i].ResourceType, ResourceName: request.Resources[i].ResourceName,
+				ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	case *kmsg.IncrementalAlterConfigsRequest:
+		response := kmsg.NewPtrIncrementalAlterConfigsResponse()
+		for i := range request.Resources {
+			response.Resources = append(response.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+				ResourceType: request.Resources[i].ResourceType, ResourceName: request.Resources[i].ResourceName,
+				ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	}
+	return nil
+}
+
+// refusePartitions is refusal for the APIs that answer for each partition.
+func refusePartitions(request kmsg.Request, err error) kmsg.Response {
+	code, message := fail(err)
+	switch request := request.(type) {
+	case *kmsg.ElectLeadersRequest:
+		response := kmsg.NewPtrElectLeadersResponse()
+		response.ErrorCode = code
+		for i := range request.Topics {
+			topic := kmsg.ElectLeadersResponseTopic{Topic: request.Topics[i].Topic}
+			for _, partition := range request.Topics[i].Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.ElectLeadersResponseTopicPartition{
+					Partition: partition, ErrorCode: code, ErrorMessage: message,
+				})
+			}
+			response.Topics = append(response.Topics, topic)
+		}
+		return response
+	case *kmsg.AlterPartitionAssignmentsRequest:
+		response := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+		response.ErrorCode, response.ErrorMessage = code, message
+		for _, asked := range request.Topics {
+			topic := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: asked.Topic}
+			for _, one := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
+					Partition: one.Partition, ErrorCode: code, ErrorMessage: message,
+				})
+			}
+			response.Topics = append(response.Topics, topic)
+		}
+		return response
+	case *kmsg.AlterReplicaLogDirsRequest:
+		response := kmsg.NewPtrAlterReplicaLogDirsResponse()
+		for _, dir := range request.Dirs {
+			for _, asked := range dir.Topics {
+				topic := kmsg.AlterReplicaLogDirsResponseTopic{Topic: asked.Topic}
+				for _, partition := range asked.Partitions {
+					topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{
+						Partition: partition, ErrorCode: code,
+					})
+				}
+				response.Topics = append(response.Topics, topic)
+			}
+		}
+		return response
+	case *kmsg.WriteTxnMarkersRequest:
+		return markersAnswer(request, slices.Repeat([]error{err}, len(markersOf(request))))
+	}
+	return nil
+}
+
+// refuseAccess is refusal for the APIs that answer for each ACL, quota or user.
+func refuseAccess(request kmsg.Request, err error) kmsg.Response {
+	code, message := fail(err)
+	switch request := request.(type) {
+	case *kmsg.CreateACLsRequest:
+		one := []kmsg.CreateACLsResponseResult{{ErrorCode: code, ErrorMessage: message}}
+		return &kmsg.CreateACLsResponse{Results: slices.Repeat(one, len(request.Creations))}
+	case *kmsg.DeleteACLsRequest:
+		one := []kmsg.DeleteACLsResponseResult{{ErrorCode: code, ErrorMessage: message}}
+		return &kmsg.DeleteACLsResponse{Results: slices.Repeat(one, len(request.Filters))}
+	case *kmsg.AlterClientQuotasRequest:
+		response := kmsg.NewPtrAlterClientQuotasResponse()
+		for _, asked := range request.Entries {
+			entry := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: message}
+			for _, part := range asked.Entity {
+				entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
+			}
+			response.Entries = append(response.Entries, entry)
+		}
+		return response
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		users := map[string]bool{}
+		for _, one := range request.Deletions {
+			users[one.Name] = true
+		}
+		for _, one := range request.Upsertions {
+			users[one.Name] = true
+		}
+		response := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+		for _, user := range slices.Sorted(maps.Keys(users)) {
+			response.Results = append(response.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
+				User: user, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// right is what a caller needs before the handler of an API runs.
+type right struct {
+	// onCluster are the operations on the cluster of which one is needed. A refusal names the last.
+	onCluster []access.Operation
+	// open lets everybody reach the handler.
+	open bool
+}
+
+// rights has a row for each API. With an authorizer an API without one is served to nobody.
+func rights() map[int16]right {
+	table := map[int16]right{}
+	set := func(needed right, keys ...int16) {
+		for _, key := range keys {
+			table[key] = needed
+		}
+	}
+	cluster := func(anyOf ...access.Operation) right { return right{onCluster: anyOf} }
+
+	// These need nothing. Delegation tokens are refused to everybody.
+	set(right{open: true}, wire.KeyApiVersions, wire.KeySASLHandshake, wire.KeySASLAuthenticate,
+		wire.KeyCreateDelegationToken, wire.KeyRenewDelegationToken, wire.KeyExpireDelegationToken,
+		wire.KeyDescribeDelegationToken)
+	// The handlers of these ask for each topic, group or transactional id that they act on or tell of.
+	set(right{open: true}, wire.KeyProduce, wire.KeyFetch, wire.KeyListOffsets, wire.KeyOffsetForLeaderEpoch,
+		wire.KeyMetadata, wire.KeyDescribeTopicPartitions, wire.KeyDescribeCluster, wire.KeyDescribeProducers,
+		wire.KeyCreateTopics, wire.KeyDeleteTopics, wire.KeyCreatePartitions, wire.KeyDeleteRecords,
+		wire.KeyDescribeConfigs, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs,
+		wire.KeyFindCoordinator, wire.KeyOffsetCommit, wire.KeyOffsetFetch, wire.KeyOffsetDelete,
+		wire.KeyJoinGroup, wire.KeySyncGroup, wire.KeyHeartbeat, wire.KeyLeaveGroup, wire.KeyConsumerGroupHeartbeat,
+		wire.KeyDescribeGroups, wire.KeyConsumerGroupDescribe, wire.KeyListGroups, wire.KeyDeleteGroups,
+		wire.KeyInitProducerID, wire.KeyAddPartitionsToTxn, wire.KeyAddOffsetsToTxn, wire.KeyTxnOffsetCommit,
+		wire.KeyEndTxn, wire.KeyDescribeTransactions, wire.KeyListTransactions)
+	set(cluster(access.Describe), wire.KeyDescribeQuorum, wire.KeyListPartitionReassignments, wire.KeyDescribeACLs,
+		wire.KeyDescribeUserSCRAMCredentials)
+	set(cluster(access.Alter), wire.KeyAlterPartitionAssignments, wire.KeyAlterReplicaLogDirs, wire.KeyElectLeaders,
+		wire.KeyUnregisterBroker, wire.KeyUpdateFeatures, wire.KeyAddRaftVoter, wire.KeyRemoveRaftVoter,
+		wire.KeyCreateACLs, wire.KeyDeleteACLs, wire.KeyAlterUserSCRAMCredentials)
+	set(cluster(access.DescribeConfigs), wire.KeyDescribeClientQuotas, wire.KeyListConfigResources)
+	set(cluster(access.AlterConfigs), wire.KeyAlterClientQuotas)
+	set(cluster(access.Alter, access.ClusterAction), wire.KeyWriteTxnMarkers)
+	set(cluster(access.ClusterAction, access.Describe), wire.KeyDescribeLogDirs) // brokers ask each other for sizes
+	return table
+}
+
+// guarded puts the table of rights in front of routes.
+func (h *Handlers) guarded(routes map[int16]route) map[int16]route {
+	table := rights()
+	for key, handle := range routes {
+		needed := table[key]
+		if needed.open {
+			continue
+		}
+		routes[key] = func(ctx context.Context, req *wire.Request) wire.Reply {
+			denied := needed.check(h.caller(req))
+			if denied == nil {
+				return handle(ctx, req)
+			}
+			request, err := decode(req, kmsg.RequestForKey(req.Key))
+			if err != nil {
+				return malformed(err)
+			}
+			return refused(req, request, denied)
+		}
+	}
+	return routes
+}
+
+func (r right) check(c caller) error {
+	if c.unchecked() {
+		return nil
+	}
+	for i, op := range r.onCluster {
+		if i == len(r.onCluster)-1 {
+			return c.need(op, acl.Cluster())
+		}
+		if c.may(op, acl.Cluster()) {
+			return nil
+		}
+	}
+	return fmt.Errorf("no right allows this API: %w", clusterAuthorizationFailed)
+}
+
+// configResource is what has the rights to the settings of something.
+func configResource(kind kmsg.ConfigResourceType, name string) access.Resource {
+	switch command.ResourceType(kind) {
+	case command.ResourceTopic:
+		return acl.Topic(name)
+	case command.ResourceGroup:
+		return acl.Group(name)
+	}
+	return acl.Cluster()
+}
+
+// needOffsetsInTransaction is the right to commit a group's offsets as a part of a transaction.
+func (c caller) needOffsetsInTransaction(id, group string) error {
+	if err := c.need(access.Write, acl.TransactionalID(id)); err != nil {
+		return err
+	}
+	return c.need(access.Read, acl.Group(group))
+}

@@ -1,0 +1,72 @@
+package acl
+
+import (
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Authorizer decides by the ACLs that a node has at the moment. Nil allows everything.
+type Authorizer struct {
+	policy Policy
+	image  func() *image.Image
+	log    *audit.Log
+}
+
+// NewAuthorizer returns nil unless the policy is enabled.
+func NewAuthorizer(policy Policy, newest func() *image.Image, log *audit.Log) *Authorizer {
+	if !policy.Enabled {
+		return nil
+	}
+	return &Authorizer{policy: policy, image: newest, log: log}
+}
+
+// Policy is what the Authorizer was made with.
+func (a *Authorizer) Policy() Policy {
+	if a == nil {
+		return Policy{}
+	}
+	return a.policy
+}
+
+// Decide writes no audit line. It is for what a list leaves out, and for the first of two rights of which one will do.
+func (a *Authorizer) Decide(who audit.Who, op access.Operation, resource access.Resource) Decision {
+	if a == nil {
+		return Decision{Allowed: true, Reason: NoAuthorizer}
+	}
+	return a.policy.Decide(a.image(), who, op, resource)
+}
+
+// Authorize tells whether a client may do what it has asked for through an API, and audits a refusal.
+func (a *Authorizer) Authorize(who audit.Who, op access.Operation, resource access.Resource, api string) bool {
+	decision := a.Decide(who, op, resource)
+	if !decision.Allowed {
+		a.denied(who, op, resource, api, decision.String)
+	}
+	return decision.Allowed
+}
+
+// AllowsSome is Policy.AllowsSome. It writes no audit line.
+func (a *Authorizer) AllowsSome(who audit.Who, op access.Operation, kind access.ResourceType) bool {
+	return a == nil || a.policy.AllowsSome(a.image(), who, op, kind)
+}
+
+// AdmitsNode tells whether a client may use the controller listener, by which it can change all metadata. That listener
+// is open before the node has its metadata, when no resource seems to have ACLs. So their absence admits nobody.
+func (a *Authorizer) AdmitsNode(who audit.Who) bool {
+	decision := a.Decide(who, access.ClusterAction, Cluster())
+	if decision.Allowed && decision.Reason != NoACL {
+		return true
+	}
+	decision.Allowed = false
+	a.denied(who, access.ClusterAction, Cluster(), "controller listener", func() string {
+		return decision.String() + "; if this is a node of the cluster, add its principal to super.users"
+	})
+	return false
+}
+
+func (a *Authorizer) denied(who audit.Who, op access.Operation, on access.Resource, api string, reason func() string) {
+	a.log.Denied(who, audit.Denial{
+		Operation: op.String(), ResourceType: on.Type.String(), ResourceName: on.Name, API: api, Reason: reason,
+	})
+}

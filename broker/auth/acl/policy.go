@@ -1,0 +1,123 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Policy is what decides beside the ACLs. The zero value allows everything.
+type Policy struct {
+	// Enabled makes ACLs count (authorizer.class.name, off).
+	Enabled bool
+	// SuperUsers are the principals that may do everything, whatever the ACLs say (super.users, none).
+	SuperUsers []string
+	// AllowWithoutACL opens a resource to everybody as long as no ACL covers it (allow.everyone.if.no.acl.found, false).
+	AllowWithoutACL bool
+}
+
+// ParseSuperUsers reads super.users. Semicolons separate them, since the subject of a certificate has commas.
+func ParseSuperUsers(text string) []string {
+	var users []string
+	for user := range strings.SplitSeq(text, ";") {
+		if user = strings.TrimSpace(user); user != "" {
+			users = append(users, user)
+		}
+	}
+	return users
+}
+
+// Decide tells whether a client may do something. Any DENY that matches wins, whatever its pattern.
+func (p *Policy) Decide(img *image.Image, who audit.Who, op access.Operation, resource access.Resource) Decision {
+	switch {
+	case !p.Enabled:
+		return Decision{Allowed: true, Reason: NoAuthorizer}
+	case slices.Contains(p.SuperUsers, who.Principal):
+		return Decision{Allowed: true, Reason: SuperUser}
+	}
+	var few [16]image.Rules // more patterns than these on one name cost an allocation
+	covering := img.RulesOn(few[:0], resource)
+	if len(covering) == 0 {
+		return Decision{Allowed: p.AllowWithoutACL, Reason: NoACL}
+	}
+	var decision Decision
+	for _, pattern := range covering {
+		for _, rules := range [...][]access.ACL{pattern.Of(who.Principal), pattern.Of(access.Everybody)} {
+			for i := range rules {
+				switch rule := &rules[i]; {
+				case !coversOperation(rule, op) || !coversAddress(rule, who.Address):
+				case rule.Permission != access.Allow:
+					return Decision{Reason: ByRule, Rule: rule}
+				case !decision.Allowed:
+					decision = Decision{Allowed: true, Reason: ByRule, Rule: rule}
+				}
+			}
+		}
+	}
+	return decision
+}
+
+// Explain is Decide for a client of the cluster, which has a list of the ACLs.
+func (p *Policy) Explain(rules []access.ACL, who audit.Who, op access.Operation, resource access.Resource) Decision {
+	img := image.Empty()
+	for _, rule := range rules {
+		img = img.WithACL(rule)
+	}
+	return p.Decide(img, who, op, resource)
+}
+
+// unnamed ends a name that no rule spells out, which so stands for all names behind a prefix.
+const unnamed = "\x00"
+
+// AllowsSome tells whether a client may do something with at least one resource of a type, be it there or not
+// (KIP-679).
+func (p *Policy) AllowsSome(img *image.Image, who audit.Who, op access.Operation, kind access.ResourceType) bool {
+	if decision := p.Decide(img, who, op, access.Resource{Type: kind, Name: unnamed}); decision.Allowed ||
+		decision.Reason == ByRule { // on all names
+		return decision.Allowed
+	}
+	for _, principal := range [...]string{who.Principal, access.Everybody} {
+		for rule := range img.ACLsOf(principal, kind) {
+			if rule.Permission != access.Allow || !coversOperation(&rule, op) {
+				continue
+			}
+			if rule.Pattern == access.Prefixed {
+				rule.Resource.Name += unnamed
+			}
+			if p.Decide(img, who, op, rule.Resource).Allowed {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// coversOperation lets an ALLOW imply the right to look. A DENY implies nothing.
+func coversOperation(rule *access.ACL, op access.Operation) bool {
+	switch rule.Operation {
+	case op, access.All:
+		return true
+	case access.Read, access.Write, access.Delete, access.Alter:
+		return op == access.Describe && rule.Permission == access.Allow
+	case access.AlterConfigs:
+		return op == access.DescribeConfigs && rule.Permission == access.Allow
+	}
+	return false
+}
+
+// coversAddress compares addresses, not their spelling. A client whose address is not known may be on any host that is
+// denied.
+func coversAddress(rule *access.ACL, client netip.Addr) bool {
+	switch {
+	case rule.Host == access.Wildcard:
+		return true
+	case !client.IsValid():
+		return rule.Permission != access.Allow
+	}
+	host, err := netip.ParseAddr(rule.Host)
+	return err == nil && host.Unmap().WithZone("") == client.Unmap().WithZone("")
+}

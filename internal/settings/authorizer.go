@@ -1,0 +1,33 @@
+package settings
+
+import (
+	"errors"
+)
+
+// StandardAuthorizer is the value of authorizer.class.name that turns ACLs on.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+func authorizerClass(value string) error {
+	if value != "" && value != StandardAuthorizer {
+		return errors.New("firn loads no Java classes: for ACLs use " + StandardAuthorizer)
+	}
+	return nil
+}
+
+// authorizerIndex has the settings of Kafka's authorizer, which are not among those of its broker. DescribeConfigs
+// shows them where they are set. It is made once and never changed.
+var authorizerIndex = newIndex(authorizerSettings())
+
+func authorizerSettings() (settings []Setting) {
+	for _, row := range []row{
+		{"allow.everyone.if.no.acl.found", Boolean, "false", ReadOnly, nil, Acts,
+			"Opens a resource to everybody as long as no ACL covers it."},
+		{"super.users", String, "", ReadOnly, nil, Acts,
+			"Principals that may do everything, with ; between them: User:admin;User:broker."},
+	} {
+		s := row.setting()
+		s.Synonyms, s.ReadOnly, s.Internal = []string{row.name}, true, true
+		settings = append(settings, s)
+	}
+	return settings
+}
