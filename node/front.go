@@ -56,6 +56,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		return handlers.Carry(ctx, request)
 	})
 	f.server = server.New(b.Logger, b.Registerer, deps.Network, b.Live().Server, handlers.Dispatch)
+	f.server.RequireLogins(b.Logins)
 	state := node.brokerState
 	if !isBroker(&b.Config) {
 		state = nil

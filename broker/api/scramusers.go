@@ -1,104 +1,175 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
-// How often a password may be hashed, as in Apache Kafka.
-const minIterations, maxIterations = 4096, 16384
-
-// describeUserSCRAMCredentials serves DescribeUserScramCredentials v0 (KIP-554): there are no users.
+// describeUserSCRAMCredentials serves DescribeUserScramCredentials v0 (KIP-554). No names mean all users.
 func (h *Handlers) describeUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 	if err != nil {
 		return malformed(err)
 	}
-	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	resp.ErrorMessage = new(string) // as Kafka says that nothing is wrong
-	named := map[string]int{}
+	var users []string
+	times := map[string]int{}
 	for _, user := range request.Users {
-		named[user.Name]++
-	}
-	for _, user := range request.Users {
-		times := named[user.Name]
-		if times == 0 {
-			continue // answered, for all its places
+		if times[user.Name]++; times[user.Name] == 1 {
+			users = append(users, user.Name)
 		}
-		named[user.Name] = 0
-		err := noSuchUser(user.Name)
-		if times > 1 {
-			err = fmt.Errorf("user %q stands more than once in the request: %w", user.Name, kafka.DuplicateResource)
-		}
-		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		result.User = user.Name
-		result.ErrorCode, result.ErrorMessage = fail(err)
-		resp.Results = append(resp.Results, result)
 	}
-	return now(req, resp)
+	return later(req, func(ctx context.Context) kmsg.Response {
+		_ = h.options.Metadata.CatchUp(ctx) // without a controller the answer is what this broker knows
+		img := h.options.Metadata.Image()
+		if len(users) == 0 {
+			users = allUsers(img)
+		}
+		resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
+		resp.ErrorMessage = new(string) // as Kafka says that nothing is wrong
+		for _, user := range users {
+			resp.Results = append(resp.Results, describeUser(img, user, times[user]))
+		}
+		return resp
+	})
 }
 
-func noSuchUser(name string) error {
-	return fmt.Errorf("there is no user %q, as this broker has none: %w", name, kafka.ResourceNotFound)
+func allUsers(img *image.Image) (users []string) {
+	seen := map[string]bool{}
+	for credential := range img.Credentials() {
+		if !seen[credential.User] {
+			seen[credential.User], users = true, append(users, credential.User)
+		}
+	}
+	return users
 }
 
-// alterUserSCRAMCredentials serves AlterUserScramCredentials v0. Nobody can log in, so no user can be made: who would
-// rely on a password must hear that there is none.
+func describeUser(img *image.Image, user string, timesNamed int) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+	result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: user, ErrorMessage: new(string)}
+	if timesNamed > 1 {
+		result.ErrorCode, result.ErrorMessage = fail(userTwice(user))
+		return result
+	}
+	for _, mechanism := range []access.Mechanism{access.ScramSHA256, access.ScramSHA512} {
+		if credential, found := img.Credential(user, mechanism); found {
+			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
+			info.Mechanism, info.Iterations = int8(mechanism), credential.Iterations
+			result.CredentialInfos = append(result.CredentialInfos, info)
+		}
+	}
+	if len(result.CredentialInfos) == 0 {
+		result.ErrorCode, result.ErrorMessage = fail(fmt.Errorf("there is no user %q: %w", user, kafka.ResourceNotFound))
+	}
+	return result
+}
+
+func userTwice(user string) error {
+	return fmt.Errorf("user %q stands more than once in the request: %w", user, kafka.DuplicateResource)
+}
+
+// userChange is what a request wants for one user.
+type userChange struct {
+	credential access.Credential // of a deletion only its id
+	deletion   bool
+	err        error
+}
+
+// alterUserSCRAMCredentials serves AlterUserScramCredentials v0. The request is not forwarded to the controller: its
+// salted passwords are as good as passwords, and only the keys that are made of them leave this broker.
 func (h *Handlers) alterUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterUserSCRAMCredentialsRequest())
 	if err != nil {
 		return malformed(err)
 	}
-	var users []string
-	errs := map[string]error{}
-	refuse := func(user string, err error) {
-		if slices.Contains(users, user) {
-			err = fmt.Errorf("user %q stands more than once in the request: %w", user, kafka.DuplicateResource)
-		} else {
-			users = append(users, user)
+	changes, who := userChanges(request), whoOf(req.Conn)
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+		defer cancel()
+		err := h.commitUsers(ctx, who, changes)
+		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+		for _, change := range changes {
+			if change.err == nil {
+				change.err = err
+			}
+			result := kmsg.AlterUserSCRAMCredentialsResponseResult{User: change.credential.User}
+			result.ErrorCode, result.ErrorMessage = fail(change.err)
+			resp.Results = append(resp.Results, result)
 		}
-		errs[user] = err
-	}
-	for _, one := range request.Deletions {
-		err := checkCredential(one.Name, one.Mechanism)
-		if err == nil {
-			err = noSuchUser(one.Name)
-		}
-		refuse(one.Name, err)
-	}
-	for _, one := range request.Upsertions {
-		err := checkCredential(one.Name, one.Mechanism)
-		if err == nil && (one.Iterations < minIterations || one.Iterations > maxIterations) {
-			err = fmt.Errorf("%d iterations for user %q: between %d and %d are allowed: %w", one.Iterations, one.Name,
-				minIterations, maxIterations, kafka.UnacceptableCredential)
-		}
-		if err == nil {
-			err = fmt.Errorf("user %q cannot be made: this broker has no users: %w", one.Name, kafka.UnsupportedVersion)
-		}
-		refuse(one.Name, err)
-	}
-	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
-	for _, user := range users {
-		result := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-		result.User = user
-		result.ErrorCode, result.ErrorMessage = fail(errs[user])
-		resp.Results = append(resp.Results, result)
-	}
-	return now(req, resp)
+		return resp
+	})
 }
 
-func checkCredential(user string, mechanism int8) error {
-	switch {
-	case user == "":
-		return fmt.Errorf("the user has no name: %w", kafka.UnacceptableCredential)
-	case mechanism != 1 && mechanism != 2: // SCRAM-SHA-256, SCRAM-SHA-512
-		return fmt.Errorf("mechanism %d is not known: %w", mechanism, kafka.UnsupportedSASLMechanism)
+// userChanges has one change for each user of a request, and nothing that aliases it.
+func userChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) (changes []userChange) {
+	places := map[string]int{}
+	add := func(change userChange) {
+		user := change.credential.User
+		if place, twice := places[user]; twice {
+			changes[place].err = userTwice(user)
+		} else {
+			places[user], changes = len(changes), append(changes, change)
+		}
 	}
-	return nil
+	for _, one := range request.Deletions {
+		credential := access.Credential{User: one.Name, Mechanism: access.Mechanism(one.Mechanism)}
+		change := userChange{credential: credential, deletion: true}
+		if one.Name == "" || credential.Mechanism != access.ScramSHA256 && credential.Mechanism != access.ScramSHA512 {
+			change.err = credential.Validate() // which names these two first
+		}
+		add(change)
+	}
+	for _, one := range request.Upsertions {
+		credential := login.WithKeys(access.Credential{
+			User: one.Name, Mechanism: access.Mechanism(one.Mechanism), Iterations: one.Iterations, Salt: bytes.Clone(one.Salt),
+		}, one.SaltedPassword)
+		err := credential.Validate()
+		if err == nil && len(one.SaltedPassword) == 0 { // anybody could log in with it
+			err = fmt.Errorf("the salted password is empty: %w", kafka.UnacceptableCredential)
+		}
+		add(userChange{credential: credential, err: err})
+	}
+	return changes
+}
+
+// commitUsers carries out the changes that have no error, all or none. It gives one to deletions of what is not there.
+func (h *Handlers) commitUsers(ctx context.Context, who audit.Who, changes []userChange) error {
+	// An empty command brings the image up to date: "no such user" must not be said of one who can log in.
+	var cmd command.AlterCredentials
+	if _, err := h.options.Metadata.Propose(ctx, cmd); err != nil {
+		return err
+	}
+	img := h.options.Metadata.Image()
+	for i, change := range changes {
+		id := change.credential.ID()
+		switch _, found := img.Credential(id.User, id.Mechanism); {
+		case change.err != nil:
+		case !change.deletion:
+			cmd.Set = append(cmd.Set, change.credential)
+		case found:
+			cmd.Remove = append(cmd.Remove, id)
+		default:
+			changes[i].err = fmt.Errorf("user %q has no password for %s: %w", id.User, id.Mechanism, kafka.ResourceNotFound)
+		}
+	}
+	if len(cmd.Set)+len(cmd.Remove) == 0 {
+		return nil
+	}
+	_, err := h.options.Metadata.Propose(ctx, cmd)
+	for _, id := range cmd.Remove {
+		h.auditChange(who, err, "user deleted", "user", id.User, "mechanism", id.Mechanism.String())
+	}
+	for _, one := range cmd.Set {
+		h.auditChange(who, err, "user set", "user", one.User, "mechanism", one.Mechanism.String())
+	}
+	return err
 }

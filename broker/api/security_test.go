@@ -50,8 +50,7 @@ func TestF13QuotasAreCheckedAndRefused(t *testing.T) {
 	}
 }
 
-// TestF13UsersAreCheckedAndRefused likewise: one answer for each user.
-func TestF13UsersAreCheckedAndRefused(t *testing.T) {
+func TestSE05UsersAreCheckedOneByOne(t *testing.T) {
 	n := newTestNode(t, nil)
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	deletion := func(name string, mechanism int8) {
@@ -61,22 +60,22 @@ func TestF13UsersAreCheckedAndRefused(t *testing.T) {
 	deletion("", 1)
 	deletion("odd", 9)
 	deletion("twice", 1)
-	for name, iterations := range map[string]int32{"new": 4096, "weak": 4095, "slow": 16385, "twice": 4096} {
+	for name, iterations := range map[string]int32{"new": 16384, "weak": 4095, "slow": 16385, "least": 1, "most": 1<<31 - 1, "twice": 4096} {
 		req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 			Name: name, Mechanism: 2, Iterations: iterations, Salt: []byte("salt"), SaltedPassword: []byte("hash"),
 		})
 	}
 	want := map[string]kafka.Errno{
 		"gone": kafka.ResourceNotFound, "": kafka.UnacceptableCredential, "odd": kafka.UnsupportedSASLMechanism,
-		"twice": kafka.DuplicateResource, "new": kafka.UnsupportedVersion, "weak": kafka.UnacceptableCredential,
-		"slow": kafka.UnacceptableCredential,
+		"twice": kafka.DuplicateResource, "new": kafka.None, "weak": kafka.UnacceptableCredential,
+		"slow": kafka.UnacceptableCredential, "least": kafka.UnacceptableCredential, "most": kafka.UnacceptableCredential,
 	}
 	got := ask[*kmsg.AlterUserSCRAMCredentialsResponse](n, req, 0).Results
 	if len(got) != len(want) {
 		t.Errorf("%d answers for %d users", len(got), len(want))
 	}
 	for _, result := range got {
-		if kafka.Errno(result.ErrorCode) != want[result.User] || deref(result.ErrorMessage) == "" {
+		if kafka.Errno(result.ErrorCode) != want[result.User] || (deref(result.ErrorMessage) == "") != (result.User == "new") {
 			t.Errorf("user %q: %v, want %v", result.User, kafka.Errno(result.ErrorCode), want[result.User])
 		}
 	}

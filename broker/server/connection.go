@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
 )
 
@@ -29,6 +30,7 @@ type connection struct {
 	cancel  context.CancelFunc
 	frames  frameReader
 	sender  sender
+	session *login.Session // nil without SASL
 
 	metrics  *listenerMetrics
 	requests int64  // that were handled
@@ -81,6 +83,7 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 	c.frames = frameReader{connection: c, lastRead: time.Now()}
 	c.sender.init(conn, s.pool, c.metrics, s.answers.contended)
 	c.tune()
+	c.beginSession()
 	return c
 }
 
@@ -218,6 +221,9 @@ func (c *connection) readRequests() error {
 		if err := c.handle(frame); err != nil {
 			return err
 		}
+		if err := c.serveBare(); err != nil {
+			return err
+		}
 		if c.requests++; c.requests <= greetings && c.mayRest() {
 			return errSilent
 		}
@@ -307,6 +313,9 @@ func (c *connection) run(req *wire.Request) (reply wire.Reply, err error) {
 			err = c.panicked(recovered, "api_key", req.Key, "api_version", req.Version)
 		}
 	}()
+	if c.session != nil && login.Handles(req.Key) {
+		return c.session.Handle(req), nil
+	}
 	return c.server.dispatch(c.info.Context, req), nil
 }
 
@@ -436,7 +445,7 @@ func (c *connection) logEnd(err error) {
 	case errors.As(err, &size):
 		m.frameSize.Inc()
 		c.server.warn("connection closed", attributes...)
-	case errors.Is(err, errFrameTimeout), errors.Is(err, errIdle), errors.Is(err, errNotTaken):
+	case errors.Is(err, errFrameTimeout), errors.Is(err, errIdle), errors.Is(err, errNotTaken), err == errLoginTimeout:
 		m.timeout.Inc()
 		c.server.logger.Debug("connection closed", attributes...)
 	default: // the client's end, a stop, or a panic that has been logged

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
 )
 
@@ -91,6 +92,9 @@ func (r *frameReader) next() (frame, error) {
 		}
 	}
 	if err := wire.CheckPrefix(r.prefix[lengthPrefixSize:], r.frameSize); err != nil {
+		return frame{}, err
+	}
+	if err := r.admit(); err != nil {
 		return frame{}, err
 	}
 	return r.body(int(r.frameSize))
@@ -274,6 +278,9 @@ func (r *frameReader) arm() error {
 // due is when waiting for the client must end if nothing comes, and why.
 func (r *frameReader) due(now time.Time) (time.Time, error) {
 	config := r.connection.server.config
+	if r.connection.awaitsLogin() {
+		return r.connection.sender.opened.Add(login.Timeout), errLoginTimeout
+	}
 	if r.frameBegan.IsZero() {
 		active := r.active(now)
 		idle := active.Add(config.IdleTimeout)

@@ -89,7 +89,7 @@ func (r *resting) end() {
 
 // mayRest tells, between two requests, whether nothing is under way on a connection that can rest.
 func (c *connection) mayRest() bool {
-	return c.sender.raw != nil && c.frames.carried == 0 && len(c.unsent) == 0 && c.owed.Load() == 0
+	return c.sender.raw != nil && c.frames.carried == 0 && len(c.unsent) == 0 && c.owed.Load() == 0 && !c.awaitsLogin()
 }
 
 // shed gives back what only a busy connection needs.

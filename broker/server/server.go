@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -34,6 +35,7 @@ type Server struct {
 	network  Network
 	config   Config
 	dispatch Dispatch
+	logins   *login.Service // may be nil
 	metrics  *metrics
 	pool     *wire.Pool
 	slots    *connectionSlots
@@ -235,6 +237,7 @@ func (s *Server) serve(c *connection) {
 		}
 	}
 	defer s.serving.Done()
+	c.endSession()
 	s.slots.giveBack(c.address) // before the metric says so
 	c.metrics.open.Dec()
 	c.metrics.closed.Inc()

@@ -20,6 +20,8 @@ func ownRows() []row {
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, minio:// likewise, or " +
 				"file:///DIRECTORY. All nodes of a cluster need the same store."},
+		{"firn.bootstrap.user.file", String, "", ReadOnly, nil, Acts,
+			"A file with a line NAME:PASSWORD for each SCRAM user that the cluster gets if it has none when the node starts."},
 		{"firn.remote.storage.default", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether a new topic that does not say otherwise, and whose settings allow it, gets remote.storage.enable=true; " +
 				"true where firn.object.store is set. Internal topics never do."},

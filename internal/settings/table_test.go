@@ -144,7 +144,7 @@ func TestTheEnvironmentKnowsOneSettingPerName(t *testing.T) {
 func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 	other := []string{
 		"delegation.token.secret.key", "principal.builder.class", "security.inter.broker.protocol",
-		"security.providers",
+		"security.providers", "sasl.client.callback.handler.class", "sasl.login.class",
 	}
 	renewals := []string{
 		"sasl.kerberos.min.time.before.relogin", "sasl.kerberos.ticket.renew.jitter",
@@ -158,7 +158,7 @@ func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 			}
 			continue
 		}
-		security := strings.HasPrefix(setting.Name, "ssl.") || strings.HasPrefix(setting.Name, "sasl.") ||
+		security := strings.HasPrefix(setting.Name, "ssl.") || strings.HasPrefix(setting.Name, "sasl.kerberos.") ||
 			slices.Contains(other, setting.Name)
 		if security != (setting.Effect == Refused) {
 			t.Errorf("%s: effect %s", setting.Name, setting.Effect)
@@ -186,7 +186,7 @@ func TestLookupBroker(t *testing.T) {
 		{"rlmm.config.x", true, NoEffect, "metadata of the cluster"},
 		{"listener.name.external.max.connections", true, NoEffect, ""},
 		{"listener.name.external.ssl.keystore.location", true, Refused, "open the broker"},
-		{"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config", true, Refused, "open the broker"},
+		{"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config", true, Acts, "users of PLAIN"},
 		{"broker.id", true, Acts, "node.id"},
 		{"num.network.thread", false, 0, ""},
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -52,9 +53,10 @@ type Options struct {
 // Metadata are the databases of a node, open and up to date.
 type Metadata struct {
 	Options
-	Meta  *metastore.Store
-	State *state.DB
-	Audit *audit.Log
+	Meta   *metastore.Store
+	State  *state.DB
+	Audit  *audit.Log
+	Logins *login.Service
 	// Authorizer is nil without authorizer.class.name. It has no ACLs until the metadata is up to date.
 	Authorizer *acl.Authorizer
 
@@ -84,6 +86,10 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	m.Audit = audit.New(options.Logger)
 	parts.Run("audit", m.Audit.Run)
 	m.Authorizer = acl.NewAuthorizer(cfg.Authorization, m.currentImage, m.Audit)
+	first, err := m.openLogins(parts)
+	if err != nil {
+		return nil, err
+	}
 	raft, err := m.openState(parts)
 	if err != nil {
 		return nil, err
@@ -104,12 +110,16 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	}
 	parts.OnClose("the metadata store", m.Meta.Close)
 	m.Meta.Watch(m.deleted.apply)
+	m.Meta.Watch(m.Logins.Apply)
 	parts.Run("metadata", m.Meta.Run)
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
 	m.current.Store(true)
 	if err := m.claim(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.addFirstUsers(ctx, first); err != nil {
 		return nil, err
 	}
 	m.Follow(m.Meta.Image()) // the notes are reported when the parts follow the metadata

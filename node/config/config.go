@@ -42,6 +42,8 @@ type Config struct {
 
 	// Listeners are where clients connect (listeners, PLAINTEXT on 127.0.0.1:9092).
 	Listeners []Listener
+	// SASL says who may log in at them, and as whom this node does at others (sasl.*).
+	SASL SASL
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
 	// HTTPHosts are more hosts under whose names HTTP clients may ask the node, and whose pages may use the listener
@@ -259,6 +261,7 @@ func Load(sources Sources) (Config, error) {
 	settings.fitMemory(sources.MemoryBytes)
 	r := &reader{settings: settings, read: map[string]bool{}}
 	cfg := r.config()
+	r.addScram(&cfg, sources.AddScram)
 	if err := errors.Join(r.errs...); err != nil {
 		return Config{}, err
 	}
@@ -318,7 +321,7 @@ func (c Config) Validate() error {
 	if c.Settings != nil {
 		errs = append(errs, settings.CheckBrokerGroups(c.Settings.Lookup))
 	}
-	return errors.Join(append(errs, c.Server.Validate())...)
+	return errors.Join(append(errs, c.Server.Validate(), c.validateSASL())...)
 }
 
 // splits tells whether an address is HOST:PORT with a port that exists.

@@ -73,6 +73,7 @@ func (r *reader) listeners(cfg *Config) {
 	}
 	r.controllerListener(cfg, ofControllers, endpoints, protocols, advertised)
 	r.clientMistakes(cfg, clients)
+	r.sasl(cfg)
 	r.noteListeners(cfg, clients, controllers)
 	names := slices.Clone(ofControllers)
 	for _, client := range clients {
@@ -85,9 +86,6 @@ func (r *reader) listeners(cfg *Config) {
 func unsupported(l Listener) error {
 	switch {
 	case l.TLS:
-		return fmt.Errorf("%s is a %s listener: %s", l.Name, l.Protocol(), noSecurity)
-
-	case l.SASL:
 		return fmt.Errorf("%s is a %s listener: %s", l.Name, l.Protocol(), noSecurity)
 	}
 	return nil
@@ -108,7 +106,7 @@ func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint) {
 		}
 	}
 	for _, e := range opened {
-		if !loopback(e.host) {
+		if _, asks := cfg.SASL.Listeners[e.name]; !asks && !loopback(e.host) {
 			r.settings.warn("listener %s is open to other machines, and there is no authentication: anybody who reaches "+
 				"it may read, write and delete everything", e)
 		}

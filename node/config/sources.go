@@ -26,6 +26,8 @@ type Sources struct {
 	// MemoryBytes is what the process should take of memory, 0 for no limit. Defaults that would be too much for it are
 	// lowered.
 	MemoryBytes int64
+	// AddScram is what --add-scram said: users for a cluster that has none, as kafka-storage.sh takes them.
+	AddScram []string
 }
 
 // ReadFile reads the properties file.

@@ -42,6 +42,8 @@ func serverRows(c *Config) []row {
 			settings.ParseConnectionOverrides)},
 		{"max.connection.creation.rate", into(&c.Server.MaxConnectionCreationRate, integer)},
 		{"connections.max.idle.ms", into(&c.Server.IdleTimeout, orNever)},
+		{"connection.failed.authentication.delay.ms", into(&c.SASL.FailureDelay, milliseconds)},
+		{"firn.bootstrap.user.file", into(&c.SASL.FirstUsersFile, text)},
 		{"queued.max.request.bytes", into(&c.Server.MaxInFlightBytes, orUnbounded)},
 		{"firn.socket.max.requests.in.flight", into(&c.Server.MaxInFlightReplies, integer)},
 		{"firn.socket.max.answer.bytes", into(&c.Server.MaxInFlightBytesPerConnection, settings.ParseLong)},

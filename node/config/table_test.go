@@ -67,6 +67,7 @@ func changed() map[string]string {
 		"transaction.partition.verification.enable":                  "false",
 		"transaction.remove.expired.transaction.cleanup.interval.ms": "5", "transaction.state.log.min.isr": "5",
 		"transaction.state.log.num.partitions": "5", "transaction.state.log.replication.factor": "5",
+		"connection.failed.authentication.delay.ms": "5", "firn.bootstrap.user.file": "users",
 		"transaction.state.log.segment.bytes": "5", "transactional.id.expiration.ms": "5",
 		"unclean.leader.election.enable": "true", "controlled.shutdown.enable": "false",
 		"replica.selector.class": rackSelector, "authorizer.class.name": settings.StandardAuthorizer,

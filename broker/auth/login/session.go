@@ -69,8 +69,8 @@ func (s *Session) revoke() {
 // LoggedIn tells whether the connection has ever logged in.
 func (s *Session) LoggedIn() bool { return s.who != nil }
 
-// Bare tells whether the next frame is a message of the mechanism without a header, for HandleBare. To Admit it is a
-// SaslAuthenticate.
+// Bare tells whether the next frame is a message of the mechanism without a header, which Admit and Handle take as a
+// SaslAuthenticate and its body.
 func (s *Session) Bare() bool { return s.bare }
 
 // Handles tells whether requests of an API are for Session.Handle.
@@ -106,6 +106,9 @@ func (s *Session) expects(key int16) bool {
 
 // Handle serves SaslHandshake v0–v1 and SaslAuthenticate v0–v2, once they are admitted.
 func (s *Session) Handle(req *wire.Request) wire.Reply {
+	if s.bare {
+		return s.handleBare(req.Body)
+	}
 	request := kmsg.RequestForKey(req.Key)
 	if err := wire.BoundedDecode(req, request); err != nil {
 		return wire.Reply{Close: err}
@@ -162,8 +165,8 @@ func (s *Session) authenticate(request *kmsg.SASLAuthenticateRequest) (kmsg.Resp
 	return response, reply
 }
 
-// HandleBare serves a message that has come without a header. There is no way to tell of a failure but to close.
-func (s *Session) HandleBare(message []byte) wire.Reply {
+// handleBare serves a message that has come without a header. There is no way to tell of a failure but to close.
+func (s *Session) handleBare(message []byte) wire.Reply {
 	answer, reply := s.step(message)
 	reply.Response = wire.NewResponse()
 	if reply.Close == nil {

@@ -15,9 +15,10 @@ import (
 
 // nodeFlags are where the settings of a node come from, the same for every command that reads them.
 type nodeFlags struct {
-	file    string
-	set     []string
-	dataDir string
+	file     string
+	set      []string
+	dataDir  string
+	addScram []string // of firn serve
 }
 
 func addNodeFlags(cmd *cobra.Command) *nodeFlags {
@@ -32,7 +33,7 @@ func addNodeFlags(cmd *cobra.Command) *nodeFlags {
 // load reads the file, the environment and the flags.
 func (f *nodeFlags) load() (firn.Config, error) {
 	sources := firn.Sources{
-		Environ: os.Environ(), Set: f.set, DataDir: f.dataDir, MemoryBytes: findMemory().bytes(),
+		Environ: os.Environ(), Set: f.set, DataDir: f.dataDir, MemoryBytes: findMemory().bytes(), AddScram: f.addScram,
 	}
 	if f.file != "" {
 		if err := sources.ReadFile(f.file); err != nil {

@@ -32,6 +32,8 @@ func ServeCommand() *cobra.Command {
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	flags := addNodeFlags(cmd)
+	cmd.Flags().StringArrayVar(&flags.addScram, "add-scram", nil,
+		"a first `USER`, SCRAM-SHA-512=[name=NAME,password=PASSWORD]; may be repeated")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText, "format of the log: text or json")
 	level := slog.LevelInfo
 	cmd.Flags().TextVar(&level, "log-level", level, "lowest level that is logged: debug, info, warn or error")

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/broker/wire"
+)
+
+var errLoginTimeout = errors.New("the client did not log in in time")
+
+// RequireLogins has clients log in at the listeners that logins knows. Until one has, only its ApiVersions are
+// dispatched. It is called before Run.
+func (s *Server) RequireLogins(logins *login.Service) { s.logins = logins }
+
+// beginSession gives a connection a session if its listener has SASL.
+func (c *connection) beginSession() {
+	if listener := c.server.logins.Listener(c.info.Listener); listener != nil {
+		c.session = listener.NewSession(c.info, c.cancel)
+	}
+}
+
+func (c *connection) endSession() {
+	if c.session != nil {
+		c.session.Close()
+	}
+}
+
+// awaitsLogin tells whether the client has yet to log in. Until then the connection does not rest.
+func (c *connection) awaitsLogin() bool { return c.session != nil && !c.session.LoggedIn() }
+
+// admit asks the session about the frame whose prefix has been read.
+func (r *frameReader) admit() error {
+	if r.connection.session == nil {
+		return nil
+	}
+	return r.connection.session.Admit(int16(binary.BigEndian.Uint16(r.prefix[lengthPrefixSize:])), r.frameSize, r.lastRead)
+}
+
+// serveBare serves the messages that follow a SaslHandshake of version 0, as long as the login lasts.
+func (c *connection) serveBare() error {
+	for c.session != nil && c.session.Bare() {
+		message, err := c.frames.nextBare()
+		if err != nil {
+			return err
+		}
+		c.metrics.received.Add(float64(message.size + lengthPrefixSize))
+		now := c.clock()
+		pending := pendingReply{
+			api:   c.server.metrics.byAPI[wire.KeySASLAuthenticate],
+			times: times{received: now, started: now, handled: now, ready: now},
+		}
+		pending.Reply, err = c.run(&wire.Request{Key: wire.KeySASLAuthenticate, Body: message.Bytes(), Conn: c.info})
+		c.frames.release(message)
+		if err == nil {
+			err = c.answer(pending)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBare reads a frame that has no header, and may be shorter than what is read along with its length.
+func (r *frameReader) nextBare() (frame, error) {
+	filled, err := r.begin()
+	if err != nil {
+		return frame{}, err
+	}
+	r.frameSize = int32(binary.BigEndian.Uint32(r.prefix[:]))
+	if err := r.connection.session.Admit(wire.KeySASLAuthenticate, r.frameSize, r.lastRead); err != nil {
+		return frame{}, err
+	}
+	size := int(r.frameSize)
+	end := lengthPrefixSize + min(size, wire.PrefixSize)
+	more, err := r.fill(r.prefix[filled:], end-filled)
+	if err != nil {
+		return frame{}, err
+	}
+	if size >= wire.PrefixSize {
+		return r.body(size)
+	}
+	short := frame{Buffer: r.buffer(size, size), size: size}
+	copy(short.Bytes(), r.prefix[lengthPrefixSize:])
+	r.carried = copy(r.prefix[:], r.prefix[end:filled+more])
+	return short, nil
+}

@@ -1,0 +1,107 @@
+package base
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/textfile"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/node/lifecycle"
+)
+
+// firstUsers are those that a cluster gets while it has none.
+type firstUsers struct {
+	credentials []access.Credential
+	// missing says that firn.bootstrap.user.file is not there. It may be taken away once it has served.
+	missing error
+}
+
+// openLogins comes before the metadata, which other nodes may have to log in for. A restore lets nobody in, and its
+// users are those of the checkpoint.
+func (m *Metadata) openLogins(parts *lifecycle.Parts) (first firstUsers, err error) {
+	options := login.Options{Logger: m.Logger, Registerer: m.Registerer, Audit: m.Audit, Network: m.Network}
+	if !m.Restoring {
+		if first, err = m.readFirstUsers(); err != nil {
+			return first, err
+		}
+		options.Listeners, options.FirstUsers = m.Config.SASL.Listeners, first.credentials
+	}
+	if m.Logins, err = login.New(options); err == nil && len(options.Listeners) > 0 {
+		parts.Run("logins", m.Logins.Run)
+	}
+	return first, err
+}
+
+func (m *Metadata) readFirstUsers() (first firstUsers, err error) {
+	stored, err := login.ReadFirstUsers(m.FS, m.Config.DataDir)
+	if err != nil {
+		return first, err
+	}
+	listed, err := readUserList(m.FS, m.Config.SASL.FirstUsersFile)
+	if err != nil {
+		first.missing = fmt.Errorf("firn.bootstrap.user.file: %w", err)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return first, first.missing
+		}
+	}
+	first.credentials = login.Merge(stored, listed, m.Config.SASL.FirstUsers)
+	return first, nil
+}
+
+func readUserList(fsys vfs.FS, name string) ([]access.Credential, error) {
+	if name == "" {
+		return nil, nil
+	}
+	data, err := vfs.ReadFile(fsys, name)
+	if err == nil {
+		data, err = io.ReadAll(textfile.NewReader(bytes.NewReader(data)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return login.ParseUserList(string(data))
+}
+
+// addFirstUsers gives a cluster without users its first ones. Of several nodes that try, one does.
+func (m *Metadata) addFirstUsers(ctx context.Context, first firstUsers) error {
+	empty := m.Meta.Image().CredentialCount() == 0
+	switch {
+	case !empty:
+	case first.missing != nil:
+		return first.missing
+	case len(first.credentials) == 0:
+		m.warnOfNoUsers()
+	default:
+		if _, err := m.Meta.Propose(ctx, command.AlterCredentials{First: true, Set: first.credentials}); err != nil {
+			return fmt.Errorf("add the first users: %w", err)
+		}
+	}
+	for _, credential := range first.credentials {
+		stored, known := m.Meta.Image().Credential(credential.User, credential.Mechanism)
+		if !known {
+			m.Logger.Warn("a first user is not added, since the cluster has users: use `firn user add` on the running cluster",
+				"user", credential.User, "mechanism", credential.Mechanism.String())
+		} else if empty && bytes.Equal(stored.Salt, credential.Salt) {
+			m.Logger.Info("first user added", "user", credential.User, "mechanism", credential.Mechanism.String())
+		}
+	}
+	return nil
+}
+
+func (m *Metadata) warnOfNoUsers() {
+	for name, listener := range m.Config.SASL.Listeners {
+		if !m.Restoring && !listener.OfControllers && listener.Tokens == nil &&
+			!slices.Contains(listener.Mechanisms, login.Plain) {
+			m.Logger.Warn("nobody can log in, since the cluster has no users: set firn.bootstrap.user.file, or run "+
+				"`firn user add NAME --data-dir DIR`, and start again", "listener", name)
+		}
+	}
+}

@@ -1,0 +1,263 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/jaas"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+const (
+	mechanismsSetting = "sasl.enabled.mechanisms"
+	jaasSetting       = "sasl.jaas.config"
+)
+
+// SASL says who may log in, and as whom this node does.
+type SASL struct {
+	// Listeners has an entry for each listener with SASL, by its name (sasl.*, connections.max.reauth.ms).
+	Listeners map[string]login.Config
+	// ToBrokers and ToControllers are how this node logs in at others (sasl.mechanism.inter.broker.protocol,
+	// sasl.mechanism.controller.protocol, sasl.jaas.config); nil where it does not.
+	ToBrokers, ToControllers *login.Client
+	// FailureDelay is how long a refusal is held back (connection.failed.authentication.delay.ms, 100 ms).
+	FailureDelay time.Duration
+	// FirstUsers (--add-scram) and those in FirstUsersFile (firn.bootstrap.user.file) are given to a cluster without users.
+	FirstUsers     []access.Credential
+	FirstUsersFile string
+}
+
+// sasl reads the logins of all listeners, which are known by then.
+func (r *reader) sasl(cfg *Config) {
+	given := r.saslSettings()
+	// What only a cluster needs does not keep a node from running by itself.
+	ofCluster := r.mistake
+	if len(given) > 0 && !cfg.Alone() {
+		ofCluster = r.failAt
+	}
+	s := &cfg.SASL
+	s.Listeners = map[string]login.Config{}
+	for _, listener := range cfg.Listeners {
+		if !listener.SASL {
+			continue
+		}
+		config := saslReader{r, listener.Name, r.failAt}.logins(s.FailureDelay)
+		if listener.Name == cfg.Quorum.BrokerListener {
+			s.ToBrokers = saslReader{r, listener.Name, ofCluster}.client("sasl.mechanism.inter.broker.protocol", &config)
+		}
+		r.warnOfClearText(listener, config)
+		s.Listeners[listener.Name] = config
+	}
+	var ofControllers *login.Config
+	if own := cfg.Quorum.Listener; own != nil && own.SASL {
+		ofControllers = new(saslReader{r, own.Name, ofCluster}.controllerLogins(s.FailureDelay))
+		r.warnOfClearText(*own, *ofControllers)
+	}
+	if to := cfg.Quorum.ToControllers; to.SASL {
+		s.ToControllers = saslReader{r, to.Name, ofCluster}.client("sasl.mechanism.controller.protocol", ofControllers)
+	}
+	if ofControllers != nil {
+		s.Listeners[cfg.Quorum.Listener.Name] = *ofControllers
+	}
+	if len(given) > 0 && len(s.Listeners) == 0 && !cfg.Quorum.ToControllers.SASL {
+		r.settings.warn("%s is set, but no listener asks for a login: give one the protocol SASL_SSL or SASL_PLAINTEXT",
+			given[0])
+	}
+}
+
+// saslSettings lists the settings of SASL that act and differ from their defaults. It refuses Java classes whose work
+// firn does not do: they might have turned somebody away.
+func (r *reader) saslSettings() (given []string) {
+	const kafka = "org.apache.kafka.common.security."
+	known := []string{
+		kafka + "oauthbearer.OAuthBearerValidatorCallbackHandler", kafka + "oauthbearer.BrokerJwtValidator",
+		kafka + "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+		kafka + "plain.internals.PlainServerCallbackHandler",
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.settings.values)) {
+		setting, _ := settings.LookupBroker(name)
+		value := r.settings.values[name].text
+		if setting.Effect != settings.Acts || !strings.Contains(name, "sasl.") || value == "" || value == setting.Default {
+			continue
+		}
+		given = append(given, name)
+		if setting.Type == settings.Class && !slices.Contains(known, value) {
+			r.failAt(name, errors.New("firn loads no Java classes and does the work of Kafka's own only: take the setting "+
+				"out to have passwords checked against sasl.jaas.config, tokens against sasl.oauthbearer.jwks.endpoint.url"))
+		}
+	}
+	return given
+}
+
+func (r *reader) warnOfClearText(listener Listener, config login.Config) {
+	for _, mechanism := range []string{login.Plain, login.OAuthBearer} {
+		if !listener.TLS && !loopback(hostOf(listener.Address)) && slices.Contains(config.Mechanisms, mechanism) {
+			r.settings.warn("listener %s offers %s without TLS: who sees the network can log in as its users; use SASL_SSL",
+				listener.Name, mechanism)
+		}
+	}
+}
+
+// addScram reads the arguments of --add-scram.
+func (r *reader) addScram(cfg *Config, arguments []string) {
+	for i, argument := range arguments {
+		credential, err := login.ParseAddScram(argument)
+		if err != nil {
+			r.fail(fmt.Errorf("--add-scram number %d: %w", i+1, err))
+		}
+		cfg.SASL.FirstUsers = append(cfg.SASL.FirstUsers, credential)
+	}
+}
+
+// validateSASL keeps a listener that a program has given SASL from being open to all.
+func (c Config) validateSASL() error {
+	for _, listener := range c.Listeners {
+		if _, configured := c.SASL.Listeners[listener.Name]; listener.SASL && !configured {
+			return fmt.Errorf("listener %s has SASL and no mechanisms: give it its protocol by the settings", listener.Name)
+		}
+	}
+	return nil
+}
+
+// saslReader reads the settings of one listener.
+type saslReader struct {
+	reader   *reader
+	listener string
+	failAt   func(name string, err error)
+}
+
+func (r saslReader) text(mechanism, key string) string {
+	value, _ := r.reader.settings.OfListener(r.listener, mechanism, key)
+	return value
+}
+
+func (r saslReader) refuse(mechanism, key, format string, args ...any) {
+	r.failAt(r.reader.settings.NameAt(r.listener, mechanism, key), fmt.Errorf(format, args...))
+}
+
+func (r saslReader) fill(mechanism string, rows ...row) {
+	for _, row := range rows {
+		if err := row.set(r.text(mechanism, row.name)); err != nil {
+			r.refuse(mechanism, row.name, "%w", err)
+		}
+	}
+}
+
+func (r saslReader) mechanisms() []string {
+	return settings.ParseList(strings.ToUpper(r.text("", mechanismsSetting)))
+}
+
+func (r saslReader) logins(failureDelay time.Duration) login.Config {
+	return r.loginsBy(r.mechanisms(), failureDelay)
+}
+
+// controllerLogins leaves out what is meant for clients where all listeners share one list of mechanisms.
+func (r saslReader) controllerLogins(failureDelay time.Duration) login.Config {
+	used := strings.ToUpper(r.text("", "sasl.mechanism.controller.protocol"))
+	config := r.loginsBy(slices.DeleteFunc(r.mechanisms(), func(mechanism string) bool {
+		return mechanism == login.OAuthBearer ||
+			mechanism == login.Plain && used != login.Plain && r.text(mechanism, jaasSetting) == ""
+	}), failureDelay)
+	config.OfControllers = true
+	return config
+}
+
+func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) login.Config {
+	config := login.Config{FailureDelay: failureDelay, MaxSession: map[string]time.Duration{}}
+	r.fill("", row{"sasl.server.max.receive.size", into(&config.MaxFrameBytes, integer)})
+	if config.MaxFrameBytes < leastRequestBytes {
+		r.refuse("", "sasl.server.max.receive.size", "no client could log in: must be at least %d", leastRequestBytes)
+	}
+	known := []string{login.ScramSHA512, login.ScramSHA256, login.Plain, login.OAuthBearer}
+	if len(mechanisms) == 0 || slices.ContainsFunc(mechanisms, func(m string) bool { return !slices.Contains(known, m) }) {
+		r.refuse("", mechanismsSetting, "listener %s needs some of %s, and no others: firn has no Kerberos (GSSAPI)",
+			r.listener, strings.Join(known, ", "))
+		return config
+	}
+	config.Mechanisms = mechanisms
+	for _, mechanism := range mechanisms {
+		var lifetime time.Duration
+		r.fill(mechanism, row{"connections.max.reauth.ms", into(&lifetime, within(0, longest))})
+		config.MaxSession[mechanism] = lifetime
+		switch mechanism {
+		case login.Plain:
+			config.Passwords = r.passwords()
+		case login.OAuthBearer:
+			config.Tokens = r.tokens()
+		}
+	}
+	return config
+}
+
+// options are those of a mechanism's login module, if it has one; ok is false if they cannot be read.
+func (r saslReader) options(mechanism string) (options map[string]string, ok bool) {
+	text := r.text(mechanism, jaasSetting)
+	if strings.TrimSpace(text) == "" {
+		return nil, true
+	}
+	entry, err := jaas.Parse(text)
+	if err == nil && !strings.HasPrefix(entry.Module, "org.apache.kafka.common.security.") {
+		err = errors.New("firn loads no Java classes: name one of Kafka's own login modules, with its package")
+	}
+	if err != nil {
+		r.refuse(mechanism, jaasSetting, "%w", err)
+	}
+	return entry.Options, err == nil
+}
+
+// entry shows how a mechanism's login module is set.
+func (r saslReader) entry(mechanism, options string) string {
+	module := "scram.ScramLoginModule"
+	if mechanism == login.Plain {
+		module = "plain.PlainLoginModule"
+	}
+	return fmt.Sprintf("%s%s.%s=org.apache.kafka.common.security.%s required %s;", listenerPrefix(r.listener),
+		strings.ToLower(mechanism), jaasSetting, module, options)
+}
+
+// passwords are those of the users of PLAIN.
+func (r saslReader) passwords() map[string]login.Secret {
+	passwords := map[string]login.Secret{}
+	options, ok := r.options(login.Plain)
+	for name, password := range options {
+		if user, found := strings.CutPrefix(name, "user_"); found && user != "" && password != "" {
+			passwords[user] = login.Secret(password)
+		}
+	}
+	if ok && len(passwords) == 0 {
+		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN and has no users for it (a JAAS file in KAFKA_OPTS "+
+			"is not read): set %s", r.listener, r.entry(login.Plain, `user_NAME="PASSWORD"`))
+	}
+	return passwords
+}
+
+// client reads how this node logs in at the listener of others, and tells its own listener of that name, if it has one.
+func (r saslReader) client(setting string, own *login.Config) *login.Client {
+	mechanism := strings.ToUpper(r.text("", setting))
+	if !slices.Contains([]string{login.ScramSHA512, login.ScramSHA256, login.Plain}, mechanism) ||
+		own != nil && !slices.Contains(own.Mechanisms, mechanism) {
+		r.refuse("", setting, "nodes log in to each other at %s: it must be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, and "+
+			"be in %s", r.listener, mechanismsSetting)
+		return nil
+	}
+	options, ok := r.options(mechanism)
+	client := &login.Client{Mechanism: mechanism, User: options["username"], Password: login.Secret(options["password"])}
+	if ok && (client.User == "" || client.Password == "") {
+		ok = false
+		r.refuse(mechanism, jaasSetting, "this node has no user to log in to others with: set %s",
+			r.entry(mechanism, `username="NAME" password="PASSWORD"`))
+	}
+	if !ok {
+		return nil
+	}
+	if own != nil {
+		own.Node = client
+	}
+	return client
+}
