@@ -108,7 +108,7 @@ func (c *connection) serve() (closed bool) {
 	// Whatever ends the connection from outside must also end reads and writes that are under way.
 	stopWatching := context.AfterFunc(c.info.Context, func() { _ = c.conn.Close() })
 	c.frames.resumed = c.clock()
-	err := c.readRequests()
+	err := c.readAll()
 	if err == errSilent {
 		c.shed()
 		if stopWatching() {
@@ -118,6 +118,7 @@ func (c *connection) serve() (closed bool) {
 	_ = c.sendUnsent() // whether that fails or not, the connection ends for the first reason
 	c.logEnd(err)
 	c.endWriter()
+	c.sender.tls.end()
 	if c.info.Context.Err() == nil && c.sender.sentAny {
 		c.linger()
 	}

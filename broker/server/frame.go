@@ -235,6 +235,9 @@ func (r *frameReader) fill(p []byte, atLeast int) (int, error) {
 // read reads what there is. It waits if there is nothing, but not while the client is owed an answer that is there.
 func (r *frameReader) read(p []byte) (int, error) {
 	c := r.connection
+	if c.sender.tls != nil {
+		return c.sender.tls.read(p)
+	}
 	if len(c.unsent) > 0 {
 		if n := r.ready.read(c.sender.raw, p); n > 0 {
 			return n, nil

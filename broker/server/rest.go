@@ -96,4 +96,7 @@ func (c *connection) mayRest() bool {
 func (c *connection) shed() {
 	c.endWriter()
 	c.unsent, c.hurry, c.sender.vectors, c.sender.copies = nil, nil, nil, nil
+	if c.sender.tls != nil {
+		c.sender.tls.small = nil
+	}
 }

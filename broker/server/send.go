@@ -34,7 +34,8 @@ var errNotTaken = errors.New("the client did not take its answer in time")
 // the connection is plain TCP. It is used by one goroutine at a time.
 type sender struct {
 	conn    net.Conn
-	raw     syscall.RawConn // nil where sendfile is impossible
+	raw     syscall.RawConn // nil where the socket cannot be used directly
+	tls     *tlsLayer       // nil without TLS
 	pool    *wire.Pool
 	metrics *listenerMetrics
 	stall   time.Duration // how long the client may take nothing of what is being sent
@@ -132,6 +133,9 @@ func (s *sender) addRegion(region vfs.Region) error {
 		s.vectors = append(s.vectors, buffer.Bytes())
 		return nil
 	}
+	if s.tls != nil {
+		return s.copyRegion(region, sealedPiece)
+	}
 	if err := s.flush(); err != nil {
 		return err
 	}
@@ -145,15 +149,15 @@ func (s *sender) addRegion(region vfs.Region) error {
 		}
 		region = region.Slice(sent, region.Size()-sent)
 	}
-	return s.copyRegion(region)
+	return s.copyRegion(region, copyBuffer)
 }
 
 // copyRegion sends a region through memory, a piece at a time.
-func (s *sender) copyRegion(region vfs.Region) error {
-	buffer := s.pool.Get(int(min(region.Size(), copyBuffer)))
+func (s *sender) copyRegion(region vfs.Region, pieceBytes int64) error {
+	buffer := s.pool.Get(int(min(region.Size(), pieceBytes)))
 	defer buffer.Release()
 	for position := int64(0); position < region.Size(); {
-		piece := buffer.Bytes()[:min(region.Size()-position, copyBuffer)]
+		piece := buffer.Bytes()[:min(region.Size()-position, pieceBytes)]
 		if _, err := region.ReadAt(piece, position); err != nil {
 			return fmt.Errorf("read %d bytes to send: %w", len(piece), err)
 		}
@@ -170,6 +174,9 @@ func (s *sender) copyRegion(region vfs.Region) error {
 func (s *sender) flush() error {
 	if len(s.vectors) == 0 {
 		return nil
+	}
+	if s.tls != nil {
+		return s.flushSealed()
 	}
 	s.begin()
 	s.buffers = s.vectors

@@ -60,6 +60,7 @@ type listener struct {
 	net.Listener
 	name string
 	door *doorkeeper
+	tls  TLS // nil: plain
 }
 
 // New makes a server that does nothing yet: Listen and Run do.
@@ -97,7 +98,7 @@ func (s *Server) Listen(ctx context.Context, name, address string) (net.Addr, er
 	if s.closed || s.started {
 		return nil, errors.Join(errors.New("the server has been started or closed already"), opened.Close())
 	}
-	s.listeners = append(s.listeners, listener{opened, name, newDoorkeeper(s.logger, name, vfs.ShareOfFiles)})
+	s.listeners = append(s.listeners, listener{opened, name, newDoorkeeper(s.logger, name, vfs.ShareOfFiles), nil})
 	return opened.Addr(), nil
 }
 
@@ -220,6 +221,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 	}
 	c := newConnection(connections, s, l.name, accepted)
 	c.address = address
+	c.secure(l.tls)
 	c.metrics.opened.Inc()
 	c.metrics.open.Inc()
 	s.serving.Add(1)

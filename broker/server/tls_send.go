@@ -1,0 +1,78 @@
+package server
+
+const (
+	// recordBytes is the most that a record of TLS carries, recordOverhead the most that a cipher adds to it.
+	recordBytes    = 16 << 10
+	recordOverhead = 64
+	// sealedTogether is how much is encrypted for one system call. All memory for that fits into 256 KiB.
+	sealedTogether = 14 * recordBytes
+	// sealedPiece is how much of a region is read at once. What comes before it goes with it.
+	sealedPiece = sealedTogether - recordBytes
+	// smallMemory is what a busy connection keeps for answers such as those to Produce, since the pool allocates.
+	smallMemory = 2 << 10
+)
+
+// flushSealed is flush through TLS.
+func (s *sender) flushSealed() error {
+	left := 0
+	for _, vector := range s.vectors {
+		left += len(vector)
+	}
+	most := min(left, sealedTogether)
+	joined := min(left, recordBytes)
+	if s.tls.small == nil {
+		s.tls.small = make([]byte, smallMemory)
+	}
+	memory := s.tls.small
+	if size := joined + most + (most/recordBytes+1)*recordOverhead; size > len(memory) {
+		buffer := s.pool.Get(size)
+		defer buffer.Release()
+		memory = buffer.Bytes()
+	}
+	for s.buffers = s.vectors; left > 0; left -= most {
+		s.tls.collectIn(memory[joined:])
+		err := s.seal(min(left, most), memory[:joined])
+		if records := s.tls.take(); err == nil {
+			err = s.write(records)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	clear(s.vectors)
+	s.vectors = s.vectors[:0]
+	return nil
+}
+
+// seal encrypts the next bytes of buffers in full records. What lies in several buffers is copied into joined first:
+// each would be a record of its own.
+func (s *sender) seal(size int, joined []byte) error {
+	for ; size > 0; size -= recordBytes {
+		record := joined[:min(size, recordBytes)]
+		if first := s.buffers[0]; len(first) >= len(record) {
+			record, s.buffers[0] = first[:len(record)], first[len(record):]
+		} else {
+			_, _ = s.buffers.Read(record) // they have that many
+		}
+		if _, err := s.tls.above.Write(record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write puts bytes on the socket for as long as the client takes some.
+func (s *sender) write(p []byte) error {
+	s.begin()
+	for {
+		n, err := s.conn.Write(p)
+		s.account(int64(n))
+		if err == nil {
+			return nil
+		}
+		if err := s.retry(err, int64(n)); err != nil {
+			return err
+		}
+		p = p[n:]
+	}
+}
