@@ -22,8 +22,9 @@ import (
 )
 
 // Accepted says which URLs Open takes.
-const Accepted = "s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=NAME&path_style=true|false&checksum=on|off, " +
-	"minio://BUCKET/FOLDER?endpoint=https://HOST:PORT with the same parameters, file:///FOLDER, or mem: (for tests)"
+const Accepted = "s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=NAME&path_style=true|false&checksum=on|off" +
+	"&sse=s3|kms|c, minio://BUCKET/FOLDER?endpoint=https://HOST:PORT with the same parameters, file:///FOLDER, " +
+	"or mem: (for tests)"
 
 // The schemes of stores that speak Amazon's protocol: they differ in the library that makes the requests, and with it
 // in where credentials are taken from.
@@ -181,6 +182,9 @@ func connect(ctx context.Context, cfg *S3Config, transport http.RoundTripper, ob
 	sdk, *credentialCache, error,
 ) {
 	if cfg.Scheme == schemeMinio {
+		if err := cfg.encryption.loadKeys(cfg.Endpoint); err != nil {
+			return nil, nil, err
+		}
 		cfg.Region = cmp.Or(cfg.Region, os.Getenv("AWS_REGION"), defaultRegion)
 		credentials := newCredentialCache(minioCredentials(transport), observe)
 		library, err := newMinio(*cfg, credentials)
@@ -189,6 +193,9 @@ func connect(ctx context.Context, cfg *S3Config, transport http.RoundTripper, ob
 	found, err := loadAWS(ctx, cfg.Region, credentialClient())
 	if err == nil {
 		err = cfg.settle(found)
+	}
+	if err == nil {
+		err = cfg.encryption.loadKeys(cfg.Endpoint)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -207,7 +214,7 @@ func connect(ctx context.Context, cfg *S3Config, transport http.RoundTripper, ob
 }
 
 // s3Parameters are the parameters of an s3:// or minio:// URL.
-var s3Parameters = []string{"endpoint", "region", "path_style", "checksum"}
+var s3Parameters = []string{"endpoint", "region", "path_style", "checksum", "sse", "sse_kms_key", "sse_bucket_key"}
 
 func parseS3URL(location *url.URL) (S3Config, error) {
 	parameters, err := url.ParseQuery(location.RawQuery)
@@ -246,6 +253,9 @@ func parseS3URL(location *url.URL) (S3Config, error) {
 	s3Config.Styled = parameters.Get("path_style") != ""
 	defaultStyle := s3Config.Endpoint != "" || strings.Contains(s3Config.Bucket, ".")
 	if s3Config.PathStyle, err = switchOf(parameters, "path_style", "true", "false", defaultStyle); err != nil {
+		return S3Config{}, err
+	}
+	if s3Config.encryption, err = parseEncryption(parameters); err != nil {
 		return S3Config{}, err
 	}
 	s3Config.Checksums, err = switchOf(parameters, "checksum", "on", "off", true)

@@ -32,6 +32,8 @@ type S3Config struct {
 	Transport http.RoundTripper
 	// Heavy is the budget within which they are made; it may be nil.
 	Heavy *heavy.Budget
+
+	encryption encryption
 }
 
 // S3 is a bucket in a store that speaks Amazon's protocol. Every request is made once: repeating is Retrying's, except
@@ -102,7 +104,11 @@ type endOfObject struct{ size int64 }
 func (e *endOfObject) Error() string { return fmt.Sprintf("the object has %d bytes", e.size) }
 
 func (s *S3) get(ctx context.Context, watch *progress, key string, offset int64, dst []byte) (int, error) {
-	body, err := s.sdk.getObject(ctx, key, offset, offset+int64(len(dst))-1)
+	var body objectBody
+	err := s.withKey(func(sse sseHeaders) (err error) {
+		body, err = s.sdk.getObject(ctx, key, offset, offset+int64(len(dst))-1, sse)
+		return err
+	})
 	if s.statusOf(err) == http.StatusRequestedRangeNotSatisfiable {
 		return 0, &endOfObject{size: offset} // or less
 	}
@@ -143,7 +149,11 @@ func (s *S3) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 	if err := checkGet(OpStat, s.name(), key, 0); err != nil {
 		return ObjectInfo{}, err
 	}
-	head, err := s.sdk.headObject(ctx, key)
+	var head objectHead
+	err := s.withKey(func(sse sseHeaders) (err error) {
+		head, err = s.sdk.headObject(ctx, key, sse)
+		return err
+	})
 	if err != nil {
 		return ObjectInfo{}, s.failure(ctx, OpStat, key, err)
 	}

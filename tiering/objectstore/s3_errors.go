@@ -36,6 +36,11 @@ func kindOfCode(code string) error {
 		// What was declared is what was about to be sent, so the bytes changed on the way.
 		"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch", "XAmzContentSHA256Mismatch":
 		return ErrUnavailable
+	case "KMS.NotFoundException", "KMS.DisabledException",
+		"kms:KeyNotFound": // MinIO's has status 404, but it is not the object that is missing
+		return ErrDenied
+	case "KMS.ThrottlingException":
+		return ErrUnavailable
 	case codeNoSuchUpload:
 		return errUploadGone
 	}
@@ -65,7 +70,7 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 	}
 	result := &Error{Operation: operation, Bucket: s.name(), Key: key, Err: err}
 	said := s.sdk.answer(err)
-	if message := strings.TrimSpace(said.message); message != "" {
+	if message := strings.TrimSpace(s.config.encryption.keys.hide(said.message)); message != "" {
 		result.Err = errors.New(message) // the SDK's own error says the same several times over
 	}
 	switch {
@@ -84,6 +89,7 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 		if result.Kind == ErrNotFound {
 			result.Err = nil
 		}
+		s.explainEncryption(result, said)
 		s.explainRegion(result, said)
 	default:
 		result.Status, result.Kind = kindWithoutAnswer(err)

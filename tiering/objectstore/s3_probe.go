@@ -152,6 +152,8 @@ func (s *Store) advice(err error) string {
 		return "; set the clocks (NTP): they must not differ by a quarter of an hour"
 	case styled && errors.As(err, &missingHost) && missingHost.IsNotFound:
 		return "; set path_style=true in the store's URL (firn.object.store), or give the bucket's host a DNS entry"
+	case errors.Is(err, ErrDenied) && strings.Contains(strings.ToLower(StatusOf(err)), "kms"):
+		return "; check sse_kms_key in the store's URL (firn.object.store), and that the key is enabled"
 	case errors.Is(err, ErrDenied):
 		text := "; check the credentials (" + s.credentialSources() + ") and that they may " + s.rights
 		if styled {
@@ -163,9 +165,9 @@ func (s *Store) advice(err error) string {
 				"in place of s3://"
 		}
 		return text
-	case errors.As(err, &failure) && failure.Status == statusCredentials:
+	case StatusOf(err) == statusCredentials:
 		return "; set " + s.credentialSources()
-	case errors.As(err, &failure) && failure.Status == statusNoBucket:
+	case StatusOf(err) == statusNoBucket:
 		return "; create the bucket or correct its name or region in the store's URL (firn.object.store)"
 	}
 	return ""

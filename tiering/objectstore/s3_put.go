@@ -160,14 +160,19 @@ func (u *upload) complete(ctx context.Context, parts []uploadedPart) error {
 // arrived tells whether the store has completed the upload, though the answer that says so was lost: it has forgotten
 // the upload then, as it has one that was given up, and has the object.
 func (u *upload) arrived(ctx context.Context) bool {
-	var head objectHead
-	err := u.s.retrier.do(ctx, attemptOf{operation: OpStat, key: u.key}, func(ctx context.Context) (err error) {
-		if head, err = u.s.sdk.headObject(ctx, u.key); err != nil {
-			return u.s.failure(ctx, OpStat, u.key, err)
+	head, err := u.s.ownHead(ctx, u.key)
+	return err == nil && head.upload == u.name && head.size == u.size
+}
+
+// ownHead asks about an object that this client has put.
+func (s *S3) ownHead(ctx context.Context, key string) (head objectHead, err error) {
+	err = s.retrier.do(ctx, attemptOf{operation: OpStat, key: key}, func(ctx context.Context) (err error) {
+		if head, err = s.sdk.headObject(ctx, key, s.config.encryption.ofUpload()); err != nil {
+			return s.failure(ctx, OpStat, key, err)
 		}
 		return nil
 	})
-	return err == nil && head.upload == u.name && head.size == u.size
+	return head, err
 }
 
 // abort gives an upload up, so that its parts cost nothing. It happens after a failure, the caller's cancellation

@@ -12,8 +12,8 @@ import (
 type sdk interface {
 	putObject(ctx context.Context, key string, body *bodyReader, put payload) error
 	// getObject asks for the bytes first to last, both included.
-	getObject(ctx context.Context, key string, first, last int64) (objectBody, error)
-	headObject(ctx context.Context, key string) (objectHead, error)
+	getObject(ctx context.Context, key string, first, last int64, sse sseHeaders) (objectBody, error)
+	headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error)
 	// listObjects gives one page. cursor is what the page before it said; the first one begins after a key.
 	listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error)
 	deleteObject(ctx context.Context, key string) error
@@ -63,8 +63,9 @@ type objectBody struct {
 
 // objectHead is what a store tells of an object without its bytes.
 type objectHead struct {
-	size   int64
-	upload string // the name of the upload in parts that it came with, if the store tells
+	size      int64
+	upload    string // the name of the upload in parts that it came with, if the store tells
+	encrypted string // in which way, as the parameter sse has it; empty if the store tells of none
 }
 
 // uploadName is the metadata that holds an upload's name.

@@ -24,8 +24,9 @@ import (
 
 // awsSDK makes requests with Amazon's own library: s3:// URLs.
 type awsSDK struct {
-	client *s3.Client
-	bucket string
+	client     *s3.Client
+	bucket     string
+	encryption encryption
 }
 
 var _ sdk = (*awsSDK)(nil)
@@ -60,7 +61,7 @@ func newAWS(cfg S3Config, credentials *credentialCache) *awsSDK {
 			options.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateEnabled
 		}
 	})
-	return &awsSDK{client: client, bucket: cfg.Bucket}
+	return &awsSDK{client: client, bucket: cfg.Bucket, encryption: cfg.encryption}
 }
 
 // noRedirect: a redirect names another region, which is an error to be told and not to be followed.
@@ -129,6 +130,15 @@ func unsigned(body payload) func(*s3.Options) {
 	return s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
 }
 
+// awsSSE adds headers to a request before it is signed.
+func awsSSE(headers sseHeaders) func(*s3.Options) {
+	return func(options *s3.Options) {
+		for name, value := range headers {
+			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue(name, value))
+		}
+	}
+}
+
 // orNil is for fields that must not be there rather than be empty.
 func orNil(text string) *string {
 	if text == "" {
@@ -143,13 +153,13 @@ func (a *awsSDK) putObject(ctx context.Context, key string, body *bodyReader, pu
 	if put.ifAbsent {
 		input.IfNoneMatch = aws.String("*")
 	}
-	_, err := a.client.PutObject(ctx, input, unsigned(put))
+	_, err := a.client.PutObject(ctx, input, unsigned(put), awsSSE(a.encryption.ofNewObject()))
 	return err
 }
 
-func (a *awsSDK) getObject(ctx context.Context, key string, first, last int64) (objectBody, error) {
+func (a *awsSDK) getObject(ctx context.Context, key string, first, last int64, sse sseHeaders) (objectBody, error) {
 	output, err := a.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &a.bucket, Key: &key,
-		Range: aws.String(fmt.Sprintf("bytes=%d-%d", first, last))})
+		Range: aws.String(fmt.Sprintf("bytes=%d-%d", first, last))}, awsSSE(sse))
 	if err != nil {
 		return objectBody{}, err
 	}
@@ -157,12 +167,13 @@ func (a *awsSDK) getObject(ctx context.Context, key string, first, last int64) (
 		ranged: output.ContentRange != nil}, nil
 }
 
-func (a *awsSDK) headObject(ctx context.Context, key string) (objectHead, error) {
-	output, err := a.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &a.bucket, Key: &key})
+func (a *awsSDK) headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error) {
+	output, err := a.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &a.bucket, Key: &key}, awsSSE(sse))
 	if err != nil {
 		return objectHead{}, err
 	}
-	head := objectHead{size: aws.ToInt64(output.ContentLength)}
+	head := objectHead{size: aws.ToInt64(output.ContentLength),
+		encrypted: modeOf(string(output.ServerSideEncryption), aws.ToString(output.SSECustomerAlgorithm))}
 	for name, value := range output.Metadata {
 		if strings.EqualFold(name, uploadName) {
 			head.upload = value
@@ -238,7 +249,7 @@ func (a *awsSDK) createUpload(ctx context.Context, key, name string, checksums b
 	if checksums {
 		input.ChecksumAlgorithm = types.ChecksumAlgorithmCrc32c
 	}
-	output, err := a.client.CreateMultipartUpload(ctx, input)
+	output, err := a.client.CreateMultipartUpload(ctx, input, awsSSE(a.encryption.ofNewObject()))
 	if err != nil {
 		return "", err
 	}
@@ -250,7 +261,7 @@ func (a *awsSDK) putPart(ctx context.Context, key, id string, number int, body *
 ) {
 	output, err := a.client.UploadPart(ctx, &s3.UploadPartInput{Bucket: &a.bucket, Key: &key, UploadId: &id,
 		PartNumber: aws.Int32(int32(number)), Body: body, ContentLength: &part.size,
-		ChecksumCRC32C: orNil(part.checksum)}, unsigned(part))
+		ChecksumCRC32C: orNil(part.checksum)}, unsigned(part), awsSSE(a.encryption.ofUpload()))
 	if err != nil {
 		return "", err
 	}
@@ -264,7 +275,7 @@ func (a *awsSDK) completeUpload(ctx context.Context, key, id string, parts []upl
 			ChecksumCRC32C: orNil(part.checksum)}
 	}
 	_, err := a.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: &a.bucket, Key: &key,
-		UploadId: &id, MultipartUpload: &types.CompletedMultipartUpload{Parts: completed}})
+		UploadId: &id, MultipartUpload: &types.CompletedMultipartUpload{Parts: completed}}, awsSSE(a.encryption.ofUpload()))
 	return err
 }
 

@@ -15,13 +15,15 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 // minioSDK makes requests with MinIO's library: minio:// URLs.
 type minioSDK struct {
-	client *minio.Core
-	bucket string
+	client     *minio.Core
+	bucket     string
+	encryption encryption
 }
 
 var _ sdk = (*minioSDK)(nil)
@@ -46,7 +48,7 @@ func newMinio(cfg S3Config, credentials *credentialCache) (*minioSDK, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the object store's endpoint %s: %w", cfg.Endpoint, err)
 	}
-	return &minioSDK{client: client, bucket: cfg.Bucket}, nil
+	return &minioSDK{client: client, bucket: cfg.Bucket, encryption: cfg.encryption}, nil
 }
 
 // minioProvider shows MinIO's library the credentials there are. The library calls one method at a time.
@@ -146,6 +148,27 @@ func hashed(body *bodyReader, put payload) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
+// minioSSE are headers as the library takes them. Its own types have none for a bucket key.
+type minioSSE sseHeaders
+
+// Type implements encrypt.ServerSide.
+func (m minioSSE) Type() encrypt.Type {
+	switch modeOf(m[sseHeader], m[customerAlgorithmHeader]) {
+	case sseC:
+		return encrypt.SSEC
+	case sseKMS:
+		return encrypt.KMS
+	}
+	return encrypt.S3
+}
+
+// Marshal implements encrypt.ServerSide.
+func (m minioSSE) Marshal(header http.Header) {
+	for name, value := range m {
+		header.Set(name, value)
+	}
+}
+
 const checksumName = "X-Amz-Checksum-Crc32c"
 
 func (m *minioSDK) putObject(ctx context.Context, key string, body *bodyReader, put payload) error {
@@ -153,7 +176,8 @@ func (m *minioSDK) putObject(ctx context.Context, key string, body *bodyReader, 
 	if err != nil {
 		return err
 	}
-	options := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true}
+	options := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true,
+		ServerSideEncryption: minioSSE(m.encryption.ofNewObject())}
 	if put.checksum != "" {
 		options.UserMetadata = map[string]string{checksumName: put.checksum}
 	}
@@ -164,8 +188,8 @@ func (m *minioSDK) putObject(ctx context.Context, key string, body *bodyReader, 
 	return err
 }
 
-func (m *minioSDK) getObject(ctx context.Context, key string, first, last int64) (objectBody, error) {
-	var options minio.GetObjectOptions
+func (m *minioSDK) getObject(ctx context.Context, key string, first, last int64, sse sseHeaders) (objectBody, error) {
+	options := minio.GetObjectOptions{ServerSideEncryption: minioSSE(sse)}
 	if err := options.SetRange(first, last); err != nil {
 		return objectBody{}, err
 	}
@@ -176,9 +200,10 @@ func (m *minioSDK) getObject(ctx context.Context, key string, first, last int64)
 	return objectBody{ReadCloser: body, size: info.Size, ranged: header.Get("Content-Range") != ""}, nil
 }
 
-func (m *minioSDK) headObject(ctx context.Context, key string) (objectHead, error) {
-	info, err := m.client.StatObject(ctx, m.bucket, key, minio.StatObjectOptions{})
-	return objectHead{size: info.Size, upload: info.UserMetadata[uploadName]}, err
+func (m *minioSDK) headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error) {
+	info, err := m.client.StatObject(ctx, m.bucket, key, minio.StatObjectOptions{ServerSideEncryption: minioSSE(sse)})
+	return objectHead{size: info.Size, upload: info.UserMetadata[uploadName],
+		encrypted: modeOf(info.Metadata.Get(sseHeader), info.Metadata.Get(customerAlgorithmHeader))}, err
 }
 
 // keysPerPage is what a store gives at most in one answer.
@@ -239,7 +264,8 @@ func (m *minioSDK) deleteObjects(ctx context.Context, keys []string) ([]undelete
 }
 
 func (m *minioSDK) createUpload(ctx context.Context, key, name string, checksums bool) (string, error) {
-	options := minio.PutObjectOptions{ContentType: contentType, UserMetadata: map[string]string{uploadName: name}}
+	options := minio.PutObjectOptions{ContentType: contentType, UserMetadata: map[string]string{uploadName: name},
+		ServerSideEncryption: minioSSE(m.encryption.ofNewObject())}
 	if checksums {
 		options.UserMetadata["X-Amz-Checksum-Algorithm"] = "CRC32C"
 	}
@@ -253,7 +279,8 @@ func (m *minioSDK) putPart(ctx context.Context, key, id string, number int, body
 	if err != nil {
 		return "", err
 	}
-	options := minio.PutObjectPartOptions{Sha256Hex: hash, DisableContentSha256: true}
+	options := minio.PutObjectPartOptions{Sha256Hex: hash, DisableContentSha256: true,
+		SSE: minioSSE(m.encryption.ofUpload())}
 	if part.checksum != "" {
 		options.CustomHeader = http.Header{checksumName: {part.checksum}}
 	}
@@ -266,7 +293,8 @@ func (m *minioSDK) completeUpload(ctx context.Context, key, id string, parts []u
 	for i, part := range parts {
 		completed[i] = minio.CompletePart{PartNumber: i + 1, ETag: part.etag, ChecksumCRC32C: part.checksum}
 	}
-	_, err := m.client.CompleteMultipartUpload(ctx, m.bucket, key, id, completed, minio.PutObjectOptions{})
+	_, err := m.client.CompleteMultipartUpload(ctx, m.bucket, key, id, completed,
+		minio.PutObjectOptions{ServerSideEncryption: minioSSE(m.encryption.ofUpload())})
 	return err
 }
 

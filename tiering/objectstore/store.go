@@ -151,9 +151,13 @@ var errMisbehaves = errors.New("the store does not do what it says")
 
 // probePut puts an object with one request.
 func (s *Store) probePut(ctx context.Context, key string, content []byte) error {
-	return s.withoutChecksumsIfNeeded(ctx, func() error {
+	err := s.withoutChecksumsIfNeeded(ctx, func() error {
 		return s.Bucket.Put(ctx, key, readerAt(content), int64(len(content)), PutOptions{})
 	})
+	if err != nil || s.s3 == nil {
+		return err
+	}
+	return s.s3.probeEncryption(ctx, below(s.folder)+key)
 }
 
 // probeParts puts an object as large ones are put. A store that refuses that is still good for small ones.
