@@ -26,7 +26,7 @@ func TestKafkaConnectOutlivesTheBroker(t *testing.T) {
 	store := process.ServeS3(t, "history")
 	options := process.Options{
 		Env: store.Environment(),
-		Set: append(groupSettings(), "firn.object.store="+store.URL("history", "connect"), "log.cleaner.backoff.ms=100"),
+		Set: append(groupSettings(), "firn.object.store="+store.URL("history", "firn"), "log.cleaner.backoff.ms=100"),
 	}
 	node := process.Serve(t, options)
 	c := connect{t: t, dir: t.TempDir(), rest: "http://" + process.FreeAddress(t)}

@@ -29,7 +29,7 @@ func TestTheNodeOfTheComposeFileServesBothKindsOfClients(t *testing.T) {
 		env = append(env, name+"="+strings.ReplaceAll(value, "http://store:9000", store.Endpoint))
 	}
 	node := process.Serve(t, process.Options{
-		Env: append(env, store.Environment()...),
+		Env: append(env, store.OwnerEnvironment()...),
 		Set: []string{fmt.Sprintf("listeners=INSIDE://%s,HOST://%s", ports[0], ports[1])},
 	})
 	check := process.Command{Path: process.Firn(t), Args: []string{"healthcheck", "--http", node.HTTP}}

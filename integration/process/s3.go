@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// The credentials of the S3 server.
+// The credentials of the S3 server's owner.
 const (
 	s3AccessKey = "test"
 	s3SecretKey = "testsecret"
@@ -29,36 +29,45 @@ type S3 struct {
 
 	t       testing.TB
 	address string
+	bucket  string
+	users   string // the folder in which it keeps them
 	running *running
 }
 
-// ServeS3 starts an S3 server with one bucket.
+// ServeS3 starts an S3 server with one bucket, and a user who has the policy of docs/bucket.md in its folder "firn".
 func ServeS3(t testing.TB, bucket string) *S3 {
 	t.Helper()
-	s := &S3{t: t, Dir: t.TempDir(), address: FreeAddress(t)}
+	s := &S3{t: t, Dir: t.TempDir(), address: FreeAddress(t), bucket: bucket, users: t.TempDir()}
 	s.Endpoint = "http://" + s.address
 	if err := os.Mkdir(filepath.Join(s.Dir, bucket), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	s.Start()
+	s.addUser()
 	return s
 }
 
-// ServeMinio starts MinIO's server, whose binary lies at a path. Buckets are made when they are used.
+// ServeMinio starts MinIO's server, whose binary lies at a path. Its only user owns it, so buckets are made
+// when they are used.
 func ServeMinio(t testing.TB, path string) *S3 {
 	t.Helper()
 	s := &S3{t: t, Dir: t.TempDir(), address: FreeAddress(t)}
 	s.Endpoint = "http://" + s.address
 	cmd := exec.Command(path, "server", "--address", s.address, "--quiet", s.Dir)
-	cmd.Env = append(os.Environ(), "MINIO_ROOT_USER="+s3AccessKey, "MINIO_ROOT_PASSWORD="+s3SecretKey)
+	cmd.Env = append(os.Environ(), "MINIO_ROOT_USER="+s3UserKey, "MINIO_ROOT_PASSWORD="+s3UserSecret, "MINIO_UPDATE=off")
 	s.launch(cmd, "/minio/health/ready")
 	return s
 }
 
-// Environment is what a program needs to use the server.
-func (s *S3) Environment() []string {
+// Environment is what a program needs to use the server with the least rights of a node.
+func (s *S3) Environment() []string { return s3Environment(s3UserKey, s3UserSecret) }
+
+// OwnerEnvironment is what a program needs to use the server with all rights, as to make a bucket.
+func (s *S3) OwnerEnvironment() []string { return s3Environment(s3AccessKey, s3SecretKey) }
+
+func s3Environment(key, secret string) []string {
 	return []string{
-		"AWS_ACCESS_KEY_ID=" + s3AccessKey, "AWS_SECRET_ACCESS_KEY=" + s3SecretKey, "AWS_REGION=us-east-1",
+		"AWS_ACCESS_KEY_ID=" + key, "AWS_SECRET_ACCESS_KEY=" + secret, "AWS_REGION=us-east-1",
 		"AWS_EC2_METADATA_DISABLED=true",
 	}
 }
@@ -71,11 +80,15 @@ func (s *S3) URL(bucket, prefix string) string {
 // Start starts the server, again on the same port and folder, and waits until it answers.
 func (s *S3) Start() {
 	s.t.Helper()
-	path := Program(s.t, "FIRN_VERSITYGW", filepath.Join("..", "..", "bin", "tools", "versitygw"))
-	cmd := exec.Command(path, "--port", s.address, "--keep-alive", "--quiet",
-		"--health", "/health", "posix", s.Dir)
+	cmd := exec.Command(versitygw(s.t), "--port", s.address, "--keep-alive", "--quiet",
+		"--health", "/health", "--iam-dir", s.users, "posix", s.Dir)
 	cmd.Env = append(os.Environ(), "ROOT_ACCESS_KEY="+s3AccessKey, "ROOT_SECRET_KEY="+s3SecretKey)
 	s.launch(cmd, "/health")
+}
+
+func versitygw(t testing.TB) string {
+	t.Helper()
+	return Program(t, "FIRN_VERSITYGW", filepath.Join("..", "..", "bin", "tools", "versitygw"))
 }
 
 // launch starts a server and waits until it says that it is well.

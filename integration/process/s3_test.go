@@ -33,7 +33,7 @@ func acceptance(t *testing.T, s3 *S3, schemes ...string) {
 			folders := 0
 			newBucket := func(t *testing.T) objectstore.Bucket {
 				folders++
-				location := fmt.Sprintf("%s://%s/%s%d?endpoint=%s", scheme, testBucket, scheme, folders, s3.Endpoint)
+				location := fmt.Sprintf("%s://%s/firn/%s%d?endpoint=%s", scheme, testBucket, scheme, folders, s3.Endpoint)
 				store, err := openBucket(t, location, io.Discard)
 				if err != nil {
 					t.Fatal(err)
@@ -128,7 +128,7 @@ func TestTI17ABucketThatCannotBeUsedIsNamed(t *testing.T) {
 			}
 		})
 	}
-	node := Serve(t, Options{Env: s3.Environment(), Set: []string{"firn.object.store=" + s3.URL("another", "firn")}})
+	node := Serve(t, Options{Env: s3.OwnerEnvironment(), Set: []string{"firn.object.store=" + s3.URL("another", "firn")}})
 	if info, err := os.Stat(filepath.Join(s3.Dir, "another")); err != nil || !info.IsDir() {
 		t.Errorf("the bucket was not made: %v", err)
 	}

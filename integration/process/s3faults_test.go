@@ -57,7 +57,7 @@ func TestFaultsBetweenAStoreAndItsClient(t *testing.T) {
 	setS3Environment(t, s3)
 	for _, scheme := range schemes {
 		proxy := ProxyS3(t, s3)
-		store, err := openBucket(t, proxy.URL(scheme, testBucket, "faults/"+scheme), io.Discard)
+		store, err := openBucket(t, proxy.URL(scheme, testBucket, "firn/faults/"+scheme), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,7 +163,7 @@ func TestALargeObjectSurvivesWhatHappensToItsParts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			proxy := ProxyS3(t, s3)
-			store, err := openBucket(t, proxy.URL(test.scheme, testBucket, "large"), io.Discard)
+			store, err := openBucket(t, proxy.URL(test.scheme, testBucket, "firn/large"), io.Discard)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -175,7 +175,7 @@ func TestALargeObjectSurvivesWhatHappensToItsParts(t *testing.T) {
 			if proxy.Struck() == 0 {
 				t.Error("no request met the fault")
 			}
-			got, err := os.ReadFile(filepath.Join(s3.Dir, testBucket, "large", key))
+			got, err := os.ReadFile(filepath.Join(s3.Dir, testBucket, "firn/large", key))
 			if err != nil || !bytes.Equal(got, data) {
 				t.Errorf("%d bytes, %v", len(got), err)
 			}
@@ -196,7 +196,7 @@ func TestAStoreThatIsNotAsItShouldBe(t *testing.T) {
 	for _, scheme := range schemes {
 		t.Run(scheme, func(t *testing.T) {
 			proxy := ProxyS3(t, s3)
-			store, err := openBucket(t, proxy.URL(scheme, testBucket, "odd/"+scheme), io.Discard)
+			store, err := openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), io.Discard)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -206,7 +206,7 @@ func TestAStoreThatIsNotAsItShouldBe(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			folder := filepath.Join(s3.Dir, testBucket, "odd", scheme)
+			folder := filepath.Join(s3.Dir, testBucket, "firn/odd", scheme)
 			if err := os.Truncate(filepath.Join(folder, "cut"), 60_000); err != nil {
 				t.Fatal(err)
 			}
@@ -222,13 +222,13 @@ func TestAStoreThatIsNotAsItShouldBe(t *testing.T) {
 			}
 
 			proxy.Set(Some(1, 1<<30, Every, Fault{stale: true}))
-			_, err = openBucket(t, proxy.URL(scheme, testBucket, "odd/"+scheme), io.Discard)
+			_, err = openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), io.Discard)
 			if err == nil || !strings.Contains(err.Error(), "is not listed after it was put") {
 				t.Errorf("with listings that are stale: %v", err)
 			}
 			var log bytes.Buffer
 			proxy.Set(Some(1, 1<<30, Every, Fault{status: 403, code: "RequestTimeTooSkewed", clockAhead: 3600e9}))
-			if _, err := openBucket(t, proxy.URL(scheme, testBucket, "odd/"+scheme), &log); err != nil ||
+			if _, err := openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), &log); err != nil ||
 				!strings.Contains(log.String(), "behind the store's); set the clocks") {
 				t.Errorf("with another clock: %v, logged:\n%s", err, log.String())
 			}

@@ -102,7 +102,7 @@ func (s *tokens) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	}
 	s.given.Add(1)
 	_ = json.NewEncoder(w).Encode(map[string]string{
-		"AccessKeyId": s3AccessKey, "SecretAccessKey": s3SecretKey, "Token": "",
+		"AccessKeyId": s3UserKey, "SecretAccessKey": s3UserSecret, "Token": "",
 		"Expiration": time.Now().Add(4 * time.Second).UTC().Format(time.RFC3339),
 	})
 }
