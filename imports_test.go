@@ -129,14 +129,16 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
-		packages: "node/base", may: "node/config node/lifecycle metastore/... broker/auth/... broker/storage broker/replica",
-		never: buckets + " net os", // a node that only keeps metadata has it, too
+		packages: "node/base",
+		may:      "node/channel node/config node/lifecycle metastore/... broker/auth/... broker/storage broker/replica",
+		never:    buckets + " net os", // a node that only keeps metadata has it, too
 	},
 	{
 		packages: "node/registration", may: "metastore metastore/command metastore/controller metastore/image",
 		testsMay: "metastore/quorum metastore/state", // with several real metastores
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "node/peers", may: "metastore/image", never: pebbleAndRaft + " " + buckets},
 	// What puts a node together knows every part.
 	{packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/..."},

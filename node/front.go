@@ -92,6 +92,9 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 		if err != nil {
 			return errors.Join(err, f.server.Close())
 		}
+		if listener.TLS {
+			f.server.UseTLS(listener.Name, f.base.Channels.TLS(listener.Name))
+		}
 		addresses[i] = address
 		f.addresses = append(f.addresses, address.String())
 	}

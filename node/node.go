@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/node/registration"
@@ -45,6 +47,8 @@ type Dependencies struct {
 	Boot kafka.UUID
 	// Bucket takes the place of what Config.ObjectStore names.
 	Bucket objectstore.Bucket
+	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.
+	Reload <-chan os.Signal
 }
 
 func (d Dependencies) withDefaults() Dependencies {
@@ -137,6 +141,9 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		n.stopping.Store(true)
 		n.ready.Store(false)
 	})
+	if options.Channels, err = n.openChannels(options, deps); err != nil {
+		return err
+	}
 	if !options.Config.Alone() {
 		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options.Config, deps, meta) }
 	}
@@ -165,6 +172,19 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	n.base.Logger.Info("broker is ready", "node", n.base.Config.NodeID, "kafka", strings.Join(n.front.addresses, ","),
 		"http", n.front.httpAddress, "took", took)
 	return nil
+}
+
+// openChannels reads keys and certificates, before anything is written. A restore's node is on a network of its own,
+// and needs none.
+func (n *Node) openChannels(options base.Options, deps Dependencies) (*channel.Channels, error) {
+	if options.Restoring {
+		return nil, nil
+	}
+	channels, err := channel.Open(options.Logger, options.Registerer, options.Config)
+	if err == nil && options.Config.UsesTLS() {
+		n.parts.Run("certificates", func(ctx context.Context) error { return channels.Run(ctx, deps.Reload) })
+	}
+	return channels, err
 }
 
 // isBroker tells whether a node serves clients and keeps records. One that does not is a controller only: it runs the

@@ -47,7 +47,7 @@ type partitions struct {
 func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Dependencies) *partitions {
 	p := &partitions{membership: newMembership(b)}
 	p.peers = peers.New(peers.Options{
-		Network: deps.Network, Image: b.Meta.Image, Listener: b.Config.Quorum.BrokerListener,
+		Network: b.Channels.ToBrokers(deps.Network, b.Config), Image: b.Meta.Image, Listener: b.Config.Quorum.BrokerListener,
 		ClientID: fmt.Sprint("broker-", b.Config.NodeID),
 		// A batch comes whole, however large it is, and none is larger than a request.
 		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),

@@ -17,7 +17,7 @@ func (s *Server) RequireLogins(logins *login.Service) { s.logins = logins }
 // beginSession gives a connection a session if its listener has SASL.
 func (c *connection) beginSession() {
 	if listener := c.server.logins.Listener(c.info.Listener); listener != nil {
-		c.session = listener.NewSession(c.info, c.cancel)
+		c.session = listener.NewSession(c.info, c.cut)
 	}
 }
 

@@ -54,7 +54,7 @@ func brokerSettings() []Setting {
 		s.Synonyms = sameAs(row.name)
 		s.ReadOnly = row.update == ReadOnly || row.effect == Refused || readAtStart(row.name) ||
 			row.kind == Password || // it would lie in the metadata, and so in the bucket
-			row.effect == Acts && PerListener(row.name)
+			strings.HasPrefix(row.name, "ssl.") || row.effect == Acts && PerListener(row.name)
 		s.Internal = slices.Contains(internalBrokerSettings(), row.name)
 		if departure, ok := departures[row.name]; ok {
 			s.Default, s.HasDefault, s.Reason = departure.value, true, departure.reason
@@ -72,7 +72,8 @@ func brokerSettings() []Setting {
 
 func brokerRows() []row {
 	return slices.Concat(brokerLogRows(), brokerTopicRows(), brokerNetworkRows(), brokerSecurityRows(), brokerGroupRows(),
-		brokerShareRows(), brokerTransactionRows(), brokerRemoteRows(), brokerReplicationRows(), brokerNodeRows())
+		brokerShareRows(), brokerTransactionRows(), brokerRemoteRows(), brokerReplicationRows(), brokerNodeRows(),
+		brokerTLSRows())
 }
 
 // readAtStart tells which settings cannot change while the node runs although Kafka's can: listeners are opened once,
@@ -119,7 +120,7 @@ func departures() map[string]departure {
 		"process.roles":             {"broker,controller", noConfiguration},
 		"controller.listener.names": {"", noConfiguration},
 		"listeners": {"PLAINTEXT://127.0.0.1:9092",
-			"nobody but this machine can reach a node that was not configured: there is no authentication yet"},
+			"nobody but this machine can reach a node that was not configured: it asks for no login"},
 		"log.dir":          {"./firn-data/log", dataDirectory},
 		"metadata.log.dir": {"./firn-data/metadata", dataDirectory},
 		"queued.max.request.bytes": {"1073741824",

@@ -155,8 +155,7 @@ const required = "<required>"
 
 const (
 	noEffectDoc = "Accepted so that Kafka's files work unchanged; it has no effect here."
-	refusedDoc  = "Security settings are not supported yet; setting one refuses the start, since ignoring it would " +
-		"open the broker."
+	refusedDoc  = "Not supported; setting it refuses the start, since ignoring it could open the broker."
 )
 
 func (r row) setting() Setting {

@@ -25,6 +25,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
+	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 )
@@ -41,6 +42,8 @@ type Options struct {
 	Features   []command.FeatureRange // that this program knows
 	// Boot is the run of the operating system, in which nothing that was written is lost; zero if it is not known.
 	Boot kafka.UUID
+	// Channels secure the connections to and from other nodes; nil will do for a node that has none.
+	Channels *channel.Channels
 	// Restoring says that a restore makes the directories: it may use them before they are finished.
 	Restoring bool
 	// NewCluster is the id that a cluster gets if it begins here; zero draws one.
@@ -94,7 +97,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := options.cluster(ctx)
+	cluster, err := options.cluster(ctx, m.guard)
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +114,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	parts.OnClose("the metadata store", m.Meta.Close)
 	m.Meta.Watch(m.deleted.apply)
 	m.Meta.Watch(m.Logins.Apply)
+	runAcceptor(parts, cluster) // first, so that it is there until the metadata has stopped
 	parts.Run("metadata", m.Meta.Run)
 	if err := m.await(ctx); err != nil {
 		return nil, err

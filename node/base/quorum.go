@@ -10,16 +10,20 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/quorum"
+	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/lifecycle"
 )
 
 // cluster says with whom this node shares its metadata; nil if it has it for itself.
-func (o Options) cluster(ctx context.Context) (*metastore.Cluster, error) {
+func (o Options) cluster(ctx context.Context, guard func(listener string) channel.Guard) (*metastore.Cluster, error) {
 	listener, needed := o.Config.ControllerListener()
 	if o.Restoring || o.Config.Alone() && listener == nil {
 		return nil, nil
 	}
-	cluster := &metastore.Cluster{Network: o.Network, Voters: o.voters(listener), Features: o.Features}
+	cluster := &metastore.Cluster{
+		Network: o.Channels.ToControllers(o.Network, o.Config), Voters: o.voters(listener), Features: o.Features,
+	}
 	meta, err := storage.ReadMetaProperties(o.FS, o.Config.MetadataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -28,7 +32,7 @@ func (o Options) cluster(ctx context.Context) (*metastore.Cluster, error) {
 	if cluster.Owner, err = o.logOwner(); err != nil || listener == nil {
 		return cluster, err
 	}
-	cluster.Listener, err = o.Network.Listen(ctx, listener.Address)
+	cluster.Listener, err = o.Channels.ListenForNodes(ctx, o.Network, *listener, guard(listener.Name))
 	if err != nil && needed {
 		return nil, fmt.Errorf("controller listener %s: %w", listener.Name, err)
 	}
@@ -37,6 +41,20 @@ func (o Options) cluster(ctx context.Context) (*metastore.Cluster, error) {
 			"err", err)
 	}
 	return cluster, nil
+}
+
+func (m *Metadata) guard(listener string) channel.Guard {
+	return channel.Guard{Logins: m.Logins.Listener(listener), Authorizer: m.Authorizer}
+}
+
+// runAcceptor has the connections of a secured controller listener checked.
+func runAcceptor(parts *lifecycle.Parts, cluster *metastore.Cluster) {
+	if cluster == nil {
+		return
+	}
+	if acceptor, secured := cluster.Listener.(*channel.Acceptor); secured {
+		parts.Run("controller listener", acceptor.Run)
+	}
 }
 
 // voters are those of the settings. Where these give addresses only, the nodes there are asked who they are. A node

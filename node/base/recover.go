@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/quorum"
+	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
@@ -29,7 +30,13 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 	if err != nil {
 		return nil, err
 	}
-	cluster := &metastore.Cluster{Network: options.Network, Directory: meta.DirectoryID, Owner: meta.ClusterID}
+	channels, err := channel.Open(options.Logger, options.Registerer, *cfg)
+	if err != nil {
+		return nil, err
+	}
+	cluster := &metastore.Cluster{
+		Network: channels.ToControllers(options.Network, *cfg), Directory: meta.DirectoryID, Owner: meta.ClusterID,
+	}
 	for _, voter := range cfg.Quorum.Voters {
 		cluster.Voters = append(cluster.Voters, quorum.Voter(voter))
 	}

@@ -263,14 +263,14 @@ func Load(sources Sources) (Config, error) {
 	cfg := r.config()
 	r.addScram(&cfg, sources.AddScram)
 	if err := errors.Join(r.errs...); err != nil {
-		return Config{}, err
+		return Config{}, settings.Scrubbed(err)
 	}
 	if !cfg.Alone() {
 		for _, mistake := range settings.mistakes {
 			settings.warn("a new node does not start with this: %v", mistake)
 		}
 	}
-	return cfg, cfg.Validate()
+	return cfg, settings.Scrubbed(cfg.Validate())
 }
 
 // Validate tells everything that keeps a node from running with the configuration. A new node also needs CheckQuorum.

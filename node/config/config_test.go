@@ -313,7 +313,7 @@ func TestSensitiveValuesAreHidden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings.values["ssl.key.password"] = settingValue{"hush", "--set"}
+	settings.values["ssl.key.password"] = settingValue{text: "hush", origin: "--set"}
 	for _, view := range settings.All() {
 		if view.Value != nil && strings.Contains(*view.Value, "hush") {
 			t.Errorf("%s shows its value", view.Name)

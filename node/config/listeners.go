@@ -52,13 +52,9 @@ func (r *reader) listeners(cfg *Config) {
 	ofControllers := settings.ParseList(strings.ToUpper(r.text(controllersSetting)))
 	clients, controllers := split(endpoints, ofControllers)
 	for _, client := range clients {
-		switch protocol := protocols[client.name]; protocol {
-		case Plaintext:
-		case "":
+		if protocols[client.name] == "" {
 			r.failAt(listenersSetting, fmt.Errorf("listener.security.protocol.map has no security protocol for %s; if it is "+
 				"the controller's, name it in controller.listener.names", client.name))
-		default:
-			r.failAt(listenersSetting, unsupported(Listener{Name: client.name}.speaking(protocol)))
 		}
 	}
 	if len(clients) == 0 && cfg.Quorum.Roles.Broker {
@@ -74,25 +70,17 @@ func (r *reader) listeners(cfg *Config) {
 	r.controllerListener(cfg, ofControllers, endpoints, protocols, advertised)
 	r.clientMistakes(cfg, clients)
 	r.sasl(cfg)
-	r.noteListeners(cfg, clients, controllers)
+	r.noteListeners(cfg, clients, controllers, protocols)
 	names := slices.Clone(ofControllers)
 	for _, client := range clients {
 		names = append(names, client.name)
 	}
 	r.settings.noteStrays(names)
-}
-
-// unsupported refuses a listener whose protocol is not enforced.
-func unsupported(l Listener) error {
-	switch {
-	case l.TLS:
-		return fmt.Errorf("%s is a %s listener: %s", l.Name, l.Protocol(), noSecurity)
-	}
-	return nil
+	r.settings.noteUnusedKeys(cfg)
 }
 
 // noteListeners says which listeners stay closed, and which are open to everybody.
-func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint) {
+func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint, protocols map[string]string) {
 	opened := clients
 	listener, _ := cfg.ControllerListener()
 	for _, controller := range controllers {
@@ -106,7 +94,7 @@ func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint) {
 		}
 	}
 	for _, e := range opened {
-		if _, asks := cfg.SASL.Listeners[e.name]; !asks && !loopback(e.host) {
+		if !r.settings.authenticates(Listener{Name: e.name}.speaking(protocols[e.name])) && !loopback(e.host) {
 			r.settings.warn("listener %s is open to other machines, and there is no authentication: anybody who reaches "+
 				"it may read, write and delete everything", e)
 		}

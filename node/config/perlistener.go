@@ -61,3 +61,27 @@ func (s *Settings) noteStrays(listeners []string) {
 		}
 	}
 }
+
+// UsesTLS tells whether the node takes or makes connections with TLS.
+func (c Config) UsesTLS() bool {
+	own, _ := c.ControllerListener()
+	return own != nil && own.TLS || !c.Alone() && c.Quorum.ToControllers.TLS ||
+		slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS })
+}
+
+// authenticates tells whether a listener takes only clients that show who they are.
+func (s *Settings) authenticates(l Listener) bool {
+	clientAuth, _ := s.OfListener(l.Name, "", "ssl.client.auth")
+	return l.SASL || l.TLS && clientAuth == "required"
+}
+
+// noteUnusedKeys warns those who take a key store to be enough for TLS.
+func (s *Settings) noteUnusedKeys(cfg *Config) {
+	for _, name := range slices.Sorted(maps.Keys(s.values)) {
+		isKey := strings.HasSuffix(name, "ssl.keystore.location") || strings.HasSuffix(name, "ssl.keystore.key")
+		if isKey && s.values[name].text != "" && !cfg.UsesTLS() {
+			s.warn("%s is set, but no listener has TLS: give one the protocol SSL or SASL_SSL", name)
+			return
+		}
+	}
+}

@@ -72,7 +72,7 @@ func (c Config) CheckQuorum() error {
 	if c.Alone() {
 		return nil
 	}
-	return errors.Join(c.Settings.mistakes...)
+	return c.Settings.Scrubbed(errors.Join(c.Settings.mistakes...))
 }
 
 // Apart is the configuration without the other nodes.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -51,10 +52,18 @@ func (r *reader) quorum(cfg *Config) {
 	} {
 		r.failAt(name, set(r.text(name)))
 	}
-	if q.BrokerListener = strings.ToUpper(r.text(brokerListenerSetting)); q.BrokerListener == "" {
-		q.BrokerListener = Plaintext
-	}
+	q.BrokerListener = r.brokerListener()
 	r.quorumMistakes(cfg)
+}
+
+// brokerListener is the name of the listener between brokers, which one of two settings gives.
+func (r *reader) brokerListener() string {
+	const setting = "security.inter.broker.protocol"
+	name, protocol := strings.ToUpper(r.text(brokerListenerSetting)), r.text(setting)
+	if name != "" && name != protocol && protocol != "" && protocol != Plaintext {
+		r.failAt(setting, fmt.Errorf("set either this or %s", brokerListenerSetting))
+	}
+	return cmp.Or(name, protocol, Plaintext)
 }
 
 // parseVoter reads ID@HOST:PORT. What is none has an id that no node has.
@@ -143,15 +152,10 @@ func (r *reader) controllerListener(
 // checkController tells whether nodes can talk over a controller's listener. As in Kafka its protocol is PLAINTEXT
 // unless a map is set.
 func (r *reader) checkController(name string, protocols map[string]string) error {
-	_, explicit := r.lookup(protocolsSetting)
-	switch protocol := protocols[name]; {
-	case protocol == Plaintext, protocol == "" && !explicit:
-		return nil
-	case protocol == "":
+	if _, explicit := r.lookup(protocolsSetting); explicit && protocols[name] == "" {
 		return fmt.Errorf("there is no security protocol for the controller's listener %s: add %s:%s", name, name, Plaintext)
-	default:
-		return fmt.Errorf("%s is a %s listener: %s", name, protocol, noSecurity)
 	}
+	return nil
 }
 
 // clientMistakes tells what is wrong for a cluster with the listeners for clients, which brokers use among each other,

@@ -39,7 +39,8 @@ func (r *reader) config() Config {
 	if _, err := settings.ResolveTopic(nil, r.lookup); err != nil {
 		r.fail(err)
 	}
-	r.lookup("broker.id") // the same as node.id, or the settings were refused
+	r.lookup("config.providers") // has acted on the values
+	r.lookup("broker.id")        // the same as node.id, or the settings were refused
 	return cfg
 }
 

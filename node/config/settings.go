@@ -18,7 +18,12 @@ type Settings struct {
 	mistakes []error // that keep the node out of a cluster with others
 }
 
-type settingValue struct{ text, origin string }
+type settingValue struct {
+	text, origin string
+	inFile       bool                   // the source has named a file with the value
+	pieces       []string               // of text, that config providers gave
+	reread       func() (string, error) // gives a password that lies in a file anew; nil for all else
+}
 
 // Notice is something to say at start that does not keep the node from running.
 type Notice struct {
@@ -72,8 +77,8 @@ func (s *Settings) All() []SettingView {
 			view.Origin = s.values[setting.Name].origin
 		}
 		if explicit || setting.HasDefault || text != "" {
-			if setting.Sensitive {
-				text = "[hidden]"
+			if setting.Sensitive || s.Provided(setting.Name) {
+				text = hidden
 			}
 			view.Value = &text
 		}
@@ -100,11 +105,11 @@ func (s *Settings) accept(a assignment) error {
 		s.warn("%s (%s) is ignored, Kafka 4.4 no longer has it: %s", a.name, a.origin, setting.Doc)
 		return nil
 	}
-	value := a.value
-	if setting.Type != settings.Password {
-		value = settings.Canonical(setting.Type, value)
+	if password, ok := settings.PasswordInFile(a.name); ok {
+		s.values[password] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin, inFile: true}
+		return nil
 	}
-	s.values[a.name] = settingValue{text: value, origin: a.origin}
+	s.values[a.name] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin}
 	return nil
 }
 
@@ -121,8 +126,9 @@ func (s *Settings) judge() error {
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
 		setting, _ := settings.LookupBroker(name)
 		value := s.values[name]
+		setting.Sensitive = setting.Sensitive || s.Provided(name)
 		if setting.Effect == settings.Refused && !harmless(setting, value.text) {
-			errs = append(errs, fmt.Errorf("%s: %s is refused: %s", value.origin, name, noSecurity))
+			errs = append(errs, fmt.Errorf("%s: %s is refused: %s", value.origin, name, notSupported))
 			continue
 		}
 		if harmless(setting, value.text) {
@@ -138,13 +144,14 @@ func (s *Settings) judge() error {
 	return errors.Join(errs...)
 }
 
-const noSecurity = "TLS, SASL and authorization are not supported yet, and a node that ignored them would be open to " +
-	"everybody; take the setting out to run without them"
+const notSupported = "firn loads no Java classes and has neither Kerberos nor delegation tokens, and a node that " +
+	"ignored the setting might let the wrong clients in; take it out"
 
 // harmless tells whether a security setting says what holds anyway: nothing, or Kafka's default.
 func harmless(setting settings.Setting, value string) bool {
 	if setting.Effect != settings.Refused {
-		return false
+		// Templates of containers leave these empty.
+		return value == "" && (setting.Name == "security.inter.broker.protocol" || strings.Contains(setting.Name, "ssl."))
 	}
 	return value == "" || setting.KafkaDefault != nil && value == settings.Canonical(setting.Type, *setting.KafkaDefault)
 }
@@ -189,9 +196,9 @@ func (s *Settings) noteEffects() {
 }
 
 func (s *Settings) warn(format string, args ...any) {
-	s.notices = append(s.notices, Notice{Warning: true, Text: fmt.Sprintf(format, args...)})
+	s.notices = append(s.notices, Notice{Warning: true, Text: s.scrub(fmt.Sprintf(format, args...))})
 }
 
 func (s *Settings) note(format string, args ...any) {
-	s.notices = append(s.notices, Notice{Text: fmt.Sprintf(format, args...)})
+	s.notices = append(s.notices, Notice{Text: s.scrub(fmt.Sprintf(format, args...))})
 }

@@ -64,7 +64,8 @@ func readSources(sources Sources) (*Settings, error) {
 			errs = append(errs, err)
 		}
 	}
-	return settings, errors.Join(append(errs, settings.joinNodeID(), settings.judge())...)
+	errs = append(errs, settings.resolve(sources.Environ), settings.joinNodeID(), settings.judge())
+	return settings, settings.Scrubbed(errors.Join(errs...))
 }
 
 // parseFile reads Kafka's properties format. Nothing like ${…} in a value is expanded.

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"os/signal"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/lmittmann/tint"
@@ -63,7 +66,12 @@ func serve(ctx context.Context, cfg firn.Config, logger *slog.Logger) error {
 		}
 		logger.Log(ctx, level, notice.Text)
 	}
-	running, err := firn.Start(ctx, cfg, firn.Dependencies{Logger: logger})
+	reload := make(chan os.Signal, 1)
+	if cfg.UsesTLS() { // else SIGHUP ends the process, as it ends most
+		signal.Notify(reload, syscall.SIGHUP)
+		defer signal.Stop(reload)
+	}
+	running, err := firn.Start(ctx, cfg, firn.Dependencies{Logger: logger, Reload: reload})
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}

@@ -1,0 +1,218 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/node/config"
+)
+
+const (
+	// maxStrangers bounds the connections that have not shown yet whose they are.
+	maxStrangers = 1024
+	// maxStrangersOfHost keeps one address from taking all of those places. A node opens a handful at a time.
+	maxStrangersOfHost = 64
+)
+
+// Guard is who decides on the connections of the controller listener.
+type Guard struct {
+	Logins     *login.Listener // nil without SASL
+	Authorizer *acl.Authorizer // nil admits everybody who has passed TLS and SASL
+}
+
+// Acceptor is a controller listener that gives only connections of nodes. They come while Run runs.
+type Acceptor struct {
+	net.Listener
+	name    string
+	tls     *TLS
+	guard   Guard
+	notices *notices
+	passed  chan net.Conn
+	open    context.Context
+	end     context.CancelFunc
+
+	mu           sync.Mutex // guards the fields below; a leaf
+	strangers    map[string]int
+	allStrangers int
+	admitted     map[*nodeConn]audit.Who
+}
+
+// ListenForNodes opens the controller listener. It is an *Acceptor unless there is nothing to check.
+func (c *Channels) ListenForNodes(
+	ctx context.Context, on network.Network, l config.Listener, guard Guard,
+) (net.Listener, error) {
+	switch {
+	case !l.TLS && !l.SASL && guard.Authorizer == nil:
+		return on.Listen(ctx, l.Address)
+	case c.unfit != nil:
+		return nil, c.unfit
+	case l.SASL && guard.Logins == nil:
+		return nil, errors.New("it has no SASL mechanism: set sasl.enabled.mechanisms")
+	}
+	socket, err := on.Listen(ctx, l.Address)
+	if err != nil {
+		return nil, err
+	}
+	a := &Acceptor{
+		Listener: socket, name: l.Name, tls: c.tls[l.Name], guard: guard, notices: c.notices,
+		passed: make(chan net.Conn), strangers: map[string]int{}, admitted: map[*nodeConn]audit.Who{},
+	}
+	a.open, a.end = context.WithCancel(context.WithoutCancel(ctx))
+	return a, nil
+}
+
+// Accept implements net.Listener.
+func (a *Acceptor) Accept() (net.Conn, error) {
+	select {
+	case conn := <-a.passed:
+		return conn, nil
+	case <-a.open.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. Connections that Accept has given stay.
+func (a *Acceptor) Close() error {
+	a.end()
+	return a.Listener.Close()
+}
+
+// Run checks new connections, and again and again the rights of those that are open, until ctx ends.
+func (a *Acceptor) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() {
+		for socket := a.next(); socket != nil; socket = a.next() {
+			running.Go(func() { a.receive(socket) })
+		}
+	})
+	look := time.NewTicker(lookInterval)
+	defer look.Stop()
+	for {
+		select {
+		case <-look.C:
+			a.review()
+		case <-ctx.Done():
+			_ = a.Close() // its user may have closed it before
+			return nil
+		}
+	}
+}
+
+// next waits for a connection that there is room for. It returns nil when the listener is closed.
+func (a *Acceptor) next() net.Conn {
+	for a.open.Err() == nil {
+		socket, err := a.Listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return nil
+		case err != nil: // out of descriptors, for example
+			a.notices.warn("a connection of another node could not be accepted", a.name, a.Addr(), err)
+			select {
+			case <-time.After(time.Second):
+			case <-a.open.Done():
+			}
+		case a.count(socket, 1):
+			return socket
+		default:
+			a.notices.warn("connection refused", a.name, socket.RemoteAddr(), errors.New("too many handshakes are under way"))
+			_ = socket.Close()
+		}
+	}
+	return nil
+}
+
+// count changes the number of strangers, unless they would be too many.
+func (a *Acceptor) count(socket net.Conn, change int) bool {
+	host := hostOf(socket.RemoteAddr().String())
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.allStrangers+change > maxStrangers || a.strangers[host]+change > maxStrangersOfHost {
+		return false
+	}
+	a.allStrangers += change
+	if a.strangers[host] += change; a.strangers[host] == 0 {
+		delete(a.strangers, host)
+	}
+	return true
+}
+
+func (a *Acceptor) receive(socket net.Conn) {
+	defer a.count(socket, -1)
+	conn := &nodeConn{Conn: socket, of: a}
+	principal, err := a.identify(conn)
+	who := audit.Who{Principal: principal, Address: audit.AddressOf(socket.RemoteAddr())}
+	if err != nil || !a.guard.Authorizer.AdmitsNode(who) {
+		_ = conn.Close() // whoever has refused it has said why
+		return
+	}
+	a.mu.Lock()
+	a.admitted[conn] = who
+	a.mu.Unlock()
+	select {
+	case a.passed <- conn:
+	case <-a.open.Done():
+		_ = conn.Close()
+	}
+}
+
+// identify puts TLS and a login on a connection, as the listener has them.
+func (a *Acceptor) identify(conn *nodeConn) (principal string, _ error) {
+	socket, principal := conn.Conn, wire.Anonymous
+	if a.tls != nil {
+		secured, named, err := a.tls.Accept(a.open, socket, func() { _ = socket.Close() })
+		if err != nil {
+			return "", err
+		}
+		conn.Conn, principal = tlsConn{secured, a.tls}, named
+	}
+	if a.guard.Logins == nil {
+		return principal, nil
+	}
+	ctx, cancel := context.WithTimeout(a.open, keystore.HandshakeTimeout)
+	defer cancel()
+	session, principal, err := a.guard.Logins.Accept(ctx, conn.Conn)
+	if err == nil {
+		conn.Conn = session
+	} else if !errors.Is(err, io.EOF) && a.open.Err() == nil {
+		a.notices.warn("a connection to the metadata quorum has not logged in", a.name, socket.RemoteAddr(), err)
+	}
+	return principal, err
+}
+
+// review closes the connections of those who have lost their right.
+func (a *Acceptor) review() {
+	a.mu.Lock()
+	admitted := maps.Clone(a.admitted)
+	a.mu.Unlock()
+	for conn, who := range admitted {
+		if !a.guard.Authorizer.AdmitsNode(who) {
+			_ = conn.Close()
+		}
+	}
+}
+
+// nodeConn is a connection that an Acceptor knows until it is closed.
+type nodeConn struct {
+	net.Conn
+	of *Acceptor
+}
+
+// Close implements net.Conn.
+func (c *nodeConn) Close() error {
+	c.of.mu.Lock()
+	delete(c.of.admitted, c)
+	c.of.mu.Unlock()
+	return c.Conn.Close()
+}

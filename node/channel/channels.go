@@ -1,0 +1,116 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/node/config"
+)
+
+// lookInterval is the time between two looks at the files of TLS, and at the rights of the nodes that are connected.
+const lookInterval = 10 * time.Second
+
+// Channels are the secured listeners of a node. Nil has none.
+type Channels struct {
+	notices *notices
+	tls     map[string]*TLS // by the listener's name
+	// unfit is why a node that is alone cannot open its controller listener, without which it runs.
+	unfit error
+}
+
+// Open reads the keys and certificates of all listeners that the node opens or dials.
+func Open(logger *slog.Logger, registry prometheus.Registerer, cfg config.Config) (*Channels, error) {
+	c := &Channels{notices: &notices{logger: logger}, tls: map[string]*TLS{}}
+	for _, l := range cfg.Listeners {
+		if err := c.add(l, cfg.Settings); err != nil {
+			return nil, err
+		}
+	}
+	if own, needed := cfg.ControllerListener(); own != nil {
+		if c.unfit = c.add(*own, cfg.Settings); c.unfit != nil && needed {
+			return nil, c.unfit
+		}
+	}
+	if !cfg.Alone() {
+		if err := c.add(cfg.Quorum.ToControllers, cfg.Settings); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range c.tls {
+		t.metrics = newMetrics(registry, t.listener.Name, t.store)
+	}
+	return c, nil
+}
+
+// add opens the TLS of a listener. One without an address is only dialled.
+func (c *Channels) add(l config.Listener, settings *config.Settings) error {
+	if !l.TLS || c.tls[l.Name] != nil {
+		return nil
+	}
+	const clientAuth = "ssl.client.auth"
+	logger := c.notices.logger.With("listener", l.Name)
+	store, err := keystore.Open(func(key string) (string, error) {
+		name := settings.NameAt(l.Name, "", key)
+		if l.SASL && name == clientAuth { // as in Kafka, which never asked here before KIP-684
+			if value, _ := settings.Lookup(name); value != "none" && value != "" {
+				logger.Warn("ssl.client.auth does not hold for SASL_SSL: to ask for certificates, set " +
+					"listener.name.NAME.ssl.client.auth")
+			}
+			return "none", nil
+		}
+		return settings.Reread(name)
+	})
+	if err == nil && l.Address != "" {
+		err = store.CheckServer()
+	}
+	if err != nil {
+		return fmt.Errorf("%s listener %s: %w", l.Protocol(), l.Name, settings.Scrubbed(err))
+	}
+	if store.OffersMoreSuites() {
+		logger.Info("ssl.cipher.suites cannot choose among the suites of TLS 1.3: all three are offered")
+	}
+	t := &TLS{listener: l, store: store, logger: logger, notices: c.notices, scrub: settings.Scrubbed}
+	t.describe("TLS is on")
+	c.tls[l.Name] = t
+	return nil
+}
+
+// TLS is that of a listener; nil if it has none.
+func (c *Channels) TLS(listener string) *TLS {
+	if c == nil {
+		return nil
+	}
+	return c.tls[listener]
+}
+
+// Store has the keys of a listener; nil without TLS.
+func (c *Channels) Store(listener string) *keystore.Store {
+	if t := c.TLS(listener); t != nil {
+		return t.store
+	}
+	return nil
+}
+
+// Run reads the files again until ctx ends: at intervals, and at once on a signal.
+func (c *Channels) Run(ctx context.Context, signals <-chan os.Signal) error {
+	look := time.NewTicker(lookInterval)
+	defer look.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-look.C:
+		case <-signals:
+			c.notices.logger.Info("key stores and trust stores are read again")
+		}
+		for _, t := range c.tls {
+			t.renew()
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package channel
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/node/config"
+)
+
+const (
+	// endsSoon is how long before the end of a certificate the log warns of it, once in each reminderInterval.
+	endsSoon         = 30 * 24 * time.Hour
+	reminderInterval = 24 * time.Hour
+)
+
+// TLS is that of one listener.
+type TLS struct {
+	listener config.Listener
+	store    *keystore.Store
+	logger   *slog.Logger
+	notices  *notices
+	metrics  metrics
+	scrub    func(error) error
+
+	// These belong to Channels.Run.
+	trouble  string // with the files, as it was logged last
+	reminded time.Time
+}
+
+// Accept shakes hands with a client, and logs why that failed. principal is "" on SASL_SSL, where a certificate names
+// nobody. It calls cut, until Forget, if the client's CA leaves the trust store.
+func (t *TLS) Accept(ctx context.Context, conn net.Conn, cut func()) (_ *tls.Conn, principal string, err error) {
+	secured, serverName, err := t.store.Accept(ctx, conn)
+	if err == nil && !t.listener.SASL {
+		principal, err = t.store.Principal(secured.ConnectionState())
+	}
+	if err != nil {
+		if !errors.Is(err, keystore.ErrSilent) && ctx.Err() == nil {
+			t.metrics.failed.Inc()
+			t.notices.warn("TLS handshake failed", t.listener.Name, conn.RemoteAddr(), err, "server_name", serverName)
+		}
+		return nil, "", err
+	}
+	t.watch(secured, cut)
+	return secured, principal, nil
+}
+
+func (t *TLS) watch(conn *tls.Conn, cut func()) {
+	t.store.Watch(conn, func(reason error) {
+		t.metrics.cut.Inc()
+		t.notices.warn("connection closed: its CA has left the trust store", t.listener.Name, conn.RemoteAddr(), reason)
+		cut()
+	})
+}
+
+// Forget is called when a connection of Accept ends.
+func (t *TLS) Forget(conn *tls.Conn) { t.store.Forget(conn) }
+
+func (t *TLS) renew() {
+	changed, err := t.store.Reload()
+	if changed {
+		t.metrics.reloads.Inc()
+		t.describe("key store or trust store renewed")
+	}
+	t.remind()
+	if err == nil {
+		t.trouble = ""
+		return
+	}
+	t.metrics.badReloads.Inc()
+	if err.Error() != t.trouble {
+		t.trouble = err.Error()
+		t.logger.Warn("a store of TLS cannot be used: what it held before stays in use", "reason", t.scrub(err))
+	}
+}
+
+// describe logs the certificate in use, and what clients will not like about it.
+func (t *TLS) describe(message string) {
+	own := t.store.Certificate()
+	if own == nil {
+		t.logger.Info(message)
+		return
+	}
+	t.logger.Info(message, "subject", keystore.Subject(own), "until", own.NotAfter)
+	host, _, _ := net.SplitHostPort(t.listener.Address)
+	if t.listener.Advertised != nil {
+		host = t.listener.Advertised.Host
+	}
+	if err := own.VerifyHostname(host); err != nil && host != "" && !net.ParseIP(host).IsUnspecified() {
+		t.logger.Warn("the certificate does not cover the advertised host, so clients will refuse it: give it that "+
+			"subject alternative name", "host", host, "reason", err)
+	}
+	t.reminded = time.Time{}
+	t.remind()
+}
+
+func (t *TLS) remind() {
+	own := t.store.Certificate()
+	if own == nil || time.Until(own.NotAfter) > endsSoon || time.Since(t.reminded) < reminderInterval {
+		return
+	}
+	t.reminded = time.Now()
+	if t.reminded.After(own.NotAfter) {
+		t.logger.Error("the certificate has expired: replace its file", "until", own.NotAfter)
+		return
+	}
+	t.logger.Warn("the certificate expires soon: replace its file", "until", own.NotAfter)
+}

@@ -1,0 +1,107 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// hidden stands in the place of what is not shown.
+const hidden = "[hidden]"
+
+// String keeps the values, among which are passwords, out of whatever prints a Config.
+func (s *Settings) String() string { return hidden }
+
+// Provided tells whether a config provider gave some of a setting's value. It is then hidden like a password.
+func (s *Settings) Provided(name string) bool { return len(s.values[name].pieces) > 0 }
+
+// Reread is the value of a setting by what its file, or those of its config providers, hold at the moment.
+func (s *Settings) Reread(name string) (string, error) {
+	if reread := s.values[name].reread; reread != nil {
+		return reread()
+	}
+	value, _ := s.Lookup(name)
+	return value, nil
+}
+
+// resolve reads the values that lie elsewhere. It sees only what the node is started with, never what a request brings.
+func (s *Settings) resolve(environ []string) error {
+	texts := map[string]string{}
+	for name, value := range s.values {
+		texts[name] = value.text
+	}
+	providers := provider.New(texts, environ)
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if strings.HasPrefix(name, provider.Setting) {
+			continue
+		}
+		setting, _ := settings.LookupBroker(name)
+		value, err := s.values[name].resolved(setting.Type, providers)
+		if s.values[name] = value; err != nil {
+			errs = append(errs, fmt.Errorf("%s: %s: %w", value.origin, name, err))
+			delete(s.values, name)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (v settingValue) resolved(kind settings.Type, providers *provider.Providers) (_ settingValue, err error) {
+	written := v.text
+	if kind == settings.Password {
+		if err := providers.CheckDeclared(written); err != nil {
+			return v, err
+		}
+	}
+	if v.text, v.pieces, err = providers.Resolve(written); err != nil {
+		return v, err
+	}
+	switch {
+	case v.inFile && v.text != "":
+		file := v.text
+		v.text, err = provider.ReadSecret(file)
+		if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() { // a pipe gives its content once
+			v.reread = func() (string, error) { return provider.ReadSecret(file) }
+		}
+	case kind != settings.Password:
+		v.text = settings.Canonical(kind, v.text)
+	case len(v.pieces) > 0:
+		v.reread = func() (string, error) {
+			text, _, err := providers.Resolve(written)
+			return text, err
+		}
+	}
+	return v, err
+}
+
+// scrub takes what providers gave out of a message. Passwords are in none, and a gap where one happens to be a word of
+// the message would give it away.
+func (s *Settings) scrub(message string) string {
+	const shortest = 4 // fewer letters are no secret, and a part of many words
+	for name, value := range s.values {
+		for _, piece := range value.pieces {
+			piece = strings.ToValidUTF8(strings.TrimSpace(piece), "")
+			if setting, _ := settings.LookupBroker(name); setting.Type != settings.Password && len(piece) >= shortest {
+				message = regexp.MustCompile("(?i)"+regexp.QuoteMeta(piece)).ReplaceAllLiteralString(message, hidden)
+			}
+		}
+	}
+	return message
+}
+
+// Scrubbed is an error about settings without what config providers gave.
+func (s *Settings) Scrubbed(err error) error {
+	if err != nil {
+		if clean := s.scrub(err.Error()); clean != err.Error() {
+			return errors.New(clean)
+		}
+	}
+	return err
+}
