@@ -96,6 +96,12 @@ var imports = []importRow{
 
 	{packages: "tiering/objectstore", testsMay: "tiering/objectstore/objectstoretest", never: pebbleAndRaft},
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
+	{packages: "tiering/export/columns", never: "github.com/parquet-go net os"},
+	{packages: "tiering/export/parquetfile", may: "tiering/export/columns", never: "net os"},
+	{
+		packages: "tiering/export/...", may: "broker/record tiering/bulk tiering/objectstore tiering/segment",
+		never: pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
+	},
 	{
 		packages: "tiering/...",
 		may:      "broker/storage broker/record metastore/image metastore/command tiering/...",
@@ -141,7 +147,7 @@ var imports = []importRow{
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "node/peers", may: "metastore/image", never: pebbleAndRaft + " " + buckets},
 	// What puts a node together knows every part.
-	{packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/..."},
+	{packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...", never: modulePath + "/tiering/export"},
 	{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
@@ -163,6 +169,13 @@ var imports = []importRow{
 		packages: "cmd/firn/consume", may: "cmd/firn/cli broker/admin/view metastore/command tiering/checkpoint tiering/bulk",
 		testsMay: ".", // they read what a node has uploaded
 		never:    pebbleAndRaft + " " + buckets,
+	},
+	{
+		packages: "cmd/firn/export",
+		may: "cmd/firn/cli cmd/firn/consume broker/admin/view " +
+			"tiering/export/... tiering/bulk tiering/checkpoint tiering/objectstore",
+		testsMay: ". firntest",
+		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli broker/admin/view"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},

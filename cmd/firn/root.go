@@ -7,6 +7,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/cluster"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/group"
 	"github.com/firnlog/firn/cmd/firn/logfiles"
 	"github.com/firnlog/firn/cmd/firn/node"
@@ -40,6 +41,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(),
 		produce.Command(),
 		consume.Command(),
+		export.Command(),
 		group.Command(),
 		txn.Command(),
 		cluster.Command(node.RecoverCommand()),

@@ -171,6 +171,7 @@ type inputJSON struct {
 	Value         json.RawMessage   `json:"value"` // missing and null differ
 	ValueEncoding string            `json:"value_encoding"`
 	Headers       []inputHeaderJSON `json:"headers"`
+	Reason        json.RawMessage   `json:"reason"` // of a dead letter of `firn export`
 }
 
 type inputHeaderJSON struct {

@@ -18,15 +18,15 @@ import (
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
-// storeOfBroker is what --from-bucket without a URL stands for: the store that the broker names.
-const storeOfBroker = "the broker's"
+// StoreOfBroker is what --from-bucket without a URL stands for: the store that the broker names.
+const StoreOfBroker = "the broker's"
 
-// defaultPinLease is how long a broker keeps the objects if the command does not end the pin itself.
-const defaultPinLease = 6 * time.Hour
+// DefaultPinLease is how long a broker keeps the objects if the command does not end the pin itself.
+const DefaultPinLease = 6 * time.Hour
 
 // bucketFlags are those of reading from the object store.
 type bucketFlags struct {
-	store    string // its URL, or storeOfBroker; empty: the brokers are read from
+	store    string // its URL, or StoreOfBroker; empty: the brokers are read from
 	noBroker bool
 	cluster  string
 	lease    time.Duration
@@ -38,12 +38,12 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.store, "from-bucket", "",
 		"read from the object store with this `URL`, as in firn.object.store (without a URL: the broker's store)")
-	flags.Lookup("from-bucket").NoOptDefVal = storeOfBroker
+	flags.Lookup("from-bucket").NoOptDefVal = StoreOfBroker
 	flags.BoolVar(&b.noBroker, "no-broker", false,
 		"from-bucket: contact no broker, but read the newest checkpoint and the objects uploaded since")
 	flags.StringVar(&b.cluster, "cluster", "",
 		"no-broker: `ID` of the cluster, as in the bucket's keys (default the only one that no restore has taken over)")
-	flags.DurationVar(&b.lease, "lease", defaultPinLease,
+	flags.DurationVar(&b.lease, "lease", DefaultPinLease,
 		"from-bucket: longest time that the broker keeps the objects; the command releases them when it ends")
 	flags.StringVar(&b.resume, "resume", "",
 		"from-bucket: save the position of the output in this `FILE`, and continue from it if the file exists")
@@ -63,7 +63,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		}
 		return args, nil
 	}
-	if url := slices.IndexFunc(args, cli.IsURL); url >= 0 && b.store == storeOfBroker {
+	if url := slices.IndexFunc(args, cli.IsURL); url >= 0 && b.store == StoreOfBroker {
 		b.store = args[url]
 		args = slices.Delete(slices.Clone(args), url, url+1)
 	}
@@ -87,7 +87,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		return nil, errors.New("--lease must be positive")
 	case b.cluster != "" && !b.noBroker:
 		return nil, errors.New("--cluster belongs to --no-broker: a broker knows its own")
-	case b.noBroker && b.store == storeOfBroker:
+	case b.noBroker && b.store == StoreOfBroker:
 		return nil, errors.New("--no-broker needs to be told the store: --from-bucket URL")
 	case b.noBroker && (changed("lease") || changed("http")):
 		return nil, errors.New("--no-broker asks nobody: --lease and --http do not go with it")
@@ -175,7 +175,7 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 		if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Partition) {
 			continue
 		}
-		borders, err := c.bucketBorders(ctx, source, p)
+		borders, err := BucketBorders(ctx, source.bucket, snapshot, c.Offsets, p)
 		if err != nil {
 			return wanted, err
 		}
@@ -212,15 +212,16 @@ func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 	}
 }
 
-// bucketBorders are what a partition has in the bucket, and the offsets of the range's times in it.
-func (c *Request) bucketBorders(ctx context.Context, source *bucketSource, p *bulk.Partition) (
-	borders records.PartitionBorders, err error,
-) {
+// BucketBorders are what a partition has in the bucket, and the offsets of the range's times in it.
+func BucketBorders(ctx context.Context, bucket *bulk.Bucket, snapshot *bulk.Snapshot, offsets records.OffsetRange,
+	p *bulk.Partition,
+) (borders records.PartitionBorders, err error) {
+	source := &bucketSource{bucket: bucket, snapshot: snapshot}
 	borders = records.PartitionBorders{LogStart: p.Start, End: p.End}
 	for _, side := range []struct {
 		records.Border
 		offset *int64
-	}{{c.Offsets.From, &borders.FromTime}, {c.Offsets.To, &borders.ToTime}} {
+	}{{offsets.From, &borders.FromTime}, {offsets.To, &borders.ToTime}} {
 		if side.Kind != records.AtTimestamp {
 			continue
 		}
@@ -228,5 +229,5 @@ func (c *Request) bucketBorders(ctx context.Context, source *bucketSource, p *bu
 			return borders, err
 		}
 	}
-	return borders, c.Offsets.FindBefore1970(&borders, source.scan(ctx, p.Partition))
+	return borders, offsets.FindBefore1970(&borders, source.scan(ctx, p.Partition))
 }

@@ -35,7 +35,7 @@ type bucketSource struct {
 func (c *Request) openBucketSource(ctx context.Context, notes io.Writer) (*bucketSource, error) {
 	topic, source := c.Choice.Names[0], &bucketSource{logEnds: map[int32]int64{}}
 	var err error
-	if c.bucket.store != storeOfBroker {
+	if c.bucket.store != StoreOfBroker {
 		if source.bucket, err = openStore(ctx, c.bucket.store); err != nil {
 			return nil, err
 		}
@@ -92,7 +92,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 		return c.bucket.server.Delete(ctx, view.PathPins+"/"+pin.ID, &ended)
 	}
 	var err error
-	if source.snapshot, err = pinnedSnapshot(&pin); err != nil {
+	if source.snapshot, err = PinnedSnapshot(&pin); err != nil {
 		return fmt.Errorf("the broker's answer: %w", err)
 	}
 	for _, p := range pin.Partitions {
@@ -114,8 +114,8 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 	return err
 }
 
-// pinnedSnapshot is what a broker has said that a pin keeps.
-func pinnedSnapshot(pin *view.Pin) (*bulk.Snapshot, error) {
+// PinnedSnapshot is what a broker has said that a pin keeps.
+func PinnedSnapshot(pin *view.Pin) (*bulk.Snapshot, error) {
 	snapshot := &bulk.Snapshot{Topic: pin.Topic}
 	var err error
 	if snapshot.ClusterID, err = checkpoint.ParseClusterID(pin.ClusterID); err != nil {

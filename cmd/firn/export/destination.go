@@ -1,0 +1,87 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// destination is where a table lies: the URL of an object store or a folder.
+type destination struct{ url url.URL }
+
+func parseDestination(text string) (destination, error) {
+	if !strings.Contains(text, "://") {
+		folder, err := filepath.Abs(text)
+		return destination{url.URL{Scheme: "file", Path: folder}}, err
+	}
+	parsed, err := url.Parse(text)
+	if err != nil || !slices.Contains([]string{"s3", "minio", "file"}, parsed.Scheme) {
+		// The text is not repeated: it may hold a secret.
+		return destination{}, errors.New("a table lies in a folder, in s3://BUCKET/FOLDER or in minio://BUCKET/FOLDER; " +
+			"for HDFS and others, export to a folder and copy it")
+	}
+	return destination{*parsed}, nil
+}
+
+func (d destination) isFolder() bool { return d.url.Scheme == "file" }
+
+// String names the place as readers of the table do.
+func (d destination) String() string {
+	if d.isFolder() {
+		return filepath.Clean(d.url.Path)
+	}
+	return "s3://" + d.url.Host + strings.TrimSuffix(d.url.Path, "/")
+}
+
+// scratch is the table's own disk where it has one: $TMPDIR may be memory.
+func (d destination) scratch() string {
+	if d.isFolder() {
+		return d.url.Path
+	}
+	return os.TempDir()
+}
+
+// checkOutside refuses the folder in which a cluster keeps its history.
+func (d destination) checkOutside(cluster kafka.UUID) error {
+	if slices.Contains(strings.Split(d.url.Path, "/"), cluster.Hex()) {
+		return fmt.Errorf("%s lies in the cluster's own folder, where firn takes other files for strays: "+
+			"export to a folder beside it", d)
+	}
+	return nil
+}
+
+func (d destination) open(ctx context.Context, warnings io.Writer) (*objectstore.Store, error) {
+	return objectstore.OpenAsGuest(ctx, d.url.String(), export.LedgerFolder, objectstore.Dependencies{
+		Logger:     slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelError})),
+		Registerer: prometheus.NewRegistry(), FS: vfs.OS(),
+		Rand: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid()))),
+	})
+}
+
+func thisRunner() export.Runner {
+	host, _ := os.Hostname()
+	return export.Runner{Host: cli.OrDash(host), PID: os.Getpid()}
+}
+
+// isDead tells that a runner was a process of this machine, and has ended.
+func isDead(other export.Runner) bool {
+	return other.Host == thisRunner().Host && other.PID > 0 && errors.Is(syscall.Kill(other.PID, 0), syscall.ESRCH)
+}

@@ -1,0 +1,70 @@
+package export
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/tiering/export"
+)
+
+// Command is `firn export`.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "export TOPIC --to FOLDER",
+		Short: "Write a topic into Parquet files",
+		Long: "Write all committed records of a topic into Parquet files, in a folder or an object store. Run it again\n" +
+			"to add what has come since. It may be killed at any moment: each offset is in the files exactly once.\n\n" +
+			"It reads uploaded records from the bucket, past the brokers, and the rest through Kafka's protocol. So it\n" +
+			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
+			"A record that cannot be a row goes to " + export.DeadFolder + " with the reason. The exit status is 3 if that\n" +
+			"happened, or if records were deleted before they were exported.\n\n" +
+			"plan, run and commit are the same work in steps, for many machines. To export a topic that has one of\n" +
+			"these names, give it last, after --.",
+		Example: "  firn export flights --to out\n" +
+			"  firn export flights --to s3://lake/flights --schema infer --partition-by day",
+		Args: cli.Takes(cobra.ExactArgs(1)),
+	}
+	f := newFlags(cmd)
+	f.addSourceFlags()
+	f.addPlanFlags()
+	f.addWorkFlags()
+	cmd.AddCommand(planCommand(), runCommand(), commitCommand())
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*result, error) {
+		s, err := f.begin(args[0])
+		if err != nil {
+			return nil, err
+		}
+		defer s.close()
+		done := newResult(args[0], s.destination)
+		err = s.Ledger.Alone(s.ctx, thisRunner(), isDead, func() error { return s.exportAll(done) })
+		if err != nil {
+			if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
+				s.note("%s", problems)
+			}
+			return nil, s.explain(err)
+		}
+		done.countReads(&s.source)
+		return done, done.problems()
+	})
+}
+
+// exportAll finishes the plan that an earlier run has left, if there is one, and then one of its own.
+func (s *session) exportAll(done *result) error {
+	for {
+		plan, resumed, err := s.openPlan()
+		if err != nil || plan.Number == 0 {
+			return err
+		}
+		if _, err := s.run(plan, plan.Ranges()); err != nil {
+			return err
+		}
+		totals, err := s.Ledger.Commit(s.ctx, plan)
+		if err != nil {
+			return err
+		}
+		s.unpin()
+		if done.Add(totals); !resumed {
+			return nil
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/tiering/bulk"
+	"github.com/firnlog/firn/tiering/export"
+)
+
+var errNoListener = errors.New("no broker says where firn's HTTP listener is: give --http HOST:PORT")
+
+// takePin has the broker keep the objects that a new plan may need, and has them read from the bucket.
+func (s *session) takePin(from map[int32]int64) error {
+	if s.client == nil || s.flags.fromBrokers {
+		return nil
+	}
+	s.source.Use(nil, nil)
+	request := view.PinRequest{Topic: s.topic, LeaseMs: s.flags.lease.Milliseconds()}
+	uploaded := cli.ListTopicOffsets(s.client, []string{s.topic}).LastTiered
+	for partition := range int32(s.partitions) {
+		first, wanted := from[partition]
+		if last := uploaded.Of(s.topic, partition); wanted && last != nil && *last >= first {
+			request.Partitions = append(request.Partitions, view.PinRange{Partition: partition, From: first})
+		}
+	}
+	if len(request.Partitions) == 0 {
+		return nil
+	}
+	if err := s.findListener(); err != nil {
+		return s.doWithoutBucket(err)
+	}
+	// An interrupt waits for the answer: a pin whose name nobody has learnt could not be ended.
+	if err := s.flags.server.Send(context.WithoutCancel(s.ctx), view.PathPins, request, &s.pin); err != nil {
+		return s.doWithoutBucket(err)
+	}
+	if err := s.usePin(); err != nil {
+		s.unpin()
+		return s.doWithoutBucket(err)
+	}
+	return nil
+}
+
+// resume has the rest of a plan read from the objects that were pinned for it.
+func (s *session) resume(plan *export.Plan) error {
+	if plan.TopicID != s.topicID.Hex() && len(plan.Splits) > 0 {
+		return fmt.Errorf("plan %d is not committed, and belongs to another topic of the name %s: check -b; if that topic "+
+			"was deleted, end the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
+	}
+	if s.client == nil {
+		return nil
+	}
+	if _, err := s.Ledger.Pin(s.ctx, plan, &s.pin); err != nil || s.flags.fromBrokers {
+		return err
+	}
+	return s.doWithoutBucket(s.usePin())
+}
+
+func (s *session) usePin() error {
+	if s.pin == nil {
+		return nil
+	}
+	snapshot, err := consume.PinnedSnapshot(s.pin)
+	if err != nil {
+		return fmt.Errorf("the pin: %w", err)
+	}
+	store := s.flags.store
+	if store == "" || store == consume.StoreOfBroker {
+		store = s.pin.Store
+	}
+	switch {
+	case snapshot.TopicID != s.topicID:
+		return errors.New("--http and --brokers name different clusters")
+	case store == "":
+		return errors.New("the broker does not say where its store is: give --from-bucket URL")
+	}
+	if err := s.openBucket(store); err != nil {
+		return err
+	}
+	s.source.Use(s.bucket, snapshot)
+	return nil
+}
+
+func (s *session) openBucket(url string) (err error) {
+	if s.bucket != nil {
+		return nil
+	}
+	if s.bucket, err = bulk.Open(s.ctx, url, slog.New(slog.DiscardHandler)); err == nil {
+		s.opened = append(s.opened, s.bucket)
+	}
+	return err
+}
+
+// doWithoutBucket turns a failure into a note, unless the bucket was asked for.
+func (s *session) doWithoutBucket(reason error) error {
+	if reason == nil || s.flags.store != "" || s.ctx.Err() != nil {
+		return reason
+	}
+	s.noteDetour(reason)
+	return nil
+}
+
+func (s *session) noteDetour(reason error) {
+	s.note("reading uploaded records through the brokers: %s", cli.ErrorLine(s.ctx, reason))
+}
+
+// unpin releases the objects, also when the command is interrupted.
+func (s *session) unpin() {
+	if s.pin == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), cli.InterruptPatience)
+	defer cancel()
+	err := s.findListener()
+	if err == nil {
+		err = s.flags.server.Delete(ctx, view.PathPins+"/"+s.pin.ID, &view.PinStatus{})
+	}
+	if s.pin = nil; err != nil {
+		s.note("the pin on the objects was not released, and ends with its lease: %s", cli.ErrorLine(ctx, err))
+	}
+}
+
+// findListener sets --http from a broker's settings. The flag's default could be another cluster's.
+func (s *session) findListener() (err error) {
+	if s.flags.changed("http") {
+		return nil
+	}
+	if s.client == nil {
+		if s.client, err = s.flags.brokers.Connect(s.ctx); err != nil {
+			return err
+		}
+	}
+	brokers, err := s.client.Admin.ListBrokers(s.ctx)
+	if err != nil {
+		return err
+	}
+	for _, broker := range brokers {
+		described, err := s.client.Admin.DescribeBrokerConfigs(s.ctx, broker.NodeID)
+		if err != nil || len(described) != 1 {
+			continue
+		}
+		if address, found := listenerOf(broker.Host, described[0].Configs); found {
+			return s.flags.cmd.Flags().Set("http", address)
+		}
+		break
+	}
+	return errNoListener
+}
+
+func listenerOf(host string, settings []kadm.Config) (address string, found bool) {
+	for _, setting := range settings {
+		if setting.Key == "firn.http.listener" {
+			_, port, err := net.SplitHostPort(setting.MaybeValue())
+			return net.JoinHostPort(host, port), err == nil && port != "0"
+		}
+	}
+	return "", false
+}

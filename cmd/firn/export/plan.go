@@ -1,0 +1,158 @@
+package export
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/tiering/export"
+)
+
+func planCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "plan TOPIC --to FOLDER",
+		Short: "Cut what is to be exported into splits, for other processes to write",
+		Long: "Write the plan of an export into its destination, and print it. `firn export run` writes a split, and\n" +
+			"`firn export commit` ends the plan. Until then, this command prints the same plan again.",
+		Example: "  firn export plan flights --to s3://lake/flights >plan.json",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	f := newFlags(cmd)
+	f.jobs = 1 // the processors of this machine say nothing about the tasks
+	f.addSourceFlags()
+	f.addPlanFlags()
+	cli.PrintResult(cmd, func(_ *cobra.Command, args []string) (*printedPlan, error) {
+		s, err := f.begin(args[0])
+		if err != nil {
+			return nil, err
+		}
+		defer s.close()
+		plan, _, err := s.openPlan()
+		if err != nil {
+			return nil, s.explain(err)
+		}
+		return newPrintedPlan(plan, s.destination), nil
+	})
+	format := cmd.Flags().Lookup("format") // programs read a plan
+	format.DefValue = cli.FormatJSON
+	_ = format.Value.Set(cli.FormatJSON) // a string takes any text
+	return cmd
+}
+
+// openPlan takes up the plan that is not committed, or else begins the next one.
+func (s *session) openPlan() (plan *export.Plan, resumed bool, err error) {
+	last, err := s.Ledger.Newest(s.ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	if last != nil {
+		if err := last.Accepts(s.topic, s.flags.layout); err != nil {
+			return nil, false, err
+		}
+		switch _, done, err := s.Ledger.Done(s.ctx, last); {
+		case err != nil:
+			return nil, false, err
+		case !done:
+			s.note("taking up plan %d, which is not committed", last.Number)
+			return last, true, s.resume(last)
+		case last.TopicID != s.topicID.Hex():
+			s.note("topic %s has another id than in the last run: its records are added, and offsets may repeat", s.topic)
+		case s.flags.offsets.From.Kind != records.AtStart:
+			s.note("going on where plan %d ended: the start of -o counts in a partition's first run only", last.Number)
+		}
+	}
+	plan, err = s.beginPlan(last)
+	return plan, false, err
+}
+
+func (s *session) beginPlan(last *export.Plan) (*export.Plan, error) {
+	wanted, err := s.wanted()
+	if err != nil {
+		return nil, err
+	}
+	request := export.Request{
+		To: s.destination.url.String(), Topic: s.topic, TopicID: s.topicID, Partitions: s.partitions, Wanted: wanted,
+		Layout: s.flags.layout, SplitBytes: int64(s.flags.splitBytes), Jobs: s.flags.jobs,
+	}
+	from := map[int32]int64{}
+	for _, w := range wanted {
+		from[w.Partition] = request.Start(last, w)
+	}
+	if err := s.takePin(from); err != nil {
+		return nil, err
+	}
+	plan, err := s.Plan(s.ctx, last, request)
+	if err != nil || plan.Number == 0 {
+		s.unpin()
+		return plan, err
+	}
+	var pin json.RawMessage
+	if s.pin != nil {
+		if pin, err = json.Marshal(s.pin); err != nil {
+			return nil, err
+		}
+	}
+	if err = s.Ledger.Begin(s.ctx, plan, pin); errors.Is(err, export.ErrBusy) { // after others the plan may be there
+		s.unpin()
+	}
+	return plan, err
+}
+
+// wanted finds out what -o and -p mean in offsets, at this moment.
+func (s *session) wanted() (wanted []export.Wanted, err error) {
+	for _, partition := range s.flags.partitions {
+		if partition < 0 || int(partition) >= s.partitions {
+			return nil, cli.NoPartition(s.topic, partition, s.partitions)
+		}
+	}
+	borders := map[int32]records.PartitionBorders{}
+	if s.client == nil {
+		err = s.eachBorders(borders, func(partition int32) (records.PartitionBorders, error) {
+			return consume.BucketBorders(s.ctx, s.bucket, s.snapshot, s.flags.offsets, &s.snapshot.Partitions[partition])
+		})
+	} else {
+		err = s.client.PastFailOver(func() error {
+			listed, err := records.ListBorders(s.ctx, s.client.Client, s.flags.offsets, kgo.ReadCommitted(), []string{s.topic})
+			if err != nil {
+				return err
+			}
+			return s.eachBorders(borders, func(partition int32) (records.PartitionBorders, error) {
+				return listed.Of(s.ctx, s.topic, partition)
+			})
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, partition := range slices.Sorted(maps.Keys(borders)) {
+		b := borders[partition]
+		span := s.flags.offsets.Resolve(b)
+		if span.Note != "" {
+			s.note("%s partition %d: %s", s.topic, partition, span.Note)
+		}
+		if s.client == nil {
+			b.End = -1 // the log goes on behind the bucket
+		}
+		wanted = append(wanted, export.Wanted{
+			Range: export.Range{Partition: partition, From: span.Start, To: span.End}, LogStart: b.LogStart, LogEnd: b.End,
+		})
+	}
+	return wanted, nil
+}
+
+func (s *session) eachBorders(into map[int32]records.PartitionBorders, of func(int32) (records.PartitionBorders, error),
+) (err error) {
+	for partition := int32(0); int(partition) < s.partitions && err == nil; partition++ {
+		if len(s.flags.partitions) == 0 || slices.Contains(s.flags.partitions, partition) {
+			into[partition], err = of(partition)
+		}
+	}
+	return err
+}

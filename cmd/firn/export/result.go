@@ -1,0 +1,114 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/tiering/export/source"
+)
+
+// result is what an export, a split or a commit has added to the table.
+type result struct {
+	Topic string `json:"topic"`
+	To    string `json:"to"`
+	export.Totals
+	// BucketBytes and BrokerBytes are what this process has read from either.
+	BucketBytes int64 `json:"bucket_bytes"`
+	BrokerBytes int64 `json:"broker_bytes"`
+
+	split bool // the table is not complete yet
+}
+
+func newResult(topic string, to destination) *result {
+	return &result{Topic: topic, To: to.String(), Totals: export.Totals{Gaps: []export.Range{}}}
+}
+
+func (r *result) countReads(from *source.Topic) {
+	r.BucketBytes, r.BrokerBytes = from.BucketBytes.Load(), from.BrokerBytes.Load()
+}
+
+// WriteText prints the result for people.
+func (r *result) WriteText(w io.Writer) (err error) {
+	for _, gap := range r.Gaps {
+		fmt.Fprintf(w, "missing: %s\n", gap)
+	}
+	if r.Rows == 0 {
+		_, err = fmt.Fprintf(w, "no new rows of %s for %s\n", r.Topic, r.To)
+		return err
+	}
+	_, err = fmt.Fprintf(w, "exported %s of %s to %s: %s, %s\n", cli.Counted(int(r.Rows), "row"), r.Topic, r.To,
+		cli.Counted(r.Files, "file"), cli.ByteSize(r.Bytes))
+	if !r.split {
+		_, err = fmt.Fprintf(w, "in DuckDB: select * from read_parquet('%s/**/*.parquet', union_by_name = true);\n",
+			strings.ReplaceAll(r.To, "'", "''"))
+	}
+	return err
+}
+
+// problems is the error of an export that has not made a row of every record.
+func (r *result) problems() error {
+	var found []error
+	if r.Dead > 0 {
+		found = append(found, fmt.Errorf("%s did not fit the table: see %s/%s", cli.Counted(int(r.Dead), "record"), r.To,
+			export.DeadFolder))
+	}
+	if len(r.Gaps) > 0 {
+		var offsets int64
+		for _, gap := range r.Gaps {
+			offsets += gap.To - gap.From
+		}
+		found = append(found, fmt.Errorf("%s could not be read any more, first %s: export more often, or raise the "+
+			"topic's retention", cli.Counted(int(offsets), "offset"), r.Gaps[0]))
+	}
+	if found == nil {
+		return nil
+	}
+	return cli.Partial(errors.Join(found...))
+}
+
+// printedPlan is what a scheduler needs to know of a plan.
+type printedPlan struct {
+	Version int             `json:"version"`
+	Number  int             `json:"number"`
+	ID      string          `json:"id"`
+	To      string          `json:"to"`
+	Topic   string          `json:"topic"`
+	TopicID string          `json:"topic_id"`
+	Columns []printedColumn `json:"columns"`
+	Splits  []export.Split  `json:"splits"`
+	Gaps    []export.Range  `json:"gaps"`
+}
+
+type printedColumn struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+}
+
+func newPrintedPlan(plan *export.Plan, to destination) *printedPlan {
+	printed := &printedPlan{
+		Version: plan.Version, Number: plan.Number, ID: plan.ID, To: to.url.String(), Topic: plan.Topic,
+		TopicID: plan.TopicID, Columns: []printedColumn{}, Splits: plan.Splits, Gaps: plan.Gaps,
+	}
+	for _, column := range plan.Columns {
+		printed.Columns = append(printed.Columns, printedColumn{column.Name, string(column.Type)})
+	}
+	return printed
+}
+
+// WriteText prints a line for each split.
+func (p *printedPlan) WriteText(w io.Writer) error {
+	var rows [][]string
+	for _, split := range p.Splits {
+		var ranges []string
+		for _, r := range split.Ranges {
+			ranges = append(ranges, fmt.Sprintf("%d/%d:%d", r.Partition, r.From, r.To))
+		}
+		rows = append(rows, []string{strconv.Itoa(split.N), cli.Decimal(split.Bytes), strings.Join(ranges, ",")})
+	}
+	return cli.Table(w, []string{"SPLIT", "BYTES", "PARTITION/FROM:TO"}, rows)
+}

@@ -1,0 +1,143 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/tiering/bulk"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/tiering/export/source"
+)
+
+// session is one command with its destination and its topic.
+type session struct {
+	export.Export
+	flags       *flags
+	ctx         context.Context
+	destination destination
+	opened      []io.Closer
+
+	topic      string
+	topicID    kafka.TopicID
+	partitions int
+	clusterID  kafka.UUID
+	source     source.Topic
+	client     *cli.Session   // nil with --no-broker
+	snapshot   *bulk.Snapshot // with --no-broker
+	bucket     *bulk.Bucket   // nil until it is needed
+	pin        *view.Pin      // of the open plan; nil if it has none
+
+	telling sync.Mutex // guards stderr
+}
+
+// begin opens what a new plan needs. The topic comes first, so that a wrong name leaves no folder behind.
+func (f *flags) begin(topic string) (*session, error) {
+	to, err := parseDestination(f.to)
+	if err = cmp.Or(f.check(), f.checkPlan(), err); err != nil {
+		return nil, cli.UsageError(f.cmd, err)
+	}
+	s := &session{flags: f, ctx: f.cmd.Context(), destination: to}
+	if err = s.openTopic(topic); err == nil {
+		err = to.checkOutside(s.clusterID)
+	}
+	if err == nil {
+		err = s.openDestination()
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *session) close() {
+	if s.client != nil {
+		s.client.Close()
+	}
+	for _, store := range s.opened {
+		_ = store.Close() // all that counts is durable
+	}
+}
+
+func (s *session) note(format string, args ...any) {
+	s.telling.Lock()
+	defer s.telling.Unlock()
+	fmt.Fprintf(s.flags.cmd.ErrOrStderr(), "firn: %s\n", fmt.Sprintf(format, args...))
+}
+
+// explain replaces "canceled" with its cause where the cluster has gone away.
+func (s *session) explain(err error) error {
+	if s.ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return context.Cause(s.ctx)
+	}
+	return err
+}
+
+func (s *session) openDestination() error {
+	store, err := s.destination.open(s.ctx, s.flags.cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	s.opened = append(s.opened, store)
+	s.Ledger.Bucket, s.FS, s.Scratch = store, vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
+	return nil
+}
+
+func (s *session) openTopic(topic string) (err error) {
+	cli.GiveWay(s.ctx)
+	s.topic, s.Source, s.source.Detour = topic, &s.source, s.noteDetour
+	s.source.Limit(int64(s.flags.limit.BytesFlag))
+	if s.flags.noBroker {
+		return s.openCheckpoint()
+	}
+	if s.client, err = s.flags.brokers.Connect(s.ctx); err != nil {
+		return err
+	}
+	s.ctx = s.client.Ctx
+	found, err := records.FindTopics(s.ctx, s.client.Admin, []string{topic})
+	if err != nil {
+		return err
+	}
+	cluster, err := s.client.Admin.BrokerMetadata(s.ctx)
+	if err != nil {
+		return err
+	}
+	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster) // a cluster with another kind of id is not firn
+	s.topicID, s.partitions = kafka.TopicID(found[topic].ID), len(found[topic].Partitions)
+	s.source.Brokers = &source.Brokers{Client: s.client.Client, Topic: topic, TopicID: s.topicID}
+	return nil
+}
+
+// openCheckpoint does without a broker.
+func (s *session) openCheckpoint() (err error) {
+	if s.flags.cluster != "" {
+		if s.clusterID, err = checkpoint.ParseClusterID(s.flags.cluster); err != nil {
+			return fmt.Errorf("--cluster: %w", err)
+		}
+	}
+	if err := s.openBucket(s.flags.store); err != nil {
+		return err
+	}
+	s.source.Renew = func(ctx context.Context) (*bulk.Snapshot, error) {
+		return bulk.FromBucket(ctx, s.bucket, s.clusterID, s.topic)
+	}
+	if s.snapshot, err = s.source.Renew(s.ctx); err != nil {
+		return err
+	}
+	for _, damaged := range s.snapshot.Damaged {
+		s.note("passed over: %s", damaged)
+	}
+	s.clusterID, s.topicID, s.partitions = s.snapshot.ClusterID, s.snapshot.TopicID, len(s.snapshot.Partitions)
+	s.source.Use(s.bucket, s.snapshot)
+	return nil
+}

@@ -1,0 +1,162 @@
+package export
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/textfile"
+	"github.com/firnlog/firn/tiering/export"
+)
+
+const planHelp = "PLAN is a file with the output of `firn export plan`, or the table's folder or URL for its " +
+	"newest plan."
+
+func runCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "run PLAN --split N",
+		Short: "Write the files of one split of a plan",
+		Long: "Write the files of one split. It may be repeated, on any machine, and also run twice at a time. Dead\n" +
+			"letters and gaps do not change the exit status: `firn export commit` reports them.\n\n" + planHelp,
+		Example: "  firn export run plan.json --split 17",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	f := newFlags(cmd)
+	f.addSourceFlags()
+	f.addWorkFlags()
+	split := cmd.Flags().Int("split", 0, "number of the split, from 0")
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*result, error) {
+		if !f.changed("split") {
+			return nil, cli.UsageError(cmd, errors.New("--split is missing"))
+		}
+		return f.withPlan(args[0], func(s *session, plan *export.Plan) (*result, error) { return s.runSplit(plan, *split) })
+	})
+}
+
+func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
+	if n < 0 || n >= len(plan.Splits) {
+		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, from 0", n,
+			len(plan.Splits)))
+	}
+	done := newResult(plan.Topic, s.destination)
+	done.split = true
+	switch _, committed, err := s.Ledger.Done(s.ctx, plan); {
+	case err != nil:
+		return nil, err
+	case committed:
+		s.note("plan %d is committed already", plan.Number)
+		return done, nil
+	}
+	if err := s.openTopic(plan.Topic); err != nil {
+		return nil, err
+	}
+	if err := s.resume(plan); err != nil {
+		return nil, err
+	}
+	totals, err := s.run(plan, plan.Splits[n].Ranges)
+	if err != nil {
+		return nil, s.explain(err)
+	}
+	done.Add(totals)
+	done.countReads(&s.source)
+	return done, nil
+}
+
+func commitCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "commit PLAN",
+		Short: "End a plan whose splits are all written",
+		Long: "Check that all files of a plan are there, note that in the destination, and release the pinned objects.\n" +
+			"The exit status is 3 if the plan has dead letters or gaps.\n\n" + planHelp,
+		Example: "  firn export commit plan.json",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	f := newFlags(cmd)
+	giveUp := cmd.Flags().Bool("give-up", false, "leave out the unfinished splits for good, and report them as gaps")
+	return cli.PrintResult(cmd, func(_ *cobra.Command, args []string) (*result, error) {
+		return f.withPlan(args[0], func(s *session, plan *export.Plan) (*result, error) {
+			done, commit := newResult(plan.Topic, s.destination), s.Ledger.Commit
+			if plan.Number == 0 {
+				return done, nil
+			}
+			if *giveUp {
+				commit = s.Ledger.GiveUp
+			}
+			if _, err := s.Ledger.Pin(s.ctx, plan, &s.pin); err != nil {
+				return nil, err
+			}
+			totals, err := commit(s.ctx, plan)
+			if errors.As(err, new(*export.UnfinishedError)) {
+				err = fmt.Errorf("%w: `firn export run PLAN --split N` writes one", err)
+			}
+			if err != nil {
+				return nil, err
+			}
+			s.unpin()
+			done.Add(totals)
+			return done, done.problems()
+		})
+	})
+}
+
+// withPlan does a step with the plan that an argument names. The plan itself always comes from the ledger.
+func (f *flags) withPlan(name string, step func(*session, *export.Plan) (*result, error)) (*result, error) {
+	if err := f.check(); err != nil {
+		return nil, cli.UsageError(f.cmd, err)
+	}
+	named, err := readPlanArgument(name)
+	if err != nil {
+		return nil, err
+	}
+	s := &session{flags: f, ctx: f.cmd.Context()}
+	defer s.close()
+	if s.destination, err = parseDestination(named.To); err != nil {
+		return nil, err
+	}
+	noPlan := fmt.Errorf("%s has no plan: `firn export plan` makes one, in a place that all machines share", s.destination)
+	if s.destination.isFolder() { // opening it would make it
+		if _, err := os.Stat(s.destination.url.Path + "/" + export.LedgerFolder); errors.Is(err, os.ErrNotExist) {
+			return nil, noPlan
+		}
+	}
+	if err := s.openDestination(); err != nil {
+		return nil, err
+	}
+	plan := &export.Plan{ID: named.ID, Topic: named.Topic}
+	if named.ID == "" {
+		plan, err = s.Ledger.Newest(s.ctx)
+	} else if named.Number != 0 {
+		plan, err = s.Ledger.Plan(s.ctx, named.Number)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case plan == nil:
+		return nil, noPlan
+	case named.ID != "" && plan.ID != named.ID:
+		return nil, fmt.Errorf("%s has another plan %d than %s: `firn export plan` prints it", s.destination, plan.Number,
+			name)
+	}
+	return step(s, plan)
+}
+
+// readPlanArgument reads a printed plan. Of a destination it returns only To.
+func readPlanArgument(name string) (named printedPlan, err error) {
+	if info, err := os.Stat(name); strings.Contains(name, "://") || err == nil && info.IsDir() {
+		return printedPlan{To: name}, nil
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return named, fmt.Errorf("read the plan: %w", err)
+	}
+	defer file.Close()
+	if json.NewDecoder(textfile.NewReader(file)).Decode(&named) != nil || named.ID == "" || named.To == "" {
+		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints", name)
+	}
+	return named, nil
+}

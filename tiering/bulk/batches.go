@@ -1,0 +1,84 @@
+package bulk
+
+import (
+	"context"
+	"iter"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// Extent is the part of an object that a range has.
+type Extent struct {
+	Range
+	Bytes int64 // of batches; estimated by offsets if the range has only a part of the object
+}
+
+// Extents yields the objects of a range, in order. It reads manifests only. An error ends it.
+func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, error] {
+	return func(yield func(Extent, error) bool) {
+		for o, err := range r.objectsOf(ctx, wanted) {
+			if err != nil {
+				yield(Extent{}, judge(place{wanted.Partition, o.wanted.From, o.key}, err))
+				return
+			}
+			part := Range{wanted.Partition, o.wanted.From, min(o.wanted.To, o.entry.EndOffset)}
+			share := float64(part.To-part.From) / float64(o.entry.EndOffset-o.entry.BaseOffset)
+			if !yield(Extent{part, int64(share * float64(o.entry.DataBytes))}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Batches is Read for somebody who decodes in order. A batch is valid until visit returns.
+func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
+	type copied struct {
+		memory  buffer
+		batches []record.Batch
+	}
+	free := make(chan *copied, 2*r.concurrency) // as many values as Read holds
+	return Read(ctx, r, []Range{wanted}, func(chunk *Chunk) (*copied, error) {
+		c := &copied{}
+		select {
+		case c = <-free:
+		default:
+		}
+		rest := c.memory.of(chunk.Split.Size)
+		c.batches = c.batches[:0]
+		for _, batch := range chunk.Batches {
+			size := copy(rest, batch)
+			c.batches, rest = append(c.batches, rest[:size]), rest[size:]
+		}
+		return c, nil
+	}, func(_ Delivered, c *copied) error {
+		for _, batch := range c.batches {
+			if err := visit(batch); err != nil {
+				return err
+			}
+		}
+		select {
+		case free <- c:
+		default:
+		}
+		return nil
+	})
+}
+
+// FirstBatches is Batches without reading ahead, for somebody who is likely to stop early.
+func (r *Reader) FirstBatches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
+	for split, err := range r.Splits(ctx, []Range{wanted}) {
+		if err != nil {
+			return err
+		}
+		chunk, err := r.ReadSplit(ctx, split)
+		if err != nil {
+			return err
+		}
+		for _, batch := range chunk.Batches {
+			if err := visit(batch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

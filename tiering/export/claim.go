@@ -1,0 +1,92 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+const (
+	claimKey = LedgerFolder + "/running.json"
+	// beatInterval is how often a run shows that it lives, and so how soon a second one knows.
+	beatInterval = 2 * time.Second
+	// beatPatience is how long a run may be silent before it counts as dead.
+	beatPatience = 5 * beatInterval
+	// beatLook is how often the second one looks.
+	beatLook = beatInterval / 8
+)
+
+// ErrBusy says that the destination is being written.
+var ErrBusy = errors.New("another export is at work")
+
+// Runner is a process that exports.
+type Runner struct {
+	Host  string `json:"host"`
+	PID   int    `json:"pid"`
+	Since string `json:"since"` // RFC 3339
+	Beat  int64  `json:"beat"`  // Unix nanoseconds; only its change counts, so clocks may differ
+}
+
+// Alone does some work unless another run is at work in the destination. dead tells that a runner is known to have
+// ended, which saves waiting for its silence. The claim only spares double work: two runs that both believe to be
+// alone follow the same plan and write the same files.
+func (l Ledger) Alone(ctx context.Context, self Runner, dead func(Runner) bool, work func() error) error {
+	self.Since, self.Beat = time.Now().UTC().Format(time.RFC3339), time.Now().UnixNano()
+	if err := l.claim(ctx, self, dead); err != nil {
+		return err
+	}
+	beating, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for pause(beating, beatInterval) == nil {
+			self.Beat = time.Now().UnixNano()
+			_ = l.write(beating, claimKey, self) // the work itself reports a store that fails
+		}
+	})
+	err := work()
+	stop()
+	running.Wait()
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), beatInterval)
+	defer cancel()
+	_ = l.Bucket.Delete(ending, claimKey) // else the next run waits for the silence
+	return err
+}
+
+func (l Ledger) claim(ctx context.Context, self Runner, dead func(Runner) bool) error {
+	var first Runner
+	for begun := time.Now(); time.Since(begun) < beatPatience; {
+		var other Runner
+		switch found, err := l.read(ctx, claimKey, &other); {
+		case errors.Is(err, errDamaged), errors.Is(err, io.ErrUnexpectedEOF): // replaced while it was read
+		case err != nil:
+			return err
+		case !found:
+			if created, err := l.create(ctx, claimKey, self); created || err != nil {
+				return err
+			}
+		case dead(other):
+			return l.write(ctx, claimKey, self)
+		case first == Runner{}:
+			first = other
+		case other != first:
+			return fmt.Errorf("%w: process %d on %s, since %s; wait for it to end", ErrBusy, other.PID, other.Host,
+				other.Since)
+		}
+		if err := pause(ctx, beatLook); err != nil {
+			return err
+		}
+	}
+	return l.write(ctx, claimKey, self)
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}

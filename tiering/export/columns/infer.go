@@ -1,0 +1,142 @@
+package columns
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+const (
+	// maxLeaves bounds the columns of fields: each has buffers in every writer, and warehouses end near a thousand.
+	maxLeaves = 500
+	// maxNameBytes leaves room for a suffix within the 255 that warehouses allow.
+	maxNameBytes = 240
+	// shortBytes is the length of codes and names, which repeat. Ids and sentences are longer.
+	shortBytes = 16
+	// usualPercent of a field's values decide its type, so that a few odd ones do not cost the column.
+	usualPercent = 90
+	// An object is a map, whose names are data, if it has more than mapNames and each one uses under a tenth of them.
+	mapNames, mapSparseness = 32, 10
+)
+
+// Extend returns a typed schema with columns for the sample's fields. The columns that it has keep name, type and
+// order. The first fields take the front, later ones the end. No new column gets a reserved name.
+func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
+	fields := schema.leaves() - Typed(Binary).leaves()
+	room := maxLeaves - fields
+	extended := s.root.extend(schema, &room, reserved)
+	if fields == 0 {
+		return slices.Concat(extended[len(schema):], schema)
+	}
+	return extended
+}
+
+// extend adds the members of an object to its columns, as long as there is room for leaves.
+func (s *shape) extend(known Schema, room *int, reserved []string) Schema {
+	schema := slices.Clone(known)
+	for _, field := range s.names {
+		if i := slices.IndexFunc(known, func(c Column) bool { return c.Holds == "" && c.Field == field }); i >= 0 {
+			schema[i] = s.members[field].grow(known[i], room)
+		} else if column, typed := s.members[field].column(room); typed {
+			column.Field = field
+			schema = append(schema, column)
+		}
+	}
+	giveNames(schema, reserved)
+	return schema
+}
+
+// grow adds to the structs within a column.
+func (s *shape) grow(column Column, room *int) Column {
+	switch {
+	case column.Type == Struct && !s.isMap():
+		column.Children = s.extend(column.Children, room, nil)
+	case column.Type == List && s.element != nil:
+		column.Children = Schema{s.element.grow(column.Children[0], room)}
+	}
+	return column
+}
+
+// column makes a column without a name. Null, [] and {} show no type and get none.
+func (s *shape) column(room *int) (column Column, typed bool) {
+	if len(s.seen) == 0 || *room == 0 {
+		return column, false
+	}
+	switch column.Type = s.usualType(); column.Type {
+	case Struct:
+		column.Children = s.extend(nil, room, nil)
+		return column, len(column.Children) > 0
+	case List:
+		element, typed := s.element.column(room)
+		element.Name = elementName
+		column.Children = Schema{element}
+		return column, typed
+	case String:
+		column.Short = s.longest <= shortBytes
+	}
+	*room--
+	return column, true
+}
+
+func (s *shape) usualType() Type {
+	total := 0
+	for _, count := range s.seen {
+		total += count
+	}
+	usual := func(count int) bool { return count*100 >= total*usualPercent }
+	if s.seen[Double] > 0 && usual(s.seen[Double]+s.seen[Long]) {
+		return Double
+	}
+	for kind, count := range s.seen {
+		if usual(count) && (kind != Struct || !s.isMap()) {
+			return kind
+		}
+	}
+	if usual(s.seen[String] + s.seen[Timestamp]) {
+		return String
+	}
+	return JSON
+}
+
+func (s *shape) isMap() bool {
+	return len(s.names) > maxLeaves || len(s.names) > mapNames && s.named*mapSparseness < len(s.names)*s.seen[Struct]
+}
+
+// giveNames names the columns that have no name. Names differ by more than case. Fields whose own name will do come
+// first, so that "id" stays id beside "_id".
+func giveNames(schema Schema, reserved []string) {
+	taken := map[string]bool{}
+	for _, name := range reserved {
+		taken[name] = true
+	}
+	for i := range schema {
+		taken[strings.ToLower(schema[i].Name)] = true
+	}
+	for _, ownOnly := range []bool{true, false} {
+		for i := range schema {
+			if schema[i].Name != "" {
+				continue
+			}
+			base := portable(schema[i].Field)
+			name := base
+			for n := 2; taken[strings.ToLower(name)]; n++ {
+				name = base + "_" + strconv.Itoa(n)
+			}
+			if !ownOnly || name == schema[i].Field {
+				schema[i].Name, taken[strings.ToLower(name)] = name, true
+			}
+		}
+	}
+}
+
+// portable is a name that every engine takes. Iceberg and BigQuery reserve names that begin with an underscore.
+func portable(field string) string {
+	return cmp.Or(strings.TrimLeft(strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark) {
+			return r
+		}
+		return '_'
+	}, field), "_"), "field")
+}

@@ -1,0 +1,195 @@
+package columns
+
+import (
+	"errors"
+	"math"
+	"unicode/utf8"
+)
+
+// NoTimestamp is the timestamp of a record that has none.
+const NoTimestamp = -1
+
+// Record is a record of a log. Nil is null.
+type Record struct {
+	Partition     int32
+	LeaderEpoch   int32
+	Offset        int64
+	Timestamp     int64 // Unix milliseconds
+	TimestampType int8  // 0 CreateTime, 1 LogAppendTime
+	Key, Value    []byte
+	Headers       []Header
+}
+
+// Header is a header of a record.
+type Header struct{ Key, Value []byte }
+
+// Cell is one value of a column without children. Its levels are those of Dremel's encoding of nested data.
+type Cell struct {
+	Bits       uint64 // a number, or the place of bytes: see Rows.Bytes
+	Repetition uint8
+	Definition uint8
+}
+
+// Leaf is the cells of a column without children.
+type Leaf struct {
+	Type  Type
+	Cells []Cell
+}
+
+// Rows collects records as cells. It copies what it keeps. It is not for concurrent use.
+type Rows struct {
+	Leaves []Leaf // depth first, in the order of the schema
+	Count  int
+
+	topicBytes         int
+	bytes              []byte // the topic's name, then what cells refer to
+	keyText, valueText bool
+	value              int // leaf of the value, or of "other"
+	key, topic         int // leaves; those of partition, offset and so on follow the topic's
+
+	fields  *node // nil if values are kept as they are
+	scanner scanner
+	scanned int    // bytes of JSON
+	other   []byte // of the present record
+	name    []byte // of the present member, if it has escapes
+	marks   []int  // a stack of lengths of leaves, to go back to
+	visits  uint64 // of objects, counted
+}
+
+// The leaves that follow the topic's.
+const (
+	partitionLeaf = iota + 1
+	offsetLeaf
+	timestampLeaf
+	timestampTypeLeaf
+	headerKeyLeaf
+	headerValueLeaf
+	deletedLeaf
+)
+
+var (
+	errKeyNotText    = errors.New("the key is not UTF-8")
+	errHeaderNotText = errors.New("the name of a header is not UTF-8")
+	errTimestamp     = errors.New("the timestamp does not fit into microseconds")
+)
+
+// NewRows makes rows of a schema that passes Check.
+func NewRows(schema Schema, topic string) *Rows {
+	r := &Rows{
+		bytes: []byte(topic), topicBytes: len(topic),
+		keyText: schema.TypeOf(Key) == String, valueText: schema.TypeOf(Value) == String,
+	}
+	root := &node{}
+	for i := range schema {
+		switch n := r.newNode(&schema[i], 0, 0); schema[i].Holds {
+		case "":
+			root.adopt(n, schema[i].Field)
+		case Key:
+			r.key = n.first
+		case Topic:
+			r.topic = n.first
+		case Value:
+			r.value = n.first
+		case Other:
+			r.value, r.fields = n.first, root
+		}
+	}
+	return r
+}
+
+// Add adds a row, or tells why the record cannot be one and adds nothing.
+func (r *Rows) Add(record *Record) error {
+	if err := r.check(record); err != nil {
+		return err
+	}
+	if r.fields == nil {
+		r.put(r.value, r.optional(record.Value, Cell{}))
+	} else {
+		if err := r.addFields(record.Value); err != nil {
+			return err
+		}
+		r.put(r.topic+deletedLeaf, Cell{Bits: bit(record.Value == nil)})
+	}
+	r.put(r.key, r.optional(record.Key, Cell{}))
+	r.put(r.topic, Cell{Bits: uint64(r.topicBytes)})
+	r.put(r.topic+partitionLeaf, Cell{Bits: uint64(record.Partition)})
+	r.put(r.topic+offsetLeaf, Cell{Bits: uint64(record.Offset)})
+	r.put(r.topic+timestampLeaf, Cell{
+		Bits: uint64(record.Timestamp * microsPerMilli), Definition: uint8(bit(record.Timestamp != NoTimestamp)),
+	})
+	r.put(r.topic+timestampTypeLeaf, Cell{Bits: uint64(record.TimestampType)})
+	if len(record.Headers) == 0 {
+		r.put(r.topic+headerKeyLeaf, Cell{})
+		r.put(r.topic+headerValueLeaf, Cell{})
+	}
+	for i, header := range record.Headers {
+		repetition := uint8(bit(i > 0))
+		r.put(r.topic+headerKeyLeaf, Cell{Bits: r.keep(header.Key), Repetition: repetition, Definition: 1})
+		r.put(r.topic+headerValueLeaf, r.optional(header.Value, Cell{Repetition: repetition, Definition: 1}))
+	}
+	r.Count++
+	return nil
+}
+
+const microsPerMilli = 1000
+
+// check keeps out what makes readers refuse a whole file.
+func (r *Rows) check(record *Record) error {
+	switch {
+	case record.Timestamp > math.MaxInt64/microsPerMilli || record.Timestamp < math.MinInt64/microsPerMilli:
+		return errTimestamp
+	case r.keyText && !utf8.Valid(record.Key):
+		return errKeyNotText
+	case r.valueText && !utf8.Valid(record.Value):
+		return errValueNotText
+	}
+	for _, header := range record.Headers {
+		if !utf8.Valid(header.Key) {
+			return errHeaderNotText
+		}
+	}
+	return nil
+}
+
+// Bytes returns what a cell of text or bytes holds, valid until Reset.
+func (r *Rows) Bytes(c Cell) []byte { return r.bytes[c.Bits>>32 : uint32(c.Bits)] }
+
+// Size is about how many bytes of records the rows hold.
+func (r *Rows) Size() int { return len(r.bytes) + r.scanned }
+
+// Reset forgets the rows. It is due long before they have 4 GiB.
+func (r *Rows) Reset() {
+	r.Count, r.scanned, r.bytes = 0, 0, r.bytes[:r.topicBytes]
+	for i := range r.Leaves {
+		r.Leaves[i].Cells = r.Leaves[i].Cells[:0]
+	}
+}
+
+func (r *Rows) put(leaf int, c Cell) {
+	l := &r.Leaves[leaf]
+	l.Cells = append(l.Cells, c)
+}
+
+// optional is the cell of bytes that may be null.
+func (r *Rows) optional(data []byte, null Cell) Cell {
+	if data == nil {
+		return null
+	}
+	return Cell{Bits: r.keep(data), Repetition: null.Repetition, Definition: null.Definition + 1}
+}
+
+// keep copies bytes and returns their place.
+func (r *Rows) keep(data []byte) uint64 {
+	start := len(r.bytes)
+	r.bytes = append(r.bytes, data...)
+	return r.since(start)
+}
+
+func (r *Rows) since(start int) uint64 { return uint64(start)<<32 | uint64(len(r.bytes)) }
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,158 @@
+package columns
+
+import (
+	"bytes"
+	"cmp"
+	"unicode/utf8"
+)
+
+const (
+	// maxDepth is how deep columns nest. What lies deeper is most likely a recursive type, and stays JSON text.
+	maxDepth = 8
+	// maxShapes bounds the memory of a sample, and maxMembers the share of one object whose names are data.
+	maxShapes  = 50_000
+	maxMembers = 2 * maxLeaves
+)
+
+// Sample learns from records which columns they need. The zero value is ready.
+type Sample struct {
+	binaryKey, binaryValue bool
+	root                   shape
+	shapes                 int
+	objects                int   // values that are JSON objects
+	firstFault             error // of a value that is none
+	scanner                scanner
+}
+
+// shape is what was seen in one place of the values.
+type shape struct {
+	seen    map[Type]int // without nulls
+	longest int          // string, in bytes
+	names   []string     // of members, in the order of their first appearance
+	members map[string]*shape
+	named   int // members of all objects together
+	element *shape
+}
+
+// SeeBytes notes whether a key and a value are text.
+func (s *Sample) SeeBytes(key, value []byte) {
+	s.binaryKey = s.binaryKey || !isText(key)
+	s.binaryValue = s.binaryValue || !isText(value)
+}
+
+func isText(data []byte) bool {
+	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(r rune) bool {
+		return r < ' ' && r != '\t' && r != '\n' && r != '\r'
+	})
+}
+
+// Types are String or Binary, as the keys and values were.
+func (s *Sample) Types() (key, value Type) {
+	types := map[bool]Type{false: String, true: Binary}
+	return types[s.binaryKey], types[s.binaryValue]
+}
+
+// SeeFields notes the fields of a value. One that is no JSON object leaves no trace in the columns.
+func (s *Sample) SeeFields(value []byte) {
+	if value == nil {
+		return
+	}
+	err := s.scanner.begin(value)
+	start := s.scanner.at
+	if err == nil {
+		s.scanner.skip(0)
+		err = s.scanner.end()
+	}
+	if err != nil {
+		s.firstFault = cmp.Or(s.firstFault, err)
+		return
+	}
+	s.objects++
+	s.scanner.at = start
+	s.see(&s.root, 0)
+}
+
+// Fault is what was wrong with the first value, if no value at all was a JSON object.
+func (s *Sample) Fault() error {
+	if s.objects > 0 {
+		return nil
+	}
+	return s.firstFault
+}
+
+func (s *Sample) see(place *shape, depth int) {
+	c := s.scanner.peek()
+	if place == nil || c == 'n' {
+		s.scanner.skip(0)
+		return
+	}
+	kind := JSON
+	switch {
+	case c != '{' && c != '[':
+		kind = s.scalar(place, c)
+	case depth > maxDepth:
+		s.scanner.skip(0)
+	case c == '{':
+		kind = Struct
+		for more := s.scanner.enter('}'); more; more = s.scanner.more('}') {
+			s.see(s.member(place), depth+1)
+		}
+	default:
+		if kind = List; place.element == nil {
+			place.element = &shape{}
+		}
+		for more := s.scanner.enter(']'); more; more = s.scanner.more(']') {
+			s.see(place.element, depth+1)
+		}
+	}
+	if place.seen == nil {
+		place.seen = map[Type]int{}
+	}
+	place.seen[kind]++
+}
+
+// member reads a name and returns its shape; nil if there is no room for it.
+func (s *Sample) member(object *shape) *shape {
+	name, escaped := s.scanner.name()
+	sound := true
+	if escaped {
+		name, sound = unescape(nil, name)
+	}
+	object.named++
+	if !sound || len(name) > maxNameBytes {
+		return nil
+	}
+	member := object.members[string(name)]
+	if member == nil && s.shapes < maxShapes && len(object.names) < maxMembers {
+		if object.members == nil {
+			object.members = map[string]*shape{}
+		}
+		member = &shape{}
+		object.members[string(name)], object.names = member, append(object.names, string(name))
+		s.shapes++
+	}
+	return member
+}
+
+func (s *Sample) scalar(place *shape, c byte) Type {
+	switch {
+	case c == '"':
+		text, _ := s.scanner.text()
+		place.longest = max(place.longest, len(text))
+		if _, fits := parseTime(text); fits {
+			return Timestamp
+		}
+		return String
+	case beginsNumber(c):
+		text, whole := s.scanner.number()
+		if _, fits := parseLong(text, whole); fits && whole {
+			return Long
+		}
+		if _, fits := parseDouble(text, whole); fits {
+			return Double
+		}
+		return JSON
+	}
+	s.scanner.skip(0)
+	return Boolean
+}

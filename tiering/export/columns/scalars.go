@@ -1,0 +1,102 @@
+package columns
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// escape reads the escape sequence that text begins with; the size is 0 if there is none.
+func escape(text []byte) (r rune, size int) {
+	if len(text) < 2 || text[0] != '\\' {
+		return 0, 0
+	}
+	if i := strings.IndexByte(`"\/bfnrt`, text[1]); i >= 0 {
+		return rune("\"\\/\b\f\n\r\t"[i]), 2
+	}
+	const long = len(`\u0000`)
+	if text[1] != 'u' || len(text) < long {
+		return 0, 0
+	}
+	code, err := strconv.ParseUint(string(text[2:long]), 16, 16)
+	if err != nil {
+		return 0, 0
+	}
+	return rune(code), long
+}
+
+// unescape appends what a scanned string stands for. It fails at half a surrogate pair, which UTF-8 cannot hold.
+func unescape(dst, text []byte) ([]byte, bool) {
+	for {
+		plain := bytes.IndexByte(text, '\\')
+		if plain < 0 {
+			return append(dst, text...), true
+		}
+		r, size := escape(text[plain:])
+		dst, text = append(dst, text[:plain]...), text[plain+size:]
+		if utf16.IsSurrogate(r) {
+			low, size := escape(text)
+			if r, text = utf16.DecodeRune(r, low), text[size:]; r == utf8.RuneError {
+				return dst, false
+			}
+		}
+		dst = utf8.AppendRune(dst, r)
+	}
+}
+
+// parseLong reads a scanned number that is an integer, also one that is written as 5.0.
+func parseLong(text []byte, whole bool) (n int64, fits bool) {
+	const safeDigits = 18 // cannot overflow
+	if !whole {
+		if text, whole = bytes.CutSuffix(bytes.TrimRight(text, "0"), []byte(".")); !whole {
+			return 0, false
+		}
+	}
+	if len(text) > safeDigits {
+		n, err := strconv.ParseInt(string(text), 10, 64)
+		return n, err == nil
+	}
+	sign := int64(1)
+	for _, c := range text {
+		if c == '-' {
+			sign = -1
+		} else {
+			n = n*10 + int64(c-'0')
+		}
+	}
+	return sign * n, true
+}
+
+// parseDouble reads a scanned number unless it says more than a double can: a large id, a long decimal.
+func parseDouble(text []byte, whole bool) (float64, bool) {
+	const exactIntegers, mostDigits = 1 << 53, 17
+	if whole {
+		n, fits := parseLong(text, whole)
+		return float64(n), fits && -exactIntegers <= n && n <= exactIntegers
+	}
+	f, err := strconv.ParseFloat(string(text), 64)
+	if err != nil || f != 0 && len(text) <= mostDigits {
+		return f, err == nil
+	}
+	if exponent := bytes.IndexAny(text, "eE"); exponent >= 0 {
+		text = text[:exponent]
+	}
+	text = bytes.Trim(text, "-0.")
+	digits := len(text) - bytes.Count(text, []byte("."))
+	return f, digits == 0 || f != 0 && digits <= mostDigits
+}
+
+// parseTime reads a time of RFC 3339 that microseconds can hold.
+func parseTime(text []byte) (micros int64, fits bool) {
+	if len(text) < len("2006-01-02T15:04:05Z") || len(text) > len(time.RFC3339Nano) || text[len(time.DateOnly)] != 'T' {
+		return 0, false
+	}
+	var t time.Time
+	if t.UnmarshalText(text) != nil {
+		return 0, false
+	}
+	return t.UnixMicro(), t.Nanosecond()%int(time.Microsecond) == 0
+}

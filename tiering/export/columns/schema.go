@@ -1,0 +1,164 @@
+package columns
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Type is the type of a column.
+type Type string
+
+// The types.
+const (
+	Boolean   Type = "boolean"
+	Int       Type = "int"
+	Long      Type = "long"
+	Double    Type = "double"
+	Timestamp Type = "timestamp" // microseconds, UTC
+	String    Type = "string"
+	Binary    Type = "binary"
+	JSON      Type = "json" // a string that holds any JSON value
+	Struct    Type = "struct"
+	List      Type = "list" // its one child is the element
+)
+
+// Part is what a column holds if that is no field of the value.
+type Part string
+
+// The parts of a record. The first eight are named as Spark's Kafka source names them.
+const (
+	Key           Part = "key"
+	Value         Part = "value"
+	Topic         Part = "topic"
+	Partition     Part = "partition"
+	Offset        Part = "offset"
+	Time          Part = "timestamp"
+	TimestampType Part = "timestampType"
+	Headers       Part = "headers"
+	Deleted       Part = "deleted" // the value is null
+	Other         Part = "other"   // the fields that no column takes
+)
+
+// Column is a column of a table, or a child of one.
+type Column struct {
+	Name     string `json:"name"`
+	Type     Type   `json:"type"`
+	Holds    Part   `json:"holds,omitempty"`
+	Field    string `json:"field,omitempty"` // its name in the JSON value
+	Required bool   `json:"required,omitempty"`
+	Short    bool   `json:"short,omitempty"` // strings that are worth a dictionary and bounds
+	Children Schema `json:"children,omitempty"`
+}
+
+// Schema is the columns of a table, in order.
+type Schema []Column
+
+// Raw is the schema that keeps values as they are. The types are String or Binary.
+func Raw(key, value Type) Schema {
+	schema := Schema{
+		{Holds: Key, Type: key},
+		{Holds: Value, Type: value},
+		{Holds: Topic, Type: String, Required: true, Short: true},
+		{Holds: Partition, Type: Int, Required: true},
+		{Holds: Offset, Type: Long, Required: true},
+		{Holds: Time, Type: Timestamp},
+		{Holds: TimestampType, Type: Int, Required: true},
+		{Holds: Headers, Type: List, Required: true, Children: Schema{{
+			Name: elementName, Type: Struct, Required: true,
+			Children: Schema{{Name: "key", Type: String, Required: true}, {Name: "value", Type: Binary}},
+		}}},
+	}
+	for i := range schema {
+		schema[i].Name = string(schema[i].Holds)
+	}
+	return schema
+}
+
+const elementName = "element"
+
+// Typed is the schema for JSON values, without a field yet: Sample.Extend adds those.
+func Typed(key Type) Schema {
+	schema := Schema{{Name: string(Other), Holds: Other, Type: JSON}}
+	for _, column := range append(Raw(key, Binary), Column{Holds: Deleted, Type: Boolean, Required: true}) {
+		if column.Holds != Value {
+			column.Name = "kafka_" + string(column.Holds)
+			schema = append(schema, column)
+		}
+	}
+	return schema
+}
+
+// TypeOf is the type of the column that holds a part; empty if there is none.
+func (s Schema) TypeOf(part Part) Type {
+	for i := range s {
+		if s[i].Holds == part {
+			return s[i].Type
+		}
+	}
+	return ""
+}
+
+// Check tells why a schema that was read from somewhere cannot be used.
+func (s Schema) Check() error {
+	var fields, parts Schema
+	for _, column := range s {
+		if column.Holds == "" {
+			fields = append(fields, column)
+		} else {
+			parts = append(parts, column)
+		}
+	}
+	bytes := func(part Part) Type {
+		if s.TypeOf(part) == String {
+			return String
+		}
+		return Binary
+	}
+	first := max(slices.IndexFunc(s, func(c Column) bool { return c.Holds != "" }), 0)
+	typed := s[first : first+len(parts)].equal(Typed(bytes(Key)))
+	if !typed && !s.equal(Raw(bytes(Key), bytes(Value))) || fields.leaves() > maxLeaves {
+		return fmt.Errorf("its %d columns are not those of an export", len(s))
+	}
+	return s.checkFields(0)
+}
+
+func (s Schema) checkFields(depth int) error {
+	names := map[string]bool{}
+	for _, c := range s {
+		sound := false
+		switch c.Type {
+		case Boolean, Long, Double, Timestamp, String, JSON:
+			sound = len(c.Children) == 0
+		case Struct:
+			sound = len(c.Children) > 0
+		case List:
+			sound = len(c.Children) == 1
+		}
+		isPart := depth == 0 && c.Holds != ""
+		if names[c.Name] || !isPart && (!sound || c.Required || c.Holds != "" || depth > maxDepth) {
+			return fmt.Errorf("column %q of type %q is not one of an export", c.Name, c.Type)
+		}
+		if names[c.Name] = true; isPart {
+			continue
+		}
+		if err := c.Children.checkFields(depth + 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s Schema) equal(other Schema) bool {
+	return slices.EqualFunc(s, other, func(a, b Column) bool {
+		return a.Name == b.Name && a.Type == b.Type && a.Holds == b.Holds && a.Required == b.Required &&
+			a.Children.equal(b.Children)
+	})
+}
+
+// leaves counts the columns without children, at any depth.
+func (s Schema) leaves() (count int) {
+	for i := range s {
+		count += max(s[i].Children.leaves(), 1)
+	}
+	return count
+}

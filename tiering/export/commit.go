@@ -1,0 +1,123 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// lookups is how many small requests are under way at a time: they wait for the network, not for a processor.
+const lookups = 8
+
+// receipt says that all files of a range are written.
+type receipt struct {
+	Totals
+	Sizes map[string]int64 `json:"sizes"` // of the files and the dead letters, by key
+}
+
+func receiptKey(plan *Plan, r Range) string { return workFolder(plan.Number) + plan.name(r) + ".json" }
+
+// receipt reads the receipt of a range. It is nil if there is none, or if a file has gone since.
+func (l Ledger) receipt(ctx context.Context, plan *Plan, r Range) (*receipt, error) {
+	var made receipt
+	if found, err := l.read(ctx, receiptKey(plan, r), &made); !found {
+		return nil, err
+	}
+	for key := range made.Sizes {
+		if _, err := l.Bucket.Stat(ctx, key); errors.Is(err, objectstore.ErrNotFound) {
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return &made, nil
+}
+
+// UnfinishedError names the splits that keep a plan from being committed.
+type UnfinishedError struct{ Splits []int }
+
+func (e *UnfinishedError) Error() string {
+	const named = 20
+	if len(e.Splits) > named {
+		return fmt.Sprintf("the splits %v and %d more are not finished", e.Splits[:named], len(e.Splits)-named)
+	}
+	return fmt.Sprintf("the splits %v are not finished", e.Splits)
+}
+
+// Commit ends a plan whose files are all there. It may be repeated.
+func (l Ledger) Commit(ctx context.Context, plan *Plan) (Totals, error) {
+	return l.commit(ctx, plan, func(splits []int) error { return &UnfinishedError{splits} })
+}
+
+// GiveUp ends a plan that cannot be finished. Its unfinished ranges count as gaps.
+func (l Ledger) GiveUp(ctx context.Context, plan *Plan) (Totals, error) {
+	return l.commit(ctx, plan, func([]int) error { return nil })
+}
+
+func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits []int) error) (Totals, error) {
+	totals, unfinished, err := l.gather(ctx, plan)
+	if err != nil {
+		return Totals{}, err
+	}
+	// This comes second: another commit may have taken the receipts away meanwhile.
+	if before, done, err := l.Done(ctx, plan); done || err != nil {
+		return before, err
+	}
+	if len(unfinished) > 0 {
+		if err := ifUnfinished(unfinished); err != nil {
+			return Totals{}, err
+		}
+	}
+	if _, err := l.create(ctx, doneKey(plan.Number), totals); err != nil {
+		return Totals{}, err
+	}
+	l.sweep(ctx, plan)
+	return totals, nil
+}
+
+// gather adds up the receipts. A range without one is a gap.
+func (l Ledger) gather(ctx context.Context, plan *Plan) (totals Totals, unfinished []int, err error) {
+	receipts := make([][]*receipt, len(plan.Splits))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(lookups)
+	for n, split := range plan.Splits {
+		receipts[n] = make([]*receipt, len(split.Ranges))
+		for i, r := range split.Ranges {
+			group.Go(func() (err error) {
+				receipts[n][i], err = l.receipt(ctx, plan, r)
+				return err
+			})
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return totals, nil, err
+	}
+	totals.Gaps = slices.Clone(plan.Gaps)
+	for n, split := range plan.Splits {
+		for i, r := range split.Ranges {
+			if made := receipts[n][i]; made != nil {
+				totals.Add(made.Totals)
+			} else {
+				totals.Gaps, unfinished = append(totals.Gaps, r), append(unfinished, n)
+			}
+		}
+	}
+	return totals, slices.Compact(unfinished), nil
+}
+
+// sweep removes the receipts and pins of committed plans. What it fails to remove does no harm until the next commit.
+func (l Ledger) sweep(ctx context.Context, plan *Plan) {
+	var keys []string
+	_ = l.Bucket.List(ctx, LedgerFolder+"/work/", "", func(info objectstore.ObjectInfo) error {
+		if info.Key < workFolder(plan.Number+1) {
+			keys = append(keys, info.Key)
+		}
+		return nil
+	})
+	_ = l.Bucket.Delete(ctx, keys...)
+}

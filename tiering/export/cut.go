@@ -1,0 +1,95 @@
+package export
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+const (
+	// usualSplitBytes makes files of a size that query engines like, and a failed split costs seconds.
+	usualSplitBytes = 256 << 20
+	// leastSplitBytes is how small splits get so that all processors have work.
+	leastSplitBytes = 32 << 20
+	// maxRanges keeps a plan below maxDocumentBytes. At the usual size it is 256 TiB.
+	maxRanges = 1 << 20
+)
+
+// withSizes covers a range with parts that have sizes: its objects, and estimates for the rest.
+func withSizes(r Range, objects []Range, bytesPerOffset float64) (parts []Range) {
+	estimate := func(to int64) {
+		if r.From < to {
+			parts = append(parts, Range{r.Partition, r.From, to, int64(float64(to-r.From) * bytesPerOffset)})
+		}
+	}
+	for _, object := range objects {
+		estimate(object.From)
+		parts, r.From = append(parts, object), object.To
+	}
+	estimate(r.To)
+	return parts
+}
+
+func sumBytes(ranges []Range) (sum int64) {
+	for _, r := range ranges {
+		sum += r.Bytes
+	}
+	return sum
+}
+
+func splitBytesFor(partitions [][]Range, jobs int) int64 {
+	return min(max(sumBytes(slices.Concat(partitions...))/int64(max(jobs, 1))+1, leastSplitBytes), usualSplitBytes)
+}
+
+// cut makes splits of about a size from the parts of each partition. The largest come first, so that no processor
+// begins a large one when the others are done.
+func cut(partitions [][]Range, size int64) ([]Split, error) {
+	if total := sumBytes(slices.Concat(partitions...)); total/size > maxRanges {
+		return nil, fmt.Errorf("%d bytes make more than %d splits: give a larger --split-size", total, maxRanges)
+	}
+	var ranges []Range
+	for _, parts := range partitions {
+		ranges = append(ranges, cutPartition(parts, size)...)
+	}
+	slices.SortStableFunc(ranges, func(a, b Range) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	var splits []Split
+	for _, r := range ranges {
+		if len(splits) == 0 || splits[len(splits)-1].Bytes+r.Bytes > size {
+			splits = append(splits, Split{N: len(splits)})
+		}
+		last := &splits[len(splits)-1]
+		last.Ranges, last.Bytes = append(last.Ranges, r), last.Bytes+r.Bytes
+	}
+	return splits, nil
+}
+
+// cutPartition makes ranges of even size, so that the last one is no crumb. It cuts between two parts where that is
+// near, and else inside one.
+func cutPartition(parts []Range, size int64) (ranges []Range) {
+	left := sumBytes(parts)
+	count := max((left-1)/size+1, 1)
+	open := Range{Partition: parts[0].Partition, From: parts[0].From}
+	for _, part := range parts {
+		for part.From < part.To {
+			due := left / count
+			near := due / 8
+			offsets, bytes := part.To-part.From, part.Bytes
+			split := count > 1 && open.Bytes+bytes > due+near
+			if split {
+				each := float64(bytes) / float64(offsets)
+				offsets = min(max(int64(float64(due-open.Bytes)/each), 1), offsets)
+				bytes = int64(each * float64(offsets))
+			}
+			part.From, part.Bytes = part.From+offsets, part.Bytes-bytes
+			open.To, open.Bytes = part.From, open.Bytes+bytes
+			if split || count > 1 && open.Bytes >= due-near {
+				ranges, left, count = append(ranges, open), left-open.Bytes, count-1
+				open = Range{Partition: open.Partition, From: open.To}
+			}
+		}
+	}
+	if open.From < open.To {
+		ranges = append(ranges, open)
+	}
+	return ranges
+}

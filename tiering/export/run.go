@@ -1,0 +1,58 @@
+package export
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// Export joins a topic and a destination.
+type Export struct {
+	Source Source
+	Ledger Ledger
+	// Scratch is a folder of FS for files that are not complete. It needs room for about two splits a job.
+	FS      vfs.FS
+	Scratch string
+	// Progress may be read at any time.
+	Progress Progress
+}
+
+// Progress is how far the runs of an Export have come. Bytes are those of the plan.
+type Progress struct {
+	Planned, Done atomic.Int64 // bytes, without those that were done before
+	Rows, Files   atomic.Int64
+}
+
+// Run writes the files of some ranges of a plan, with so many jobs at a time. It passes over ranges that are finished.
+// The totals include those.
+func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {
+	e.Progress.Planned.Add(sumBytes(ranges))
+	results := make([]Totals, len(ranges))
+	var taken atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	for range min(jobs, len(ranges)) {
+		group.Go(func() error {
+			j, err := newJob(e, plan)
+			if err != nil {
+				return err
+			}
+			defer j.close()
+			for i := taken.Add(1) - 1; i < int64(len(ranges)); i = taken.Add(1) - 1 {
+				if results[i], err = j.finish(ctx, ranges[i]); err != nil {
+					return fmt.Errorf("export %s: %w", ranges[i], err)
+				}
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	var totals Totals
+	for _, result := range results {
+		totals.Add(result)
+	}
+	return totals, err
+}

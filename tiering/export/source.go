@@ -1,0 +1,49 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// Source is the log of a topic. Its methods are called concurrently.
+type Source interface {
+	// Objects returns the parts of a range whose size is known, in order.
+	Objects(ctx context.Context, r Range) ([]Range, error)
+	// Read visits the committed batches of records that reach into a range, in order. A batch is valid until visit
+	// returns. Offsets that are deleted end the read with a *GapError.
+	Read(ctx context.Context, r Reading, visit func(record.Batch) error) error
+}
+
+// Reading is what to read.
+type Reading struct {
+	Range
+	Glance bool // only the first records are wanted: reading ahead would be waste
+}
+
+// GapError says that everything before From was read, and that the log goes on at To.
+type GapError struct{ Range }
+
+func (e *GapError) Error() string { return fmt.Sprintf("%s are deleted", e.Range) }
+
+// readPastGaps reads what there is of a range. visit is told which offsets of the batch are wanted.
+func readPastGaps(ctx context.Context, source Source, r Reading, visit func(record.Batch, Range) error) (
+	gaps []Range, err error,
+) {
+	for r.From < r.To {
+		err := source.Read(ctx, r, func(batch record.Batch) error {
+			wanted := r.Range
+			r.From = max(r.From, batch.NextOffset()) // a batch may lie in two objects, or in an object and the log
+			return visit(batch, wanted)
+		})
+		var gap *GapError
+		if !errors.As(err, &gap) {
+			return gaps, err
+		}
+		r.From = min(gap.To, r.To)
+		gaps = append(gaps, Range{Partition: r.Partition, From: gap.From, To: r.From})
+	}
+	return gaps, nil
+}

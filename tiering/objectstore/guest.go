@@ -1,0 +1,28 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"path"
+)
+
+// OpenAsGuest makes the store that a URL names for somebody who writes into a folder that other programs read. The
+// probe stays in the subfolder own, where its leftovers disturb no reader. Unlike Open it fails if the store is away.
+func OpenAsGuest(ctx context.Context, text, own string, deps Dependencies) (*Store, error) {
+	store, err := open(ctx, text, deps, NewDirectory)
+	if err != nil {
+		return nil, err
+	}
+	store.rights = "list the bucket and read, write and delete in it"
+	if store.s3 == nil {
+		store.probed.Store(true)
+		return store, nil
+	}
+	bucket, folder := store.Bucket, store.folder
+	store.Bucket, store.folder = NewPrefixed(bucket, own), path.Join(folder, own)
+	if err := store.Probe(ctx); err != nil {
+		return nil, errors.Join(err, store.Close())
+	}
+	store.Bucket, store.folder = bucket, folder
+	return store, nil
+}
