@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"strings"
 
 	"github.com/firnlog/firn/internal/access"
 )
@@ -37,8 +36,17 @@ func NewCredentials(user, password string, iterations int32, mechanisms ...acces
 
 // blank is a credential without keys. Its salt looks like those of Kafka's tools.
 func blank(user string, mechanism access.Mechanism) access.Credential {
-	return access.Credential{
-		User: user, Mechanism: mechanism, Iterations: access.MinIterations, Salt: []byte(strings.ToLower(rand.Text())),
+	salt := make([]byte, 26) // more than 128 bits
+	_, _ = rand.Read(salt)   // it never fails
+	spell(salt)
+	return access.Credential{User: user, Mechanism: mechanism, Iterations: access.MinIterations, Salt: salt}
+}
+
+// spell turns random bytes into digits and small letters.
+func spell(random []byte) {
+	const letters = "0123456789abcdefghijklmnopqrstuvwxyz"
+	for i := range random {
+		random[i] = letters[int(random[i])%len(letters)]
 	}
 }
 

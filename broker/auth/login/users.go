@@ -91,12 +91,9 @@ func model(img *image.Image, mechanism access.Mechanism) access.Credential {
 
 // decoy stands in for a user who does not exist. It has the iterations of a model, and a salt of the same kind.
 func decoy(id access.CredentialID, like access.Credential, secret string) access.Credential {
-	const letters = "abcdefghijklmnopqrstuvwxyz234567"
 	salt := sha3.SumSHAKE256([]byte(secret+id.Mechanism.String()+id.User), len(like.Salt))
 	if !bytes.ContainsFunc(like.Salt, func(r rune) bool { return r < '0' || r > 'z' }) {
-		for i := range salt {
-			salt[i] = letters[int(salt[i])%len(letters)]
-		}
+		spell(salt)
 	}
 	none := make([]byte, hashOf(id.Mechanism)().Size())
 	return access.Credential{

@@ -1,0 +1,226 @@
+package integration
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/pbkdf2"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+func byScram(user, password string) kgo.Opt {
+	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
+}
+
+// logsIn tells whether a new client gets in. Any other failure than a refusal ends the test.
+func (b *bubble) logsIn(options ...kgo.Opt) bool {
+	b.t.Helper()
+	err := b.client(options...).Ping(b.context())
+	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		must(b.t, err)
+	}
+	return err == nil
+}
+
+func (b *bubble) setScramUser(admin *kadm.Client, user kadm.UpsertSCRAM) {
+	b.t.Helper()
+	user.Mechanism, user.Iterations = kadm.ScramSha512, access.MinIterations
+	must(b.t, try(admin.AlterUserSCRAMs(b.context(), nil, []kadm.UpsertSCRAM{user})).orFail(b.t).Error())
+}
+
+func (b *bubble) deleteScramUser(admin *kadm.Client, user string) {
+	b.t.Helper()
+	deletions := []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramSha512}}
+	must(b.t, try(admin.AlterUserSCRAMs(b.context(), deletions, nil)).orFail(b.t).Error())
+}
+
+// tokenIssuer writes a key set, and returns the settings for it and a client's login with tokens of five seconds.
+func tokenIssuer(t *testing.T) (settings []string, option kgo.Opt) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	file := filepath.Join(t.TempDir(), "keys.json")
+	must(t, os.WriteFile(file, try(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}})).orFail(t), 0o600))
+	signer := try(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)).orFail(t)
+	settings = []string{
+		"sasl.oauthbearer.jwks.endpoint.url=file://" + file, "sasl.oauthbearer.expected.audience=firn", "sasl.oauthbearer.expected.issuer=us",
+	}
+	return settings, kgo.SASL(oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		now := time.Now().Unix()
+		token, err := jwt.Signed(signer).Claims(map[string]any{"sub": "service", "aud": "firn", "iss": "us", "iat": now, "exp": now + 5}).Serialize()
+		return oauth.Auth{Token: token}, err
+	}))
+}
+
+// The node has real files, so that all which it stores can be searched: metadata, logs and bucket.
+func TestS26EveryMechanismWorksAndLeavesNoSecret(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, dir := newBubble(t, 1, brokerAddress), t.TempDir()
+		b.network.Delay(brokerHost, clientHost, lan)
+		settings, byToken := tokenIssuer(t)
+		cfg := try(firn.LoadConfig(firn.Sources{DataDir: dir, AddScram: []string{"SCRAM-SHA-512=[name=admin,password=hush-1]"}, Set: append(settings,
+			"listeners=SASL_PLAINTEXT://"+brokerAddress, "firn.http.listener="+httpAddress, "firn.log.dirs.reserve.bytes=0",
+			"firn.object.store=file://"+dir+"/bucket", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER", "connections.max.reauth.ms=8000",
+			`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="hush-2";`,
+		)})).orFail(t)
+		var log bytes.Buffer
+		node := try(firn.Start(b.context(), cfg, firn.Dependencies{
+			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), Network: b.network.Host(brokerHost),
+		})).orFail(t)
+		defer node.Stop(b.context())
+		admin := kadm.NewClient(b.client(byScram("admin", "hush-1")))
+		salted := try(pbkdf2.Key(sha512.New, "hush-3", []byte("the salt of alice"), access.MinIterations, sha512.Size)).orFail(t)
+		b.setScramUser(admin, kadm.UpsertSCRAM{User: "alice", Salt: []byte("the salt of alice"), SaltedPassword: salted})
+		try(admin.CreateTopic(b.context(), 1, 1, nil, "t")).orFail(t)
+		for _, option := range []kgo.Opt{byScram("alice", "hush-3"), kgo.SASL(plain.Auth{User: "bob", Pass: "hush-2"}.AsMechanism()), byToken} {
+			client := b.client(option)
+			for range 20 { // through several sessions
+				must(t, client.ProduceSync(b.context(), &kgo.Record{Topic: "t"}).FirstErr())
+				b.sleep(time.Second)
+			}
+		}
+		if b.logsIn(byScram("alice", "hush-4")) || b.logsIn(kgo.SASL(plain.Auth{User: "hush-2", Pass: "bob"}.AsMechanism())) ||
+			b.client(kgo.SASL(oauth.Auth{Token: "eyJhbGci.hush-5.x"}.AsMechanism())).Ping(b.context()) == nil {
+			t.Error("a wrong login has passed")
+		}
+		described := try(json.Marshal(try(admin.DescribeBrokerConfigs(b.context(), 1)).orFail(t))).orFail(t)
+		must(t, node.Stop(b.context()))
+
+		for _, word := range []string{"User:service", "user set", "the password is wrong", "first user added"} {
+			if !strings.Contains(log.String(), word) {
+				t.Errorf("the log lacks %q", word)
+			}
+		}
+		if strings.Contains(log.String(), "not renewed") {
+			t.Error("a client that renews its login was cut off")
+		}
+		places := map[string][]byte{"the log": log.Bytes(), "DescribeConfigs": described}
+		must(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() {
+				places[name], err = os.ReadFile(name)
+			}
+			return err
+		}))
+		searchable := false
+		for place, data := range places {
+			searchable = searchable || bytes.Contains(data, []byte("the salt of alice"))
+			for _, secret := range []string{"hush-", "eyJhbGci", string(salted), hex.EncodeToString(salted), base64.StdEncoding.EncodeToString(salted)} {
+				if bytes.Contains(data, []byte(secret)) {
+					t.Errorf("%s has %q", place, secret)
+				}
+			}
+		}
+		if !searchable {
+			t.Error("the search does not find what is stored of a user")
+		}
+	})
+}
+
+func TestFirstUsersComeOnlyWhileThereAreNone(t *testing.T) {
+	run(t, 1, []string{"listeners=SASL_PLAINTEXT://" + brokerAddress, "sasl.enabled.mechanisms=SCRAM-SHA-512"}, func(s *scenario) {
+		s.stop()
+		s.settings = append(s.settings, "firn.bootstrap.user.file=users")
+		if _, err := s.tryStart(); !errors.Is(err, fs.ErrNotExist) {
+			s.t.Fatalf("a start without the file: %v", err)
+		}
+		must(s.t, vfs.WriteFileAtomic(s.disks.files, "users", []byte("admin:first\n")))
+		stored := try(login.NewCredentials("stored", "pw", access.MinIterations, access.ScramSHA512)).orFail(s.t)
+		must(s.t, login.AddFirstUsers(s.disks.files, dataDir, stored))
+		s.start()
+		admin := kadm.NewClient(s.client(byScram("admin", "first")))
+		users := try(admin.DescribeUserSCRAMs(s.context())).orFail(s.t)
+		if len(users) != 2 || len(users["admin"].CredInfos) != 2 || !s.logsIn(byScram("stored", "pw")) {
+			s.t.Errorf("users: %+v", users)
+		}
+		s.deleteScramUser(admin, "stored")
+		s.setScramUser(admin, kadm.UpsertSCRAM{User: "admin", Password: "second"})
+		if s.restart(); s.logsIn(byScram("stored", "pw")) || s.logsIn(byScram("admin", "first")) {
+			s.t.Error("a start has brought a first user back")
+		}
+		must(s.t, s.disks.files.Remove("users"))
+		if s.restart(); !s.logsIn(byScram("admin", "second")) {
+			s.t.Error("the new password is lost")
+		}
+	})
+}
+
+// Each node has a user of its own, and every listener wants SCRAM.
+func TestAUserIsDeletedUnderLoadInAClusterThatLogsInByScram(t *testing.T) {
+	inCluster(t, 1, 3, []string{
+		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+		"sasl.mechanism.controller.protocol=SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512",
+		"firn.bootstrap.user.file=users", "min.insync.replicas=2", "super.users=User:n1;User:n2;User:n3",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
+	}, func(c *cluster) {
+		for _, id := range c.voters {
+			c.member(id).settings = []string{fmt.Sprintf(
+				`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="n%d" password="pw";`, id)}
+			must(c.t, vfs.WriteFileAtomic(c.member(id).disks.files, "users", []byte("n1:pw\nn2:pw\nn3:pw\nadmin:pw\n")))
+		}
+		c.begin(1, 2, 3)
+		stays := c.client(byScram("admin", "pw"))
+		admin := kadm.NewClient(stays)
+		c.setScramUser(admin, kadm.UpsertSCRAM{User: "alice", Password: "pw"})
+		try(admin.CreateTopic(c.context(), 3, 3, nil, "t")).orFail(c.t)
+		c.sleep(time.Second)
+		patient := kgo.RetryBackoffFn(func(int) time.Duration { return time.Second }) // each try hashes the password
+		goes := c.client(byScram("alice", "pw"), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(time.Minute), patient)
+		var written, read atomic.Int64
+		go func() {
+			for fetches := (kgo.Fetches{}); !fetches.IsClientClosed(); fetches = goes.PollFetches(context.Background()) {
+				read.Add(int64(fetches.NumRecords()))
+			}
+		}()
+		work := func() {
+			for i := range int32(9) {
+				goes.Produce(c.context(), &kgo.Record{Topic: "t", Partition: i % 3}, func(_ *kgo.Record, err error) {
+					if err == nil {
+						written.Add(1)
+					}
+				})
+				must(c.t, stays.ProduceSync(c.context(), &kgo.Record{Topic: "t", Partition: i % 3}).FirstErr())
+			}
+			c.sleep(2 * time.Second)
+		}
+		work()
+		c.deleteScramUser(admin, "alice")
+		c.sleep(time.Second) // for all nodes to hear of it
+		if work(); written.Load() != 9 || read.Load() != 18 {
+			c.t.Errorf("alice has written %d and read %d records, want the 9 and 18 from before", written.Load(), read.Load())
+		}
+		goes.Close()
+
+		c.crash(loseNothing, 1, 2, 3)
+		c.begin(1, 2, 3)
+		must(c.t, stays.ProduceSync(c.context(), &kgo.Record{Topic: "t"}).FirstErr())
+		if c.logsIn(byScram("alice", "pw")) {
+			c.t.Error("alice is back")
+		}
+	})
+}
