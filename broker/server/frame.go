@@ -53,8 +53,9 @@ func (e *frameSizeError) Error() string {
 // frame is one request's bytes, without the length prefix.
 type frame struct {
 	*wire.Buffer
-	size    int           // of the frame; the buffer may have more
-	counted int64         // bytes taken from Server.requests
+	size    int   // of the frame; the buffer may have more
+	counted int64 // bytes taken from a budget
+	budget  *memory
 	waited  time.Duration // how long that took
 }
 
@@ -171,7 +172,8 @@ func (r *frameReader) count(f *frame, size int) error {
 	if f.counted > 0 || size <= uncountedFrame {
 		return nil
 	}
-	requests := r.connection.server.requests
+	requests := r.connection.requestMemory()
+	f.budget = requests
 	if requests.tryTake(int64(size)) {
 		f.counted, r.holding = int64(size), true
 		return nil
@@ -195,7 +197,7 @@ func (r *frameReader) release(f frame) {
 	f.Release()
 	r.holding = false
 	if f.counted > 0 {
-		r.connection.server.requests.adjust(-f.counted)
+		f.budget.adjust(-f.counted)
 	}
 }
 

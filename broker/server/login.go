@@ -8,11 +8,16 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 )
 
+// loginMemory has room for a thousand large tokens at once. Passwords and most tokens are too small to count.
+const loginMemory = 16 << 20
+
 var errLoginTimeout = errors.New("the client did not log in in time")
 
 // RequireLogins has clients log in at the listeners that logins knows. Until one has, only its ApiVersions are
 // dispatched. It is called before Run.
-func (s *Server) RequireLogins(logins *login.Service) { s.logins = logins }
+func (s *Server) RequireLogins(logins *login.Service) {
+	s.logins, s.ofLogins = logins, newMemory(loginMemory)
+}
 
 // beginSession gives a connection a session if its listener has SASL.
 func (c *connection) beginSession() {
@@ -29,6 +34,14 @@ func (c *connection) endSession() {
 
 // awaitsLogin tells whether the client has yet to log in. Until then the connection does not rest.
 func (c *connection) awaitsLogin() bool { return c.session != nil && !c.session.LoggedIn() }
+
+// requestMemory is what the connection's frames count against: strangers cannot keep users waiting.
+func (c *connection) requestMemory() *memory {
+	if c.awaitsLogin() {
+		return c.server.ofLogins
+	}
+	return c.server.requests
+}
 
 // admit asks the session about the frame whose prefix has been read.
 func (r *frameReader) admit() error {

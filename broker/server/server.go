@@ -42,6 +42,7 @@ type Server struct {
 	pacer    *pacer
 	requests *memory       // frames of all connections that are being read or handled
 	answers  *memory       // answers of all connections that are not yet sent
+	ofLogins *memory       // in place of requests, for clients that have yet to log in
 	draining chan struct{} // closed when the stop begins
 	lastID   atomic.Uint64
 	serving  sync.WaitGroup // connections, those that rest included

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -201,5 +202,14 @@ func TestAConfigPrintsNoPassword(t *testing.T) {
 	must(t, err)
 	if text := fmt.Sprintf("%s %+v %#[2]v", encoded, byPassword()); strings.Contains(text, "plain-secret") {
 		t.Error(text)
+	}
+}
+
+func TestAdmittingARequestDoesNotAllocate(t *testing.T) {
+	s, now := newDoor(t, nil, byPassword()).knock(Plain), time.Now()
+	say(s, "\x00alice\x00plain-secret")
+	var err error
+	if n := testing.AllocsPerRun(100, func() { err = s.Admit(wire.KeyProduce, 1<<20, now) }); n != 0 || err != nil {
+		t.Errorf("%v allocations, %v", n, err)
 	}
 }
