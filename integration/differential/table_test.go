@@ -46,7 +46,6 @@ func clusterDifferences() []difference {
 			"a node that is to vote and has never started has no directory that could be named"},
 		{"DescribeAcls/without an authorizer/an empty filter", "answer", "connection closed", "present", bugOfKafka},
 		{"AlterClientQuotas/good and bad/to set a quota", "Entries[0].Error*", "", "", noSecurity},
-		{"AlterUserScramCredentials/good and bad/to make a user", "Results[a].Error*", "", "", noSecurity},
 		{"Metadata/automatic creation/allowed", "Topics[auto].ErrorCode", "UNKNOWN_TOPIC_OR_PARTITION", "NONE", atOnce},
 		{"Metadata/automatic creation/allowed", "Topics[auto].Partitions[0]", "absent", "present", atOnce},
 		{"Metadata/automatic creation/allowed", "Topics[auto].TopicID", "zero id", "id of auto", atOnce},
