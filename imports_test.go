@@ -178,6 +178,11 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli broker/admin/view"},
+	{packages: "cmd/firn/importer/tablefile", may: "tiering/export/columns", never: "net github.com/spf13"},
+	{
+		packages: "cmd/firn/importer", may: "cmd/firn/importer/tablefile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
+		testsMay: "firntest cmd/firn/consume",
+	},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli broker/admin/view"},

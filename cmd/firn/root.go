@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/group"
+	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/cmd/firn/logfiles"
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
@@ -42,6 +43,7 @@ func rootCommand() *cobra.Command {
 		produce.Command(),
 		consume.Command(),
 		export.Command(),
+		importer.Command(),
 		group.Command(),
 		txn.Command(),
 		cluster.Command(node.RecoverCommand()),

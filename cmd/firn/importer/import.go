@@ -1,0 +1,203 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	_ "time/tzdata" // for --time-zone where the system has no zones, as in the container image
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/cmd/firn/produce"
+	"github.com/firnlog/firn/cmd/firn/topic"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+// request is the command line of `import`.
+type request struct {
+	reading                      tablefile.Options
+	encoding, delimiter, decimal string
+	types                        []string
+
+	key, value, time, partition string
+	headers                     []string
+	timeFormat, timeZone        string
+	repartition                 bool
+
+	create     bool
+	partitions int32
+	replicas   int16
+	settings   []string
+	force      bool
+
+	sending          produce.SendingFlags
+	transactionBytes cli.BytesFlag
+	id               string
+	rejected         string
+	noProgress       bool
+}
+
+// Command is `firn import`.
+func Command() *cobra.Command {
+	var r request
+	cmd := &cobra.Command{
+		Use:   "import TOPIC FILE…",
+		Short: "Send the rows of CSV, JSON or Parquet files to a topic, each exactly once",
+		Long: "Send the rows of CSV, TSV, JSON Lines, JSON or Parquet files to a topic. Each row becomes a record with a\n" +
+			"JSON value. Files of firn export give back their keys, values, times, headers and partitions. The content\n" +
+			"tells the format, also inside gzip, zstd, bzip2, lz4 or zip. FILE may be a folder, a pattern with * and **,\n" +
+			"or - for standard input.\n\n" +
+			"After a failure, run the same command again: it goes on where it stopped, and consumers that read committed\n" +
+			"records see each row once. The cluster knows a file by its content, for offsets.retention.minutes (a week).\n" +
+			"Standard input and pipes cannot go on.\n\n" +
+			"Bad rows go to FILE.rejected with the reason, and the exit status is 3.",
+		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
+			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
+			"  firn import copy out/ --create                # files of firn export",
+		Args: cli.Takes(cobra.MinimumNArgs(2)),
+	}
+	brokers := cli.AddBrokerFlag(cmd)
+	r.addReadingFlags(cmd.Flags())
+	r.addRecordFlags(cmd.Flags())
+	r.addSendingFlags(cmd.Flags())
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		return cli.CompleteTopics(brokers, 1)(cmd, args, word)
+	}
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*imported, error) {
+		j := &job{request: &r, brokers: brokers, topic: target{name: args[0]}, messages: cmd.ErrOrStderr()}
+		if err := j.settle(cmd.Flags().Changed); err != nil {
+			return nil, cli.UsageError(cmd, err)
+		}
+		inputs, err := findInputs(args[1:], cmd.InOrStdin())
+		if err != nil {
+			return nil, err
+		}
+		return j.run(cmd.Context(), inputs)
+	})
+}
+
+func (r *request) addReadingFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default by the content)")
+	flags.StringVar(&r.encoding, "encoding", "",
+		"encoding of text, such as latin1, windows-1251 or shift-jis (default UTF-8 or UTF-16)")
+	flags.StringVar(&r.reading.Array, "rows", "", "JSON: the field of the outer object whose array has the rows")
+	flags.StringVar(&r.delimiter, "delimiter", "",
+		"CSV: character between values, such as ; or \\t (default by the content)")
+	flags.Int64Var(&r.reading.HeaderLine, "header-line", 0,
+		"CSV: line with the names of the columns (default the first below any title)")
+	flags.StringSliceVar(&r.reading.Columns, "columns", nil,
+		"CSV: names of the columns of a file without a header; with --header-line they replace those of the file")
+	flags.StringSliceVar(&r.types, "types", nil,
+		"CSV: text, number or boolean for all columns, or COLUMN=TYPE,… (default by the first rows)")
+	flags.StringVar(&r.decimal, "decimal", "", "CSV: comma reads numbers like 1.234,5 and point those like 1,234.5")
+	flags.BoolVar(&r.reading.KeepSpaces, "keep-spaces", false, "CSV: keep the spaces around values without quotes")
+}
+
+func (r *request) addRecordFlags(flags *pflag.FlagSet) {
+	flags.StringVarP(&r.key, "key", "k", "", "field whose text is the key; a.b names a nested field")
+	flags.StringVar(&r.value, "value", "", "field whose text is the value (default the row as JSON)")
+	flags.StringArrayVarP(&r.headers, "header", "H", nil, "header NAME=FIELD, or FIELD for one of that name (repeatable)")
+	flags.StringVar(&r.partition, "partition", "", "field with the partition (default by key, as Java's producer)")
+	flags.BoolVar(&r.repartition, "repartition", false, "choose partitions by key for files of firn export, too")
+	flags.StringVar(&r.time, "time", "", "field with the timestamp (default now)")
+	flags.StringVar(&r.timeFormat, "time-format", "",
+		"form of --time: as for strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
+	flags.StringVar(&r.timeZone, "time-zone", "UTC", "zone of times that name none, such as Europe/Berlin or +05:30")
+}
+
+func (r *request) addSendingFlags(flags *pflag.FlagSet) {
+	flags.BoolVar(&r.create, "create", false, "create the topic if it is missing, with settings that keep old records")
+	flags.Int32VarP(&r.partitions, "partitions", "p", -1,
+		"with --create: number of partitions; -1: as many as the files need, or the cluster's default")
+	flags.Int16VarP(&r.replicas, "replicas", "r", -1, "with --create: replicas of a partition; -1: the cluster's default")
+	flags.StringArrayVarP(&r.settings, "config", "c", nil, "with --create: topic setting KEY=VALUE (repeatable)")
+	flags.BoolVar(&r.force, "force", false,
+		"import even if all first rows are bad, or the topic would delete the records at once or replace their times")
+	flags.StringVar(&r.id, "id", "", "name of this import; under another name the same file is imported again")
+	flags.StringVar(&r.rejected, "rejected", "", "folder for the files of bad rows (default beside each input)")
+	r.transactionBytes = defaultTransactionBytes
+	flags.Var(&r.transactionBytes, "transaction-size", "commit after about this many bytes, and at least every 5s")
+	flags.BoolVar(&r.noProgress, "no-progress", false, "show no progress on a terminal")
+
+	// The other flags of producers keep their defaults: transactions need them.
+	var all pflag.FlagSet
+	r.sending.AddFlags(&all)
+	for _, name := range []string{"compression", "batch-size", "timeout"} {
+		flags.AddFlag(all.Lookup(name))
+	}
+	r.sending.BufferBytes = bufferBytes
+}
+
+// settle checks and parses what needs neither a file nor a cluster.
+func (j *job) settle(given func(flag string) bool) (err error) {
+	for _, pair := range [][2]string{
+		{"partitions", "create"}, {"replicas", "create"}, {"config", "create"},
+		{"time-format", "time"}, {"time-zone", "time"},
+	} {
+		if given(pair[0]) && !given(pair[1]) {
+			return fmt.Errorf("--%s belongs to --%s", pair[0], pair[1])
+		}
+	}
+	if j.partition != "" && j.repartition {
+		return errors.New("--partition and --repartition exclude each other")
+	}
+	if j.clientOptions, err = j.sending.Options(); err != nil {
+		return err
+	}
+	if j.configs, err = topic.ParseConfigs(j.settings); err != nil {
+		return err
+	}
+	if j.mapping, err = j.newMapping(); err != nil {
+		return err
+	}
+	j.reading.Fields = j.mapping.fields
+	return j.settleReading()
+}
+
+func (r *request) settleReading() (err error) {
+	if !slices.Contains([]string{"", tablefile.CSV, tablefile.JSONLines, tablefile.JSON}, r.reading.Format) {
+		return fmt.Errorf("unknown --input-format %q: csv (with any delimiter), jsonl and json are known", r.reading.Format)
+	}
+	if r.reading.HeaderLine < 0 {
+		return errors.New("--header-line counts from 1")
+	}
+	if r.encoding != "" {
+		if r.reading.Encoding, err = textfile.Encoding(r.encoding); err != nil {
+			return err
+		}
+	}
+	if r.delimiter != "" {
+		delimiter, err := records.Unescape(r.delimiter)
+		if err != nil || len(delimiter) != 1 || delimiter[0] > '~' || strings.ContainsAny(string(delimiter), "\"\r\n\x00") {
+			return fmt.Errorf("--delimiter %q: give one ASCII character that is no quote or line end", r.delimiter)
+		}
+		r.reading.Delimiter = delimiter[0]
+	}
+	marks := map[string]byte{"comma": ',', ",": ',', "point": '.', ".": '.'}
+	if r.reading.Decimal = marks[r.decimal]; r.reading.Decimal == 0 && r.decimal != "" {
+		return fmt.Errorf("unknown --decimal %q: comma and point are known", r.decimal)
+	}
+	r.reading.Types, err = tablefile.ParseTypes(r.types)
+	return err
+}
+
+func parseZone(name string) (*time.Location, error) {
+	if fixed, err := time.Parse("Z07:00", name); err == nil {
+		_, offset := fixed.Zone()
+		return time.FixedZone(name, offset), nil
+	}
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, fmt.Errorf("unknown --time-zone %q: try Europe/Berlin, +05:30 or Local", name)
+	}
+	return zone, nil
+}

@@ -1,0 +1,196 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+)
+
+// input is what has one position: a file, a stream, or the files of one range of an export by day.
+type input struct {
+	name   string
+	files  []string // none: it is a stream, which can be read once
+	stream func() (io.ReadCloser, error)
+
+	reader *tablefile.Reader // nil while it is closed
+	source io.Closer         // under the reader
+}
+
+// findInputs keeps the order of the arguments. Files of an export come last, in the order of their offsets.
+func findInputs(args []string, stdin io.Reader) ([]*input, error) {
+	exportedName := regexp.MustCompile(`^[0-9a-f]{32}-\d+-\d{20}-\d{20}\.parquet$`)
+	var inputs, exported []*input
+	seen, ranges := map[string]bool{}, map[string]*input{}
+	for _, arg := range args {
+		if stream := streamOf(arg, stdin); stream != nil {
+			if !seen[arg] {
+				inputs, seen[arg] = append(inputs, stream), true
+			}
+			continue
+		}
+		names, err := expand(arg)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			in := &input{name: name, files: []string{name}}
+			if name, err = filepath.Abs(name); err != nil {
+				return nil, err
+			}
+			withoutDay := name
+			if folder := filepath.Dir(name); strings.HasPrefix(filepath.Base(folder), "day=") {
+				withoutDay = filepath.Join(filepath.Dir(folder), "day=", filepath.Base(name))
+			}
+			switch same := ranges[withoutDay]; {
+			case seen[name]:
+			case !exportedName.MatchString(filepath.Base(name)):
+				inputs = append(inputs, in)
+			case same != nil:
+				same.files = append(same.files, in.name)
+			default:
+				exported, ranges[withoutDay] = append(exported, in), in
+			}
+			seen[name] = true
+		}
+	}
+	for _, in := range exported {
+		slices.Sort(in.files)
+	}
+	slices.SortStableFunc(exported, func(a, b *input) int {
+		return strings.Compare(filepath.Base(a.name), filepath.Base(b.name))
+	})
+	return append(inputs, exported...), nil
+}
+
+// streamOf returns nil unless the argument is standard input or a pipe.
+func streamOf(arg string, stdin io.Reader) *input {
+	if arg == "-" {
+		return &input{name: "stdin", stream: func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}
+	}
+	if info, err := os.Stat(arg); err != nil || info.IsDir() || info.Mode().IsRegular() {
+		return nil
+	}
+	return &input{name: arg, stream: func() (io.ReadCloser, error) { return os.Open(arg) }}
+}
+
+// expand lists the files that a name, a folder or a pattern stands for.
+func expand(arg string) ([]string, error) {
+	root, pattern := arg, []string{"**"}
+	switch info, err := os.Stat(arg); {
+	case err == nil && !info.IsDir():
+		return []string{arg}, nil
+	case err == nil:
+	case strings.Contains(arg, "://"):
+		return nil, errors.New("import reads local files, not URLs: download the files first")
+	case !strings.ContainsAny(arg, "*?["):
+		return nil, err
+	default:
+		root, _ = filepath.Split(arg[:strings.IndexAny(arg, "*?[")])
+		pattern = strings.Split(filepath.ToSlash(filepath.Clean(arg[len(root):])), "/")
+	}
+	names, err := match(filepath.Clean(root), pattern)
+	if err == nil && len(names) == 0 {
+		return nil, fmt.Errorf("%s: no files are there", arg)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// match finds the files below a folder that fit the parts of a pattern, or lie in a folder that does. Like Spark it
+// passes over names that begin with _ or a dot. It follows no links to folders, which could form a ring.
+func match(folder string, pattern []string) ([]string, error) {
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	rest := pattern[1:]
+	switch {
+	case len(rest) == 0:
+		rest = []string{"**"}
+	case pattern[0] == "**":
+		if names, err = match(folder, rest); err != nil {
+			return nil, err
+		}
+		rest = pattern
+	}
+	for _, entry := range entries {
+		fits, err := filepath.Match(pattern[0], entry.Name())
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", pattern[0], err)
+		}
+		switch name := filepath.Join(folder, entry.Name()); {
+		case !fits || strings.ContainsAny(entry.Name()[:1], "_.") || strings.HasSuffix(name, rejectedSuffix):
+		case entry.IsDir():
+			below, err := match(name, rest)
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, below...)
+		case len(pattern) == 1 && entry.Type()&^fs.ModeSymlink == 0:
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+func (in *input) open(ctx context.Context, options tablefile.Options) (err error) {
+	var source io.ReadCloser
+	switch {
+	case in.reader != nil:
+		return nil
+	case len(in.files) > 1:
+		in.reader, err = tablefile.OpenDays(in.files, options)
+		return err
+	case in.stream != nil:
+		source = interruptible(ctx, in.stream)
+	default:
+		if source, err = os.Open(in.name); err != nil {
+			return err
+		}
+	}
+	in.source = source
+	in.reader, err = tablefile.Open(source, options)
+	return err
+}
+
+// interruptible reads a stream in a goroutine of its own, since such a read cannot be interrupted. If the command ends
+// early, the goroutine is left in its read until the process ends.
+func interruptible(ctx context.Context, open func() (io.ReadCloser, error)) io.ReadCloser {
+	reader, writer := io.Pipe()
+	stop := context.AfterFunc(ctx, func() { _ = writer.CloseWithError(ctx.Err()) })
+	go func() {
+		defer stop()
+		stream, err := open()
+		if err == nil {
+			_, err = io.Copy(writer, stream)
+			_ = stream.Close()
+		}
+		_ = writer.CloseWithError(err)
+	}()
+	return reader
+}
+
+// interrupt ends a read that is under way.
+func (in *input) interrupt() {
+	if in.source != nil {
+		in.source.Close()
+	}
+}
+
+func (in *input) close() {
+	if in.reader != nil {
+		in.reader.Close()
+	}
+	in.interrupt()
+	in.reader, in.source = nil, nil
+}

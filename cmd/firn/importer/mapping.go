@@ -1,0 +1,111 @@
+package importer
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// noField is the index of a field that the command line does not name.
+const noField = -1
+
+// mapping makes records of rows. Each goroutine needs its own copy.
+type mapping struct {
+	fields                      []string
+	key, value, time, partition int // indexes of fields
+	headers                     []headerField
+	times                       tablefile.Times
+	repartition                 bool
+}
+
+type headerField struct {
+	name  string
+	field int
+}
+
+func (r *request) newMapping() (mapping, error) {
+	m := mapping{repartition: r.repartition}
+	m.key, m.value, m.time, m.partition = m.add(r.key), m.add(r.value), m.add(r.time), m.add(r.partition)
+	for _, header := range r.headers {
+		name, field, renamed := strings.Cut(header, "=")
+		if !renamed {
+			field = name
+		}
+		if field == "" {
+			return m, fmt.Errorf("--header %q names no field: give NAME=FIELD", header)
+		}
+		m.headers = append(m.headers, headerField{name, m.add(field)})
+	}
+	zone, err := parseZone(r.timeZone)
+	if err != nil {
+		return m, err
+	}
+	if m.times, err = tablefile.NewTimes(r.timeFormat, zone); err != nil {
+		return m, fmt.Errorf("--time-format: %w", err)
+	}
+	return m, nil
+}
+
+func (m *mapping) add(field string) int {
+	if field == "" {
+		return noField
+	}
+	m.fields = append(m.fields, field)
+	return len(m.fields) - 1
+}
+
+// apply fills a record, or tells why the row is bad. The timestamp stays zero if the row has none of its own.
+func (m *mapping) apply(row *tablefile.Row, record *kgo.Record) (err error) {
+	if row.Err != nil {
+		return row.Err
+	}
+	*record = kgo.Record{Value: row.Value, Partition: records.AnyPartition}
+	if was := row.Record; was != nil {
+		record.Key, record.Headers, record.Timestamp = was.Key, slices.Clip(was.Headers), was.Timestamp
+		if !m.repartition {
+			record.Partition = was.Partition
+		}
+	}
+	if m.key != noField {
+		record.Key = row.Fields[m.key]
+	}
+	if m.value != noField {
+		record.Value = row.Fields[m.value]
+	}
+	for _, header := range m.headers {
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: header.name, Value: row.Fields[header.field]})
+	}
+	if m.partition != noField {
+		partition, err := strconv.ParseUint(string(row.Fields[m.partition]), 10, 31)
+		if err != nil {
+			return fmt.Errorf("field %s: %.60q is not a partition", m.fields[m.partition], row.Fields[m.partition])
+		}
+		record.Partition = int32(partition)
+	}
+	switch {
+	case m.time == noField && row.Record == nil:
+		return nil
+	case m.time == noField:
+	case len(row.Fields[m.time]) == 0:
+		return fmt.Errorf("field %s has no time", m.fields[m.time])
+	default:
+		if record.Timestamp, err = m.times.Parse(row.Fields[m.time]); err != nil {
+			return fmt.Errorf("field %s: %w", m.fields[m.time], err)
+		}
+	}
+	// kgo counts in nanoseconds, and would send another time.
+	if seconds := record.Timestamp.Unix(); max(seconds, -seconds) >= math.MaxInt64/int64(time.Second) {
+		return fmt.Errorf("its time %s is not between the years 1678 and 2261", timeText(record.Timestamp))
+	}
+	return nil
+}
+
+func timeText(moment time.Time) string { return moment.UTC().Format(time.RFC3339) }

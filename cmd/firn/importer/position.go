@@ -1,0 +1,84 @@
+package importer
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+)
+
+const (
+	// namePrefix begins the group and the transactional id of each input, so that one ACL covers them.
+	namePrefix      = "firn-import-"
+	positionVersion = 1
+	// sumBytes is how much of a file has one checksum in its fingerprint.
+	sumBytes = 256 << 10
+)
+
+// position is how far an input is imported: a committed offset and its metadata (docs/format.md).
+type position struct {
+	row           int64 // the number of the last row that is sent or rejected
+	Version       int   `json:"version"`
+	Records       int64 `json:"records"`
+	Rejected      int64 `json:"rejected"`
+	RejectedBytes int64 `json:"rejected_bytes"`
+	Done          bool  `json:"done"`
+}
+
+func parsePosition(offset int64, metadata string) (position, error) {
+	at := position{row: offset}
+	if err := json.Unmarshal([]byte(metadata), &at); err != nil || at.Version != positionVersion {
+		return at, errors.New("its offset is from another program or a newer firn: --id NAME starts from the first row")
+	}
+	return at, nil
+}
+
+func (p position) metadata() string {
+	p.Version = positionVersion
+	text, _ := json.Marshal(p) // numbers cannot fail
+	return string(text)
+}
+
+// fingerprint names the import of an input to a topic. All of the content counts: a file that differs from an imported
+// one in the middle only must not be taken for done.
+func fingerprint(ctx context.Context, in *input, topic target, id string) (string, error) {
+	if in.stream != nil {
+		return rand.Text(), nil
+	}
+	digest := sha256.New()
+	fmt.Fprintf(digest, "%s\n%x\n%s\n", topic.name, topic.id[:], id)
+	block := make([]byte, sumBytes)
+	for _, name := range in.files {
+		if err := sumFile(ctx, digest, name, block); err != nil {
+			return "", err
+		}
+	}
+	return hex.EncodeToString(digest.Sum(nil)[:16]), nil
+}
+
+// sumFile writes a line for each block. Two CRCs have 64 bits, and take a fraction of the time of SHA-256.
+func sumFile(ctx context.Context, digest io.Writer, name string, block []byte) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	castagnoli := crc32.MakeTable(crc32.Castagnoli)
+	for ctx.Err() == nil {
+		n, err := io.ReadFull(file, block)
+		fmt.Fprintf(digest, "%d %08x %08x\n", n, crc32.ChecksumIEEE(block[:n]), crc32.Checksum(block[:n], castagnoli))
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,248 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+)
+
+const (
+	// bufferBytes bounds what waits for the cluster. It holds the longest row.
+	bufferBytes = tablefile.MaxRowBytes
+	// maxTransactionTimeout is the default of the brokers' transaction.max.timeout.ms.
+	maxTransactionTimeout = 15 * time.Minute
+	// explicitVersion is the last of TxnOffsetCommit and EndTxn in which an epoch lasts for many transactions. Every
+	// cluster has it. kgo commits offsets for members of a group only, so the import sends these requests itself.
+	explicitVersion = 4
+	// The pauses of persist: markers take milliseconds, a new coordinator seconds.
+	firstPause   = 5 * time.Millisecond
+	longestPause = 500 * time.Millisecond
+)
+
+// producer writes the transactions of one input. Its transactional id is the input's own, so it fences an earlier run
+// of the same input and leaves imports of others alone.
+type producer struct {
+	client    *cli.Session
+	topic     string
+	name      string // the transactional id
+	group     string // empty: the position is not kept
+	id        int64
+	epoch     int16
+	timeout   time.Duration
+	stalled   *time.Timer // starts again with each wait and each answer
+	waiting   atomic.Bool // for the cluster, and not for the input
+	unwatch   func()
+	failure   atomic.Pointer[error] // of the first record that failed
+	producing bool                  // kgo has a transaction open
+	committed position
+}
+
+// connect ends what an earlier run has left open, and then reads its position.
+func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*producer, error) {
+	p := &producer{topic: j.topic.name, name: namePrefix + fingerprint, timeout: j.sending.Timeout}
+	if in.stream == nil {
+		p.group = p.name
+	}
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), explicitVersion)
+	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), explicitVersion)
+	client, release, err := j.brokers.ConnectBeyond(ctx, append(slices.Clip(j.clientOptions),
+		kgo.MaxVersions(versions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes), kgo.TransactionalID(p.name),
+		kgo.ConcurrentTransactionsBackoff(firstPause),
+		kgo.TransactionTimeout(min(max(2*p.timeout, time.Minute), maxTransactionTimeout)))...)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	p.client = client
+	p.unwatch = cli.AfterPatience(ctx, func() { client.Cancel(ctx.Err()) })
+	p.stalled = time.AfterFunc(p.timeout, func() {
+		if p.waiting.Load() {
+			client.Cancel(fmt.Errorf("the cluster has not answered for %v; see its log, or raise --timeout", p.timeout))
+		}
+	})
+	err = p.ask("begin a transaction of "+p.name, func() (err error) {
+		p.id, p.epoch, err = client.ProducerID(client.Ctx)
+		return err
+	})
+	if err == nil && p.group != "" {
+		err = p.ask("read the position in group "+p.group, p.readPosition)
+	}
+	if err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *producer) readPosition() error {
+	offsets, err := p.client.Admin.FetchOffsets(kadm.RequireStable(p.client.Ctx), p.group)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	offset, found := offsets.Lookup(p.topic, 0)
+	if err = cmp.Or(err, offset.Err); err == nil && found && offset.At >= 0 {
+		p.committed, err = parsePosition(offset.At, offset.Metadata)
+	}
+	return err
+}
+
+// produce adds records to the transaction. It calls done when their memory is free.
+func (p *producer) produce(batch []kgo.Record, done func()) error {
+	if len(batch) == 0 {
+		done()
+		return nil
+	}
+	return p.wait("send records", func() error {
+		if !p.producing {
+			if err := p.client.BeginTransaction(); err != nil {
+				return err
+			}
+			p.producing = true
+		}
+		left := len(batch) // kgo calls one promise at a time
+		promise := func(_ *kgo.Record, err error) {
+			if err != nil {
+				p.failure.CompareAndSwap(nil, new(err))
+			} else if left--; left == 0 {
+				p.stalled.Reset(p.timeout)
+				done()
+			}
+		}
+		for i := range batch {
+			p.client.Produce(p.client.Ctx, &batch[i], promise)
+		}
+		return p.failed()
+	})
+}
+
+func (p *producer) failed() error {
+	if err := p.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// commit ends the transaction, with the position in it.
+func (p *producer) commit(at position) error {
+	ctx := p.client.Ctx
+	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
+	if err == nil && p.group != "" {
+		err = p.ask("write the position to group "+p.group, func() error { return p.writePosition(at) })
+	}
+	switch {
+	case err != nil:
+	case p.producing:
+		err = p.wait("commit", func() error { return p.client.EndTransaction(ctx, kgo.TryCommit) })
+	case p.group != "": // kgo knows nothing of a transaction without records
+		err = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
+	}
+	if err != nil {
+		return err
+	}
+	if p.committed, p.producing = at, false; at.Done && at.Records > 0 {
+		// A commit is answered before readers see it, a repeated one after. So the next command finds all records.
+		_ = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
+	}
+	return nil
+}
+
+// writePosition uses the epoch under which the position was read: if another run has begun since, it fails.
+func (p *producer) writePosition(at position) error {
+	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.group}
+	added, err := add.RequestWith(p.client.Ctx, p.client)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(added.ErrorCode); err != nil {
+		return err
+	}
+	offset := kmsg.NewTxnOffsetCommitRequestTopicPartition()
+	offset.Offset, offset.Metadata = at.row, new(at.metadata())
+	commit := kmsg.NewTxnOffsetCommitRequest()
+	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group = p.name, p.id, p.epoch, p.group
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+		{Topic: p.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}},
+	}
+	answer, err := commit.RequestWith(p.client.Ctx, p.client)
+	if err != nil {
+		return err
+	}
+	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+		return cli.ErrNoAnswer
+	}
+	return kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+}
+
+func (p *producer) end(ctx context.Context, how kgo.TransactionEndTry) error {
+	end := kmsg.EndTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: bool(how)}
+	answer, err := end.RequestWith(ctx, p.client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(answer.ErrorCode)
+}
+
+// close aborts an open transaction, which would hold the topic's readers back until it times out or the next run comes.
+func (p *producer) close() {
+	if p.producing {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(p.client.Ctx), cli.InterruptPatience)
+		defer cancel()
+		if p.client.AbortBufferedRecords(ctx) == nil {
+			_ = p.end(ctx, kgo.TryAbort) // kgo's own abort may take a new epoch, and fence the run that has fenced this one
+		}
+	}
+	p.unwatch()
+	p.client.Close()
+	p.stalled.Stop()
+}
+
+// wait gives the cluster --timeout for each sign of life.
+func (p *producer) wait(doing string, do func() error) error {
+	p.stalled.Reset(p.timeout)
+	p.waiting.Store(true)
+	defer p.waiting.Store(false)
+	err := do()
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(context.Cause(p.client.Ctx), err)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", doing, err)
+	}
+	return nil
+}
+
+// ask is wait for a request that may be repeated.
+func (p *producer) ask(doing string, do func() error) error {
+	return p.wait(doing, func() error {
+		return persist(p.client.Ctx, p.timeout, func() error { return p.client.PastFailOver(do) })
+	})
+}
+
+// persist repeats a request while the cluster answers that it is not ready.
+func persist(ctx context.Context, patience time.Duration, do func() error) error {
+	for began, pause := time.Now(), firstPause; ; pause = min(2*pause, longestPause) {
+		err := do()
+		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) || time.Since(began) > patience {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}

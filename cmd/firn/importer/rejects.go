@@ -1,0 +1,104 @@
+package importer
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+)
+
+const rejectedSuffix = ".rejected"
+
+// rejectedRow is a line of a file of bad rows.
+type rejectedRow struct {
+	Line   int64  `json:"line,omitempty"`
+	Row    int64  `json:"row,omitempty"`
+	Reason string `json:"reason"`
+	Text   string `json:"text,omitempty"`
+	Base64 []byte `json:"base64,omitempty"` // in place of a text that is not UTF-8
+}
+
+func newRejectedRow(reader *tablefile.Reader, row *tablefile.Row, reason error) rejectedRow {
+	r := rejectedRow{Row: row.Number, Reason: reason.Error(), Base64: row.Text}
+	if reader.Unit() == "line" {
+		r.Line, r.Row = row.Number, 0
+	}
+	if utf8.Valid(row.Text) {
+		r.Text, r.Base64 = string(row.Text), nil
+	}
+	return r
+}
+
+func (r rejectedRow) number() int64 { return max(r.Line, r.Row) }
+
+// rejects is the file of an input's bad rows. It is made for the first one.
+type rejects struct {
+	name string
+	file *os.File
+	size int64
+}
+
+func newRejects(in *input, folder, fingerprint string) *rejects {
+	own, name := filepath.Split(in.name)
+	switch {
+	case folder != "" || in.stream != nil:
+		name += "." + fingerprint[:8] // inputs of the same name meet here
+	case in.reader.Format == tablefile.Parquet:
+		folder, name = own, "_"+name // readers of the folder pass it over
+	default:
+		folder = own
+	}
+	return &rejects{name: filepath.Join(folder, name+rejectedSuffix)}
+}
+
+// write appends rows and returns the file's size. At first it drops what a run that died has written behind keep.
+func (r *rejects) write(rows []rejectedRow, keep int64) (int64, error) {
+	if r.file == nil {
+		if err := r.open(keep); err != nil {
+			return 0, err
+		}
+	}
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	encoder.SetEscapeHTML(false)
+	for _, row := range rows {
+		if err := encoder.Encode(row); err != nil {
+			return 0, err
+		}
+	}
+	n, err := r.file.WriteAt(lines.Bytes(), r.size)
+	r.size += int64(n)
+	return r.size, err
+}
+
+func (r *rejects) open(keep int64) (err error) {
+	if err := os.MkdirAll(filepath.Dir(r.name), 0o755); err != nil {
+		return err
+	}
+	// The rows may come from a file that not everybody may read.
+	if r.file, err = os.OpenFile(r.name, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
+		return err
+	}
+	info, err := r.file.Stat()
+	if err != nil {
+		return err
+	}
+	r.size = min(keep, info.Size())
+	return r.file.Truncate(r.size)
+}
+
+func (r *rejects) sync() error {
+	if r.file == nil {
+		return nil
+	}
+	return r.file.Sync()
+}
+
+func (r *rejects) close() {
+	if r.file != nil {
+		r.file.Close()
+	}
+}

@@ -1,0 +1,139 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+// job is one run of the command.
+type job struct {
+	*request
+	brokers       *cli.BrokerFlag
+	clientOptions []kgo.Opt
+	configs       map[string]string
+	mapping       mapping
+	topic         target
+	messages      io.Writer
+	progress      *cli.Progress
+	result        imported
+}
+
+// imported is what the command has done.
+type imported struct {
+	Topic    string         `json:"topic"`
+	Records  int64          `json:"records"`  // committed by this run
+	Bytes    int64          `json:"bytes"`    // of their keys, values and headers
+	Earlier  int64          `json:"earlier"`  // records of these files that earlier runs have committed
+	Rejected int64          `json:"rejected"` // rows, in all runs
+	Seconds  float64        `json:"seconds"`
+	Files    []importedFile `json:"files"`
+}
+
+type importedFile struct {
+	File         string `json:"file"`
+	Format       string `json:"format"`
+	Group        string `json:"group"` // that has the position; empty for a stream
+	Records      int64  `json:"records"`
+	Earlier      int64  `json:"earlier"`
+	Rejected     int64  `json:"rejected"`
+	RejectedFile string `json:"rejected_file,omitempty"`
+	Done         bool   `json:"done"`
+}
+
+func (i *imported) WriteText(w io.Writer) error {
+	text := fmt.Sprintf("imported %s (%s) to %s in %.2f s", cli.Counted(int(i.Records), "record"), cli.ByteSize(i.Bytes),
+		i.Topic, i.Seconds)
+	if i.Earlier > 0 {
+		text += fmt.Sprintf(", %d before", i.Earlier)
+	}
+	if i.Rejected > 0 {
+		text += fmt.Sprintf(", %d rejected", i.Rejected)
+	}
+	_, err := fmt.Fprintln(w, text)
+	return err
+}
+
+func (j *job) run(ctx context.Context, inputs []*input) (*imported, error) {
+	began := time.Now()
+	defer func() {
+		for _, in := range inputs {
+			in.close()
+		}
+	}()
+	found, err := j.survey(ctx, inputs)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.prepareTopic(ctx, found); err != nil {
+		return nil, err
+	}
+	if !j.noProgress {
+		j.progress = cli.NewProgress(j.messages, began)
+	}
+	j.result = imported{Topic: j.topic.name, Files: []importedFile{}}
+	defer func() {
+		j.progress.End()
+		j.result.Seconds = time.Since(began).Seconds()
+	}()
+	for _, in := range inputs {
+		if err := j.send(ctx, in); err != nil {
+			return &j.result, fmt.Errorf("%s: %w", in.name, err)
+		}
+		in.close()
+	}
+	for _, file := range j.result.Files {
+		if file.Rejected > 0 {
+			return &j.result, cli.Partial(fmt.Errorf("%s rejected: %s has the first, with the reason",
+				cli.Counted(int(j.result.Rejected), "row"), file.RejectedFile))
+		}
+	}
+	return &j.result, nil
+}
+
+// send imports what is left of one input.
+func (j *job) send(ctx context.Context, in *input) error {
+	if err := in.open(ctx, j.reading); err != nil {
+		return err
+	}
+	name, err := fingerprint(ctx, in, j.topic, j.id)
+	if err != nil {
+		return err
+	}
+	producer, err := j.connect(ctx, name, in)
+	if err != nil {
+		return err
+	}
+	defer producer.close()
+	start := producer.committed
+	s := &sender{job: j, in: in, producer: producer, at: start, rejects: newRejects(in, j.rejected, name)}
+	defer s.rejects.close()
+	defer s.report(start)
+	switch {
+	case start.Done:
+		j.note(in.name + ": this content is already imported; --id NAME imports it again")
+		return nil
+	case start.row > 0:
+		j.note(fmt.Sprintf("%s: going on after %s %d", in.name, in.reader.Unit(), start.row))
+	case in.stream != nil:
+		j.note(in.name + " is not a file, so this import cannot go on after a failure")
+	}
+	if err = s.Run(ctx); err == nil && s.at.row == 0 {
+		j.note(in.name + ": it has no rows")
+	}
+	if err != nil && in.stream == nil && producer.committed.row > 0 {
+		j.note(fmt.Sprintf("%s: imported up to %s %d; the same command goes on from there if the file is unchanged",
+			in.name, in.reader.Unit(), producer.committed.row))
+	}
+	return err
+}
+
+func (j *job) note(text string) {
+	j.progress.End()
+	fmt.Fprintf(j.messages, "firn: %s\n", text)
+}

@@ -1,0 +1,218 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/internal/records"
+)
+
+const (
+	// A transaction ends after so many bytes or so long: its cost is then small, and so is what a restart repeats.
+	defaultTransactionBytes = 64 << 20
+	transactionInterval     = 5 * time.Second
+	// maxDecoders is more than one producer keeps up with.
+	maxDecoders = 8
+	// spareChunks is about as many as the producer's buffer holds.
+	spareChunks = 128
+)
+
+// sender imports one input: one goroutine cuts it into chunks, several decode these, and one sends them in order.
+type sender struct {
+	*job
+	in       *input
+	producer *producer
+	rejects  *rejects
+	spare    chan *chunk
+
+	at      position // behind what was sent
+	pending int64    // bytes of the open transaction
+}
+
+// chunk is a piece of the input with its records. It is used again when the cluster has them all.
+type chunk struct {
+	piece    tablefile.Piece
+	decoded  chan struct{} // closed when the fields below are set
+	records  []kgo.Record
+	bytes    int64
+	rejected []rejectedRow
+	err      error // ends the import before this chunk; io.EOF if there is no more
+}
+
+// Run sends all rows behind the position.
+func (s *sender) Run(interrupt context.Context) error {
+	ctx, cancel := context.WithCancel(interrupt)
+	var running sync.WaitGroup
+	defer func() {
+		cancel()
+		s.in.interrupt()
+		running.Wait()
+	}()
+	s.spare = make(chan *chunk, spareChunks)
+	chunks, after := make(chan *chunk, min(runtime.GOMAXPROCS(0), maxDecoders)), s.at.row
+	running.Go(func() {
+		for more := true; more; {
+			c := s.cut(ctx, after)
+			more = c.err == nil
+			running.Go(func() { s.decode(c, after) })
+			select {
+			case chunks <- c:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	due := time.NewTicker(transactionInterval)
+	defer due.Stop()
+	var err error
+	for err == nil && !s.at.Done {
+		select {
+		case c := <-chunks:
+			<-c.decoded
+			err = s.take(c)
+		case <-due.C:
+			err = s.commit()
+		case <-ctx.Done():
+			err = cmp.Or(s.commit(), ctx.Err())
+		}
+	}
+	return err
+}
+
+// cut reads the next piece that has rows behind a position.
+func (s *sender) cut(ctx context.Context, after int64) (c *chunk) {
+	select {
+	case c = <-s.spare:
+	default:
+		c = new(chunk)
+	}
+	c.decoded, c.records, c.rejected, c.bytes = make(chan struct{}), c.records[:0], nil, 0
+	for {
+		if c.err = cmp.Or(ctx.Err(), s.in.reader.Next(&c.piece)); c.err != nil || c.piece.Last() > after {
+			return c
+		}
+	}
+}
+
+func (s *sender) decode(c *chunk, after int64) {
+	defer close(c.decoded)
+	if c.err != nil {
+		return
+	}
+	m, now, reader := s.mapping, time.Now(), s.in.reader
+	c.records = slices.Grow(c.records, c.piece.Len())
+	c.err = reader.Decode(&c.piece, func(row *tablefile.Row) error {
+		if row.Number <= after {
+			return nil
+		}
+		with := c.records[:len(c.records)+1]
+		record := &with[len(c.records)]
+		err := m.apply(row, record)
+		if err == nil {
+			err = s.topic.reject(record, now)
+		}
+		if err != nil {
+			c.rejected = append(c.rejected, newRejectedRow(reader, row, err))
+			return nil
+		}
+		if err := s.topic.refuse(record, now); err != nil {
+			return fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err)
+		}
+		if record.Topic = s.topic.name; record.Timestamp.IsZero() {
+			record.Timestamp = now
+		}
+		c.records, c.bytes = with, c.bytes+records.Size(record)
+		return nil
+	})
+}
+
+// take sends a chunk, and commits if it is time.
+func (s *sender) take(c *chunk) error {
+	for _, text := range s.in.reader.Notes() {
+		s.note(s.in.name + ": " + text)
+	}
+	if c.err == io.EOF {
+		s.at.Done = true
+		return s.commit()
+	}
+	if err := cmp.Or(c.err, s.topic.refuseSize(s.result.Bytes+s.pending+c.bytes)); err != nil {
+		return errors.Join(err, s.commit())
+	}
+	if err := s.setAside(c); err != nil {
+		return err
+	}
+	s.at.row, s.at.Records, s.pending = c.piece.Last(), s.at.Records+int64(len(c.records)), s.pending+c.bytes
+	err := s.producer.produce(c.records, func() {
+		select {
+		case s.spare <- c:
+		default:
+		}
+	})
+	s.progress.Tick(time.Now(), func(elapsed time.Duration) string {
+		sent := s.result.Bytes + s.pending
+		return fmt.Sprintf("file %d, %s %d: %s sent, %s", len(s.result.Files)+1, s.in.reader.Unit(), s.at.row,
+			cli.ByteSize(sent), cli.PerSecond(sent, elapsed))
+	})
+	if err != nil || s.pending < int64(s.transactionBytes) {
+		return err
+	}
+	return s.commit()
+}
+
+func (s *sender) setAside(c *chunk) (err error) {
+	if len(c.rejected) == 0 {
+		return nil
+	}
+	first := fmt.Sprintf("%s %d: %s", s.in.reader.Unit(), c.rejected[0].number(), c.rejected[0].Reason)
+	if s.at.row == 0 && len(c.records) == 0 && !s.force {
+		return errors.New("the topic takes none of the first rows; " + first)
+	}
+	if s.at.Rejected == 0 {
+		s.note(s.in.name + ": rejected " + first)
+	}
+	s.at.Rejected += int64(len(c.rejected))
+	if s.at.RejectedBytes, err = s.rejects.write(c.rejected, s.at.RejectedBytes); err != nil {
+		return fmt.Errorf("keep a bad row: %w; --rejected names another folder", err)
+	}
+	return nil
+}
+
+// commit makes the bad rows durable first: a restart does not read them again.
+func (s *sender) commit() error {
+	if s.at == s.producer.committed {
+		return nil
+	}
+	if err := s.rejects.sync(); err != nil {
+		return err
+	}
+	if err := s.producer.commit(s.at); err != nil {
+		return err
+	}
+	s.result.Bytes, s.pending = s.result.Bytes+s.pending, 0
+	return nil
+}
+
+// report adds what is committed to the result.
+func (s *sender) report(start position) {
+	end := s.producer.committed
+	file := importedFile{File: s.in.name, Format: s.in.reader.Format, Group: s.producer.group,
+		Records: end.Records - start.Records, Earlier: start.Records, Rejected: end.Rejected, Done: end.Done}
+	if file.Rejected > 0 {
+		file.RejectedFile = s.rejects.name
+	}
+	s.result.Records += file.Records
+	s.result.Earlier += file.Earlier
+	s.result.Rejected += file.Rejected
+	s.result.Files = append(s.result.Files, file)
+}

@@ -1,0 +1,90 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// survey is what the first rows of all inputs show. A wrong flag fails there, before any record is sent.
+type survey struct {
+	oldest    time.Time // zero: the rows have no times of their own
+	partition int32     // the highest that a row names, or records.AnyPartition
+	bytes     int64     // of the files
+	lenient   bool      // --force: the first rows may be unlike the rest
+}
+
+func (j *job) survey(ctx context.Context, inputs []*input) (survey, error) {
+	found := survey{partition: records.AnyPartition, lenient: j.force}
+	for _, in := range inputs {
+		err := cmp.Or(ctx.Err(), in.open(ctx, j.reading))
+		if err == nil {
+			err = found.add(in.reader, j.mapping)
+		}
+		if err != nil {
+			return found, fmt.Errorf("%s: %w", in.name, err)
+		}
+		for _, name := range in.files {
+			if info, err := os.Stat(name); err == nil {
+				found.bytes += info.Size()
+			}
+		}
+		if in.stream == nil { // there may be thousands
+			in.close()
+		}
+	}
+	return found, nil
+}
+
+func (s *survey) add(reader *tablefile.Reader, m mapping) error {
+	piece, err := reader.Peek()
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var (
+		record  kgo.Record
+		good    int
+		fault   error
+		example []byte
+		present = make([]bool, len(m.fields))
+	)
+	_ = reader.Decode(piece, func(row *tablefile.Row) error {
+		for i, field := range row.Fields {
+			present[i] = present[i] || field != nil
+		}
+		if example == nil && row.Err == nil {
+			example = row.Value
+		}
+		if err := m.apply(row, &record); err != nil {
+			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
+			return nil
+		}
+		good++
+		s.partition = max(s.partition, record.Partition)
+		if hasOwnTime(&record) && (s.oldest.IsZero() || record.Timestamp.Before(s.oldest)) {
+			s.oldest = record.Timestamp
+		}
+		return nil
+	})
+	// The header of a CSV file has shown that the fields exist.
+	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != tablefile.CSV && !s.lenient {
+		return fmt.Errorf("none of the first rows has a field %q (--force goes on); one is %.200s", m.fields[at], example)
+	}
+	if good == 0 && !s.lenient {
+		return fmt.Errorf("none of the first rows can be imported; %w", fault)
+	}
+	return nil
+}

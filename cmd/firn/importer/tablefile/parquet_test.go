@@ -1,0 +1,45 @@
+package tablefile
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/parquet-go/parquet-go"
+)
+
+// integration/tables has the files of other writers.
+func TestParquetRowsBecomeJSON(t *testing.T) {
+	type leg struct {
+		Stops []string `parquet:"stops,list"`
+	}
+	type trip struct {
+		ID    []byte          `parquet:"id"`
+		At    time.Time       `parquet:"at,timestamp(millisecond)"`
+		Price int64           `parquet:"price,decimal(2:10)"`
+		Late  *bool           `parquet:"late"`
+		Legs  []leg           `parquet:"legs,list"`
+		Seats map[int32]int32 `parquet:"seats"`
+	}
+	var out bytes.Buffer
+	if err := parquet.Write(&out, []trip{
+		{[]byte{0xff}, time.UnixMilli(1500), -5, new(true), []leg{{[]string{"a", "b"}}, {}, {[]string{"c"}}}, map[int32]int32{1: -2}},
+		{At: time.UnixMilli(-1)},
+	}, parquet.MaxRowsPerRowGroup(1)); err != nil {
+		t.Fatal(err)
+	}
+	const rows = `{"id":"/w==","at":"1970-01-01T00:00:01.5Z","price":-0.05,"late":true,"legs":[{"stops":["a","b"]},{"stops":[]},{"stops":["c"]}],"seats":{"1":-2}}
+{"id":"","at":"1969-12-31T23:59:59.999Z","price":0.00,"late":null,"legs":[],"seats":{}}`
+	file := out.String()
+	for name, c := range map[string]textCase{
+		"plain":         {content: file, rows: rows},
+		"packed":        {content: packed(gzip.NewWriter, file), rows: rows},
+		"binary fields": {content: file, options: Options{Fields: []string{"id"}}, rows: `["\xff"]` + "\n" + `[""]`},
+		"cut off":       {content: file[:len(file)-9], told: "cut off or damaged"},
+		"damaged":       {content: file[:4] + strings.Repeat("\x00", 40) + file[44:], told: "Parquet"},
+	} {
+		t.Run(name, c.run)
+	}
+}

@@ -1,0 +1,177 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/topic"
+	"github.com/firnlog/firn/internal/records"
+)
+
+const (
+	unlimited = math.MaxInt64
+	dayMs     = 24 * 60 * 60 * 1000
+	// recordOverhead and headerOverhead are the most that lengths and a batch add to the bytes of a record.
+	recordOverhead = records.BatchOverhead + 24
+	headerOverhead = 8
+)
+
+// target is the topic, with what it would do to records.
+type target struct {
+	name       string
+	id         kadm.TopicID
+	partitions int32
+	batchBytes int32
+	compacted  bool
+	appendTime bool // it replaces the times of records
+
+	retentionMs, retentionBytes, beforeMaxMs, afterMaxMs int64
+}
+
+// prepareTopic finds or creates the topic, and refuses it if the first rows show that it does not fit.
+func (j *job) prepareTopic(ctx context.Context, found survey) error {
+	client, err := j.brokers.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	err = j.describeTopic(client)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		if !j.create {
+			return fmt.Errorf("there is no topic %s: --create makes it, with settings that keep old records", j.topic.name)
+		}
+		if err := j.createTopic(client, found); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		err = persist(client.Ctx, j.sending.Timeout, func() error { return j.describeTopic(client) })
+	}
+	if err != nil {
+		return err
+	}
+	return cmp.Or(j.topic.refuse(&kgo.Record{Timestamp: found.oldest, Partition: found.partition}, time.Now()),
+		j.topic.refuseSize(found.bytes))
+}
+
+func (j *job) createTopic(client *cli.Session, found survey) error {
+	configs := map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
+	if !found.oldest.IsZero() {
+		// Segments roll by the times of their records: with the default of a week, ten years make 500 small ones.
+		configs["segment.ms"], configs["message.timestamp.type"] = cli.Decimal(365*dayMs), "CreateTime"
+	}
+	maps.Copy(configs, j.configs)
+	partitions := j.partitions
+	if partitions == -1 && found.partition != records.AnyPartition {
+		partitions = found.partition + 1
+	}
+	if err := topic.Create(client, j.topic.name, partitions, j.replicas, configs); err != nil {
+		return err
+	}
+	j.note(fmt.Sprintf("created topic %s with retention.ms=%s", j.topic.name, configs["retention.ms"]))
+	return nil
+}
+
+func (j *job) describeTopic(client *cli.Session) error {
+	t := &j.topic
+	details, err := records.FindTopics(client.Ctx, client.Admin, []string{t.name})
+	if err != nil {
+		return err
+	}
+	limit, err := records.NewTopicLimits(0).Of(client.Ctx, client.Admin, t.name)
+	if err != nil {
+		return err
+	}
+	t.id, t.partitions = details[t.name].ID, limit.Partitions
+	t.batchBytes = min(cmp.Or(int32(j.sending.BatchBytes), limit.MaxBytes), limit.MaxBytes, bufferBytes)
+
+	described, err := client.Admin.DescribeTopicConfigs(client.Ctx, t.name)
+	resource, missing := described.On(t.name, nil)
+	if err = cmp.Or(err, missing, resource.Err); err != nil && !j.force {
+		return fmt.Errorf("read the retention of topic %s (--force imports without): %w", t.name, cli.BrokerFailure(err))
+	}
+	settings := map[string]string{}
+	for _, config := range resource.Configs {
+		settings[config.Key] = config.MaybeValue()
+	}
+	if t.adopt(settings); j.force {
+		t.retentionMs, t.retentionBytes, t.appendTime = unlimited, unlimited, false
+	}
+	return nil
+}
+
+func (t *target) adopt(settings map[string]string) {
+	limit := func(name string, acts bool) int64 {
+		if value, err := strconv.ParseInt(settings[name], 10, 64); err == nil && value >= 0 && acts {
+			return value
+		}
+		return unlimited
+	}
+	deletes := strings.Contains(settings["cleanup.policy"], "delete")
+	t.compacted = strings.Contains(settings["cleanup.policy"], "compact")
+	t.appendTime = settings["message.timestamp.type"] == "LogAppendTime"
+	t.retentionMs, t.retentionBytes = limit("retention.ms", deletes), limit("retention.bytes", deletes)
+	t.beforeMaxMs = limit("message.timestamp.before.max.ms", !t.appendTime)
+	t.afterMaxMs = limit("message.timestamp.after.max.ms", !t.appendTime)
+}
+
+// hasOwnTime is false also for Kafka's "no timestamp".
+func hasOwnTime(record *kgo.Record) bool {
+	return !record.Timestamp.IsZero() && record.Timestamp.UnixMilli() != -1
+}
+
+// refuse tells why the import must stop at a record: the topic is wrong, not the row.
+func (t *target) refuse(record *kgo.Record, now time.Time) error {
+	switch age := now.UnixMilli() - record.Timestamp.UnixMilli(); {
+	case record.Partition >= t.partitions:
+		return fmt.Errorf("there is no partition %d: topic %s has %d; add partitions with `firn topic alter`, or choose "+
+			"them by key with --repartition", record.Partition, t.name, t.partitions)
+	case !hasOwnTime(record):
+	case t.appendTime:
+		return fmt.Errorf("topic %s would replace the times of the rows (LogAppendTime): run `firn topic alter %[1]s -c "+
+			"message.timestamp.type=CreateTime`, or give --force", t.name)
+	case age > t.retentionMs:
+		return fmt.Errorf("topic %s would delete a row of %s at once, since its retention.ms is %d: run `firn topic alter "+
+			"%[1]s -c retention.ms=-1` (%[4]d keeps that row for 30 days), or give --force",
+			t.name, timeText(record.Timestamp), t.retentionMs, (age/dayMs+31)*dayMs)
+	case age > t.beforeMaxMs:
+		return fmt.Errorf("topic %s takes no row of %s: run `firn topic alter %[1]s -c "+
+			"message.timestamp.before.max.ms=%[3]d`",
+			t.name, timeText(record.Timestamp), int64(unlimited))
+	}
+	return nil
+}
+
+// refuseSize tells that so many bytes do not fit into the topic, however they are spread.
+func (t *target) refuseSize(bytes int64) error {
+	if bytes/int64(max(t.partitions, 1)) <= t.retentionBytes {
+		return nil
+	}
+	return fmt.Errorf("topic %s would not keep %s, since its retention.bytes is %d for each partition: run `firn topic "+
+		"alter %[1]s -c retention.bytes=-1`, or give --force", t.name, cli.ByteSize(bytes), t.retentionBytes)
+}
+
+// reject tells why the cluster would not take a record, and with it the whole transaction.
+func (t *target) reject(record *kgo.Record, now time.Time) error {
+	switch size := records.Size(record); {
+	case size+int64(recordOverhead+headerOverhead*len(record.Headers)) > int64(t.batchBytes):
+		return fmt.Errorf("its %d bytes do not fit into a batch of %d: raise max.message.bytes or --batch-size",
+			size, t.batchBytes)
+	case t.compacted && record.Key == nil:
+		return errors.New("it has no key, and the topic is compacted: see --key")
+	case record.Timestamp.UnixMilli()-now.UnixMilli() > t.afterMaxMs:
+		return fmt.Errorf("its time %s is further ahead than the topic's message.timestamp.after.max.ms allows",
+			timeText(record.Timestamp))
+	}
+	return nil
+}
