@@ -137,6 +137,7 @@ func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 			commands = append(commands, command.SetFeatureLevel{Name: command.Feature, Level: level})
 		}
 		commands = append(commands, alterations(command.ResourceBroker, "", r.plan.Checkpoint.BrokerConfigs)...)
+		commands = append(commands, accessCommands(&r.plan.Access)...)
 		singles := r.plan.Checkpoint.SingleBrokerConfigs
 		for _, broker := range slices.Sorted(maps.Keys(singles)) {
 			commands = append(commands, alterations(command.ResourceBroker, broker, singles[broker])...)

@@ -21,6 +21,11 @@ type RestoreReport struct {
 	NotCommitted   []string        `json:"not_committed"` // groups whose offsets were refused, with the reason
 	NextProducerID int64           `json:"next_producer_id"`
 	Seconds        float64         `json:"seconds"`
+
+	ACLs        int `json:"acls,omitempty"`
+	Credentials int `json:"credentials,omitempty"`
+	Quotas      int `json:"quotas,omitempty"`
+	ACLsLeftOut int `json:"acls_left_out,omitempty"` // of the old cluster, where topics are added to another
 }
 
 // RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.

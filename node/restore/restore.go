@@ -64,6 +64,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		}
 	}
 	report = newReport(r.plan)
+	r.reportAccess(report)
 	report.DryRun = options.DryRun
 	report.NotCommitted = r.notCommitted
 	if !options.DryRun {

@@ -13,6 +13,7 @@ type Checkpoint struct {
 	Root   Root
 	Topics []Topic // by name; those of the coordinators are not among them
 	Groups []Group // by name
+	Access Access
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string
 

@@ -20,7 +20,7 @@ func (w *Writer) load(ctx context.Context) error {
 		return err
 	}
 	w.roots, w.orphans, w.force = nil, nil, true // whether the newest one was recorded is not known
-	w.strays, w.sweptAt = nil, time.Time{}
+	w.strays, w.sweptAt, w.access = nil, time.Time{}, nil
 	for _, object := range keys {
 		root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, object)
 		var corrupt *CorruptError
@@ -89,6 +89,9 @@ func (w *Writer) clean(ctx context.Context) error {
 	}
 	keys := w.orphans
 	surplus := max(len(w.roots)-kept, 0)
+	if !w.needsUnguarded() {
+		surplus = max(surplus, w.unguarded())
+	}
 	used := named(w.roots[surplus:])
 	for _, root := range w.roots[:surplus] {
 		keys = append(keys, root.Key()) // before its shards: there is no moment at which it is there and they are not

@@ -53,6 +53,9 @@ func (w *Writer) putShard(ctx context.Context, d *draft, s *shard) error {
 		return nil
 	}
 	version := versionAt(d.level)
+	if s.kind == shardOfAccess {
+		version = formatVersion
+	}
 	contents := s.append(nil, w.options.ClusterID, version)
 	digest := digestOf(contents)
 	if before, existed := d.refs[s.shardID]; existed && before.digest == digest {

@@ -29,6 +29,7 @@ import (
 //	          time at which it expires, or 0))
 //	  kind 3, offsets: number of journals (uvarint), groups as in kind 2, without their settings
 //	  kind 4, settings of groups: groups as in kind 2, without offsets
+//	  kind 5, access: list of ACLs, list of SCRAM credentials, list of quotas
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -42,7 +43,9 @@ import (
 // One shard of kind 4, number 0, has the settings. Those of kind 2 stay until each journal has a shard of kind 3.
 // Meanwhile they count for the groups of the other journals only, and their settings do not count.
 //
-// An empty shard of kind 1 or 2 is left out.
+// Shards of kind 5, and roots that name one, have version 4 at every feature level. Its fields are those of version 3.
+//
+// An empty shard of kind 1, 2 or 5 is left out.
 //
 //	<cluster id>/meta/ckpt/<index, 20 digits>-<id>.ckpt
 //	<cluster id>/meta/shard/<id>.shard
@@ -55,19 +58,22 @@ const (
 	shardOfGroups       shardKind = 2
 	shardOfOffsets      shardKind = 3
 	shardOfGroupConfigs shardKind = 4
+	shardOfAccess       shardKind = 5
 )
 
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many
 // changes more expensive. Readers go by what the root says.
 const (
-	topicShards = 64
-	groupShards = 16
+	topicShards  = 64
+	groupShards  = 16
+	accessShards = 16
 )
 
 const (
 	oldestVersion   = 1 // that is still read
 	versionOfLevel0 = 2
-	formatVersion   = 3
+	versionOfLevel1 = 3
+	formatVersion   = 4
 	digestSize      = 16
 )
 
@@ -123,7 +129,7 @@ func versionAt(level int16) int {
 	if level == 0 {
 		return versionOfLevel0
 	}
-	return formatVersion
+	return versionOfLevel1
 }
 
 // seal makes an object of contents.
@@ -170,7 +176,12 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 }
 
 // version is the version that the root is written in.
-func (r *Root) version() int { return versionAt(r.FeatureLevel) }
+func (r *Root) version() int {
+	if r.hasAccess() {
+		return formatVersion
+	}
+	return versionAt(r.FeatureLevel)
+}
 
 func (r *Root) append(dst []byte) []byte {
 	dst = append(dst, r.ClusterID[:]...)
@@ -217,7 +228,7 @@ func parseRoot(object []byte) (*Root, error) {
 		root.SingleBrokerConfigs = readSingleBrokers(&c)
 	}
 	if version > versionOfLevel0 {
-		if root.FeatureLevel = c.Int16(); root.FeatureLevel < 1 {
+		if root.FeatureLevel = c.Int16(); root.FeatureLevel < 0 || root.FeatureLevel == 0 && version == versionOfLevel1 {
 			c.Fail(fmt.Sprintf("feature level %d in version %d", root.FeatureLevel, version))
 		}
 	}

@@ -17,11 +17,12 @@ type Object struct {
 // Shard is what one shard holds. The partitions of a topic are spread over several.
 type Shard struct {
 	ClusterID  kafka.UUID
-	Contents   string // topics, groups, offsets or group settings
+	Contents   string // topics, groups, offsets, group settings or access
 	Number     uint32
 	Topics     []ShardTopic
 	Partitions []ShardPartition
 	Groups     []Group
+	Access     Access
 }
 
 // ShardTopic is a topic without its partitions, and how many there are of them.
@@ -54,6 +55,8 @@ func (k shardKind) String() string {
 		return "offsets"
 	case shardOfGroupConfigs:
 		return "group settings"
+	case shardOfAccess:
+		return "access"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -90,7 +93,9 @@ func ParseObject(data []byte) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	shard := &Shard{ClusterID: owner, Contents: which.kind.String(), Number: which.number, Groups: parsed.groups}
+	shard := &Shard{
+		ClusterID: owner, Contents: which.kind.String(), Number: which.number, Groups: parsed.groups, Access: parsed.access,
+	}
 	for _, record := range parsed.topics {
 		shard.Topics = append(shard.Topics, ShardTopic{record.topic, record.partitions})
 	}

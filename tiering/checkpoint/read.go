@@ -182,6 +182,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 	byID := map[kafka.TopicID]*Topic{}
 	total := 0
 	for _, s := range shards {
+		c.Access.add(&s.access)
 		for _, record := range s.topics {
 			topic := record.topic
 			byID[topic.ID], total = &topic, total+record.partitions

@@ -28,11 +28,15 @@ type shard struct {
 	partitions []partitionRecord
 	groups     []Group
 	journals   int32 // how many there are; of a shard of offsets
+	access     Access
 }
 
 // omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
 // known of its groups is out of date.
 func (s *shard) omitted() bool {
+	if s.kind == shardOfAccess {
+		return s.access.Empty()
+	}
 	return s.kind < shardOfOffsets && len(s.topics)+len(s.partitions)+len(s.groups) == 0
 }
 
@@ -45,6 +49,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return s.appendGroups(binary.AppendUvarint(dst, uint64(s.journals)))
 	case shardOfGroups, shardOfGroupConfigs:
 		return s.appendGroups(dst)
+	case shardOfAccess:
+		return s.access.append(dst)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.topics)))
 	for _, record := range s.topics {
@@ -117,6 +123,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.groups = readGroups(&c, version)
 	case shardOfGroups, shardOfGroupConfigs:
 		s.groups = readGroups(&c, version)
+	case shardOfAccess:
+		s.access = readAccess(&c)
 	default:
 		return nil, fmt.Errorf("shards of kind %d are not known to this program", s.kind)
 	}

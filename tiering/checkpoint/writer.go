@@ -40,6 +40,8 @@ type Writer struct {
 	unheard        []report            // what the controller has to be told
 	strays         map[string]struct{} // keys of shards that no checkpoint named a day ago
 	sweptAt        time.Time           // when the bucket was searched for such shards
+
+	access *image.AccessVersion // that the newest checkpoint has; nil: not known
 }
 
 // NewWriter makes a writer. Nothing happens before Run.
@@ -181,6 +183,11 @@ func (w *Writer) write(ctx context.Context) (err error) {
 	if offsets {
 		w.offsetsAt = begun
 	}
+	version := img.AccessVersion()
+	w.access = &version
+	if w.needsUnguarded() {
+		w.tracker.nudge()
+	}
 	w.tracker.cover(img.Index)
 	w.tracker.answer(asked)
 	w.metrics.lastTime.SetToCurrentTime()
@@ -202,6 +209,9 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 	last := w.newest()
 	d := newDraft(last, w.level())
 	if err := w.writeTopics(ctx, d, img, dirty); err != nil {
+		return nil, false, err
+	}
+	if err := w.writeAccess(ctx, d, img); err != nil {
 		return nil, false, err
 	}
 	switch {
@@ -252,7 +262,7 @@ func putObject(ctx context.Context, bucket objectstore.Bucket, key string, objec
 func (w *Writer) isDue(next *Root) (bool, error) {
 	last := w.newest()
 	if len(w.roots) == 0 || w.force || w.tracker.isOrdered(last.Index) || last.FeatureLevel != next.FeatureLevel ||
-		last.NextProducerID != next.NextProducerID ||
+		last.NextProducerID != next.NextProducerID || w.needsUnguarded() ||
 		!maps.Equal(last.BrokerConfigs, next.BrokerConfigs) ||
 		!maps.EqualFunc(last.SingleBrokerConfigs, next.SingleBrokerConfigs, maps.Equal[map[string]string]) {
 		return true, nil

@@ -36,6 +36,7 @@ type Plan struct {
 	Damaged        []string // newer checkpoints that cannot be read
 	Topics         []Topic  // by name
 	Groups         []checkpoint.Group
+	Access         checkpoint.Access
 	Clamps         []Clamp
 	NextProducerID int64 // the first one that a new producer may get
 }
@@ -119,7 +120,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		}),
 		plan: &Plan{
 			Cluster: cluster, Checkpoint: read.Root, NewestKey: newest, Damaged: read.Damaged,
-			NextProducerID: read.Root.NextProducerID,
+			NextProducerID: read.Root.NextProducerID, Access: read.Access,
 		},
 	}
 	if err := p.addTopics(ctx, topics); err != nil {

@@ -228,6 +228,24 @@ func dumpedCheckpointObject(name string, object *checkpoint.Object) []fmt.String
 				Metadata: offset.Metadata, ExpiresAt: offset.ExpiresAt})
 		}
 	}
+	items = appendAccess(items, "acl", shard.Access.ACLs)
+	items = appendAccess(items, "credential", shard.Access.Credentials)
+	return appendAccess(items, "quota", shard.Access.Quotas)
+}
+
+// dumpedAccess is an ACL, a quota, or a credential without its salt and keys.
+type dumpedAccess struct {
+	Kind string `json:"kind"`
+	Rule string `json:"rule"`
+}
+
+// String prints it in one line.
+func (a dumpedAccess) String() string { return "| access" + fieldsOf(a) }
+
+func appendAccess[T fmt.Stringer](items []fmt.Stringer, kind string, rules []T) []fmt.Stringer {
+	for _, rule := range rules {
+		items = append(items, dumpedAccess{Kind: kind, Rule: rule.String()})
+	}
 	return items
 }
 

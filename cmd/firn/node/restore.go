@@ -102,6 +102,14 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	}
 	r.writeDamage(w)
 	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
+	if r.ACLs+r.Credentials+r.Quotas > 0 {
+		fmt.Fprintf(w, "%s, %s, %s. ACLs and logins act only with the security settings of the old cluster.\n",
+			cli.Counted(r.ACLs, "ACL"), cli.Counted(r.Credentials, "SCRAM credential"), cli.Counted(r.Quotas, "quota"))
+	}
+	if r.ACLsLeftOut > 0 {
+		fmt.Fprintf(w, "Left out: %s of the old cluster. Those of this node hold for the added topics.\n",
+			cli.Counted(r.ACLsLeftOut, "ACL"))
+	}
 	if len(r.Clamps) > 0 {
 		fmt.Fprintf(w, "%s past the end of what comes back:\n", cli.Counted(len(r.Clamps), "offset"))
 		var rows [][]string

@@ -1,0 +1,89 @@
+package checkpoint
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Access is who may do what in a cluster, and how much, in no order.
+type Access struct {
+	ACLs        []access.ACL
+	Credentials []access.Credential
+	Quotas      []access.Quota
+}
+
+// Empty tells whether there is nothing.
+func (a *Access) Empty() bool { return len(a.ACLs)+len(a.Credentials)+len(a.Quotas) == 0 }
+
+func (a *Access) add(other *Access) {
+	a.ACLs = append(a.ACLs, other.ACLs...)
+	a.Credentials = append(a.Credentials, other.Credentials...)
+	a.Quotas = append(a.Quotas, other.Quotas...)
+}
+
+func (a *Access) append(dst []byte) []byte {
+	dst = command.AppendList(dst, a.ACLs, command.AppendACL)
+	dst = command.AppendList(dst, a.Credentials, command.AppendCredential)
+	return command.AppendList(dst, a.Quotas, command.AppendQuota)
+}
+
+func readAccess(c *command.Cursor) Access {
+	return Access{ACLs: c.ACLs(), Credentials: c.Credentials(), Quotas: c.Quotas()}
+}
+
+// writeAccess writes the shards of ACLs, credentials and quotas that have changed.
+func (w *Writer) writeAccess(ctx context.Context, d *draft, img *image.Image) error {
+	if w.access != nil && *w.access == img.AccessVersion() {
+		return nil
+	}
+	w.access = nil
+	shards := make([]shard, accessShards)
+	of := func(name string) *Access { return &shards[hash([]byte(name))%accessShards].access }
+	for acl := range img.ACLs() {
+		part := of(acl.Resource.Name + acl.Principal)
+		part.ACLs = append(part.ACLs, acl)
+	}
+	for credential := range img.Credentials() {
+		part := of(credential.User)
+		part.Credentials = append(part.Credentials, credential)
+	}
+	for quota := range img.Quotas() {
+		part := of(quota.Entity.String())
+		part.Quotas = append(part.Quotas, quota)
+	}
+	for number := range shards {
+		shards[number].shardID = shardID{shardOfAccess, uint32(number)}
+		if err := w.putShard(ctx, d, &shards[number]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Root) hasAccess() bool {
+	return slices.ContainsFunc(r.shards, func(ref shardRef) bool { return ref.kind == shardOfAccess })
+}
+
+// unguarded is how many of the oldest checkpoints are from before the cluster had ACLs, credentials or quotas, if it
+// has some. They go as soon as enough others are there: a release that cannot read the newer ones would restore the
+// records from them, for everybody.
+func (w *Writer) unguarded() int {
+	if !w.newest().hasAccess() {
+		return 0
+	}
+	count := len(w.roots)
+	for count > 0 && w.roots[count-1].hasAccess() {
+		count--
+	}
+	return count
+}
+
+// needsUnguarded tells whether such checkpoints have to stay until another one is written.
+func (w *Writer) needsUnguarded() bool {
+	count := w.unguarded()
+	return count > 0 && len(w.roots)-count < needed
+}
