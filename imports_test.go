@@ -54,6 +54,7 @@ var imports = []importRow{
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "broker/auth/acl", may: "broker/auth/audit metastore/image", never: pebbleAndRaft + " os time"},
 	{packages: "broker/auth/audit", never: pebbleAndRaft + " os"},
+	{packages: "broker/quota", may: "metastore/image", never: pebbleAndRaft + " net/http os"},
 	{packages: "broker/purgatory", never: "net os"},
 	{packages: "broker/coordinator", may: "broker/record", never: pebbleAndRaft + " net os"},
 	{
@@ -65,14 +66,14 @@ var imports = []importRow{
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{
 		packages: "broker/replica",
-		may: "broker/replica/insync broker/storage broker/record broker/purgatory broker/wire " +
+		may: "broker/replica/insync broker/storage broker/record broker/purgatory broker/quota broker/wire " +
 			"metastore/image metastore/command",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "broker/fetcher", may: "broker/replica broker/storage broker/wire", never: pebbleAndRaft + " net os"},
 	{
 		packages: "broker/api",
-		may: "broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
+		may: "broker/quota broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
 			"broker/auth/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
 		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
@@ -112,7 +113,7 @@ var imports = []importRow{
 
 	{
 		packages: "node/config",
-		may:      "broker/auth/... broker/fetcher broker/group/... broker/record broker/server broker/txn compaction",
+		may:      "broker/auth/... broker/fetcher broker/quota broker/group/... broker/record broker/server broker/txn compaction",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},

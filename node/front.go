@@ -57,6 +57,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	})
 	f.server = server.New(b.Logger, b.Registerer, deps.Network, b.Live().Server, handlers.Dispatch)
 	f.server.RequireLogins(b.Logins)
+	f.server.LimitAddresses(p.quotas.Connect)
 	state := node.brokerState
 	if !isBroker(&b.Config) {
 		state = nil
@@ -146,7 +147,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Joiner:   p.coordinators.Joiner(),
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
-		Quorum:         b.Meta, Features: b.Features,
+		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas,
 		InternalTopics:           coordination.InternalTopics(b.Config.OffsetsTopic, b.Config.TransactionTopic),
 		DefaultPartitions:        b.Config.Topics.DefaultPartitions,
 		DefaultReplicationFactor: b.Config.Topics.DefaultReplicationFactor,

@@ -23,6 +23,7 @@ func (n *Node) applySettings(img *image.Image, delta image.Delta) {
 	n.front.server.SetConnectionLimits(live.Server.ConnectionLimits)
 	n.partitions.cleaner.SetConfig(live.Cleaner)
 	n.partitions.fetcher.SetThreads(live.Followers.Threads)
+	n.partitions.replicas.Traffic().Configure(live.Quotas)
 	n.noteIdle(img)
 }
 

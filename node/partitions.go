@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/fetcher"
+	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
@@ -34,6 +36,7 @@ type partitions struct {
 	peers        *peers.Client // reaches the other brokers
 	replicas     *replica.Manager
 	fetcher      *fetcher.Fetcher // has the partitions that others lead follow them
+	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
 	retention    *retention.Enforcer
@@ -48,7 +51,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 	p := &partitions{membership: newMembership(b)}
 	p.peers = peers.New(peers.Options{
 		Network: b.Channels.ToBrokers(deps.Network, b.Config), Image: b.Meta.Image, Listener: b.Config.Quorum.BrokerListener,
-		ClientID: fmt.Sprint("broker-", b.Config.NodeID),
+		ClientID: fmt.Sprint(api.BrokerClientID, b.Config.NodeID),
 		// A batch comes whole, however large it is, and none is larger than a request.
 		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),
 	})
@@ -73,6 +76,8 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 		Served: func() { p.coordinators.LeadJournals() },
 	})
 	parts.OnStop(p.replicas.Drain)
+	p.quotas = quota.New(b.Config.Quotas)
+	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher = newFetcher(p, b)
 	p.producerIDs = txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) {
 		return producerIDBlock(ctx, b)

@@ -42,6 +42,7 @@ func (n *Node) follow() {
 		n.partitions.coordinators.Apply, // leads the journals that are led
 		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
 		n.applySettings,
+		n.partitions.quotas.Apply,
 		n.front.metrics.Apply,
 		n.partitions.membership.registrar.Apply,
 		n.partitions.membership.member.Apply,

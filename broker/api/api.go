@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
@@ -47,6 +48,8 @@ type Options struct {
 	Audit *audit.Log
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
 	Forwarder Forwarder
+	// Quotas measures what clients take; nil: nobody is limited.
+	Quotas *quota.Quotas
 	// ProducerIDs hands out ids for InitProducerId.
 	ProducerIDs *txn.ProducerIDs
 
@@ -106,6 +109,9 @@ func New(options Options) *Handlers {
 
 // Dispatch serves one request. It has the form that the server calls.
 func (h *Handlers) Dispatch(ctx context.Context, req *wire.Request) wire.Reply {
+	if client := h.quotasOf(req); client != nil {
+		return h.metered(ctx, req, client)
+	}
 	return h.routes[req.Key](ctx, req)
 }
 

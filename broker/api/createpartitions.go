@@ -22,7 +22,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 		return malformed(err)
 	}
 	c := h.caller(req)
-	return later(req, func(ctx context.Context) kmsg.Response {
+	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
 		resp := kmsg.NewPtrCreatePartitionsResponse()
@@ -70,6 +70,9 @@ func (h *Handlers) addPartitions(ctx context.Context, asked *kmsg.CreatePartitio
 	}
 	partitions, err := h.placeMore(img, topic, asked)
 	if err != nil || validateOnly {
+		return false, err
+	}
+	if err := mutate(ctx, len(partitions)); err != nil {
 		return false, err
 	}
 	_, err = h.options.Metadata.Propose(ctx, command.CreatePartitions{

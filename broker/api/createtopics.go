@@ -35,7 +35,7 @@ func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply
 		return malformed(err)
 	}
 	c := h.caller(req)
-	return later(req, func(ctx context.Context) kmsg.Response {
+	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
 		return h.createAll(ctx, c, request)
@@ -64,6 +64,9 @@ func (h *Handlers) createAll(ctx context.Context, c caller, request *kmsg.Create
 			continue
 		}
 		topic, err := h.newTopic(c, img, asked)
+		if err == nil && !request.ValidateOnly {
+			err = mutate(ctx, len(topic.Partitions))
+		}
 		if err != nil {
 			resp.Topics = append(resp.Topics, createFailed(asked.Topic, err))
 			continue

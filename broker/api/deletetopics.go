@@ -25,7 +25,7 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 	}
 	c := h.caller(req)
 	request.Topics = deletedTopics(request)
-	return later(req, func(ctx context.Context) kmsg.Response {
+	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
 		resp := kmsg.NewPtrDeleteTopicsResponse()
@@ -127,6 +127,9 @@ func (h *Handlers) dropTopic(ctx context.Context, img *image.Image, topic *image
 	settings, err := settings.ResolveTopic(topic.Configs, h.options.Layers(img).Lookup)
 	if err != nil {
 		return fmt.Errorf("the settings of topic %q, which say what becomes of its objects: %w", topic.Name, err)
+	}
+	if err := mutate(ctx, len(topic.Partitions)); err != nil {
+		return err
 	}
 	_, err = h.options.Metadata.Propose(ctx, command.DeleteTopic{
 		ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !settings.RemoteDelete,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
@@ -34,6 +35,7 @@ type fetchCall struct {
 	response wire.FetchResponse
 	answers  []wire.FetchPartitionResponse
 	hints    leaderHints
+	quotas   *quota.Client // nil without any
 }
 
 // fetchCalls is the pool of calls.
@@ -96,6 +98,7 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	call.isolation = params.Isolation
 	req.FromFollower = call.replicates
+	call.limit(req, &params)
 	call.fetch = h.options.Replicas.Fetch(req.Conn.Context, params, call.partitions, call.results)
 	if call.fetch.Done() == nil {
 		return wire.Reply{Response: call.finish()}
@@ -262,6 +265,7 @@ func (c *fetchCall) place(previous, wanted *fetchPartition) {
 
 // encode ends the call.
 func (c *fetchCall) encode() *wire.Response {
+	c.charge()
 	c.response.NodeEndpoints = c.hints.endpoints
 	response := wire.EncodeFetchResponse(c.version, c.correlationID, &c.response)
 	c.handlers.calls.put(c)

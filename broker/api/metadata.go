@@ -32,14 +32,16 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	if len(missing.Topics) == 0 {
 		return now(req, h.metadataResponse(c, request, brokers, failed))
 	}
-	return later(req, func(ctx context.Context) kmsg.Response {
+	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if h.options.Metadata.CatchUp(ctx) != nil {
 			return h.metadataResponse(c, request, brokers, failed) // nobody can create them; the others are not to wait
 		}
 		for _, created := range h.createAll(ctx, c, missing).Topics {
-			failed[created.Topic] = created.ErrorCode
+			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) { // else it is unknown, and clients ask again
+				failed[created.Topic] = created.ErrorCode
+			}
 		}
 		return h.metadataResponse(c, request, brokers, failed)
 	})

@@ -24,6 +24,7 @@ func (h *Handlers) controllerRoutes() map[int16]route {
 		wire.KeyIncrementalAlterConfigs:   h.incrementalAlterConfigs,
 		wire.KeyCreatePartitions:          h.createPartitions,
 		wire.KeyAlterConfigs:              h.alterConfigs,
+		wire.KeyAlterClientQuotas:         h.alterClientQuotas,
 		wire.KeyElectLeaders:              h.electLeaders,
 		wire.KeyAlterPartitionAssignments: h.alterPartitionAssignments,
 		wire.KeyUnregisterBroker:          h.unregisterBroker,
@@ -81,7 +82,6 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyExpireDelegationToken:        h.expireDelegationToken,
 		wire.KeyDescribeDelegationToken:      h.describeDelegationToken,
 		wire.KeyDescribeClientQuotas:         h.describeClientQuotas,
-		wire.KeyAlterClientQuotas:            h.alterClientQuotas,
 		wire.KeyDescribeUserSCRAMCredentials: h.describeUserSCRAMCredentials,
 		wire.KeyAlterUserSCRAMCredentials:    h.alterUserSCRAMCredentials,
 	}

@@ -34,28 +34,36 @@ func passing(code kafka.Errno) bool {
 type rests struct {
 	until map[*followed]time.Time
 	first time.Time     // none is over before
-	count *atomic.Int64 // of all workers
+	count *atomic.Int64 // of those that have failed, of all workers
 }
 
 func (r *rests) begin(f *followed, until time.Time) {
+	r.throttle(f, until)
+	f.failed = true
+	r.count.Add(1)
+}
+
+// throttle begins a rest that is no failure.
+func (r *rests) throttle(f *followed, until time.Time) {
 	r.end(f)
 	if len(r.until) == 0 || until.Before(r.first) {
 		r.first = until
 	}
 	r.until[f] = until
-	r.count.Add(1)
 }
 
 func (r *rests) end(f *followed) {
-	if _, resting := r.until[f]; resting {
-		delete(r.until, f)
+	delete(r.until, f)
+	if f.failed {
+		f.failed = false
 		r.count.Add(-1)
 	}
 }
 
 func (r *rests) endAll() {
-	r.count.Add(-int64(len(r.until)))
-	clear(r.until)
+	for f := range r.until {
+		r.end(f)
+	}
 }
 
 // endDue ends the rests whose time has come, and returns their partitions.

@@ -35,6 +35,7 @@ type followed struct {
 
 	rested time.Duration // how long its last rest was; 0 after an answer without an error
 	said   bool          // the log has a line about its failures
+	failed bool          // it rests because of a failure
 }
 
 func newSession() session { return session{partitions: map[kafka.TopicIDPartition]*followed{}} }

@@ -137,6 +137,9 @@ func (w *worker) look(f *followed) {
 		w.rest(f, err)
 	case next.Leader != w.key.leader:
 		w.session.drop(f) // an order about it is on its way
+	case next.Wait > 0:
+		w.session.drop(f)
+		w.rests.throttle(f, time.Now().Add(min(next.Wait, w.options.Config.Backoff))) // the limit may be raised
 	default:
 		w.session.want(f, next)
 	}

@@ -205,7 +205,9 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 			p.changed()
 		}
 	}()
-	p.config.Store(cfg)
+	if p.config.Swap(cfg) != cfg {
+		p.applyThrottles(cfg)
+	}
 	p.cleaned.assign(p.manager.options.BrokerID, spec.Replicas, spec.Epoch)
 	if p.log == nil {
 		p.state.Store(next)

@@ -27,6 +27,8 @@ type FetchParams struct {
 	Follower *Follower
 	// Rack is where a consumer says it is (client.rack), and Listener the name of the one by which it has come.
 	Rack, Listener string
+	// NoRecords has the fetch answered at once with the borders of the logs: the client is over its quota.
+	NoRecords bool
 }
 
 // Follower is the broker that a fetch comes from.
@@ -67,6 +69,7 @@ type pendingRead struct {
 	result storage.RemoteReadResult
 	err    error
 	done   bool
+	remote bool
 }
 
 // Fetch starts a fetch. ctx is the connection's: when it ends, remote reads are given up. The slices belong to the
@@ -86,9 +89,9 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 	cold := f.look()
 	wait := params.MaxWait
 	if len(cold) > 0 {
-		wait = max(wait, m.options.RemoteFetchMaxWait())
+		cold, wait = m.withinRemoteLimit(cold, max(wait, m.options.RemoteFetchMaxWait()))
 	}
-	answered := complete(f.results, params.MinBytes) || f.hasNews()
+	answered := params.NoRecords || complete(f.results, params.MinBytes) || f.hasNews()
 	if !answered && wait <= 0 && params.Follower == nil {
 		f.flush = f.unseen()
 		if len(f.flush) > 0 {
@@ -168,6 +171,7 @@ func (f *Fetch) Partitions() []FetchPartition { return f.partitions }
 // Results returns one result for each partition, in the order of the request. It is called once, after Done; the
 // caller releases every result.
 func (f *Fetch) Results() []FetchResult {
+	defer f.chargeCopies()
 	if f.done == nil {
 		return f.results
 	}

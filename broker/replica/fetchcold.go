@@ -15,7 +15,7 @@ func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
 	f.cold = make(map[*Partition]*pendingRead, len(cold))
 	cold = slices.DeleteFunc(cold, func(read coldRead) bool {
 		_, twice := f.cold[read.partition] // a request that lists one partition twice is answered once
-		f.cold[read.partition] = &pendingRead{upTo: read.request.UpTo}
+		f.cold[read.partition] = &pendingRead{upTo: read.request.UpTo, remote: !read.local}
 		return twice
 	})
 	for _, read := range cold {
@@ -106,6 +106,9 @@ func (f *Fetch) addCold(results []FetchResult) {
 			results[i].Data, results[i].Region = read.result.Data, read.result.Region
 			results[i].Hold, results[i].Aborted = read.result.Release, read.result.Aborted
 			results[i].Heavy = f.manager.options.Heavy
+			if read.remote {
+				f.manager.traffic.Remote.Charge(size)
+			}
 			left -= size
 			empty = empty && size == 0
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -18,6 +19,8 @@ type NextFetch struct {
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
 	Cleaned        int64 // how far the log of a compacted partition is cleaned
+	// Wait is how long a throttled replica has to rest first.
+	Wait time.Duration
 }
 
 // Fetched is what the leader has answered.
@@ -51,6 +54,7 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 	}
 	next.Offset, next.LogStartOffset = p.log.EndOffset(), p.log.LogStartOffset()
 	next.LastEpoch = p.log.EpochAt(next.Offset - 1)
+	next.Wait = p.followerWait(state, next.Offset)
 	if p.Config().CleanupCompact {
 		next.Cleaned = p.Cleaned()
 	}
@@ -72,6 +76,7 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	case answer.Diverging != nil:
 		return p.cut(log, epoch, *answer.Diverging)
 	case len(answer.Records) > 0:
+		p.chargeFetched(len(answer.Records))
 		if err := p.appendFetched(log, epoch, answer); err != nil {
 			return err
 		}

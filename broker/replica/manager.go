@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/broker/purgatory"
+	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/heavy"
@@ -84,6 +85,7 @@ type Manager struct {
 	totals    topicCounts                    // of all topics, those that are gone included
 
 	isrChanges isrChanges
+	traffic    quota.Traffic
 
 	// applying holds one token while partitions are opened, changed or removed. That waits for the disk, so it is no
 	// mutex.

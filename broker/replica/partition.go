@@ -37,6 +37,7 @@ type Partition struct {
 
 	subscribers subscribers
 	cleaned     cleanedReplicas
+	throttled   throttled
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
 	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The

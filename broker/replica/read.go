@@ -139,6 +139,9 @@ func borders(log *storage.Log) FetchResult {
 func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPartition, params *FetchParams,
 	maxBytes int, atLeastOne bool,
 ) (FetchResult, *coldRead) {
+	if m.withholds(f, params, result.HighWatermark) {
+		return result, nil
+	}
 	upTo, isolation := result.HighWatermark, params.Isolation
 	switch {
 	case params.Follower != nil:

@@ -339,7 +339,14 @@ func (c *connection) answer(reply pendingReply) error {
 	case reply.None:
 		now := c.clock()
 		reply.api.answered(&reply, now, now)
+		throttled := reply.Response != nil && reply.Response.Throttle() > 0 && reply.Close == nil
+		if throttled {
+			c.mute(reply.Response.Throttle())
+		}
 		c.settle(reply)
+		if throttled {
+			return c.sendUnsent()
+		}
 	case reply.Close != nil && reply.Response == nil && reply.Finish == nil: // nothing to send
 	case reply.Wait == nil && reply.Finish == nil && c.owed.Load() == 0:
 		c.unsent = append(c.unsent, reply)

@@ -40,6 +40,7 @@ type Server struct {
 	pool     *wire.Pool
 	slots    *connectionSlots
 	pacer    *pacer
+	rate     addressRate
 	requests *memory       // frames of all connections that are being read or handled
 	answers  *memory       // answers of all connections that are not yet sent
 	ofLogins *memory       // in place of requests, for clients that have yet to log in
@@ -208,6 +209,9 @@ func (s *Server) accept(ctx, connections context.Context, l listener) error {
 // already, or if ctx has ended.
 func (s *Server) admit(ctx, connections context.Context, l listener, accepted net.Conn) *connection {
 	address := hostOf(accepted.RemoteAddr())
+	if s.turnsAway(ctx, l, accepted, address) {
+		return nil
+	}
 	err := s.pacer.wait(ctx)
 	if err == nil {
 		err = s.slots.take(ctx, address)

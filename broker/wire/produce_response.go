@@ -65,6 +65,7 @@ func EncodeProduceResponse(version int16, correlationID int32, response *Produce
 		}
 		a.noTags()
 	}
+	throttleAt := len(a.dst)
 	a.int32(response.ThrottleMs)
 	if version >= produceLeadersFrom {
 		a.endpointTags(response.NodeEndpoints)
@@ -72,7 +73,7 @@ func EncodeProduceResponse(version int16, correlationID int32, response *Produce
 		a.noTags()
 	}
 	r := finishFrame(a.dst, correlationID)
-	r.throttleMs = response.ThrottleMs
+	r.throttleMs, r.throttleAt = response.ThrottleMs, int32(throttleAt)
 	for i := range response.Topics {
 		for j := range response.Topics[i].Partitions {
 			r.countError(response.Topics[i].Partitions[j].ErrorCode)

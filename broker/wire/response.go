@@ -31,6 +31,7 @@ type Response struct {
 	inline [3]Chunk // header, one partition's records, trailer: the common Fetch needs no slice of its own
 
 	throttleMs   int32
+	throttleAt   int32 // its position in the frame of a Produce response
 	errors       []ErrorCount
 	inlineErrors [2]ErrorCount
 }

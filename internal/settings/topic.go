@@ -56,6 +56,8 @@ type TopicConfig struct {
 	MinCompactionLagMs, MaxCompactionLagMs int64
 	// MinCleanableDirtyRatio is the uncleaned share at which compaction picks a log.
 	MinCleanableDirtyRatio float64
+	// ThrottledLeaders and ThrottledFollowers count against the limits of their brokers on replication.
+	ThrottledLeaders, ThrottledFollowers ReplicaSet
 }
 
 // EffectiveLocalRetentionMs is LocalRetentionMs with −2 resolved.
@@ -130,6 +132,8 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		MinCompactionLagMs:          r.long("min.compaction.lag.ms"),
 		MaxCompactionLagMs:          r.long("max.compaction.lag.ms"),
 		MinCleanableDirtyRatio:      r.double("min.cleanable.dirty.ratio"),
+		ThrottledLeaders:            replicaSet(r.list("leader.replication.throttled.replicas")),
+		ThrottledFollowers:          replicaSet(r.list("follower.replication.throttled.replicas")),
 	}
 	if value, ok := overrides[internalSegmentBytes]; ok && value != "" {
 		t.SegmentBytes = r.long(internalSegmentBytes)

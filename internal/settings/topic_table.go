@@ -170,9 +170,9 @@ func topicOtherRows() []row {
 			"Replicas that must be in sync for a produce with acks=all to be accepted; capped at the number of replicas."},
 		{"unclean.leader.election.enable", Boolean, "false", ClusterWide, nil, Acts,
 			"Whether a replica that lacks acknowledged records may become the leader."},
-		{"leader.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Later,
+		{"leader.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,
 			"Replicas (partition:broker, or *) whose traffic the leader throttles."},
-		{"follower.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Later,
+		{"follower.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,
 			"Replicas (partition:broker, or *) whose traffic the follower throttles."},
 		{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, nil, NoEffect, ""},
 	}

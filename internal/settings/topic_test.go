@@ -210,9 +210,9 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		"message.timestamp.type": "LogAppendTime", "preallocate": "true", "remote.log.copy.disable": "true",
 		"remote.log.delete.on.disable": "true", "remote.storage.enable": "true", "min.cleanable.dirty.ratio": "0.7",
 		"unclean.leader.election.enable": "true", "segment.bytes": "2000000", "firn.remote.delete": "false",
-		// Nothing reads these yet, nor will what reads them be a part of TopicConfig.
-		"errors.deadletterqueue.group.enable": "", "leader.replication.throttled.replicas": "",
-		"follower.replication.throttled.replicas": "",
+		"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "0:1",
+		// Nothing reads this.
+		"errors.deadletterqueue.group.enable": "",
 	}
 	defaults, err := ResolveTopic(nil, NoBroker)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/group/consumer"
+	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/broker/txn"
@@ -77,6 +78,8 @@ type Config struct {
 	OffsetsTopic, TransactionTopic InternalTopicConfig
 	// Fetch bounds fetch requests.
 	Fetch FetchConfig
+	// Quotas has the windows of quotas, and the limits on replication and on reads of history.
+	Quotas quota.Config
 	// Followers bounds what this broker copies from the leaders of its partitions (replica.fetch.*, num.replica.fetchers).
 	Followers fetcher.Config
 	// ReplicaLagTimeMax is how long a follower may lack something that its leader has before it is out of sync

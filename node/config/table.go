@@ -13,7 +13,7 @@ import (
 // listeners and their protocols, have no row: reader.config reads them, and they cannot be altered while a node runs.
 func rows(c *Config) []row {
 	return slices.Concat(nodeRows(c), serverRows(c), logRows(c), topicRows(c), replicationRows(c), groupRows(c),
-		transactionRows(c), tierRows(c))
+		transactionRows(c), tierRows(c), quotaRows(c))
 }
 
 func nodeRows(c *Config) []row {
@@ -147,6 +147,22 @@ func transactionRows(c *Config) []row {
 		{"transaction.state.log.replication.factor", into(&c.TransactionTopic.ReplicationFactor, count)},
 		{"transaction.state.log.min.isr", into(&c.TransactionTopic.MinInsyncReplicas, count)},
 		{"transaction.state.log.segment.bytes", into(&c.TransactionTopic.SegmentBytes, integer)},
+	}
+}
+
+func quotaRows(c *Config) []row {
+	return []row{
+		{"leader.replication.throttled.rate", into(&c.Quotas.LeaderRate, settings.ParseLong)},
+		{"follower.replication.throttled.rate", into(&c.Quotas.FollowerRate, settings.ParseLong)},
+		{"remote.log.manager.fetch.max.bytes.per.second", into(&c.Quotas.RemoteRate, settings.ParseLong)},
+		{"quota.window.num", into(&c.Quotas.Clients.Samples, integer)},
+		{"quota.window.size.seconds", into(&c.Quotas.Clients.Seconds, integer)},
+		{"controller.quota.window.num", into(&c.Quotas.Mutations.Samples, integer)},
+		{"controller.quota.window.size.seconds", into(&c.Quotas.Mutations.Seconds, integer)},
+		{"replication.quota.window.num", into(&c.Quotas.Replication.Samples, integer)},
+		{"replication.quota.window.size.seconds", into(&c.Quotas.Replication.Seconds, integer)},
+		{"remote.log.manager.fetch.quota.window.num", into(&c.Quotas.Remote.Samples, integer)},
+		{"remote.log.manager.fetch.quota.window.size.seconds", into(&c.Quotas.Remote.Seconds, integer)},
 	}
 }
 

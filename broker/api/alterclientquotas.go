@@ -1,0 +1,120 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// alterClientQuotas serves AlterClientQuotas v0–v1 (KIP-546). Each entity is changed as a whole or not at all.
+func (h *Handlers) alterClientQuotas(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrAlterClientQuotasRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	resp, change := planQuotas(request.Entries)
+	if request.ValidateOnly || len(change.Quotas) == 0 {
+		return now(req, resp)
+	}
+	who := whoOf(req.Conn)
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+		defer cancel()
+		if _, err := h.options.Metadata.Propose(ctx, change); err != nil {
+			for i := range resp.Entries {
+				if answer := &resp.Entries[i]; answer.ErrorCode == 0 {
+					answer.ErrorCode, answer.ErrorMessage = fail(commitError(err))
+				}
+			}
+			return resp
+		}
+		for _, one := range change.Quotas {
+			if one.Value == 0 {
+				h.options.Audit.Changed(who, "quota removed", "entity", one.Entity.String(), "quota", one.Key.String())
+				continue
+			}
+			h.options.Audit.Changed(who, "quota set", "entity", one.Entity.String(), "quota", one.Key.String(),
+				"value", one.Value)
+		}
+		return resp
+	})
+}
+
+// planQuotas gives the command for the entries that are valid, and the answer in case that it is committed.
+func planQuotas(entries []kmsg.AlterClientQuotasRequestEntry) (*kmsg.AlterClientQuotasResponse, command.AlterQuotas) {
+	named := map[access.Entity]int{}
+	for i := range entries {
+		if entity, err := parseEntity(entries[i].Entity); err == nil {
+			named[entity]++
+		}
+	}
+	resp, change := kmsg.NewPtrAlterClientQuotasResponse(), command.AlterQuotas{}
+	for i := range entries {
+		var quotas []access.Quota
+		entity, err := parseEntity(entries[i].Entity)
+		switch {
+		case err != nil:
+		case named[entity] > 1:
+			err = fmt.Errorf("%s stands more than once in the request: %w", entity, kafka.InvalidRequest)
+		default:
+			quotas, err = parseQuotas(entity, entries[i].Ops)
+		}
+		change.Quotas = append(change.Quotas, quotas...)
+		answer := kmsg.NewAlterClientQuotasResponseEntry()
+		answer.ErrorCode, answer.ErrorMessage = fail(err)
+		for _, part := range entries[i].Entity {
+			answer.Entity = append(answer.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
+		}
+		resp.Entries = append(resp.Entries, answer)
+	}
+	return resp, change
+}
+
+func parseEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (entity access.Entity, err error) {
+	for _, one := range parts {
+		part, name := entityPart(one.Type, one.Name)
+		if part < 0 {
+			return entity, fmt.Errorf("there are no quotas for %q: %w", one.Type, kafka.InvalidRequest)
+		}
+		if entity.Names()[part].Kind != access.NoName {
+			return entity, fmt.Errorf("the entity has %s more than once: %w", one.Type, kafka.InvalidRequest)
+		}
+		*entity.Names()[part] = name
+	}
+	return entity, entity.Validate()
+}
+
+func parseQuotas(entity access.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp) ([]access.Quota, error) {
+	var quotas []access.Quota
+	named := map[string]bool{}
+	for _, op := range ops {
+		if named[op.Key] {
+			return nil, fmt.Errorf("quota %q stands more than once: %w", op.Key, kafka.InvalidRequest)
+		}
+		named[op.Key] = true
+		key, known := access.ParseQuotaKey(op.Key)
+		one := access.Quota{Entity: entity, Key: key}
+		switch {
+		case op.Remove && one.Validate() != nil:
+			continue // the entity cannot have it, so it is gone
+		case op.Remove:
+		case !known:
+			return nil, fmt.Errorf("there is no quota %q: %w", op.Key, kafka.InvalidRequest)
+		case op.Value == 0:
+			return nil, fmt.Errorf("%s must be above 0: remove it to lift the limit: %w", key, kafka.InvalidRequest)
+		default:
+			one.Value = op.Value
+		}
+		if err := one.Validate(); err != nil {
+			return nil, err
+		}
+		quotas = append(quotas, one)
+	}
+	return quotas, nil
+}

@@ -1,0 +1,160 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// quotasOf finds the quotas that hold for a request; nil if none does.
+func (h *Handlers) quotasOf(req *wire.Request) *quota.Client {
+	if !h.options.Quotas.Active() || req.Key == wire.KeyApiVersions { // which comes before the login
+		return nil
+	}
+	return h.options.Quotas.Client(&req.Conn.Quotas, req.Conn.Principal(), req.ClientID)
+}
+
+// metered serves a request of a client that has quotas. The answer goes out when it is ready and says how long to wait;
+// the server reads no further request for as long (KIP-219). Of several waits the longest counts.
+func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota.Client) wire.Reply {
+	began := time.Now()
+	reply := h.routes[req.Key](ctx, req)
+	if h.amongBrokers(req) {
+		return reply
+	}
+	ended := time.Now()
+	wait := client.Handled(ended.Sub(began), ended)
+	if req.Key == wire.KeyProduce {
+		wait = max(wait, client.Produced(len(req.Body), ended))
+	}
+	if wait == 0 && refusesMutationsFrom(req.Key) == 0 { // else the controller may have put a wait into the answer
+		return reply
+	}
+	return throttled(reply, req.Key, req.Version, ended.Add(wait))
+}
+
+// BrokerClientID is what the client id of a broker begins with.
+const BrokerClientID = "broker-"
+
+// amongBrokers tells whether another broker has sent a request that has been served. Anybody can take a broker's client
+// id, and without an authorizer has its rights too, so that frees no producer or consumer.
+func (h *Handlers) amongBrokers(req *wire.Request) bool {
+	claims := req.FromFollower ||
+		req.Key != wire.KeyProduce && req.Key != wire.KeyFetch && strings.HasPrefix(req.ClientID, BrokerClientID)
+	return claims && h.caller(req).may(access.ClusterAction, acl.Cluster())
+}
+
+// throttled has a reply tell what is left of a wait when it is ready.
+func throttled(reply wire.Reply, key, version int16, until time.Time) wire.Reply {
+	raise := func(response *wire.Response) *wire.Response {
+		if response != nil {
+			response.RaiseThrottle(key, version, time.Until(until))
+		}
+		return response
+	}
+	switch finish := reply.Finish; {
+	case finish != nil:
+		reply.Finish = func() *wire.Response { return raise(finish()) }
+	case reply.None && reply.Response == nil:
+		reply.Response = raise(wire.NewResponse())
+	default:
+		raise(reply.Response)
+	}
+	return reply
+}
+
+// limit bounds a consumer's fetch by its quota before anything is read, as a read of history costs money. Over the
+// quota the partitions are answered at once and without records, and the session goes on.
+func (c *fetchCall) limit(req *wire.Request, params *replica.FetchParams) {
+	if params.Follower != nil {
+		return
+	}
+	if c.quotas = c.handlers.quotasOf(req); c.quotas == nil {
+		return
+	}
+	maxBytes, wait := c.quotas.MayFetch(time.Now())
+	params.MaxBytes, params.MinBytes = min(params.MaxBytes, maxBytes), min(params.MinBytes, maxBytes)
+	params.NoRecords, c.response.ThrottleMs = wait > 0, int32(wait.Milliseconds())
+}
+
+// charge counts the records of the answer against the consumer's quota.
+func (c *fetchCall) charge() {
+	if c.quotas == nil {
+		return
+	}
+	bytes := 0
+	for i := range c.answers {
+		bytes += int(c.answers[i].Records.Size())
+	}
+	c.response.ThrottleMs = max(c.response.ThrottleMs, int32(c.quotas.Fetched(bytes, time.Now()).Milliseconds()))
+}
+
+// refusesMutationsFrom is the version from which the clients of an API know THROTTLING_QUOTA_EXCEEDED (KIP-599); 0 for
+// an API that is not about making or deleting partitions.
+func refusesMutationsFrom(key int16) int16 {
+	switch key {
+	case wire.KeyCreateTopics:
+		return 6
+	case wire.KeyCreatePartitions:
+		return 3
+	case wire.KeyDeleteTopics:
+		return 5
+	}
+	return 0
+}
+
+// mutations counts the partitions that one request makes or deletes. The request's context carries it.
+type mutations struct {
+	client  *quota.Client
+	refuses bool // else the client only waits
+	until   time.Time
+}
+
+type mutationsKey struct{}
+
+// mutating is later for a request whose finish calls mutate.
+func (h *Handlers) mutating(req *wire.Request, finish func(context.Context) kmsg.Response) wire.Reply {
+	client := h.quotasOf(req)
+	if client == nil {
+		return later(req, finish)
+	}
+	m := &mutations{client: client, refuses: req.Version >= refusesMutationsFrom(req.Key)}
+	waits := req.Key != wire.KeyMetadata // whose connection carries records, too
+	return later(req, func(ctx context.Context) kmsg.Response {
+		response := finish(context.WithValue(ctx, mutationsKey{}, m))
+		if wait := time.Until(m.until); wait > 0 && waits {
+			response.(kmsg.SetThrottleResponse).SetThrottle(int32((wait + time.Millisecond - 1).Milliseconds()))
+		}
+		return response
+	})
+}
+
+// mutate asks the client's quota whether so many partitions may be made or deleted.
+func mutate(ctx context.Context, partitions int) error {
+	m, limited := ctx.Value(mutationsKey{}).(*mutations)
+	if !limited {
+		return nil
+	}
+	at := time.Now()
+	if !m.refuses {
+		m.until = at.Add(m.client.Mutated(partitions, at))
+		return nil
+	}
+	wait := m.client.Mutate(partitions, at)
+	if wait == 0 {
+		return nil
+	}
+	m.until = at.Add(wait)
+	return fmt.Errorf("the client is over its controller_mutation_rate: ask again in %s: %w",
+		wait, kafka.ThrottlingQuotaExceeded)
+}

@@ -1,0 +1,133 @@
+package quota
+
+import (
+	"math"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// Client is one connection with the quotas that hold for it. Its methods tell how long it has to wait.
+type Client struct {
+	principal, id string
+	epoch         uint64
+	window        Window
+	meters        [access.ControllerMutationRate + 1]*meter // nil: no quota
+	limited       bool                                      // there is a meter
+
+	// turn is when the connection may fetch again, counted from since; 0 if it has not been told to wait. Then it may
+	// even if others have overdrawn the quota again, or the quickest of those who share one would get all of it.
+	turn  atomic.Int64
+	since time.Time
+}
+
+// Client finds the quotas of a connection; nil if it has none. memo is where the connection remembers them.
+func (q *Quotas) Client(memo *atomic.Value, principal, clientID string) *Client {
+	if !q.Active() {
+		return nil
+	}
+	c, _ := memo.Load().(*Client)
+	if c == nil || c.epoch != q.epoch.Load() || c.id != clientID || c.principal != principal {
+		c = q.lookUp(principal, clientID)
+		memo.Store(c)
+	}
+	if !c.limited {
+		return nil
+	}
+	return c
+}
+
+func (q *Quotas) lookUp(principal, clientID string) *Client {
+	_, user, _ := strings.Cut(principal, ":")
+	who := access.Entity{User: access.Named(user), ClientID: access.Named(clientID)}
+	entities := candidates(who)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	c := &Client{principal: principal, id: clientID, epoch: q.epoch.Load(), window: q.config.Clients, since: time.Now()}
+	for key := access.ProducerByteRate; key <= access.ControllerMutationRate; key++ {
+		c.meters[key] = q.meterOf(who, key, entities, c.since)
+		c.limited = c.limited || c.meters[key] != nil
+	}
+	return c
+}
+
+// Produced charges the bytes of a Produce request.
+func (c *Client) Produced(bytes int, now time.Time) time.Duration {
+	return c.charge(access.ProducerByteRate, bytes, now)
+}
+
+// Mutated charges partitions that are created or deleted for a client that cannot be refused.
+func (c *Client) Mutated(partitions int, now time.Time) time.Duration {
+	return c.charge(access.ControllerMutationRate, partitions, now)
+}
+
+func (c *Client) charge(key access.QuotaKey, amount int, now time.Time) time.Duration {
+	m := c.meters[key]
+	if m == nil {
+		return 0
+	}
+	return m.throttle(m.charge(float64(amount), maxDebtSeconds, now), now)
+}
+
+// Mutate charges partitions that are to be created or deleted, however many, unless the quota is overdrawn already. A
+// wait is a refusal.
+func (c *Client) Mutate(partitions int, now time.Time) time.Duration {
+	m := c.meters[access.ControllerMutationRate]
+	if m == nil {
+		return 0
+	}
+	return m.throttle(m.admit(float64(partitions), 0, now), now)
+}
+
+// Handled charges the time that a request has taken. The wait is one sample at most, since a slow moment of the broker
+// is not the client's fault.
+func (c *Client) Handled(took time.Duration, now time.Time) time.Duration {
+	m := c.meters[access.RequestPercentage]
+	if m == nil {
+		return 0
+	}
+	return m.throttle(atMost(m.charge(took.Seconds(), c.window.burst(), now), c.window.sample()), now)
+}
+
+// MayFetch tells, before anything is read, how many bytes a fetch may have, or else how long the client has to wait.
+func (c *Client) MayFetch(now time.Time) (maxBytes int, wait time.Duration) {
+	m := c.meters[access.ConsumerByteRate]
+	if m == nil {
+		return math.MaxInt32, 0
+	}
+	r := m.read(now)
+	if wait = r.until(0, now); wait > 0 {
+		elapsed := now.Sub(c.since)
+		c.turn.CompareAndSwap(0, int64(elapsed+wait))
+		wait = min(wait, time.Duration(c.turn.Load())-elapsed)
+	}
+	if wait > 0 {
+		return 0, m.throttle(atMost(wait, maxFetchWaitSeconds), now)
+	}
+	return int(min(max(r.tokens, r.rate), math.MaxInt32)), 0
+}
+
+// Fetched charges the records of an answer.
+func (c *Client) Fetched(bytes int, now time.Time) time.Duration {
+	m := c.meters[access.ConsumerByteRate]
+	if m == nil || bytes == 0 {
+		return 0
+	}
+	wait := m.charge(float64(bytes), maxDebtSeconds, now)
+	if wait == 0 {
+		c.turn.Store(0)
+		return 0
+	}
+	c.turn.Store(int64(now.Sub(c.since) + wait))
+	return m.throttle(atMost(wait, maxFetchWaitSeconds), now)
+}
+
+// maxFetchWaitSeconds is below the time-outs of clients that send their next fetch without waiting. One that comes too
+// early gets no records and the rest of its wait.
+const maxFetchWaitSeconds = 5
+
+func atMost(wait time.Duration, seconds float64) time.Duration {
+	return min(wait, time.Duration(seconds)*time.Second)
+}

@@ -1,0 +1,70 @@
+package quota
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Limit bounds one kind of traffic of a whole broker. The zero value bounds nothing.
+type Limit struct {
+	set   atomic.Bool
+	bytes atomic.Int64 // that were charged
+
+	mu     sync.Mutex // guards the field below
+	bucket bucket
+}
+
+// Traffic are the limits that a broker has beside the quotas of its clients.
+type Traffic struct {
+	// Leader and Follower bound what throttled replicas send and fetch (KIP-73).
+	Leader, Follower Limit
+	// Remote bounds what consumers read of the object store (KIP-956).
+	Remote Limit
+}
+
+// Configure takes over the rates of a configuration.
+func (t *Traffic) Configure(config Config) {
+	t.Leader.configure(config.LeaderRate, config.Replication)
+	t.Follower.configure(config.FollowerRate, config.Replication)
+	t.Remote.configure(config.RemoteRate, config.Remote)
+}
+
+func (l *Limit) configure(bytesPerSecond int64, window Window) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.set.Swap(bytesPerSecond != math.MaxInt64) {
+		l.bucket = bucket{burst: window.burst()}
+	}
+	l.bucket.setRate(float64(max(bytesPerSecond, 1)), time.Now())
+}
+
+// Wait is how long the traffic has to rest.
+func (l *Limit) Wait() time.Duration {
+	if !l.set.Load() {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bucket.until(0, time.Now())
+}
+
+// Charge counts bytes that have waited for their turn.
+func (l *Limit) Charge(bytes int) { l.take(bytes, maxDebtSeconds) }
+
+// ChargeUrgent counts bytes that never wait. They leave less for the others while they flow, and no long debt.
+func (l *Limit) ChargeUrgent(bytes int) {
+	const debtSeconds = 10
+	l.take(bytes, debtSeconds)
+}
+
+func (l *Limit) take(bytes int, debtSeconds float64) {
+	if !l.set.Load() {
+		return
+	}
+	l.bytes.Add(int64(bytes))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bucket.take(float64(bytes), debtSeconds, time.Now())
+}

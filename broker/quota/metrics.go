@@ -1,0 +1,114 @@
+package quota
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// maxShown is how many meters have series of their own: clients choose their ids.
+const maxShown = 200
+
+// Collector shows who is throttled.
+type Collector struct {
+	quotas  *Quotas
+	traffic *Traffic
+
+	allThrottles, trafficBytes, trafficWait   *prometheus.Desc
+	limit, tokens, used, throttles, throttled *prometheus.Desc
+}
+
+// NewCollector makes the metrics of a broker's quotas and limits.
+func NewCollector(quotas *Quotas, traffic *Traffic) *Collector {
+	ofEntity := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, []string{"quota", "user", "client_id", "ip"}, nil)
+	}
+	return &Collector{
+		quotas: quotas, traffic: traffic,
+		allThrottles: prometheus.NewDesc("firn_quota_throttles_total",
+			"Requests and connections that were over a quota.", []string{"quota"}, nil),
+		trafficBytes: prometheus.NewDesc("firn_quota_traffic_bytes_total",
+			"Bytes that were counted against a limit of the broker.", []string{"limit"}, nil),
+		trafficWait: prometheus.NewDesc("firn_quota_traffic_wait_seconds",
+			"How long the traffic under a limit of the broker has to rest.", []string{"limit"}, nil),
+		limit:     ofEntity("firn_quota_entity_limit", "Bytes, seconds, partitions or connections allowed a second."),
+		tokens:    ofEntity("firn_quota_entity_tokens", "What may be taken at once; below 0 the quota is overdrawn."),
+		used:      ofEntity("firn_quota_entity_used_total", "Bytes, seconds, partitions or connections taken."),
+		throttles: ofEntity("firn_quota_entity_throttles_total", "Requests and connections that were over the quota."),
+		throttled: ofEntity("firn_quota_entity_throttle_seconds_total", "For how long they had to wait."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Collector) Describe(out chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{
+		c.allThrottles, c.trafficBytes, c.trafficWait, c.limit, c.tokens, c.used, c.throttles, c.throttled,
+	} {
+		out <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(out chan<- prometheus.Metric) {
+	const counter, gauge = prometheus.CounterValue, prometheus.GaugeValue
+	for key := access.ProducerByteRate; key <= access.ConnectionCreationRate; key++ {
+		throttles := float64(c.quotas.totals[key].throttles.Load())
+		out <- prometheus.MustNewConstMetric(c.allThrottles, counter, throttles, key.String())
+	}
+	for name, limit := range map[string]*Limit{
+		"leader_replication": &c.traffic.Leader, "follower_replication": &c.traffic.Follower,
+		"remote_fetch": &c.traffic.Remote,
+	} {
+		out <- prometheus.MustNewConstMetric(c.trafficBytes, counter, float64(limit.bytes.Load()), name)
+		out <- prometheus.MustNewConstMetric(c.trafficWait, gauge, limit.Wait().Seconds(), name)
+	}
+	seen := map[[4]string]bool{}
+	for _, m := range c.quotas.shown(time.Now()) {
+		labels := [...]string{m.key.String(), label(m.entity.User), label(m.entity.ClientID), label(m.entity.IP)}
+		if seen[labels] { // two series with the same labels would fail the whole page
+			continue
+		}
+		seen[labels] = true
+		out <- prometheus.MustNewConstMetric(c.limit, gauge, m.rate, labels[:]...)
+		out <- prometheus.MustNewConstMetric(c.tokens, gauge, m.tokens, labels[:]...)
+		out <- prometheus.MustNewConstMetric(c.used, counter, m.used, labels[:]...)
+		out <- prometheus.MustNewConstMetric(c.throttles, counter, float64(m.throttles), labels[:]...)
+		out <- prometheus.MustNewConstMetric(c.throttled, counter, m.throttled.Seconds(), labels[:]...)
+	}
+}
+
+func label(name access.Name) string {
+	if name.Kind == access.DefaultName {
+		return "<others>"
+	}
+	return strings.ToValidUTF8(name.Text, "\uFFFD")
+}
+
+type shownMeter struct {
+	meterID
+	reading
+}
+
+// shown are the meters that were throttled last, and then those that have used most of their quota.
+func (q *Quotas) shown(now time.Time) []*shownMeter {
+	q.mu.Lock()
+	q.sweep(now)
+	img, all := q.image, make([]*shownMeter, 0, len(q.meters))
+	for id, m := range q.meters {
+		all = append(all, &shownMeter{id, m.read(now)})
+	}
+	q.mu.Unlock()
+	all = slices.DeleteFunc(all, func(m *shownMeter) bool {
+		m.rate = rateOf(m.key, img.Quota(m.source, m.key)) // a meter hears of a change only when it is used
+		return m.rate == 0
+	})
+	slices.SortFunc(all, func(a, b *shownMeter) int {
+		return cmp.Or(b.throttledAt.Compare(a.throttledAt), cmp.Compare(b.used/b.rate, a.used/a.rate))
+	})
+	return all[:min(len(all), maxShown)]
+}

@@ -1,0 +1,48 @@
+package wire
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// RaiseThrottle has an encoded answer tell its client to wait at least so long. If the answer has no field for that, or
+// is empty, only the server hears of it. The answer may be a frame that another broker has made.
+func (r *Response) RaiseThrottle(key, version int16, wait time.Duration) {
+	r.throttleMs = max(r.throttleMs, int32(min((wait+time.Millisecond-1).Milliseconds(), math.MaxInt32)))
+	at := int(r.throttleAt)
+	if at == 0 {
+		at = throttlePosition(key, version)
+	}
+	if at == 0 || len(r.chunks) == 0 || len(r.chunks[0].Bytes) < at+sizeInt32 {
+		return
+	}
+	field := r.chunks[0].Bytes[at:]
+	r.throttleMs = max(r.throttleMs, int32(binary.BigEndian.Uint32(field)))
+	binary.BigEndian.PutUint32(field, uint32(r.throttleMs))
+}
+
+// throttlePosition is where throttle_time_ms stands in the frames of an API; 0 if that is not always the same place.
+func throttlePosition(key, version int16) int {
+	body := kmsg.ResponseForKey(key)
+	throttling, ok := body.(kmsg.SetThrottleResponse)
+	if !ok {
+		return 0
+	}
+	const mark = 0x7a7b7c7d
+	body.SetVersion(version)
+	throttling.SetThrottle(mark)
+	at := 0
+	if key == KeyOffsetDelete {
+		at = sizeInt16 // its error code comes first
+	}
+	if empty := body.AppendTo(nil); len(empty) < at+sizeInt32 || binary.BigEndian.Uint32(empty[at:]) != mark {
+		return 0
+	}
+	if body.IsFlexible() {
+		at++ // the tagged fields of the header
+	}
+	return responseHeaderSize + at
+}
