@@ -85,7 +85,7 @@ var imports = []importRow{
 	{packages: "broker/admin/view", never: "net net/http os"},
 	{
 		packages: "broker/admin", // read only: it shows what the others have
-		may:      "broker/admin/view broker/storage broker/replica metastore/image metastore/command",
+		may:      "broker/admin/view broker/auth/acl broker/auth/audit broker/storage broker/replica metastore/image metastore/command",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 
@@ -163,7 +163,12 @@ var imports = []importRow{
 	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire"}, // which the docs list
 	{packages: "firntest", may: "."},
 	{packages: "cmd/firn/httpapi", may: "broker/admin/view"},
-	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi"}, // what the commands have in common
+	{packages: "cmd/firn/clientconfig"},
+	{packages: "cmd/firn/user", may: "cmd/firn/cli broker/auth/login"},
+	{packages: "cmd/firn/acl", may: "cmd/firn/cli broker/auth/acl broker/auth/audit"},
+	{packages: "cmd/firn/quota", may: "cmd/firn/cli"},
+	{packages: "cmd/firn/security", may: "cmd/firn/cli"},
+	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi cmd/firn/clientconfig"}, // what the commands have in common
 	{packages: "cmd/firn/group", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{

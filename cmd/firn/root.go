@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/firnlog/firn/cmd/firn/acl"
 	"github.com/firnlog/firn/cmd/firn/bench"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/cluster"
@@ -13,9 +14,12 @@ import (
 	"github.com/firnlog/firn/cmd/firn/logfiles"
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
+	"github.com/firnlog/firn/cmd/firn/quota"
+	"github.com/firnlog/firn/cmd/firn/security"
 	"github.com/firnlog/firn/cmd/firn/tier"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/cmd/firn/txn"
+	"github.com/firnlog/firn/cmd/firn/user"
 )
 
 // rootCommand builds the whole tree. It has no state beyond the tree, so a test may build as many as it likes.
@@ -32,7 +36,8 @@ func rootCommand() *cobra.Command {
 			"  3  the command did some of several things; the output says which\n" +
 			"  4  the cluster does not allow it\n\n" +
 			"Colours and progress appear on terminals only; NO_COLOR=1 turns the colours off. Commands find a cluster by\n" +
-			"-b HOST:PORT, else by FIRN_BROKERS or KAFKA_BROKERS from the environment.",
+			"-b HOST:PORT, else by FIRN_BROKERS or KAFKA_BROKERS from the environment. For TLS and logins they take\n" +
+			"Kafka's client properties: --command-config FILE, or variables such as FIRN_CLIENT_SASL_PASSWORD.",
 	},
 		node.ServeCommand(),
 		node.HealthcheckCommand(),
@@ -46,6 +51,10 @@ func rootCommand() *cobra.Command {
 		importer.Command(),
 		group.Command(),
 		txn.Command(),
+		user.Command(),
+		acl.Command(),
+		quota.Command(),
+		security.Command(),
 		cluster.Command(node.RecoverCommand()),
 		tier.Command(node.TierCopyCommand()),
 		node.RestoreCommand(),

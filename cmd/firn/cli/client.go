@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/clientconfig"
 )
 
 const (
@@ -37,16 +40,17 @@ const (
 	InterruptPatience = 5 * time.Second
 )
 
-// BrokerFlag is where the Kafka cluster is: -b, or the environment, or this machine.
+// BrokerFlag is where the Kafka cluster is: -b, or the client properties, or the environment, or this machine.
 type BrokerFlag struct {
 	command   *cobra.Command
+	config    *configFlag
 	Addresses []string
 	Patience  time.Duration // how long the cluster may be out of reach; 0 waits for ever
 }
 
-// AddBrokerFlag adds -b to a command that talks to a cluster.
+// AddBrokerFlag adds -b and --command-config to a command that talks to a cluster.
 func AddBrokerFlag(cmd *cobra.Command) *BrokerFlag {
-	flag := &BrokerFlag{command: cmd, Patience: unreachablePatience}
+	flag := &BrokerFlag{command: cmd, config: addConfigFlag(cmd), Patience: unreachablePatience}
 	cmd.Flags().StringSliceVarP(&flag.Addresses, "brokers", "b", nil,
 		"addresses of the cluster, HOST:PORT,… (default $FIRN_BROKERS, $KAFKA_BROKERS or "+defaultBroker+")")
 	return flag
@@ -54,14 +58,14 @@ func AddBrokerFlag(cmd *cobra.Command) *BrokerFlag {
 
 // Seeds are the addresses to try, each with a port.
 func (f *BrokerFlag) Seeds() ([]string, error) {
-	addresses := f.Addresses
-	for _, name := range []string{"FIRN_BROKERS", "KAFKA_BROKERS"} {
-		if value := os.Getenv(name); len(addresses) == 0 && value != "" {
-			addresses = strings.Split(value, ",")
-		}
+	cfg, err := f.config.load()
+	if err != nil {
+		return nil, err
 	}
+	addresses := f.Addresses
 	if len(addresses) == 0 {
-		addresses = []string{defaultBroker}
+		list := cmp.Or(cfg.Brokers, os.Getenv("FIRN_BROKERS"), os.Getenv("KAFKA_BROKERS"), defaultBroker)
+		addresses = strings.Split(list, ",")
 	}
 	seeds := make([]string, 0, len(addresses))
 	for _, address := range addresses {
@@ -109,6 +113,7 @@ func isPort(text string) bool {
 type Session struct {
 	*kgo.Client
 	Admin *kadm.Client
+	Login *clientconfig.Login // nil: none
 	// Ctx ends with the command, or when the cluster has been out of reach for too long; context.Cause tells.
 	Ctx    context.Context
 	Cancel context.CancelCauseFunc
@@ -127,24 +132,32 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	if err != nil {
 		return nil, err
 	}
+	cfg, err := f.config.load()
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	options = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
-		kgo.ClientID("firn"),
+		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
+		kgo.DialTLSConfig(cfg.TLS),
 		kgo.SoftwareNameAndVersion("firn", softwareVersion()),
 		kgo.DialTimeout(dialTimeout),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // kgo's 5 s would make a new topic look missing for as long
-		kgo.WithHooks(&reachability{cancel: cancel, patience: f.Patience}),
+		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, patience: f.Patience}),
 		kgo.DisableClientMetrics(),
 	}, options...)
+	if cfg.Login != nil {
+		options = append(options, kgo.SASL(cfg.Login.Mechanism))
+	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		cancel(nil)
 		return nil, err
 	}
-	s := &Session{Client: client, Admin: kadm.NewClient(client), Ctx: ctx, Cancel: cancel}
+	s := &Session{Client: client, Admin: kadm.NewClient(client), Login: cfg.Login, Ctx: ctx, Cancel: cancel}
 	pingCtx, stop := context.WithTimeout(ctx, pingTimeout)
 	defer stop()
 	if err := client.Ping(pingCtx); err != nil {
@@ -152,7 +165,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		return nil, unreachable(seeds, err)
+		return nil, unreachable(cfg, seeds, err)
 	}
 	return s, nil
 }
@@ -194,8 +207,11 @@ func softwareVersion() string {
 }
 
 // unreachable says in one line why there is no cluster and what to try.
-func unreachable(seeds []string, err error) error {
+func unreachable(cfg *clientconfig.Config, seeds []string, err error) error {
 	where := strings.Join(seeds, ", ")
+	if refused := notLetIn(cfg, where, err); refused != nil {
+		return refused
+	}
 	var lookup *net.DNSError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -207,13 +223,14 @@ func unreachable(seeds []string, err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("no broker at %s answered in time; check -b HOST:PORT and what lies between", where)
 	}
-	return fmt.Errorf("cannot talk to a broker at %s: %w; check that it is Kafka's plaintext port (-b HOST:PORT)",
+	return fmt.Errorf("cannot talk to a broker at %s: %w; check that it is Kafka's port (-b HOST:PORT)",
 		where, err)
 }
 
 // reachability ends a command whose cluster has gone away. kgo itself retries fetches and idempotent produces for
 // ever, which is right for a service and wrong for a command.
 type reachability struct {
+	config   *clientconfig.Config
 	cancel   context.CancelCauseFunc
 	patience time.Duration // 0: never give up
 
@@ -229,7 +246,7 @@ func (r *reachability) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration,
 	}
 	if r.failedFor(time.Now()) >= r.patience && r.patience > 0 {
 		address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
-		r.cancel(fmt.Errorf("gave up after %v: %w", r.patience, unreachable([]string{address}, err)))
+		r.cancel(fmt.Errorf("gave up after %v: %w", r.patience, unreachable(r.config, []string{address}, err)))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -82,7 +83,7 @@ func ExitStatus(err error) int {
 func isDenied(err error) bool {
 	var code *kerr.Error
 	if !errors.As(err, &code) {
-		return false
+		return errors.As(err, new(deniedError)) || errors.As(err, new(httpapi.DeniedError))
 	}
 	switch code.Code {
 	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code,
@@ -165,10 +166,7 @@ func adviceFor(err error) string {
 	case kerr.InvalidRecord.Code:
 		return "`firn topic describe` shows what the topic demands of records"
 	}
-	if isDenied(err) {
-		return "ask for the right to do this"
-	}
-	return ""
+	return securityAdvice(code)
 }
 
 // BrokerFailure is why a request to the brokers failed. Where one broker was asked, kadm's count of requests is noise.

@@ -3,30 +3,39 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/firnlog/firn/cmd/firn/clientconfig"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 )
 
 const defaultHTTP = "127.0.0.1:9644"
 
 // HTTPFlag is where firn's own HTTP listener is, for what Kafka's protocol has no request for.
-type HTTPFlag struct{ Address string }
+type HTTPFlag struct {
+	Address string
+	given   bool
+	config  *configFlag
+}
 
-// AddHTTPFlag adds --http to a command that asks firn itself.
+// AddHTTPFlag adds --http and --command-config to a command that asks firn itself.
 func AddHTTPFlag(cmd *cobra.Command) *HTTPFlag {
-	flag := &HTTPFlag{defaultHTTP}
-	cmd.Flags().Var(flag, "http", "address of firn's HTTP listener, HOST:PORT")
+	flag := &HTTPFlag{Address: defaultHTTP, config: addConfigFlag(cmd)}
+	cmd.Flags().Var(flag, "http", "address of firn's HTTP listener, HOST:PORT, with or without http:// or https://")
 	return flag
 }
 
 // Set implements pflag.Value.
 func (f *HTTPFlag) Set(address string) error {
-	f.Address = address
-	if _, err := url.Parse("http://" + strings.TrimPrefix(address, "http://")); err != nil {
+	f.Address, f.given = address, true
+	if !IsURL(address) {
+		address = "http://" + address
+	}
+	if _, err := url.Parse(address); err != nil {
 		return errors.New("give HOST:PORT, an address of IPv6 in brackets")
 	}
 	return nil
@@ -40,20 +49,45 @@ func (f *HTTPFlag) Type() string { return "string" }
 
 // Get reads a document of the HTTP API.
 func (f *HTTPFlag) Get(ctx context.Context, path string, into any) error {
-	return httpapi.Get(ctx, f.Address, path, into)
+	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodGet, path, nil, into) })
 }
 
 // Delete deletes what a path names.
 func (f *HTTPFlag) Delete(ctx context.Context, path string, into any) error {
-	return httpapi.Delete(ctx, f.Address, path, into)
+	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodDelete, path, nil, into) })
 }
 
 // Send posts a document and reads the answer.
 func (f *HTTPFlag) Send(ctx context.Context, path string, document, into any) error {
-	return httpapi.Send(ctx, f.Address, path, document, into)
+	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodPost, path, document, into) })
 }
 
 // Post posts without a document and reads the answer.
 func (f *HTTPFlag) Post(ctx context.Context, path string, into any) error {
-	return httpapi.Post(ctx, f.Address, path, into)
+	return f.Send(ctx, path, nil, into)
+}
+
+// Ready asks whether the node serves clients; the error tells why not.
+func (f *HTTPFlag) Ready(ctx context.Context) error {
+	return f.use(func(c httpapi.Client) error { return c.Ready(ctx) })
+}
+
+// use makes a call with the client that the flags and the client properties describe.
+func (f *HTTPFlag) use(call func(httpapi.Client) error) error {
+	cfg, err := f.config.load()
+	if err != nil {
+		return err
+	}
+	client := httpapi.Client{Address: f.Address, TLS: cfg.TLS}
+	if !f.given && cfg.HTTP != "" {
+		client.Address = cfg.HTTP
+	}
+	if cfg.Login != nil {
+		client.Authorization = cfg.Login.Authorization
+	}
+	err = call(client)
+	if advice := certificateAdvice(err); advice != "" && !errors.Is(err, clientconfig.ErrNoToken) {
+		return fmt.Errorf("%w; %s", err, advice)
+	}
+	return err
 }

@@ -1,15 +1,17 @@
 // Package httpapi is the client of firn's HTTP listener: it asks for one JSON document of broker/admin/view, or whether
-// the node is ready. The command line and the demo use it. It keeps no connection and retries nothing.
+// the node is ready. The command line and the demo use it. It keeps no connection and follows no redirection.
 package httpapi
 
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"strings"
 	"syscall"
 	"time"
@@ -24,54 +26,72 @@ const (
 	maxAnswerBytes = 1 << 30
 )
 
-// Get asks the listener at address, HOST:PORT, for the document at path.
+var (
+	errWantsTLS = errors.New("it speaks TLS")
+	errHasNoTLS = errors.New("it speaks no TLS")
+)
+
+// DeniedError is the listener's reason for refusing a caller that has no login, or lacks a right.
+type DeniedError string
+
+func (e DeniedError) Error() string { return string(e) }
+
+// Client asks one listener.
+type Client struct {
+	// Address is HOST:PORT. Unless http:// or https:// stands before it, the client speaks TLS if TLS is set.
+	Address string
+	TLS     *tls.Config
+	// Authorization makes the header of that name; nil is no login. SCRAM keeps a password off the network and HTTP does
+	// not, so without TLS the header is sent only if Address says http://.
+	Authorization func(ctx context.Context) (string, error)
+}
+
+// Get asks the listener at address, HOST:PORT, for the document at path, without a login.
 func Get(ctx context.Context, address, path string, into any) error {
-	return ask(ctx, http.MethodGet, address, path, nil, into)
+	return Client{Address: address}.Ask(ctx, http.MethodGet, path, nil, into)
 }
 
-// Post asks the listener to do what path stands for, and takes its answer.
-func Post(ctx context.Context, address, path string, into any) error {
-	return ask(ctx, http.MethodPost, address, path, nil, into)
-}
-
-// Send is Post with a document of its own.
-func Send(ctx context.Context, address, path string, document, into any) error {
-	body, err := json.Marshal(document)
-	if err != nil {
-		return fmt.Errorf("ask firn's HTTP listener: %w", err)
+// Ask sends a document, or nothing for nil, and takes the answer.
+func (c Client) Ask(ctx context.Context, method, path string, document, into any) (err error) {
+	var body []byte
+	if document != nil {
+		if body, err = json.Marshal(document); err != nil {
+			return fmt.Errorf("ask firn's HTTP listener: %w", err)
+		}
 	}
-	return ask(ctx, http.MethodPost, address, path, body, into)
+	got, err := c.exchange(ctx, method, path, body)
+	if err != nil {
+		return err
+	}
+	if got.code != http.StatusOK {
+		return c.refusal(got)
+	}
+	if err := json.Unmarshal(got.body, into); err != nil {
+		return fmt.Errorf("%s does not answer as firn does: %w; check --http HOST:PORT", got.address, err)
+	}
+	return nil
 }
 
-// Delete asks the listener to end what path stands for, and takes its answer.
-func Delete(ctx context.Context, address, path string, into any) error {
-	return ask(ctx, http.MethodDelete, address, path, nil, into)
-}
-
-// Ready asks the listener whether its node serves clients; the error tells why not.
-func Ready(ctx context.Context, address string) error {
-	got, err := exchange(ctx, http.MethodGet, address, "/readyz", nil)
+// Ready asks the listener whether its node serves clients; the error tells why not. A bare loopback address is asked in
+// whichever way it speaks, so that the health check of a container needs no settings.
+func (c Client) Ready(ctx context.Context) error {
+	c.Authorization = nil
+	got, err := c.exchange(ctx, http.MethodGet, "/readyz", nil)
+	address, _ := netip.ParseAddrPort(c.Address) // a name or a URL is no loopback address
+	if address.Addr().IsLoopback() && (errors.Is(err, errWantsTLS) || errors.Is(err, errHasNoTLS)) {
+		c.TLS = nil
+		if errors.Is(err, errWantsTLS) {
+			c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // plain text was asked for, and no secret is sent
+		}
+		got, err = c.exchange(ctx, http.MethodGet, "/readyz", nil)
+	}
 	switch {
 	case err != nil:
 		return err
 	case got.code == http.StatusServiceUnavailable:
 		return fmt.Errorf("the node at %s is not ready: %s", got.address, bytes.TrimSpace(got.body))
 	case got.code != http.StatusOK:
-		return got.refusal()
-	}
-	return nil
-}
-
-func ask(ctx context.Context, method, address, path string, body []byte, into any) error {
-	got, err := exchange(ctx, method, address, path, body)
-	if err != nil {
-		return err
-	}
-	if got.code != http.StatusOK {
-		return got.refusal()
-	}
-	if err := json.Unmarshal(got.body, into); err != nil {
-		return fmt.Errorf("%s does not answer as firn does: %w; check --http HOST:PORT", got.address, err)
+		return c.refusal(got)
 	}
 	return nil
 }
@@ -84,25 +104,58 @@ type answer struct {
 	body    []byte
 }
 
-func exchange(ctx context.Context, method, address, path string, sent []byte) (answer, error) {
-	address = strings.TrimSuffix(strings.TrimPrefix(address, "http://"), "/")
+// target is where requests go.
+func (c Client) target() (scheme, address string) {
+	address = strings.TrimSuffix(c.Address, "/")
+	if scheme, rest, found := strings.Cut(address, "://"); found {
+		return scheme, rest
+	}
+	if c.TLS != nil {
+		return "https", address
+	}
+	return "http", address
+}
+
+func (c Client) logsIn() bool {
+	return c.Authorization != nil && (c.TLS != nil || strings.Contains(c.Address, "://"))
+}
+
+func (c Client) exchange(ctx context.Context, method, path string, sent []byte) (answer, error) {
+	scheme, address := c.target()
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, bytes.NewReader(sent))
+	request, err := http.NewRequestWithContext(ctx, method, scheme+"://"+address+path, bytes.NewReader(sent))
 	if err != nil {
 		return answer{}, fmt.Errorf("--http %s: %w", address, err)
 	}
-	transport := &http.Transport{DisableKeepAlives: true} // one request, and nothing left open
-	response, err := (&http.Client{Transport: transport}).Do(request)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if c.logsIn() {
+		header, err := c.Authorization(ctx)
+		if err != nil {
+			return answer{}, err
+		}
+		request.Header.Set("Authorization", header)
+	}
+	client := http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}, // nothing is left open
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	response, err := client.Do(request)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
 		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: connection refused; is `firn serve` running, "+
 			"or give --http HOST:PORT", address)
-	}
-	if err != nil {
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w; give --http http://%s to do without, or set "+
+			"firn.http.security.listener on the node", errHasNoTLS, address)
+	case err != nil:
 		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w", err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
+	if response.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("HTTPS server")) { // net/http's words
+		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w; give --http https://%s, and --command-config FILE "+
+			"for its CA and the login", errWantsTLS, address)
+	}
 	if err != nil {
 		return answer{}, fmt.Errorf("read the answer of %s: %w", address, err)
 	}
@@ -110,10 +163,17 @@ func exchange(ctx context.Context, method, address, path string, sent []byte) (a
 }
 
 // refusal is what the listener says about a request that it does not grant.
-func (a answer) refusal() error {
+func (c Client) refusal(a answer) error {
 	var said view.Error
-	if err := json.Unmarshal(a.body, &said); err == nil && said.Error != "" {
-		return errors.New(said.Error)
+	switch err := json.Unmarshal(a.body, &said); {
+	case err != nil || said.Error == "":
+		return fmt.Errorf("%s answers %s; check that it is firn's HTTP listener (--http HOST:PORT)", a.address, a.status)
+	case a.code == http.StatusUnauthorized && c.Authorization == nil:
+		return DeniedError(said.Error + "; --command-config FILE says who you are")
+	case a.code == http.StatusUnauthorized && !c.logsIn():
+		return DeniedError(said.Error + "; to send your password or token without TLS, give --http http://" + a.address)
+	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
+		return DeniedError(said.Error)
 	}
-	return fmt.Errorf("%s answers %s; check that it is firn's HTTP listener (--http HOST:PORT)", a.address, a.status)
+	return errors.New(said.Error)
 }

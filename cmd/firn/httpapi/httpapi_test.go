@@ -66,7 +66,7 @@ func TestReadiness(t *testing.T) {
 				_, _ = w.Write([]byte(test.body))
 			}))
 			defer server.Close()
-			err := Ready(t.Context(), server.URL)
+			err := Client{Address: server.URL}.Ready(t.Context())
 			if (test.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("error %v, want %q", err, test.want)
 			}

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/httpapi"
 )
 
 // health is what `healthcheck` found; what is not ready is an error.
@@ -26,7 +25,7 @@ func HealthcheckCommand() *cobra.Command {
 	}
 	server := cli.AddHTTPFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*health, error) {
-		if err := httpapi.Ready(cmd.Context(), server.Address); err != nil {
+		if err := server.Ready(cmd.Context()); err != nil {
 			return nil, err
 		}
 		return &health{Ready: true}, nil

@@ -1,0 +1,176 @@
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// Command is `firn acl`.
+func Command() *cobra.Command {
+	return cli.CommandGroup(&cobra.Command{
+		Use: "acl", Short: "Say who may do what, and find out why",
+		Long: "Add, list, remove and check ACLs. A USER is a name, a principal such as User:alice, or '*' for everybody.",
+	}, addCommand(), listCommand(), removeCommand(), checkCommand())
+}
+
+// rules are the ACLs that a command has found, added or removed.
+type rules struct {
+	ACLs []rule `json:"acls"`
+}
+
+// rule is an ACL in Kafka's words.
+type rule struct {
+	Principal    string `json:"principal"`
+	Permission   string `json:"permission"`
+	Operation    string `json:"operation"`
+	ResourceType string `json:"resource_type"`
+	ResourceName string `json:"resource_name"`
+	Pattern      string `json:"pattern"`
+	Host         string `json:"host"`
+}
+
+func ruleOf(a access.ACL) rule {
+	return rule{
+		Principal: a.Principal, Permission: a.Permission.String(), Operation: a.Operation.String(), Host: a.Host,
+		ResourceType: a.Resource.Type.String(), ResourceName: a.Resource.Name, Pattern: a.Pattern.String(),
+	}
+}
+
+func (r rule) row() []string {
+	return []string{r.Principal, r.ResourceType, r.ResourceName, r.Pattern, r.Permission, r.Operation, r.Host}
+}
+
+func shown(acls []access.ACL) *rules {
+	all := make([]rule, len(acls))
+	for i, a := range acls {
+		all[i] = ruleOf(a)
+	}
+	slices.SortFunc(all, func(a, b rule) int { return slices.Compare(a.row(), b.row()) })
+	return &rules{ACLs: slices.Compact(all)}
+}
+
+func (r *rules) WriteText(w io.Writer) error {
+	var rows [][]string
+	for _, one := range r.ACLs {
+		rows = append(rows, one.row())
+	}
+	return cli.Table(w, []string{"PRINCIPAL", "RESOURCE", "NAME", "PATTERN", "PERMISSION", "OPERATION", "HOST"}, rows)
+}
+
+func addCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add USER…",
+		Short: "Allow or deny operations on resources",
+		Example: "  firn acl add alice --producer --topic orders\n" +
+			"  firn acl add bob --consumer --prefix --topic shop. --group billing\n" +
+			"  firn acl add '*' --deny --operation delete --topic orders",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
+	}
+	selected, brokers := addRuleFlags(cmd), cli.AddBrokerFlag(cmd)
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (*rules, error) {
+		wanted, err := selected.rules(users)
+		for i := 0; err == nil && i < len(wanted); i++ {
+			err = neverMatches(wanted[i])
+		}
+		if err != nil {
+			return nil, cli.UsageError(cmd, err)
+		}
+		client, err := brokers.Connect(cmd.Context())
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		return create(client, wanted)
+	})
+}
+
+// neverMatches refuses rules that a cluster would store and no request would meet.
+func neverMatches(a access.ACL) error {
+	if name, isUser := strings.CutPrefix(a.Principal, "User:"); !isUser || name == "" {
+		return fmt.Errorf("%q is nobody: write NAME or User:NAME", a.Principal)
+	}
+	if _, err := netip.ParseAddr(a.Host); err != nil && a.Host != access.Wildcard {
+		return fmt.Errorf("--host %q is no IP address: names and ranges never match", a.Host)
+	}
+	if name := a.Resource.Name; strings.HasSuffix(name, "*") && (name != access.Wildcard || a.Pattern == access.Prefixed) {
+		return fmt.Errorf("%q: a star stands for all names only by itself; with --prefix give the start of the names", name)
+	}
+	if a.Resource.Type == access.Topic && strings.Contains(a.Resource.Name, ",") {
+		return fmt.Errorf("%q is no topic: give --topic once for each", a.Resource.Name)
+	}
+	return nil
+}
+
+func listCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list [USER…]", Aliases: []string{"ls"},
+		Short: "List all ACLs, or those that act on some users and resources",
+		Long:  "List ACLs. For a user or a resource, those are listed too that act on it by a prefix or by '*'.",
+	}
+	selected, brokers := addResourceFlags(cmd), cli.AddBrokerFlag(cmd)
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (*rules, error) {
+		client, err := brokers.Connect(cmd.Context())
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		found, err := describe(client, selected.resources())
+		if err != nil {
+			return nil, err
+		}
+		if len(users) > 0 {
+			found = ofUsers(found, append(slices.Clone(users), access.Everybody))
+		}
+		return shown(found), nil
+	})
+}
+
+func ofUsers(acls []access.ACL, users []string) []access.ACL {
+	return slices.DeleteFunc(acls, func(a access.ACL) bool {
+		return !slices.ContainsFunc(users, func(user string) bool { return principalOf(user) == a.Principal })
+	})
+}
+
+func removeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "remove USER…", Aliases: []string{"delete"},
+		Short:   "Remove the ACLs that `add` makes with the same flags, or all of some users",
+		Example: "  firn acl remove alice --producer --topic orders\n  firn acl remove bob --all",
+		Args:    cli.Takes(cobra.MinimumNArgs(1)),
+	}
+	all := cmd.Flags().Bool("all", false, "all ACLs that name these users, also those that deny")
+	selected, brokers := addRuleFlags(cmd), cli.AddBrokerFlag(cmd)
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (_ *rules, err error) {
+		var named []access.ACL
+		narrowing := []string{"operation", "producer", "consumer", "prefix", "deny", "host"}
+		if !*all {
+			named, err = selected.rules(users)
+		} else if len(selected.resources()) > 0 || slices.ContainsFunc(narrowing, cmd.Flags().Changed) {
+			err = errors.New("--all removes all ACLs of the users: leave it out to remove some")
+		}
+		if err != nil {
+			return nil, cli.UsageError(cmd, err)
+		}
+		client, err := brokers.Connect(cmd.Context())
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		if *all {
+			if named, err = describe(client, nil); err != nil {
+				return nil, err
+			}
+			named = ofUsers(named, users)
+		}
+		return remove(client, named)
+	})
+}

@@ -1,0 +1,197 @@
+package acl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// selection is what the flags of a command say: resources, and operations on them.
+type selection struct {
+	topics, groups, transactionalIDs []string
+	cluster                          bool
+	operations                       []string
+	producer, consumer               bool
+
+	prefix, deny bool
+	hosts        []string
+}
+
+// right is an operation on a resource.
+type right struct {
+	operation access.Operation
+	resource  access.Resource
+}
+
+func addResourceFlags(cmd *cobra.Command) *selection {
+	s, flags := &selection{}, cmd.Flags()
+	flags.StringArrayVar(&s.topics, "topic", nil, "a topic's `NAME`, or '*' for all; may be repeated")
+	flags.StringArrayVar(&s.groups, "group", nil, "a group's `NAME`, or '*' for all; may be repeated")
+	flags.StringArrayVar(&s.transactionalIDs, "transactional-id", nil,
+		"a transactional `ID`, or '*' for all; may be repeated")
+	flags.BoolVar(&s.cluster, "cluster", false, "the cluster itself")
+	return s
+}
+
+func addRightFlags(cmd *cobra.Command) *selection {
+	s, flags := addResourceFlags(cmd), cmd.Flags()
+	var known []access.Operation
+	for operation := access.All; operation <= access.IdempotentWrite; operation++ {
+		known = append(known, operation)
+	}
+	flags.StringSliceVar(&s.operations, "operation", nil, "`OPERATIONS`: "+strings.Join(words(known), ", "))
+	cli.CompleteFlag(cmd, "operation", words(known)...)
+	flags.BoolVar(&s.producer, "producer", false,
+		"write, describe and create on --topic; write and describe on --transactional-id")
+	flags.BoolVar(&s.consumer, "consumer", false, "read and describe on --topic; read on --group")
+	return s
+}
+
+func addRuleFlags(cmd *cobra.Command) *selection {
+	s, flags := addRightFlags(cmd), cmd.Flags()
+	flags.BoolVar(&s.prefix, "prefix", false, "the names are prefixes")
+	flags.BoolVar(&s.deny, "deny", false, "rules that deny, which win over all that allow")
+	flags.StringSliceVar(&s.hosts, "host", []string{access.Wildcard}, "IP `ADDRESSES` of the clients")
+	return s
+}
+
+// words are operations as the flag takes them.
+func words(operations []access.Operation) (texts []string) {
+	for _, operation := range operations {
+		texts = append(texts, strings.ReplaceAll(strings.ToLower(operation.String()), "_", "-"))
+	}
+	return texts
+}
+
+// principalOf takes a bare name for that of a user.
+func principalOf(name string) string {
+	if kind, _, found := strings.Cut(name, ":"); found && !strings.Contains(kind, "=") { // a subject may hold colons
+		return name
+	}
+	return "User:" + name
+}
+
+func (s *selection) resources() (resources []access.Resource) {
+	add := func(kind access.ResourceType, names ...string) {
+		for _, name := range names {
+			resources = append(resources, access.Resource{Type: kind, Name: name})
+		}
+	}
+	add(access.Topic, s.topics...)
+	add(access.Group, s.groups...)
+	add(access.TransactionalID, s.transactionalIDs...)
+	if s.cluster {
+		add(access.Cluster, access.ClusterName)
+	}
+	return resources
+}
+
+// rights are the operations that the flags name, on each resource.
+func (s *selection) rights() (rights []right, err error) {
+	switch {
+	case len(s.resources()) == 0:
+		return nil, errors.New("on what? give --topic, --group, --transactional-id or --cluster")
+	case s.producer && len(s.topics) == 0:
+		return nil, errors.New("--producer needs --topic")
+	case s.consumer && (len(s.topics) == 0 || len(s.groups) == 0):
+		return nil, errors.New("--consumer needs --topic and --group; who reads without a group needs --operation read")
+	}
+	for _, resource := range s.resources() {
+		operations := s.shorthands(resource.Type)
+		for _, word := range s.operations {
+			operation, err := parseOperation(word, resource.Type)
+			if err != nil {
+				return nil, err
+			}
+			operations = append(operations, operation)
+		}
+		if len(operations) == 0 {
+			return nil, fmt.Errorf("to do what on %s? give --operation, --producer or --consumer", resource)
+		}
+		slices.Sort(operations)
+		for _, operation := range slices.Compact(operations) {
+			rights = append(rights, right{operation, resource})
+		}
+	}
+	return rights, nil
+}
+
+// shorthands are what --producer and --consumer stand for, as in kafka-acls.
+func (s *selection) shorthands(kind access.ResourceType) (operations []access.Operation) {
+	if s.producer {
+		operations = map[access.ResourceType][]access.Operation{
+			access.Topic:           {access.Write, access.Describe, access.Create},
+			access.TransactionalID: {access.Write, access.Describe},
+		}[kind]
+	}
+	if s.consumer {
+		operations = append(operations, map[access.ResourceType][]access.Operation{
+			access.Topic: {access.Read, access.Describe}, access.Group: {access.Read},
+		}[kind]...)
+	}
+	return operations
+}
+
+// operationsOn are those that requests ask for on a kind of resource.
+func operationsOn(kind access.ResourceType) []access.Operation {
+	return map[access.ResourceType][]access.Operation{
+		access.Topic: {
+			access.Read, access.Write, access.Create, access.Delete, access.Alter, access.Describe, access.DescribeConfigs,
+			access.AlterConfigs,
+		},
+		access.Group: {access.Read, access.Delete, access.Describe, access.DescribeConfigs, access.AlterConfigs},
+		access.Cluster: {
+			access.Create, access.Delete, access.Alter, access.Describe, access.ClusterAction, access.DescribeConfigs,
+			access.AlterConfigs, access.IdempotentWrite,
+		},
+		access.TransactionalID: {access.Write, access.Describe},
+	}[kind]
+}
+
+// parseOperation takes describe-configs, DescribeConfigs and DESCRIBE_CONFIGS alike.
+func parseOperation(word string, kind access.ResourceType) (access.Operation, error) {
+	bare := strings.NewReplacer("-", "", "_", "")
+	known := append(operationsOn(kind), access.All)
+	for _, operation := range known {
+		if strings.EqualFold(bare.Replace(word), bare.Replace(operation.String())) {
+			return operation, nil
+		}
+	}
+	return 0, fmt.Errorf("%q is no operation on a %s: %s are", word, kind, strings.Join(words(known), ", "))
+}
+
+// rules are the ACLs that the flags describe, for some users.
+func (s *selection) rules(users []string) (rules []access.ACL, err error) {
+	rights, err := s.rights()
+	if err != nil {
+		return nil, err
+	}
+	for _, right := range rights {
+		rule := access.ACL{
+			Resource: right.resource, Operation: right.operation, Pattern: access.Literal, Permission: access.Allow,
+		}
+		if s.prefix && right.resource.Type != access.Cluster {
+			rule.Pattern = access.Prefixed
+		}
+		if s.deny {
+			rule.Permission = access.Deny
+		}
+		for _, user := range users {
+			for _, host := range s.hosts {
+				rule.Principal, rule.Host = principalOf(user), host
+				rules, err = append(rules, rule), cmp.Or(err, rule.Validate())
+			}
+		}
+	}
+	if len(rules) == 0 {
+		return nil, errors.New("--host is empty: give addresses, or leave it out")
+	}
+	return rules, err
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/clientconfig"
+)
+
+const configFlagName = "command-config"
+
+// configFlag is --command-config: Kafka's client properties. A nil one stands for none.
+type configFlag struct {
+	file string
+	once func() (*clientconfig.Config, error) // the file may be a pipe, and all clients share a token
+}
+
+// addConfigFlag gives a command the flag, or finds the one that it has.
+func addConfigFlag(cmd *cobra.Command) *configFlag {
+	if there := cmd.Flags().Lookup(configFlagName); there != nil {
+		if flag, ok := there.Value.(*configFlag); ok {
+			return flag
+		}
+	}
+	flag := &configFlag{}
+	flag.once = sync.OnceValues(func() (*clientconfig.Config, error) {
+		file := cmp.Or(flag.file, os.Getenv("FIRN_COMMAND_CONFIG"))
+		cfg, err := clientconfig.Load(file, os.Environ())
+		if err != nil {
+			return nil, UsageError(cmd, fmt.Errorf("client properties of %s: %w", cmp.Or(file, "the environment"), err))
+		}
+		return cfg, nil
+	})
+	cmd.Flags().Var(flag, configFlagName,
+		"`FILE` with Kafka's client properties, for TLS and the login (default $FIRN_COMMAND_CONFIG)")
+	return flag
+}
+
+func (f *configFlag) load() (*clientconfig.Config, error) {
+	if f == nil {
+		return &clientconfig.Config{}, nil
+	}
+	return f.once()
+}
+
+// Set implements pflag.Value.
+func (f *configFlag) Set(file string) error {
+	f.file = file
+	return nil
+}
+
+// String implements pflag.Value.
+func (f *configFlag) String() string { return f.file }
+
+// Type implements pflag.Value.
+func (f *configFlag) Type() string { return "string" }

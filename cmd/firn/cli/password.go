@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+// maxPasswordBytes tells a password from the wrong file.
+const maxPasswordBytes = 4096
+
+// ReadPassword reads a password from a file, or for "-" from standard input. A terminal does not show it, and is asked
+// twice. The end of the line is no part of the password.
+func ReadPassword(cmd *cobra.Command, name string) (string, error) {
+	in := cmd.InOrStdin()
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return "", fmt.Errorf("read the password: %w", err)
+		}
+		defer file.Close()
+		in = file
+	}
+	if file, ok := in.(*os.File); ok && IsTerminal(file) {
+		typed, err := askPassword(file, cmd.ErrOrStderr())
+		if err != nil {
+			return "", err
+		}
+		in = strings.NewReader(typed)
+	}
+	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxPasswordBytes+1))
+	switch password := strings.TrimRight(string(data), "\r\n"); {
+	case err != nil:
+		return "", fmt.Errorf("read the password: %w", err)
+	case password == "":
+		return "", errors.New("the password is empty: type it, pipe it in, or give --password-file FILE")
+	case len(data) > maxPasswordBytes || strings.ContainsAny(password, "\r\n\x00") || !utf8.ValidString(password):
+		return "", fmt.Errorf("a password is one line of UTF-8, of at most %d bytes", maxPasswordBytes)
+	default:
+		return password, nil
+	}
+}
+
+// askPassword has the terminal raw, so that Ctrl-C ends the question and leaves the terminal as it was.
+func askPassword(keys *os.File, screen io.Writer) (password string, err error) {
+	before, err := term.MakeRaw(int(keys.Fd()))
+	if err != nil {
+		return "", fmt.Errorf("ask for the password: %w", err)
+	}
+	defer func() { err = errors.Join(err, term.Restore(int(keys.Fd()), before)) }()
+	terminal := term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{keys, screen}, "")
+	var typed [2]string
+	for i, prompt := range []string{"Password: ", "Again: "} {
+		if typed[i], err = terminal.ReadPassword(prompt); errors.Is(err, io.EOF) {
+			fmt.Fprint(screen, "\r\n")
+			return "", errors.New("interrupted")
+		} else if err != nil {
+			return "", fmt.Errorf("ask for the password: %w", err)
+		}
+	}
+	if typed[0] != typed[1] {
+		return "", errors.New("the two passwords differ")
+	}
+	return typed[0], nil
+}

@@ -1,0 +1,100 @@
+package clientconfig
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/firnlog/firn/internal/keystore"
+)
+
+// Config is how a command connects. The zero value is plain text without a login.
+type Config struct {
+	Brokers  string      // bootstrap.servers
+	HTTP     string      // http.url
+	ClientID string      // client.id
+	TLS      *tls.Config // nil: none
+	Login    *Login      // nil: none
+}
+
+// Load reads a properties file, or none for "", and the variables FIRN_CLIENT_… of an environment, which win.
+func Load(file string, environ []string) (*Config, error) {
+	p, err := readProperties(file, environ)
+	if err != nil {
+		return nil, err
+	}
+	protocol, err := p.protocol()
+	if err != nil {
+		return nil, err
+	}
+	cfg := &Config{Brokers: p.brokers(), HTTP: p["http.url"], ClientID: p["client.id"]}
+	if strings.HasSuffix(protocol, "SSL") {
+		if cfg.TLS, err = p.tls(); err != nil {
+			return nil, err
+		}
+	}
+	if strings.HasPrefix(protocol, "SASL") {
+		if cfg.Login, err = p.login(); err != nil {
+			return nil, err
+		}
+	}
+	return cfg, nil
+}
+
+// brokers is bootstrap.servers, without the names of listeners that Kafka's clients let stand before the addresses.
+func (p properties) brokers() string {
+	addresses := strings.Fields(strings.ReplaceAll(p["bootstrap.servers"], ",", " "))
+	for i, address := range addresses {
+		if _, rest, found := strings.Cut(address, "://"); found {
+			addresses[i] = rest
+		}
+	}
+	return strings.Join(addresses, ",")
+}
+
+// protocol is security.protocol. Kafka's clients fall back to plain text without it, whatever else is set; nobody who
+// names a password or a trust store means that.
+func (p properties) protocol() (string, error) {
+	const known = "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
+	switch protocol := strings.ToUpper(p["security.protocol"]); protocol {
+	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
+		return protocol, nil
+	case "":
+		for name, value := range p {
+			if value != "" && (strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")) {
+				return "", fmt.Errorf("ssl.* and sasl.* do nothing without security.protocol: set it to %s", known)
+			}
+		}
+		return "PLAINTEXT", nil
+	}
+	return "", fmt.Errorf("security.protocol is %q: write %s, without quotes", p["security.protocol"], known)
+}
+
+// tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.
+func (p properties) tls() (*tls.Config, error) {
+	const identification = "ssl.endpoint.identification.algorithm"
+	java := properties{identification: "https"}
+	maps.Copy(java, p)
+	if strings.EqualFold(java[identification], "none") {
+		java[identification] = ""
+	}
+	for _, piece := range []struct{ theirs, store, field string }{
+		{"ssl.ca", "ssl.truststore", "certificates"},
+		{"ssl.certificate", "ssl.keystore", "certificate.chain"},
+		{"ssl.key", "ssl.keystore", "key"},
+	} {
+		var content []byte
+		if file := p[piece.theirs+".location"]; file != "" && file != "probe" { // probe: the system's authorities
+			var err error
+			if content, err = readFile(file); err != nil {
+				return nil, fmt.Errorf("%s.location: %w", piece.theirs, err)
+			}
+		}
+		if text := cmp.Or(p[piece.theirs+".pem"], string(content)); text != "" {
+			java[piece.store+".type"], java[piece.store+"."+piece.field] = "PEM", text
+		}
+	}
+	return keystore.ClientConfig(func(key string) string { return java[key] })
+}

@@ -1,0 +1,88 @@
+package clientconfig
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/firnlog/firn/internal/jaas"
+)
+
+// Login is who a command says that it is.
+type Login struct {
+	// Mechanism logs in at brokers.
+	Mechanism sasl.Mechanism
+	// Authorization is the value of HTTP's header of that name.
+	Authorization func(ctx context.Context) (string, error)
+	// User is the name that goes with the password; a token has none.
+	User string
+}
+
+func (p properties) login() (*Login, error) {
+	var entry jaas.Entry
+	if text := p["sasl.jaas.config"]; text != "" {
+		var err error
+		if entry, err = jaas.Parse(text); err != nil {
+			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
+		}
+	}
+	user := cmp.Or(p["sasl.username"], entry.Options["username"])
+	password := cmp.Or(p["sasl.password"], entry.Options["password"])
+	login := &Login{User: user, Authorization: func(context.Context) (string, error) {
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)), nil
+	}}
+	switch strings.ToUpper(p["sasl.mechanism"]) {
+	case "PLAIN":
+		login.Mechanism = plain.Auth{User: user, Pass: password}.AsMechanism()
+	case "SCRAM-SHA-256":
+		login.Mechanism = scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	case "SCRAM-SHA-512":
+		login.Mechanism = scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+	case "OAUTHBEARER":
+		return p.tokenLogin(entry.Options)
+	default:
+		return nil, fmt.Errorf("sasl.mechanism is %q: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+			p["sasl.mechanism"])
+	}
+	if user == "" || password == "" {
+		return nil, fmt.Errorf("%s needs a name and a password: set username and password in sasl.jaas.config, or "+
+			"sasl.username and sasl.password", login.Mechanism.Name())
+	}
+	return login, nil
+}
+
+// tokenLogin is the login by OAUTHBEARER; options are those of the JAAS entry.
+func (p properties) tokenLogin(options properties) (*Login, error) {
+	source, err := newTokenSource(p, options)
+	if err != nil {
+		return nil, err
+	}
+	extensions := map[string]string{}
+	for name, value := range options {
+		if name, found := strings.CutPrefix(name, "extension_"); found {
+			extensions[name] = value
+		}
+	}
+	for pair := range strings.SplitSeq(p["sasl.oauthbearer.extensions"], ",") {
+		if name, value, found := strings.Cut(strings.TrimSpace(pair), "="); found {
+			extensions[name] = value
+		}
+	}
+	return &Login{
+		Mechanism: oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+			token, err := source.token(ctx)
+			return oauth.Auth{Token: token, Extensions: extensions}, err
+		}),
+		Authorization: func(ctx context.Context) (string, error) {
+			token, err := source.token(ctx)
+			return "Bearer " + token, err
+		},
+	}, nil
+}

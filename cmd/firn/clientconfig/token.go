@@ -1,0 +1,155 @@
+package clientconfig
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+const (
+	endpointProperty     = "sasl.oauthbearer.token.endpoint.url"
+	clientIDProperty     = "sasl.oauthbearer.client.credentials.client.id"
+	clientSecretProperty = "sasl.oauthbearer.client.credentials.client.secret" //nolint:gosec // a name
+	assertionProperty    = "sasl.oauthbearer.assertion.file"
+
+	// issuerTimeout is shorter than a command's wait for its first answer, so that the issuer is blamed, not the broker.
+	issuerTimeout = 8 * time.Second
+)
+
+// ErrNoToken is why a login by OAUTHBEARER did not begin.
+var ErrNoToken = errors.New("no token from " + endpointProperty)
+
+// tokenSource takes tokens from a file, or from an issuer by the grants of RFC 6749 4.4 and RFC 7523 2.1.
+type tokenSource struct {
+	endpoint          *url.URL
+	id, secret, scope string
+	assertionFile     string
+	client            *http.Client
+	last              atomic.Pointer[issued]
+}
+
+// issued is a token, with the time up to which new connections use it.
+type issued struct {
+	token   string
+	renewAt time.Time
+}
+
+func newTokenSource(p, options properties) (*tokenSource, error) {
+	endpoint, err := url.Parse(p[endpointProperty])
+	if err != nil || endpoint.Scheme != "https" && endpoint.Scheme != "http" && endpoint.Scheme != "file" {
+		return nil, fmt.Errorf("OAUTHBEARER needs %s: https://… of the issuer, or file:PATH of a token", endpointProperty)
+	}
+	s := &tokenSource{
+		endpoint: endpoint, assertionFile: p[assertionProperty],
+		id:     cmp.Or(p[clientIDProperty], options["clientId"]),
+		secret: cmp.Or(p[clientSecretProperty], options["clientSecret"]),
+		scope:  cmp.Or(p["sasl.oauthbearer.scope"], options["scope"]),
+	}
+	if endpoint.Scheme != "file" && s.assertionFile == "" && (s.id == "" || s.secret == "") {
+		return nil, fmt.Errorf("the issuer of tokens wants to know who asks: set %s and %s, or %s", clientIDProperty,
+			clientSecretProperty, assertionProperty)
+	}
+	if strings.EqualFold(p["sasl.oauthbearer.header.urlencode"], "true") {
+		s.id, s.secret = url.QueryEscape(s.id), url.QueryEscape(s.secret)
+	}
+	trust, err := options.tls() // as in Java, the issuer's trust store is named in the JAAS entry
+	if err != nil {
+		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
+	}
+	s.client = &http.Client{
+		Timeout:       issuerTimeout,
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return s, nil
+}
+
+// token is one to log in with. A file is read each time, since others renew it.
+func (s *tokenSource) token(ctx context.Context) (token string, err error) {
+	switch last := s.last.Load(); {
+	case s.endpoint.Scheme == "file":
+		token, err = readToken(cmp.Or(s.endpoint.Opaque, s.endpoint.Path))
+	case last != nil && time.Now().Before(last.renewAt):
+		token = last.token
+	default:
+		token, err = s.ask(ctx)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrNoToken, err)
+	}
+	return token, nil
+}
+
+func readToken(file string) (string, error) {
+	data, err := readFile(file)
+	if err != nil {
+		return "", err
+	}
+	data, _ = io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // what is in memory can be read
+	words := strings.Fields(string(data))
+	if len(words) != 1 {
+		return "", fmt.Errorf("%s must hold one token and nothing else", file)
+	}
+	return words[0], nil
+}
+
+// ask has the issuer make a token, which serves for half of its life.
+func (s *tokenSource) ask(ctx context.Context) (string, error) {
+	request, err := s.request(ctx)
+	if err != nil {
+		return "", err
+	}
+	response, err := s.client.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	var answer struct {
+		Token   string      `json:"access_token"`
+		Seconds json.Number `json:"expires_in"`
+		Error   string      `json:"error"`
+	}
+	err = json.NewDecoder(io.LimitReader(response.Body, maxFileBytes)).Decode(&answer)
+	if err != nil || response.StatusCode != http.StatusOK || answer.Token == "" {
+		return "", fmt.Errorf("%s answers %s, %.100q; check the URL, the client's id and secret, and the scope",
+			s.endpoint.Host, response.Status, cmp.Or(answer.Error, "no access_token"))
+	}
+	seconds, _ := answer.Seconds.Int64() // without a life it serves once
+	s.last.Store(&issued{token: answer.Token, renewAt: time.Now().Add(time.Duration(seconds) * time.Second / 2)})
+	return answer.Token, nil
+}
+
+func (s *tokenSource) request(ctx context.Context) (*http.Request, error) {
+	form := url.Values{"grant_type": {"client_credentials"}}
+	if s.assertionFile != "" {
+		assertion, err := readToken(s.assertionFile)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", assertionProperty, err)
+		}
+		form = url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {assertion}}
+	}
+	if s.scope != "" {
+		form.Set("scope", s.scope)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.endpoint.String(), strings.NewReader(form.Encode()))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Header.Set("Accept", "application/json")
+	if s.secret != "" {
+		request.SetBasicAuth(s.id, s.secret)
+	}
+	return request, nil
+}

@@ -1,0 +1,112 @@
+package quota
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+// The kinds of which an entity is made, as the protocol and the flags call them.
+const (
+	kindUser   = "user"
+	kindClient = "client-id"
+	kindIP     = "ip"
+)
+
+func kinds() []string { return []string{kindUser, kindClient, kindIP} }
+
+// entity is whom a quota is for: a name for each kind that counts, nil for the default of that kind.
+type entity map[string]*string
+
+func (e entity) String() string {
+	var parts []string
+	for _, kind := range kinds() {
+		if name, counts := e[kind]; name != nil {
+			parts = append(parts, kind+"="+*name)
+		} else if counts {
+			parts = append(parts, kind+"=<default>")
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+func (e entity) components() (components kadm.ClientQuotaEntity) {
+	for _, kind := range cli.SortedKeys(e) {
+		components = append(components, kadm.ClientQuotaEntityComponent{Type: kind, Name: e[kind]})
+	}
+	return components
+}
+
+func (e entity) filter() (filter []kadm.DescribeClientQuotaComponent) {
+	const matchDefault = 1 // 0 matches the name
+	for _, component := range e.components() {
+		match := kadm.DescribeClientQuotaComponent{Type: component.Type, MatchName: component.Name}
+		if component.Name == nil {
+			match.MatchType = matchDefault
+		}
+		filter = append(filter, match)
+	}
+	return filter
+}
+
+// entityFlags name an entity.
+type entityFlags struct {
+	command  *cobra.Command
+	names    map[string]*string
+	defaults *[]string
+}
+
+func addEntityFlags(cmd *cobra.Command) *entityFlags {
+	flags := cmd.Flags()
+	f := &entityFlags{command: cmd, names: map[string]*string{
+		kindUser:   flags.String(kindUser, "", "the user with this `NAME`, with all its clients unless --client-id is given"),
+		kindClient: flags.String(kindClient, "", "the clients with this `ID`"),
+		kindIP:     flags.String(kindIP, "", "connections from this `ADDRESS`"),
+	}, defaults: flags.StringSlice("default", nil,
+		"each one of a `KIND` that has no quota of its own: user, client-id or ip")}
+	cli.CompleteFlag(cmd, "default", kinds()...)
+	return f
+}
+
+// optional is the entity that the flags name, which is empty without them.
+func (f *entityFlags) optional() (entity, error) {
+	named := entity{}
+	for _, kind := range *f.defaults {
+		if !slices.Contains(kinds(), kind) {
+			return nil, fmt.Errorf("unknown --default %q: %s are known", kind, strings.Join(kinds(), ", "))
+		}
+		named[kind] = nil
+	}
+	for _, kind := range kinds() {
+		if !f.command.Flags().Changed(kind) {
+			continue
+		}
+		name := *f.names[kind]
+		if kind == kindUser {
+			name = strings.TrimPrefix(name, "User:") // as ACLs write it
+		}
+		if _, twice := named[kind]; twice || name == "" {
+			return nil, fmt.Errorf("give either --%s with a name, or --default %s", kind, kind)
+		}
+		named[kind] = &name
+	}
+	if _, ip := named[kindIP]; ip && len(named) > 1 {
+		return nil, errors.New("an address cannot be combined with a user or a client id")
+	}
+	return named, nil
+}
+
+// required is the entity that the flags must name.
+func (f *entityFlags) required() (entity, error) {
+	named, err := f.optional()
+	if err == nil && len(named) == 0 {
+		return nil, errors.New("whose quota? give --user, --client-id, --ip or --default")
+	}
+	return named, err
+}

@@ -1,0 +1,116 @@
+package user
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// registry is where users are kept. Of a credential only user, mechanism and iterations count.
+type registry interface {
+	list() ([]access.Credential, error)
+	set(c access.Credential, password string) error
+	remove(c access.Credential) error
+	Close()
+}
+
+// addRegistryFlags adds the flags that say where the users are, and returns what opens that place.
+func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
+	dir := cmd.Flags().String("data-dir", "",
+		"ask no cluster: use the first users in this data `DIRECTORY`, which a node brings in while the cluster has none")
+	brokers := cli.AddBrokerFlag(cmd)
+	return func() (registry, error) {
+		if !cmd.Flags().Changed("data-dir") {
+			client, err := brokers.Connect(cmd.Context())
+			return cluster{client}, err
+		}
+		if *dir == "" || cmd.Flags().Changed("brokers") {
+			return nil, cli.UsageError(cmd, errors.New("give either --data-dir with a directory, or -b"))
+		}
+		if _, err := os.Stat(filepath.Join(*dir, "metadata")); err == nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "firn: a node has run in %s. These users count only at a start at which the "+
+				"cluster has none; -b HOST:PORT reaches those of the cluster\n", *dir)
+		}
+		return directory(*dir), nil
+	}
+}
+
+// cluster keeps users in its metadata.
+type cluster struct{ *cli.Session }
+
+func (r cluster) list() (all []access.Credential, err error) {
+	described, err := r.Admin.DescribeUserSCRAMs(r.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, user := range described.Sorted() {
+		if user.Err != nil {
+			return nil, cli.KafkaError(user.Err, user.ErrMessage)
+		}
+		for _, info := range user.CredInfos {
+			all = append(all, access.Credential{
+				User: user.User, Mechanism: access.Mechanism(info.Mechanism), Iterations: info.Iterations,
+			})
+		}
+	}
+	return all, nil
+}
+
+func (r cluster) set(c access.Credential, password string) error {
+	return r.alter(c.User, nil, []kadm.UpsertSCRAM{
+		{User: c.User, Mechanism: kadm.ScramMechanism(c.Mechanism), Iterations: c.Iterations, Password: password},
+	})
+}
+
+func (r cluster) remove(c access.Credential) error {
+	return r.alter(c.User, []kadm.DeleteSCRAM{{User: c.User, Mechanism: kadm.ScramMechanism(c.Mechanism)}}, nil)
+}
+
+func (r cluster) alter(user string, remove []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
+	results, err := r.Admin.AlterUserSCRAMs(r.Ctx, remove, set)
+	if err != nil {
+		return err
+	}
+	result, answered := results[user]
+	return errors.Join(cli.MissingAnswer(answered), cli.KafkaError(result.Err, result.ErrMessage))
+}
+
+func (r cluster) loggedInWith(c access.Credential) bool {
+	return r.Login != nil && r.Login.User == c.User && r.Login.Mechanism.Name() == c.Mechanism.String()
+}
+
+// directory is a node's data directory, which keeps the first users.
+type directory string
+
+func (d directory) list() ([]access.Credential, error) {
+	return login.ReadFirstUsers(vfs.OS(), string(d))
+}
+
+func (d directory) set(c access.Credential, password string) error {
+	made, err := login.NewCredentials(c.User, password, c.Iterations, c.Mechanism)
+	if err != nil {
+		return err
+	}
+	return login.AddFirstUsers(vfs.OS(), string(d), made)
+}
+
+func (d directory) remove(c access.Credential) error {
+	all, err := d.list()
+	if err != nil {
+		return err
+	}
+	rest := slices.DeleteFunc(all, func(other access.Credential) bool { return other.ID() == c.ID() })
+	return login.WriteFirstUsers(vfs.OS(), string(d), rest)
+}
+
+func (directory) Close() {}
