@@ -33,6 +33,8 @@ services:
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn:9092,HOST://127.0.0.1:9092
       FIRN_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT
       FIRN_HTTP_LISTENER: ":9644"
+      # Its port is published on this machine only, so callers without a login may start compaction and verification.
+      FIRN_HTTP_WRITE: "true"
       # A store that is named makes every new topic a tiered one (firn.remote.storage.default). The bucket is made.
       FIRN_OBJECT_STORE: s3://history/firn?endpoint=http://store:9000&region=us-east-1&path_style=true
       AWS_ACCESS_KEY_ID: firn

@@ -184,7 +184,7 @@ func (c *cluster) config(m *member) firn.Config {
 		"controller.listener.names=CONTROLLER", "inter.broker.listener.name=PLAINTEXT",
 		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"advertised.listeners=PLAINTEXT://" + address(m.id),
-		"firn.http.listener=" + name + ":9644", "firn.data.dir=" + dataDir,
+		"firn.http.listener=" + name + ":9644", "firn.http.write=true", "firn.data.dir=" + dataDir,
 		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
 		"firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
 	}

@@ -80,6 +80,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
 		Compaction: report.Compaction{Cleaner: p.cleaner}, Tier: tier,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
+		Access: httpAccess(b),
 	})
 	return f
 }

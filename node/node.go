@@ -145,7 +145,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		return err
 	}
 	if !options.Config.Alone() {
-		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options.Config, deps, meta) }
+		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options, deps, meta) }
 	}
 	if n.base, err = base.Open(ctx, n.parts, options); err != nil {
 		return err

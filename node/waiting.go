@@ -7,13 +7,14 @@ import (
 
 	"github.com/firnlog/firn/broker/admin"
 	"github.com/firnlog/firn/metastore"
-	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
 // answerWaiting answers over HTTP while the node waits for others: whoever looks after the process must neither take it
 // for dead nor for ready. The caller ends it before the node opens its own listener there.
-func answerWaiting(ctx context.Context, cfg config.Config, deps Dependencies, meta *metastore.Store) (end func()) {
+func answerWaiting(ctx context.Context, options base.Options, deps Dependencies, meta *metastore.Store) (end func()) {
+	cfg := options.Config
 	listener, err := deps.Network.Listen(ctx, cfg.HTTPListener)
 	if err != nil {
 		deps.Logger.Warn("nobody can ask over HTTP what this node waits for", "err", err)
@@ -21,6 +22,9 @@ func answerWaiting(ctx context.Context, cfg config.Config, deps Dependencies, me
 	}
 	server := admin.New(admin.Options{
 		Logger: deps.Logger, Gatherer: deps.Registry, Hosts: httpHosts(cfg), Sites: cfg.HTTPHosts,
+		Access: admin.Access{
+			TLS: options.Channels.Store(cfg.HTTPAccess.Listener), ClosedMetrics: cfg.HTTPAccess.MetricsLogin,
+		},
 		Ready: func() error {
 			if reason := meta.Waits(); reason != "" {
 				return fmt.Errorf("the node waits for the metadata of its cluster: %s", reason)

@@ -9,11 +9,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/broker/storage"
@@ -57,6 +55,8 @@ type Options struct {
 	Hosts []string
 	// Sites are hosts, with a port where it is not the usual one, whose pages may use the listener as its own.
 	Sites []string
+	// Access says who may use it.
+	Access Access
 }
 
 // Server serves the HTTP listener.
@@ -68,53 +68,18 @@ type Server struct {
 // headerTimeout bounds how long a client may take to say what it wants: a slow one must not hold a connection for ever.
 const headerTimeout = 10 * time.Second
 
+// idleTimeout is longer than the pause between two scrapes of metrics.
+const idleTimeout = 5 * time.Minute
+
 // New makes a server that Run serves.
 func New(options Options) *Server {
 	s := &Server{options: options}
 	s.server = http.Server{
-		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout,
-		ErrorLog: slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
+		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ConnState: s.noteHandshake,
+		ErrorLog:  slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
 	}
 	return s
-}
-
-func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.options.Gatherer, promhttp.HandlerOpts{
-		ErrorHandling: promhttp.ContinueOnError, // one collector that fails must not hide what the others tell
-		ErrorLog:      slog.NewLogLogger(s.options.Logger.Handler(), slog.LevelError),
-	}))
-	mux.HandleFunc("GET /healthz", s.healthz)
-	mux.HandleFunc("GET /readyz", s.readyz)
-	if s.options.Metadata == nil {
-		mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-			s.fail(w, http.StatusServiceUnavailable, s.options.Ready())
-		})
-		return mux
-	}
-	mux.HandleFunc("GET "+view.PathTier, s.tierStatus)
-	mux.HandleFunc("GET "+view.PathTier+"/{topic}", s.tierObjects)
-	mux.HandleFunc("GET "+view.PathCompaction+"/{topic}", s.compactionStatus)
-	mux.HandleFunc("POST "+view.PathCompaction+"/{topic}", s.compact)
-	mux.HandleFunc("GET "+view.PathVerify, s.verification)
-	mux.HandleFunc("POST "+view.PathVerify, s.verify)
-	mux.HandleFunc("DELETE "+view.PathVerify, s.stopVerifying)
-	mux.HandleFunc("GET "+view.PathGarbage, s.garbage)
-	mux.HandleFunc("POST "+view.PathGarbage, s.garbage)
-	mux.HandleFunc("GET "+view.PathPins, s.pins)
-	mux.HandleFunc("POST "+view.PathPins, s.pin)
-	mux.HandleFunc("POST "+view.PathPins+"/{id}", s.extendPin)
-	mux.HandleFunc("DELETE "+view.PathPins+"/{id}", s.endPin)
-	if s.options.Profiles {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
-	}
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		s.fail(w, http.StatusNotFound, fmt.Errorf("there is nothing at %s %s", r.Method, r.URL.Path))
-	})
-	return mux
 }
 
 // Run serves the listener until ctx ends, and returns when no request is left.
@@ -125,7 +90,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		defer cancel()
 		stopped <- s.server.Shutdown(grace)
 	})
-	err := s.server.Serve(listener)
+	err := s.server.Serve(s.secured(listener))
 	if !errors.Is(err, http.ErrServerClosed) {
 		stop()
 		return fmt.Errorf("serve HTTP on %s: %w", listener.Addr(), err)

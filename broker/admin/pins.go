@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -74,7 +76,7 @@ func (s *Server) failPin(w http.ResponseWriter, err error) {
 func (s *Server) pin(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	wish, err := s.pinRequest(http.MaxBytesReader(w, r.Body, maxPinRequestBytes))
+	wish, err := s.pinRequest(r, http.MaxBytesReader(w, r.Body, maxPinRequestBytes))
 	if err != nil {
 		s.failPin(w, err)
 		return
@@ -95,12 +97,15 @@ type pinWish struct {
 }
 
 // pinRequest reads what is to be pinned.
-func (s *Server) pinRequest(body io.Reader) (wish pinWish, err error) {
+func (s *Server) pinRequest(r *http.Request, body io.Reader) (wish pinWish, err error) {
 	var request view.PinRequest
 	decoder := json.NewDecoder(body)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&request); err != nil {
 		return wish, refuse(http.StatusBadRequest, `read the request, which is JSON as {"topic":"events"}: %w`, err)
+	}
+	if err := s.authorize(r, access.Read, acl.Topic(request.Topic)); err != nil {
+		return wish, err
 	}
 	if wish.lease, err = leaseOf(request.LeaseMs); err != nil {
 		return wish, err
@@ -156,12 +161,13 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	return ranges, nil
 }
 
-func (s *Server) pins(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) pins(w http.ResponseWriter, r *http.Request) {
 	pins, err := s.listPins()
 	if err != nil {
 		s.failPin(w, err)
 		return
 	}
+	pins = slices.DeleteFunc(pins, func(pin view.PinStatus) bool { return pin.Topic != "" && s.hides(r, pin.Topic) })
 	s.write(w, http.StatusOK, view.Pins{Pins: pins})
 }
 
@@ -227,12 +233,33 @@ func (s *Server) changePin(w http.ResponseWriter, r *http.Request,
 		s.failPin(w, refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text))
 		return
 	}
-	shown, err := change(ctx, kafka.UUID(data))
+	var shown view.PinStatus
+	if err = s.authorizePin(r, kafka.UUID(data)); err == nil {
+		shown, err = change(ctx, kafka.UUID(data))
+	}
 	if err != nil {
 		s.failPin(w, fmt.Errorf("pin %s: %w", text, err))
 		return
 	}
 	s.write(w, http.StatusOK, shown)
+}
+
+// authorizePin lets those change a pin that may read its topic, or alter the cluster. A deleted topic has no name that
+// a rule could match, which leaves the latter.
+func (s *Server) authorizePin(r *http.Request, id kafka.UUID) error {
+	if s.may(r, access.Alter, acl.Cluster()) {
+		return nil
+	}
+	pin, err := s.findPin(id)
+	switch {
+	case err != nil:
+		return err
+	case pin.Topic == "":
+		return s.authorize(r, access.Alter, acl.Cluster())
+	case s.authorize(r, access.Read, acl.Topic(pin.Topic)) != nil:
+		return refuse(http.StatusForbidden, "%s may not READ its topic", callerOf(r).Principal) // nor learn the name
+	}
+	return nil
 }
 
 func (s *Server) findPin(id kafka.UUID) (view.PinStatus, error) {

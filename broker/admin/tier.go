@@ -25,6 +25,9 @@ func UnknownLog() Log {
 func (s *Server) tierStatus(w http.ResponseWriter, r *http.Request) {
 	status := view.TierStatus{Broker: int32(s.options.NodeID), Partitions: []view.TierPartition{}}
 	for topic := range s.options.Metadata.Image().Topics() {
+		if s.hides(r, topic.Name) {
+			continue
+		}
 		for i := range topic.Partitions {
 			if topic.Partitions[i].Tier != nil {
 				status.Partitions = append(status.Partitions, s.tierPartition(topic, int32(i)))

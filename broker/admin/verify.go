@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/broker/admin/view"
@@ -21,8 +22,12 @@ type Tier interface {
 // controllerTimeout ends the wait for the controller.
 const controllerTimeout = 15 * time.Second
 
-func (s *Server) verification(w http.ResponseWriter, _ *http.Request) {
-	s.write(w, http.StatusOK, s.options.Tier.Verification())
+func (s *Server) verification(w http.ResponseWriter, r *http.Request) {
+	shown := s.options.Tier.Verification()
+	shown.Topics = slices.DeleteFunc(slices.Clone(shown.Topics), func(topic string) bool { return s.hides(r, topic) })
+	shown.Findings = slices.DeleteFunc(slices.Clone(shown.Findings),
+		func(found view.Finding) bool { return s.hides(r, found.Topic) })
+	s.write(w, http.StatusOK, shown)
 }
 
 func (s *Server) verify(w http.ResponseWriter, r *http.Request) {
@@ -31,12 +36,12 @@ func (s *Server) verify(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, http.StatusConflict, err)
 		return
 	}
-	s.write(w, http.StatusOK, s.options.Tier.Verification())
+	s.verification(w, r)
 }
 
-func (s *Server) stopVerifying(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) stopVerifying(w http.ResponseWriter, r *http.Request) {
 	s.options.Tier.StopVerifying()
-	s.write(w, http.StatusOK, s.options.Tier.Verification())
+	s.verification(w, r)
 }
 
 func (s *Server) garbage(w http.ResponseWriter, r *http.Request) {

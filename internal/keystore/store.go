@@ -90,6 +90,11 @@ func (s *Store) ServerConfig() *tls.Config {
 	return c
 }
 
+// RequiresClientCertificate tells whether ssl.client.auth is required.
+func (s *Store) RequiresClientCertificate() bool {
+	return s.policy.clientAuth == tls.RequireAndVerifyClientCert
+}
+
 // Principal is who a client is by its certificate and the mapping rules.
 func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	if len(state.PeerCertificates) == 0 {

@@ -15,6 +15,13 @@ func ownRows() []row {
 			"More hosts under whose names the HTTP listener may be asked, such as a proxy, and whose pages may use it. " +
 				"Addresses, localhost, the name of the machine and hosts of advertised.listeners are always taken; /metrics, " +
 				"/healthz and /readyz answer to any."},
+		{"firn.http.security.listener", String, "", ReadOnly, nil, Acts,
+			"The name of the listener whose TLS, client certificates and users the HTTP listener takes."},
+		{"firn.http.write", Boolean, "false", ReadOnly, nil, Acts,
+			"Whether an HTTP listener that is open to other machines, and asks for no login, takes calls that change " +
+				"something. Pins count as reading."},
+		{"firn.http.metrics.auth", Boolean, "false", ReadOnly, nil, Acts,
+			"Whether /metrics needs a login and, with ACLs, Describe on the cluster."},
 		{"firn.http.pprof", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether the HTTP listener also serves Go's profiles under /debug/pprof."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,

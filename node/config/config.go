@@ -51,6 +51,8 @@ type Config struct {
 	// (firn.http.hosts, none). The node's addresses, localhost, the name of the machine and the hosts of HTTPListener and
 	// Listeners are always taken.
 	HTTPHosts []string
+	// HTTPAccess says who may use the HTTP listener (firn.http.security.listener, firn.http.write, …).
+	HTTPAccess HTTPAccess
 	// PProf serves Go's profiles too (firn.http.pprof, false).
 	PProf bool
 	// Server bounds connections, requests and answers (socket.*, max.connections*, connections.max.idle.ms, …).
@@ -303,6 +305,8 @@ func (c Config) Validate() error {
 				"advertised.listeners: %s is no address that a client could connect to", a)
 		}
 	}
+	_, noLender := c.httpLender()
+	check(noLender == nil, "%v", noLender)
 	check(splits(c.HTTPListener), "firn.http.listener: %q is not HOST:PORT%s", c.HTTPListener,
 		settings.WithoutQuotes(c.HTTPListener))
 	switch c.Log.FlushPolicy {

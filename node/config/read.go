@@ -41,6 +41,7 @@ func (r *reader) config() Config {
 	}
 	r.lookup("config.providers") // has acted on the values
 	r.lookup("broker.id")        // the same as node.id, or the settings were refused
+	r.http(&cfg)
 	return cfg
 }
 

@@ -26,6 +26,9 @@ func nodeRows(c *Config) []row {
 		{"firn.data.dir", into(&c.DataDir, text)},
 		{"firn.http.listener", into(&c.HTTPListener, text)},
 		{"firn.http.hosts", into(&c.HTTPHosts, list)},
+		{httpSecuritySetting, into(&c.HTTPAccess.Listener, text)},
+		{"firn.http.write", into(&c.HTTPAccess.Write, settings.ParseBool)},
+		{"firn.http.metrics.auth", into(&c.HTTPAccess.MetricsLogin, settings.ParseBool)},
 		{"firn.http.pprof", into(&c.PProf, settings.ParseBool)},
 		{"firn.metrics.partitions.max", into(&c.Metrics.MaxPartitions, integer)},
 	}

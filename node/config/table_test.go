@@ -20,6 +20,7 @@ func changed() map[string]string {
 		"controller.quorum.bootstrap.servers": "a:1,b:1", "controller.quorum.voters": "1@a:1,2@b:1",
 		"default.replication.factor": "2", "delete.topic.enable": "false", "fetch.max.bytes": "2048",
 		"firn.data.dir": "/d", "firn.http.hosts": "h", "firn.http.listener": ":1", "firn.http.pprof": "true",
+		"firn.http.security.listener": "A", "firn.http.write": "true", "firn.http.metrics.auth": "true",
 		"firn.log.dirs.reserve.bytes": "5", "firn.log.flush.policy": "os", "firn.metrics.partitions.max": "5",
 		"firn.object.store": "s3://b", "firn.record.validation": "header", "firn.remote.storage.default": "true",
 		"firn.socket.max.answer.bytes": "5", "firn.socket.max.requests.in.flight": "5", "firn.tier.cache.bytes": "5",
@@ -107,6 +108,7 @@ func TestExactlyTheSettingsThatActAct(t *testing.T) {
 		// These alone decide that there is no listener to open, or that other nodes must be reached, and so whether the node
 		// starts.
 		if decides := []string{
+			"firn.http.security.listener", "firn.http.metrics.auth",
 			"controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 			"listener.security.protocol.map", "process.roles",
 		}; err != nil {

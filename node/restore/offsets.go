@@ -33,7 +33,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 	cfg, deps := r.files.Config, r.deps
 	deps.Registry, deps.Bucket, deps.Network = prometheus.NewRegistry(), r.bucket, hidden
 	cfg.Listeners = []config.Listener{{Name: config.Plaintext, Address: "localhost:9092"}}
-	cfg.HTTPListener = "localhost:9644"
+	cfg.HTTPListener, cfg.HTTPAccess = "localhost:9644", config.HTTPAccess{}
 	cfg.Authorization.Enabled = false // nobody else reaches this network
 	n, flush, err := node.StartRestored(ctx, cfg, deps)
 	if err != nil {

@@ -1,0 +1,148 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/keystore"
+)
+
+// Logins check who a caller at HOST:PORT says it is. They bound the work, delay a refusal and audit it.
+type Logins interface {
+	CheckPassword(ctx context.Context, remote, name, password string) (principal string, err error)
+	CheckToken(ctx context.Context, remote, token string) (principal string, err error)
+}
+
+// Access says who may use the listener. With the zero value everybody may do everything.
+type Access struct {
+	// TLS has the listener's key, and the CAs of its clients; nil is plain HTTP.
+	TLS *keystore.Store
+	// Logins name the caller. If they are nil, its certificate does.
+	Logins Logins
+	// Authorizer judges callers, and so asks each for a login; nil allows everything.
+	Authorizer *acl.Authorizer
+	Audit      *audit.Log
+	// Closed asks for a login without an Authorizer, too, and ClosedMetrics for one at /metrics.
+	Closed, ClosedMetrics bool
+	// ReadOnly refuses changes by callers that are not asked for a login.
+	ReadOnly bool
+}
+
+// callerKey finds the audit.Who of a request in its context.
+type callerKey struct{}
+
+func callerOf(r *http.Request) audit.Who {
+	who, _ := r.Context().Value(callerKey{}).(audit.Who)
+	return who
+}
+
+// admit lets only those through to a route's handler that have what it needs.
+func (s *Server) admit(route route) http.HandlerFunc {
+	if route.need == nothing {
+		return route.handler
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		who, err := s.identify(r)
+		if err != nil {
+			if s.options.Access.Logins != nil {
+				w.Header().Set("WWW-Authenticate", `Basic realm="firn", charset="UTF-8"`)
+			}
+			s.fail(w, http.StatusUnauthorized, err)
+			return
+		}
+		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
+		if err := s.permit(r, route.need); err != nil {
+			s.fail(w, http.StatusForbidden, err)
+			return
+		}
+		route.handler(w, r)
+	}
+}
+
+func (a *Access) needsLogin() bool { return a.Closed || a.Authorizer != nil }
+
+// identify finds out who calls. Where a login is needed nobody passes as User:ANONYMOUS: clusters whose nodes talk in
+// plain text make that a super user.
+func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
+	a := &s.options.Access
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
+	who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
+	if !a.needsLogin() && r.URL.Path != "/metrics" { // which comes here only if it is closed
+		return who, nil
+	}
+	name, password, basic := r.BasicAuth()
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	switch err = s.checkCertificate(r); {
+	case err != nil:
+	case a.Logins != nil && basic:
+		who.Principal, err = a.Logins.CheckPassword(r.Context(), r.RemoteAddr, name, password)
+		return who, refusedLogin(err, "the login is refused: check the name and the password")
+	case a.Logins != nil && strings.EqualFold(scheme, "Bearer"):
+		who.Principal, err = a.Logins.CheckToken(r.Context(), r.RemoteAddr, strings.TrimSpace(token))
+		return who, refusedLogin(err, "the token is refused: check its issuer, audience and expiry")
+	case a.Logins != nil:
+		err = errors.New("this needs a login: a user's name and password, or a bearer token")
+	case hasCertificate(r):
+		who.Principal, err = a.TLS.Principal(*r.TLS)
+	default:
+		err = errors.New("this needs a login, by the users or client certificates of the listener that the node's " +
+			"firn.http.security.listener names")
+	}
+	if err != nil {
+		a.Audit.LoginFailed(who, auditName, "", err.Error())
+	}
+	return who, err
+}
+
+// auditName stands for this listener in the audit log.
+const auditName = "HTTP"
+
+// refusedLogin has one text for all causes, so that a caller cannot tell which users there are.
+func refusedLogin(err error, text string) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(text)
+}
+
+// permit tells why a caller that is known may not use a route.
+func (s *Server) permit(r *http.Request, needed need) error {
+	switch a := &s.options.Access; {
+	case needed == readPinned:
+		return nil
+	case needed == readTopic:
+		return s.authorize(r, access.Read, acl.Topic(r.PathValue("topic")))
+	case needed == describeCluster:
+		return s.authorize(r, access.Describe, acl.Cluster())
+	case needed == changeCluster && a.ReadOnly && !a.needsLogin():
+		return errors.New("this listener is open to other machines and has no login, so it changes nothing: set " +
+			"firn.http.security.listener on the node, or firn.http.write=true if all who reach it may")
+	}
+	return s.authorize(r, access.Alter, acl.Cluster())
+}
+
+// authorize refuses, with a line in the audit log, unless the caller has a right.
+func (s *Server) authorize(r *http.Request, operation access.Operation, resource access.Resource) error {
+	who := callerOf(r)
+	if s.options.Access.Authorizer.Authorize(who, operation, resource, r.Pattern) {
+		return nil
+	}
+	return refuse(http.StatusForbidden, "%s may not %s %s: `firn acl add` gives the right", who.Principal, operation,
+		resource)
+}
+
+// may tells whether the caller has a right, without a line in the audit log.
+func (s *Server) may(r *http.Request, operation access.Operation, resource access.Resource) bool {
+	return s.options.Access.Authorizer.Decide(callerOf(r), operation, resource).Allowed
+}
+
+// hides tells whether lists leave a topic out for the caller.
+func (s *Server) hides(r *http.Request, topic string) bool {
+	return !s.may(r, access.Describe, acl.Topic(topic))
+}

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+)
+
+// secured puts TLS on a listener, if the server has a key. The handshake lets a client without a certificate in, since
+// probes of health have none; checkCertificate stops it at the other routes.
+func (s *Server) secured(listener net.Listener) net.Listener {
+	store := s.options.Access.TLS
+	if store == nil {
+		return listener
+	}
+	config := store.ServerConfig()
+	newest := config.GetConfigForClient
+	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c, err := newest(hello)
+		if err == nil && store.RequiresClientCertificate() {
+			c = c.Clone()
+			c.ClientAuth = tls.VerifyClientCertIfGiven
+		}
+		return c, err
+	}
+	return tls.NewListener(listener, config)
+}
+
+func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.PeerCertificates) > 0 }
+
+// checkCertificate is asked at each request: a CA may have left the trust store since the handshake.
+func (s *Server) checkCertificate(r *http.Request) error {
+	switch store := s.options.Access.TLS; {
+	case store == nil:
+	case hasCertificate(r):
+		return store.TrustsClient(*r.TLS)
+	case store.RequiresClientCertificate():
+		return errors.New("this needs a client certificate")
+	}
+	return nil
+}
+
+// noteHandshake logs why a handshake has failed. Clients that just leave, and those that net/http has told to use TLS,
+// are probes more often than not.
+func (s *Server) noteHandshake(conn net.Conn, state http.ConnState) {
+	secured, ok := conn.(*tls.Conn)
+	if !ok || state != http.StateClosed {
+		return
+	}
+	err := secured.HandshakeContext(context.Background()) // only tells how the first one went
+	var broken *net.OpError
+	if err == nil || errors.Is(err, io.EOF) || errors.As(err, new(tls.RecordHeaderError)) ||
+		errors.As(err, &broken) && (broken.Op == "read" || broken.Op == "write") {
+		return
+	}
+	who := audit.Who{Address: audit.AddressOf(conn.RemoteAddr())}
+	s.options.Access.Audit.LoginFailed(who, auditName, "TLS", err.Error())
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/node/base"
+)
+
+// httpAccess gives the HTTP listener the key, the users and the rights that Kafka's clients meet.
+func httpAccess(b *base.Base) admin.Access {
+	cfg := b.Config.HTTPAccess
+	access := admin.Access{
+		TLS: b.Channels.Store(cfg.Listener), Authorizer: b.Authorizer, Audit: b.Audit,
+		ClosedMetrics: cfg.MetricsLogin, ReadOnly: !cfg.Write && !b.Config.HTTPOnLoopback(),
+	}
+	if logins := b.Logins.Listener(b.Config.HTTPLogins()); logins != nil {
+		access.Logins, access.Closed = logins, cfg.Listener != ""
+	}
+	if access.TLS != nil && access.TLS.RequiresClientCertificate() {
+		access.Closed = true
+	}
+	return access
+}
