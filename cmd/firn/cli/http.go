@@ -47,6 +47,12 @@ func (f *HTTPFlag) String() string { return f.Address }
 // Type implements pflag.Value.
 func (f *HTTPFlag) Type() string { return "string" }
 
+// Named tells whether the flag or the client properties say where the listener is.
+func (f *HTTPFlag) Named() bool {
+	cfg, err := f.config.load()
+	return f.given || err == nil && cfg.HTTP != ""
+}
+
 // Get reads a document of the HTTP API.
 func (f *HTTPFlag) Get(ctx context.Context, path string, into any) error {
 	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodGet, path, nil, into) })

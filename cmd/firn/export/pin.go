@@ -130,7 +130,7 @@ func (s *session) unpin() {
 
 // findListener sets --http from a broker's settings. The flag's default could be another cluster's.
 func (s *session) findListener() (err error) {
-	if s.flags.changed("http") {
+	if s.flags.server.Named() {
 		return nil
 	}
 	if s.client == nil {
