@@ -80,7 +80,11 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/image", never: pebbleAndRaft},
-	{packages: "broker/server", may: "broker/auth/login broker/wire broker/record", never: pebbleAndRaft + " net/http"},
+	{
+		packages: "broker/server", may: "broker/auth/login broker/wire broker/record",
+		testsMay: "metastore/image", // which has the users
+		never:    pebbleAndRaft + " net/http",
+	},
 	{packages: "broker/api/apitest", may: "broker/record"},
 	{packages: "broker/admin/view", never: "net net/http os"},
 	{

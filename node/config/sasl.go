@@ -28,7 +28,7 @@ type SASL struct {
 	ToBrokers, ToControllers *login.Client
 	// FailureDelay is how long a refusal is held back (connection.failed.authentication.delay.ms, 100 ms).
 	FailureDelay time.Duration
-	// FirstUsers (--add-scram) and those in FirstUsersFile (firn.bootstrap.user.file) are given to a cluster without users.
+	// FirstUsers (--add-scram) and those in FirstUsersFile (firn.bootstrap.user.file) go to a cluster without users.
 	FirstUsers     []access.Credential
 	FirstUsersFile string
 }

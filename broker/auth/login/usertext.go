@@ -51,7 +51,7 @@ func parseUserLine(line string) ([]access.Credential, error) {
 }
 
 var errAddScram = errors.New(`SCRAM-SHA-256=[name=NAME,password=PASSWORD] or the same with SCRAM-SHA-512 is ` +
-	`expected, perhaps with iterations, salt, and saltedpassword in place of password; a value with a comma needs "quotes"`)
+	`expected, perhaps with iterations, salt, and saltedpassword in place of password; a comma needs "quotes"`)
 
 // ParseAddScram reads an argument of `kafka-storage.sh format --add-scram`. Errors never quote the text.
 func ParseAddScram(text string) (credential access.Credential, err error) {
