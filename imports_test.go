@@ -102,7 +102,7 @@ var imports = []importRow{
 	{packages: "tiering/objectstore", testsMay: "tiering/objectstore/objectstoretest", never: pebbleAndRaft},
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
 	{packages: "tiering/export/columns", never: "github.com/parquet-go net os"},
-	{packages: "tiering/export/parquetfile", may: "tiering/export/columns", never: "net os"},
+	{packages: "tiering/export/parquetfile/...", may: "tiering/export/columns", never: "net os"},
 	{
 		packages: "tiering/export/...", may: "broker/record tiering/bulk tiering/objectstore tiering/segment",
 		never: pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/firnlog/firn/tiering/export/columns"
 )
@@ -44,10 +45,10 @@ func nodeOf(column *columns.Column) parquet.Node {
 	case columns.Double:
 		node = parquet.Leaf(parquet.DoubleType)
 	case columns.Binary:
-		node = parquet.Leaf(parquet.ByteArrayType)
+		node = parquet.Leaf(unindexed{parquet.ByteArrayType})
 	default:
-		if node = parquet.String(); column.Short {
-			node = parquet.Encoded(node, &parquet.RLEDictionary)
+		if node = parquet.Leaf(unindexed{parquet.String().Type()}); column.Short {
+			node = parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
 		}
 	}
 	if column.Required {
@@ -73,3 +74,17 @@ func withoutBounds(schema columns.Schema, parent []string) (options []parquet.Wr
 	}
 	return options
 }
+
+// unindexed is the type of a column without bounds. The library would give it an index in which every page has empty
+// bounds, and readers that trust the index would pass over pages that their filter matches.
+type unindexed struct{ parquet.Type }
+
+// NewColumnIndexer implements parquet.Type.
+func (u unindexed) NewColumnIndexer(sizeLimit int) parquet.ColumnIndexer {
+	return noIndex{u.Type.NewColumnIndexer(sizeLimit)}
+}
+
+type noIndex struct{ parquet.ColumnIndexer }
+
+// ColumnIndex implements parquet.ColumnIndexer.
+func (noIndex) ColumnIndex() format.ColumnIndex { return format.ColumnIndex{} }

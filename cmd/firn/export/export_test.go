@@ -1,0 +1,277 @@
+package export
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/firntest"
+	"github.com/firnlog/firn/internal/records"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cluster is a node with the topic "t" of one partition. Commands run in an empty folder.
+type cluster struct {
+	t      *testing.T
+	node   *firn.Node
+	store  string
+	client *kgo.Client
+	admin  *kadm.Client
+}
+
+func start(t *testing.T) *cluster {
+	t.Chdir(t.TempDir())
+	c := &cluster{t: t, store: t.TempDir()}
+	c.node = firntest.Start(t, "firn.object.store=file://"+c.store, "firn.tier.checkpoint.interval.ms=1000")
+	t.Setenv("FIRN_BROKERS", c.node.Addr())
+	c.client = c.connect()
+	c.admin = kadm.NewClient(c.client)
+	c.create()
+	return c
+}
+
+func (c *cluster) connect(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.node.Addr()), kgo.DefaultProduceTopic("t"))...)
+	must(c.t, err)
+	c.t.Cleanup(client.Close)
+	return client
+}
+
+func (c *cluster) create() {
+	_, err := c.admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{
+		"remote.storage.enable": new("true"), "retention.ms": new("-1"),
+	}, "t")
+	must(c.t, err)
+}
+
+func (c *cluster) produce(client *kgo.Client, age time.Duration, values ...string) {
+	for _, value := range values {
+		must(c.t, client.ProduceSync(c.t.Context(), &kgo.Record{Value: []byte(value), Timestamp: time.Now().Add(-age)}).FirstErr())
+	}
+}
+
+// old is more than segment.ms: the next new record seals the segment.
+const old = 30 * 24 * time.Hour
+
+// await asks until partition 0 has an offset.
+func (c *cluster) await(offset int64, list func() (kadm.ListedOffsets, error)) {
+	c.t.Helper()
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(20 * time.Millisecond) {
+		if listed, _ := list(); listed["t"][0].Offset >= offset {
+			return
+		}
+	}
+	c.t.Fatalf("offset %d was not reached", offset)
+}
+
+func (c *cluster) awaitUpload(last int64) {
+	c.await(last, func() (kadm.ListedOffsets, error) { return c.admin.ListLatestRemoteOffsets(c.t.Context(), "t") })
+}
+
+func (c *cluster) deleteBefore(offset int64) {
+	deleted, err := c.admin.DeleteRecords(c.t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: offset}}})
+	must(c.t, err)
+	must(c.t, deleted.Error())
+}
+
+func (c *cluster) checkPins(want int) {
+	c.t.Helper()
+	var pins view.Pins
+	server := cli.AddHTTPFlag(&cobra.Command{})
+	must(c.t, server.Set(c.node.HTTPAddr()))
+	if err := server.Get(c.t.Context(), view.PathPins, &pins); err != nil || len(pins.Pins) != want {
+		c.t.Errorf("pins: %+v, %v", pins, err)
+	}
+}
+
+// export runs a command line, which must end with a status and print a text. It returns stdout.
+func (c *cluster) export(line string, status int, text string) []byte {
+	c.t.Helper()
+	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
+	root.SetFlagErrorFunc(cli.UsageError)
+	root.AddCommand(Command())
+	var out, notes bytes.Buffer
+	root.SetOut(&out)
+	root.SetErr(&notes)
+	root.SetArgs(strings.Fields("export " + strings.ReplaceAll(line, "--http", "--http "+c.node.HTTPAddr())))
+	err := root.ExecuteContext(c.t.Context())
+	if all := fmt.Sprint(&out, &notes, err); cli.ExitStatus(err) != status || !strings.Contains(all, text) {
+		c.t.Fatalf("%s: status %d, %s; want %d, %s", line, cli.ExitStatus(err), all, status, text)
+	}
+	return out.Bytes()
+}
+
+func (c *cluster) checkValues(folder string, want ...string) {
+	c.t.Helper()
+	var got []string
+	names, _ := filepath.Glob(folder + "/*.parquet")
+	for _, name := range names {
+		rows, err := parquet.ReadFile[struct {
+			Value string `parquet:"value,optional"`
+		}](name)
+		must(c.t, err)
+		for _, row := range rows {
+			got = append(got, row.Value)
+		}
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("%s has %q, want %q", folder, got, want)
+	}
+}
+
+func TestEX05HistoryComesFromTheBucketAndTheTailFromTheBroker(t *testing.T) {
+	c := start(t)
+	c.export("t --to out --http", 0, "no new rows")
+	c.produce(c.client, old, "a", "b", "c")
+	c.produce(c.client, 0, "d")
+	c.awaitUpload(2)
+	var done result
+	must(t, json.Unmarshal(c.export("t --to all --http -f json --progress json --limit 1MB/s", 0, `"rows":4,"files":1,"seconds_left":0`), &done))
+	if done.BrokerBytes == 0 || done.BucketBytes != 3*done.BrokerBytes {
+		t.Errorf("%+v", done)
+	}
+	c.checkValues("all", "a", "b", "c", "d")
+	c.export("t --to all --http", 0, "no new rows")
+	c.export("t --to out", 0, "through the brokers: no broker says where")
+	c.checkValues("out", "a", "b", "c", "d")
+	c.export("t --to strict --from-bucket", 1, "give --http")
+	c.export("t --to strict --http --from-bucket file://"+c.store+"/missing", 1, "open the bucket")
+	c.export("--from-bucket file://"+c.store+" t --to late --no-broker -o 1", 0, "exported 2 rows")
+	c.export("t --to late --from-brokers", 0, "exported 1 row ")
+	c.export("t --to late --from-bucket file://"+c.store+" --no-broker", 0, "no new rows")
+	c.checkValues("late", "b", "c", "d")
+
+	c.export("plan t --to pinned --http", 0, "")
+	c.export("plan t --to lost --http", 0, "")
+	c.checkPins(2)
+	c.deleteBefore(2)
+	c.export("t --to pinned --http", 0, "taking up plan 1")
+	c.checkValues("pinned", "a", "b", "c", "d")
+	must(t, filepath.WalkDir(c.store, func(name string, _ fs.DirEntry, _ error) error {
+		if !strings.HasSuffix(name, ".seg") {
+			return nil
+		}
+		c.export("t --to "+filepath.Dir(name), 1, "the cluster's own folder")
+		return os.Remove(name)
+	}))
+	c.export("run lost --split 0", 0, "is gone")
+	c.export("commit lost --http", cli.ExitPartial, "missing: offsets 0 to 1 of partition 0")
+	c.checkValues("lost", "c", "d")
+	c.checkPins(0)
+}
+
+func TestEX08OnlyCommittedTransactionsAreExported(t *testing.T) {
+	c := start(t)
+	producer := c.connect(kgo.TransactionalID("x"))
+	for i, step := range []struct {
+		value string
+		end   kgo.TransactionEndTry
+	}{{"a", kgo.TryCommit}, {"aborted", kgo.TryAbort}, {"b", kgo.TryCommit}} {
+		must(t, producer.BeginTransaction())
+		c.produce(producer, 0, step.value)
+		c.export("t --to out", 0, "no new rows")
+		must(t, producer.EndTransaction(t.Context(), step.end))
+		c.await(int64(2*i+2), func() (kadm.ListedOffsets, error) { return c.admin.ListCommittedOffsets(t.Context(), "t") })
+		c.export("t --to out", 0, "")
+	}
+	c.checkValues("out", "a", "b")
+	_, err := c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: new("60000")}}, "t")
+	must(t, err)
+	c.produce(c.client, -30*time.Minute, "c")
+	c.awaitUpload(5)
+	c.export("t --to uploaded --http -o :6 -f json", 0, `"broker_bytes": 0`)
+	c.checkValues("uploaded", "a", "b")
+}
+
+func TestStepsMayBeRepeatedAndAPlanMayBeGivenUp(t *testing.T) {
+	c := start(t)
+	values := strings.Split("abcdefghijklmnopqrstuvwx", "")
+	c.produce(c.client, 0, values...)
+	must(t, os.WriteFile("plan.json", c.export("plan t --to out --split-size 1k", 0, ""), 0o644))
+	c.export("plan t --to out -f text", 0, "0/12:24")
+	c.export("run plan.json --split 1", 0, "12 rows")
+	c.export("run out --split 1 -f json", 0, `"broker_bytes": 0`)
+	c.export("run out --split 2", cli.ExitUsage, "the plan has 2")
+	c.export("commit plan.json", 1, "the splits [0] are not finished")
+	c.export("run plan.json --split 0", 0, "12 rows")
+	c.export("commit plan.json", 0, "24 rows")
+	c.export("commit plan.json", 0, "24 rows")
+	c.export("run plan.json --split 0", 0, "committed already")
+	c.checkValues("out", values...)
+	must(t, os.WriteFile("plan.json", c.export("plan t --to out", 0, `"splits": []`), 0o644))
+	c.export("commit plan.json", 0, "no new rows")
+
+	c.produce(c.client, 0, "y")
+	c.export("plan t --to out", 0, "")
+	_, err := c.admin.DeleteTopic(t.Context(), "t")
+	must(t, err)
+	c.create()
+	c.produce(c.connect(), 0, "z")
+	c.export("t --to out", 1, "--give-up")
+	c.export("commit out --give-up", cli.ExitPartial, "offsets 24 to 24")
+	if out := c.export("t --to out -o end", 0, "has another id"); !bytes.Contains(out, []byte("exported 1 row ")) {
+		t.Errorf("%s", out)
+	}
+}
+
+func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
+	c := start(t)
+	c.produce(c.client, 0, `{"a":1}`, "\xff")
+	c.export("t --to 100%ü?#:x --schema infer", cli.ExitPartial, "1 record did not fit")
+	must(t, os.Rename("100%ü?#:x", "out"))
+	names, _ := filepath.Glob("out/_firn/dead/*.jsonl")
+	letters, err := os.ReadFile(names[0])
+	must(t, err)
+	input, err := records.NewInput(bytes.NewReader(letters), records.FormatJSON, records.TextForm{}, nil)
+	must(t, err)
+	if back, err := input.Next(); err != nil || string(back.Value) != "\xff" {
+		t.Errorf("%v, %v", back, err)
+	}
+	_, err = c.admin.CreateTopic(t.Context(), 1, 1, nil, "plan")
+	must(t, err)
+	for line, want := range map[string]string{
+		"t --to out --schema raw": "begun with --schema infer", "t --to out --partition-by day": "begun with --partition-by none",
+		"t --to out --binary": "has the type string", "--to out -- plan": "holds topic t", "t --to out -p 1": "no partition 1",
+		"missing --to new": "UNKNOWN_TOPIC", "commit .": "has no plan", "commit " + names[0]: "is not the JSON",
+		"commit new": "read the plan", "t --to other --scratch new": "--scratch names", "t --to " + names[0]: "not a directory",
+	} {
+		c.export(line, cli.ExitFailed, want)
+	}
+	for line, want := range map[string]string{
+		"t": "--to is missing", "t --to hdfs:///t": "export to a folder", "t --to new --text --binary": "exclude",
+		"t --to new --schema x": "raw, infer", "t --to new -j 0": "--jobs", "t --to new --split-size 256": "at least",
+		"t --to new --no-broker": "--from-bucket URL", "t --to new --limit fast": "number of bytes", "run out": "--split is missing",
+	} {
+		c.export(line, cli.ExitUsage, want)
+	}
+	if _, err := os.Stat("new"); err == nil {
+		t.Error("a refused command has made its folder")
+	}
+}
+
+func TestTheListenerIsOnTheBrokersHost(t *testing.T) {
+	if address, found := listenerOf("::1", []kadm.Config{{Key: "firn.http.listener", Value: new("0.0.0.0:9644")}}); !found || address != "[::1]:9644" {
+		t.Error(address, found)
+	}
+}
