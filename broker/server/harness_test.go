@@ -30,6 +30,7 @@ type running struct {
 	registry *prometheus.Registry
 	network  network.Network
 	address  string
+	begin    func()
 	cancel   context.CancelFunc
 	ended    chan struct{}
 	err      error
@@ -44,6 +45,14 @@ func start(t testing.TB, on network.Network, dispatch Dispatch, configure ...fun
 func startOn(
 	t testing.TB, on network.Network, listenOn string, dispatch Dispatch, configure ...func(*Config),
 ) *running {
+	t.Helper()
+	r := listening(t, on, listenOn, dispatch, configure...)
+	r.begin()
+	return r
+}
+
+// listening is a server that does not run before begin.
+func listening(t testing.TB, on network.Network, listenOn string, dispatch Dispatch, configure ...func(*Config)) *running {
 	t.Helper()
 	config := Defaults()
 	for _, change := range configure {
@@ -60,11 +69,13 @@ func startOn(
 		t.Fatal(err)
 	}
 	r := &running{Server: s, t: t, registry: registry, network: on, address: address.String(), cancel: cancel, ended: make(chan struct{})}
-	go func() {
-		defer close(r.ended)
-		r.err = s.Run(ctx)
-	}()
-	t.Cleanup(func() { r.stop() })
+	r.begin = func() {
+		go func() {
+			defer close(r.ended)
+			r.err = s.Run(ctx)
+		}()
+		t.Cleanup(func() { r.stop() })
+	}
 	return r
 }
 

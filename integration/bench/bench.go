@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -82,6 +83,7 @@ type running struct {
 	warmed  time.Duration // by all rows
 	client  *kgo.Client
 	admin   *kadm.Client
+	tls     *tls.Config // of the load; nil without
 }
 
 func (b *bench) say(format string, args ...any) {

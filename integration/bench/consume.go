@@ -17,14 +17,16 @@ const hotBytes = 1 << 30
 func largeShape() replay.Shape { return replay.Shape{RecordBytes: 1 << 10, RequestBytes: 128 << 10} }
 
 // consumeRow reads what is in the page cache.
-func (b *bench) consumeRow(ctx context.Context, consumers int) (result report.Result, err error) {
+func (b *bench) consumeRow(
+	ctx context.Context, consumers int, broker func(context.Context, brokerKind) (*running, error),
+) (result report.Result, err error) {
 	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
 	if err != nil {
 		return result, err
 	}
 	sides := map[brokerKind]*side{}
 	for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
-		r, err := b.broker(ctx, kind)
+		r, err := broker(ctx, kind)
 		if err != nil {
 			return result, err
 		}
@@ -41,6 +43,7 @@ func (b *bench) consumeRow(ctx context.Context, consumers int) (result report.Re
 		}
 		sides[kind] = fetchSide(r, replay.Fetch{
 			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
+			TLS: r.tls,
 		})
 		defer func() {
 			if err == nil {

@@ -74,7 +74,7 @@ func (b *bench) produceOn(r *running, load produceLoad, batch replay.Batch) *sid
 func (l produceLoad) to(r *running, batch replay.Batch) replay.Produce {
 	return replay.Produce{
 		Address: r.Address, Leaders: r.addresses(), Partitions: l.partitions, Acks: l.acks, Batch: batch,
-		Connections: l.connections, InFlight: l.inFlight,
+		Connections: l.connections, InFlight: l.inFlight, TLS: r.tls,
 	}
 }
 
@@ -107,7 +107,7 @@ func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Mi
 func (r *running) fill(ctx context.Context, topic string, partitions int, batch replay.Batch, batches int64) error {
 	_, err := replay.Produce{
 		Address: r.Address, Topic: topic, Partitions: partitions, Acks: replay.AcksLeader, Batch: batch,
-		Connections: 1, InFlight: 4, Requests: batches * int64(partitions),
+		Connections: 1, InFlight: 4, Requests: batches * int64(partitions), TLS: r.tls,
 	}.Run(ctx)
 	return err
 }

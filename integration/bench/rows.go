@@ -24,7 +24,7 @@ func table() []entry {
 		// These share one warm Kafka, which the others stop.
 		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
-		resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
+		tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(),
 	} {
 		all = append(all, rows...)
@@ -157,7 +157,9 @@ func consumeRows() []entry {
 				},
 				Seconds: 90,
 			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.consumeRow(ctx, c.consumers) },
+			run: func(ctx context.Context, b *bench) (report.Result, error) {
+				return b.consumeRow(ctx, c.consumers, b.broker)
+			},
 		})
 	}
 	return entries

@@ -11,6 +11,7 @@ import (
 type Member struct {
 	id                  int
 	address, controller string // HOST:PORT of its two listeners
+	more                string // further listeners, each after a comma
 	voters              []string
 }
 
@@ -31,6 +32,17 @@ func Members(ctx context.Context, count int) ([]Member, error) {
 	return members, nil
 }
 
+// AloneWithSSL is the place of a single node that also has a listener called SSL, and the address of that.
+func AloneWithSSL(ctx context.Context) (Member, string, error) {
+	two, err := Members(ctx, 2) // the second one only gives its port
+	if err != nil {
+		return Member{}, "", err
+	}
+	m, address := two[0], two[1].address
+	m.voters, m.more = m.voters[:1], ",SSL://"+address
+	return m, address, nil
+}
+
 func (m Member) isAlone() bool { return m.id == 0 }
 
 // settings are the same for firn and Kafka.
@@ -38,6 +50,6 @@ func (m Member) settings() []string {
 	return []string{
 		"process.roles=broker,controller", fmt.Sprint("node.id=", m.id),
 		"controller.quorum.voters=" + strings.Join(m.voters, ","), "controller.listener.names=CONTROLLER",
-		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", m.address, m.controller),
+		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", m.address, m.controller) + m.more,
 	}
 }

@@ -89,8 +89,8 @@ func TestAWrongConfigurationRefusesTheStart(t *testing.T) {
 			[]string{"--config", file}, 1,
 			[]string{"server.properties line 2", "log.retention.hours"},
 		},
-		"a value that is none":    {[]string{"--set", "num.partitions=many"}, 1, []string{"num.partitions", "many"}},
-		"TLS, which is not there": {[]string{"--set", "listeners=SSL://127.0.0.1:0"}, 1, []string{"SSL"}},
+		"a value that is none":           {[]string{"--set", "num.partitions=many"}, 1, []string{"num.partitions", "many"}},
+		"TLS, for which no key is there": {[]string{"--set", "listeners=SSL://127.0.0.1:0"}, 1, []string{"SSL"}},
 		"an authorizer": {
 			[]string{"--set", "authorizer.class.name=com.example.Authorizer"}, 1,
 			[]string{"authorizer.class.name"},

@@ -143,7 +143,8 @@ func TestTheEnvironmentKnowsOneSettingPerName(t *testing.T) {
 
 func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 	other := []string{
-		"delegation.token.secret.key", "principal.builder.class", "security.inter.broker.protocol",
+		"delegation.token.secret.key", "principal.builder.class", "ssl.engine.factory.class", "ssl.provider",
+		"ssl.trustmanager.algorithm",
 		"security.providers", "sasl.client.callback.handler.class", "sasl.login.class",
 	}
 	renewals := []string{
@@ -158,7 +159,7 @@ func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 			}
 			continue
 		}
-		security := strings.HasPrefix(setting.Name, "ssl.") || strings.HasPrefix(setting.Name, "sasl.kerberos.") ||
+		security := strings.HasPrefix(setting.Name, "sasl.kerberos.") ||
 			slices.Contains(other, setting.Name)
 		if security != (setting.Effect == Refused) {
 			t.Errorf("%s: effect %s", setting.Name, setting.Effect)
@@ -185,7 +186,8 @@ func TestLookupBroker(t *testing.T) {
 		{"rsm.config.fetch.chunk.size", true, NoEffect, "firn.object.store"},
 		{"rlmm.config.x", true, NoEffect, "metadata of the cluster"},
 		{"listener.name.external.max.connections", true, NoEffect, ""},
-		{"listener.name.external.ssl.keystore.location", true, Refused, "open the broker"},
+		{"listener.name.external.ssl.keystore.location", true, Acts, "private key"},
+		{"listener.name.external.ssl.client.aut", true, Refused, "open the broker"},
 		{"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config", true, Acts, "users of PLAIN"},
 		{"broker.id", true, Acts, "node.id"},
 		{"num.network.thread", false, 0, ""},

@@ -116,16 +116,13 @@ func TestRefused(t *testing.T) {
 		{"two ids", "node.id=1 broker.id=2", "must have the same value (1), not 2"},
 		{"a negative id", "node.id=-1", "must be at least 0"},
 		{"an authorizer of one's own", "authorizer.class.name=com.example.Authorizer", "loads no Java classes"},
-		{"a key store", "ssl.keystore.location=/k", "ssl.keystore.location is refused"},
-		{"a key store of one listener", "listener.name.x.ssl.keystore.location=/k", "is refused"},
+		{"TLS by a Java class", "ssl.engine.factory.class=a.B", "ssl.engine.factory.class is refused"},
+		{"an unknown word for one listener", "listener.name.x.ssl.client.auth=yes", "must be one of required"},
 		{"Kerberos", "sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name is refused"},
 		{"super users", "super.users=admin", "write User:admin"},
-		{"SSL among brokers", "security.inter.broker.protocol=SSL", "is refused"},
-		{"an SSL listener", "listeners=SSL://:9092", "SSL is a SSL listener: TLS, SASL"},
+		{"two listeners among brokers", "security.inter.broker.protocol=SSL inter.broker.listener.name=A", "set either"},
 		{"a listener mapped to SASL", "listeners=A://:9092 listener.security.protocol.map=A:SASL_PLAINTEXT",
 			"sasl.enabled.mechanisms: listener A needs some of"},
-		{"a second listener mapped to SSL",
-			"listeners=A://:9092,B://:9093 listener.security.protocol.map=A:PLAINTEXT,B:SSL", "B is a SSL listener"},
 		{"a listener without a protocol", "listeners=FOO://:9092", "no security protocol for FOO"},
 		{"an unknown protocol", "listener.security.protocol.map=PLAINTEXT:QUIC", `"PLAINTEXT:QUIC" is not NAME:PROTOCOL`},
 		{"no listener for clients", "listeners=C://:9093 controller.listener.names=C", "no listener for clients"},
@@ -177,12 +174,12 @@ func TestRefused(t *testing.T) {
 }
 
 func TestEveryFaultIsNamedAtOnceWithItsPlace(t *testing.T) {
-	file := "nope=1\nnum.partitions=x\nssl.key.password=hush\n"
+	file := "nope=1\nnum.partitions=x\ndelegation.token.secret.key=hush\n"
 	_, err := Load(Sources{FileName: "f", File: []byte(file), Set: []string{"fetch.max.bytes=1"}})
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"f line 1: nope", "f line 2: invalid value", "f line 3: ssl.key.password",
+	for _, want := range []string{"f line 1: nope", "f line 2: invalid value", "f line 3: delegation.token.secret.key",
 		"--set: invalid value \"1\" for fetch.max.bytes"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %v", want, err)

@@ -35,7 +35,7 @@ func changed() map[string]string {
 		"group.consumer.min.assignment.interval.ms": "5", "group.consumer.min.heartbeat.interval.ms": "5",
 		"group.consumer.min.session.timeout.ms": "5", "group.consumer.session.timeout.ms": "50000",
 		"group.initial.rebalance.delay.ms": "5", "group.max.session.timeout.ms": "5000000", "group.max.size": "5",
-		"group.min.session.timeout.ms": "5", "inter.broker.listener.name": "A", "listener.security.protocol.map": "PLAINTEXT:SSL",
+		"group.min.session.timeout.ms": "5", "inter.broker.listener.name": "A", "security.inter.broker.protocol": "SSL", "listener.security.protocol.map": "PLAINTEXT:SSL",
 		"listeners": "PLAINTEXT://h:1", "log.cleaner.backoff.ms": "5", "log.cleaner.dedupe.buffer.size": "5000000",
 		"log.cleaner.delete.retention.ms": "5", "log.cleaner.enable": "false",
 		"log.cleaner.io.buffer.load.factor": "0.5", "log.cleaner.io.max.bytes.per.second": "5",
@@ -92,6 +92,9 @@ func TestExactlyTheSettingsThatActAct(t *testing.T) {
 	for _, setting := range settings.Broker() {
 		if settings.PerListener(setting.Name) {
 			continue // they act on listeners with TLS or SASL, and are tested there
+		}
+		if setting.Name == "config.providers" {
+			continue // it acts on the values of others
 		}
 		value, ok := changed()[setting.Name]
 		if setting.Effect != settings.Acts {

@@ -3,14 +3,20 @@
 package replay
 
 import (
+	"io"
 	"net"
 	"syscall"
 )
 
 // discard takes bytes off a connection without looking at them; Linux drops them in the kernel when it is told
 // MSG_TRUNC, so that they need not be copied.
-func discard(conn *net.TCPConn, size int) error {
-	raw, err := conn.SyscallConn()
+func discard(conn net.Conn, size int) error {
+	tcp, plain := conn.(*net.TCPConn)
+	if !plain {
+		_, err := io.CopyN(io.Discard, conn, int64(size))
+		return err
+	}
+	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return err
 	}

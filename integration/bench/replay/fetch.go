@@ -5,6 +5,7 @@ package replay
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type Fetch struct {
 	Progress *atomic.Int64 `json:"-"`
 	// AtEnd, if it is not nil, is called before a consumer begins again.
 	AtEnd func(partition int) error `json:"-"`
+	// TLS, if it is not nil, secures the connections.
+	TLS *tls.Config `json:"-"`
 }
 
 // Fetched is what came of it.
@@ -61,6 +64,9 @@ func (f Fetch) Run(ctx context.Context) (Fetched, error) {
 			return Fetched{}, errors.Join(err, group.Wait())
 		}
 		defer release()
+		if c.conn, err = secure(ctx, c.conn, f.TLS); err != nil {
+			return Fetched{}, errors.Join(err, group.Wait())
+		}
 		c.batch, c.latency = f.Batch, latency.NewHistogram()
 		consumers[i] = c
 	}
@@ -85,7 +91,7 @@ func (f Fetch) Run(ctx context.Context) (Fetched, error) {
 
 // consumer reads one partition over one connection, one fetch at a time.
 type consumer struct {
-	conn      *net.TCPConn
+	conn      net.Conn
 	partition int32
 	request   []byte
 	offsetAt  int    // in request

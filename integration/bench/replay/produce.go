@@ -4,6 +4,7 @@ package replay
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type Produce struct {
 	Requests    int64
 	// PerSecond is the rate of an open loop; 0 is as fast as the broker answers.
 	PerSecond float64
+	// TLS, if it is not nil, secures the connections.
+	TLS *tls.Config `json:"-"`
 }
 
 // Produced is what came of it.
@@ -65,11 +68,15 @@ func (p Produce) run(ctx context.Context, schedule latency.Schedule) (Produced, 
 	group, ctx := errgroup.WithContext(ctx)
 	connections := make([]*producing, p.Connections)
 	for i := range connections {
-		conn, release, err := dial(ctx, p.address(i))
+		socket, release, err := dial(ctx, p.address(i))
 		if err != nil {
 			return Produced{}, errors.Join(err, group.Wait())
 		}
 		defer release()
+		conn, err := secure(ctx, socket, p.TLS)
+		if err != nil {
+			return Produced{}, errors.Join(err, group.Wait())
+		}
 		connections[i] = p.connection(i, conn, frames, schedule)
 	}
 	began := time.Now()
@@ -99,7 +106,7 @@ func (p Produce) address(connection int) string {
 	return p.Leaders[connection%len(p.Leaders)]
 }
 
-func (p Produce) connection(i int, conn *net.TCPConn, frames [][]byte, schedule latency.Schedule) *producing {
+func (p Produce) connection(i int, conn net.Conn, frames [][]byte, schedule latency.Schedule) *producing {
 	return &producing{
 		conn: conn, frames: frames, schedule: schedule, open: p.PerSecond > 0,
 		first: int64(i), step: int64(p.Connections),
@@ -111,7 +118,7 @@ func (p Produce) connection(i int, conn *net.TCPConn, frames [][]byte, schedule 
 
 // producing is one connection of a run.
 type producing struct {
-	conn        *net.TCPConn
+	conn        net.Conn
 	frames      [][]byte // a request for each partition
 	first, step int64    // request k of the connection is first + k·step of the run
 	count       int64
