@@ -116,7 +116,13 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 			inGuarded(t, test.protocol, test.mechanism, func(g *guarded) {
 				g.start(4) // it knocks before there is metadata, too
 				g.begin(1, 2, 3)
-				g.waits(4, 3*time.Second)
+				if test.protocol == "SASL_SSL" { // brokers need the user, controllers do not
+					g.waits(4, 3*time.Second, "does not take username and password")
+					user := kadm.UpsertSCRAM{User: "node", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "hush"}
+					must(g.t, try(g.admin().AlterUserSCRAMs(g.context(), nil, []kadm.UpsertSCRAM{user})).orFail(g.t).Error())
+				} else {
+					g.waits(4, 3*time.Second, "super.users")
+				}
 				if !g.logged(test.refusal) {
 					g.t.Errorf("the log does not say %q", test.refusal)
 				}
@@ -163,7 +169,7 @@ func TestABrokerBelongsToTheClusterWhileItHasClusterAction(t *testing.T) {
 	})
 }
 
-// The cluster goes from one CA to another. A client and a broker stay with the old one.
+// The cluster goes from one CA to another. A client and broker 4 keep the old one.
 func TestCertificatesAreRenewedAndACAIsTakenAwayUnderLoad(t *testing.T) {
 	inGuarded(t, "SSL", "", func(g *guarded) {
 		t, second := g.t, certtest.NewCA("second")

@@ -1,6 +1,6 @@
 package settings
 
-// brokerSecurityRows are the settings of security, none of which is supported yet. Those that only say when a login is
+// brokerSecurityRows are the settings of logins and of authorization. Those that only say when a login is
 // renewed do nothing without one, in Kafka too: tools may set them.
 func brokerSecurityRows() []row {
 	return []row{

@@ -24,7 +24,11 @@ func (c *Channels) ToBrokers(over network.Network, cfg config.Config) network.Ne
 
 // ToControllers is a network whose Dial speaks the protocol of the controller listener.
 func (c *Channels) ToControllers(over network.Network, cfg config.Config) network.Network {
-	return c.dialer(over, cfg.Quorum.ToControllers, cfg.SASL.ToControllers)
+	secured := c.dialer(over, cfg.Quorum.ToControllers, cfg.SASL.ToControllers)
+	if cfg.Authorization.Enabled || cfg.Quorum.ToControllers.TLS {
+		return hinting{secured}
+	}
+	return secured
 }
 
 func (c *Channels) dialer(over network.Network, l config.Listener, as *login.Client) network.Network {

@@ -1,8 +1,10 @@
 package channel
 
 import (
+	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 )
@@ -31,6 +33,9 @@ type notice struct{ message, listener, host, reason string }
 
 func (n *notices) warn(message, listener string, remote net.Addr, err error, attributes ...any) {
 	reason := err.Error()
+	if failed, ok := errors.AsType[*net.OpError](err); ok { // it names ports, which are others each time
+		reason = strings.Replace(reason, failed.Error(), failed.Err.Error(), 1)
+	}
 	reason = reason[:min(len(reason), maxReason)]
 	if n.isNew(notice{message, listener, hostOf(remote.String()), reason}) {
 		n.logger.With("listener", listener, "remote", remote.String(), "reason", reason).Warn(message, attributes...)

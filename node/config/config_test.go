@@ -66,7 +66,7 @@ func TestDefaultsAreAWorkingNode(t *testing.T) {
 	}
 	want := []any{
 		cfg.NodeID, "./firn-data", []string{"firn-data/log"}, "firn-data/metadata", "file://" + bucket,
-		[]Listener{{"PLAINTEXT", "127.0.0.1:9092", nil}}, "127.0.0.1:9644", false, true, FlushAuto,
+		[]Listener{{Name: "PLAINTEXT", Address: "127.0.0.1:9092"}}, "127.0.0.1:9644", false, true, FlushAuto,
 		5 * time.Minute, 15 * time.Minute, TopicsConfig{1, 1, true, true, false}, "",
 	}
 	if diff := cmp.Diff(want, got); diff != "" || cfg.NodeID != 1 {
@@ -211,7 +211,7 @@ func TestAccepted(t *testing.T) {
 			return slices.Equal(c.LogDirs, []string{"/logs"}) && c.MetadataDir == "/data/metadata"
 		}},
 		{"a listener of another name", "listeners=a://127.0.0.1:0 listener.security.protocol.map=A:PLAINTEXT",
-			func(c Config) bool { return c.Listeners[0] == Listener{"A", "127.0.0.1:0", nil} }},
+			func(c Config) bool { return c.Listeners[0] == Listener{Name: "A", Address: "127.0.0.1:0"} }},
 		{"an IPv6 listener", "listeners=PLAINTEXT://[::1]:9092", func(c Config) bool {
 			return c.Listeners[0].Address == "[::1]:9092" && noticesOf(c) == ""
 		}},

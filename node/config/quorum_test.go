@@ -13,7 +13,7 @@ const several = "node.id=1 process.roles=broker,controller controller.quorum.vot
 	"controller.listener.names=CONTROLLER listeners=PLAINTEXT://:9092,CONTROLLER://:9093 "
 
 func TestKafkasOwnFilesSayWhoKeepsTheMetadata(t *testing.T) {
-	controller := &Listener{"CONTROLLER", ":9093", &HostPort{"localhost", 9093}}
+	controller := &Listener{Name: "CONTROLLER", Address: ":9093", Advertised: &HostPort{"localhost", 9093}}
 	for _, test := range []struct {
 		file   string
 		want   Quorum
@@ -50,7 +50,7 @@ func TestAQuorumOfThree(t *testing.T) {
 	want := Quorum{
 		Roles:    Roles{Broker: true, Controller: true},
 		Voters:   []Voter{{1, "a:9093"}, {2, "b:9093"}, {3, "c:9093"}},
-		Listener: &Listener{"CONTROLLER", ":9093", &HostPort{"a", 9093}}, BrokerListener: "PLAINTEXT",
+		Listener: &Listener{Name: "CONTROLLER", Address: ":9093", Advertised: &HostPort{"a", 9093}}, BrokerListener: "PLAINTEXT",
 		HeartbeatInterval: 500 * time.Millisecond, SessionTimeout: 3 * time.Second,
 		BalanceLeaders: true, BalanceInterval: 5 * time.Minute,
 	}
