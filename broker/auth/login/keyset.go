@@ -75,18 +75,18 @@ func newKeySet(logger *slog.Logger, via network.Network, config *TokenConfig, me
 
 // find returns the keys of an id, or any for none. An id that is unknown may be that of a new key.
 func (k *keySet) find(ctx context.Context, id string) []jose.JSONWebKey {
-	if keys := k.known(id); len(keys) > 0 {
-		return keys
+	if fetched := k.ask(id); fetched != nil {
+		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		defer cancel()
+		await(ctx, fetched)
 	}
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	await(ctx, k.ask())
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	return k.known(id)
 }
 
+// known is find without a fetch. The lock is held.
 func (k *keySet) known(id string) (keys []jose.JSONWebKey) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
 	for _, key := range k.keys {
 		if (id == "" || key.KeyID == id) && len(keys) < maxKeysTried {
 			keys = append(keys, key)
@@ -95,10 +95,13 @@ func (k *keySet) known(id string) (keys []jose.JSONWebKey) {
 	return keys
 }
 
-// ask returns a fetch to wait for, or nil if it is too early for another.
-func (k *keySet) ask() <-chan struct{} {
+// ask returns a fetch to wait for, or nil if the id is known or it is too early for another.
+func (k *keySet) ask(id string) <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if len(k.known(id)) > 0 {
+		return nil
+	}
 	if k.awaited == nil && time.Since(k.asked) >= extraFetchEvery {
 		k.awaited, k.asked = make(chan struct{}), time.Now()
 		select {
