@@ -63,8 +63,9 @@ func (c *cluster) groupsWork() {
 
 // Two of three nodes are lost for good. The third goes on alone, with all that it had, and new nodes join it.
 func TestTwoOfThreeAreLostForGood(t *testing.T) {
-	inCluster(t, 1, 3, []string{"firn.tier.roll.ms=30000"}, func(c *cluster) {
+	inCluster(t, 1, 3, storingACLs("firn.tier.roll.ms=30000"), func(c *cluster) {
 		c.begin(1, 2, 3)
+		granted := c.grantOneOfEach()
 		c.createTopic("local", 6, nil)
 		c.createTopic("tiered", 6, tiered(nil))
 		sent := map[string][]*kgo.Record{}
@@ -121,6 +122,7 @@ func TestTwoOfThreeAreLostForGood(t *testing.T) {
 		c.begin(1, 2)
 		c.voting(1, 2, 3)
 		c.agree()
+		c.expectGrants(granted)
 		for topic, records := range sent {
 			expectSame(t, c.readTo(topic, parts[topic], 0, int64(len(records))), records)
 			if epoch := c.leaderEpoch(topic, parts[topic]); epoch < epochs[topic]+500 {

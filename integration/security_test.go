@@ -30,13 +30,5 @@ func TestF13WhatABrokerWithoutSecurityAnswers(t *testing.T) {
 		if users, err := admin.DescribeUserSCRAMs(s.context()); err != nil || len(users) > 0 {
 			t.Errorf("users: %+v, %v", users, err)
 		}
-		user := "u"
-		altered := try(admin.AlterClientQuotas(s.context(), []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &user}},
-			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}},
-		}})).orFail(t)
-		if !errors.Is(altered[0].Err, kerr.UnsupportedVersion) {
-			t.Errorf("a quota that is not kept is answered with %v", altered[0].Err)
-		}
 	})
 }

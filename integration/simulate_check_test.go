@@ -44,6 +44,7 @@ func (s *simulation) check() {
 	}
 	s.expectSameReplicas(sameLatest, "__consumer_offsets", "__transaction_state")
 	s.agree()
+	s.expectGrants(s.grants)
 }
 
 // copied waits until each partition that has several replicas has all of them in sync. Every broker has to say so: the

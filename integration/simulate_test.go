@@ -20,13 +20,13 @@ func TestSimulate(t *testing.T) {
 	first, count := seeds(t, 2)
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			inCluster(t, seed, 3, []string{
+			inCluster(t, seed, 3, storingACLs(
 				durability(seed), "broker.heartbeat.interval.ms=250", "replica.fetch.backoff.ms=250",
 				fmt.Sprint("broker.session.timeout.ms=", simulatedSession.Milliseconds()),
 				fmt.Sprint("replica.lag.time.max.ms=", simulatedSession.Milliseconds()),
 				"leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
 				"group.initial.rebalance.delay.ms=0", sinking(seed).roll,
-			}, func(c *cluster) {
+			), func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
 					if seed%4 == 2 { // a consumer reads from node 2, whoever leads
@@ -61,6 +61,7 @@ type simulation struct {
 	payers   []*payer
 	offsets  groupProgress
 	readings groupReadings
+	grants   grants
 }
 
 // writer fills one partition, and knows what was acknowledged or seen of it.
@@ -89,7 +90,7 @@ const (
 
 func newSimulation(c *cluster) *simulation {
 	c.t.Helper()
-	s := &simulation{cluster: c}
+	s := &simulation{cluster: c, grants: c.grantOneOfEach()}
 	local := []string{"internal.segment.bytes=20000", "remote.storage.enable=false"}
 	s.createReplicated(plainTopic, partitionsEach, local...)
 	s.createReplicated(paidTopic, partitionsEach, local...)
@@ -156,6 +157,8 @@ func (s *simulation) run() {
 	s.work(s.commitOffsets)
 	s.work(s.watchEnds)
 	s.work(s.makeTopics)
+	brokers := len(s.members)
+	s.work(func(random *rand.Rand) { s.changeGrants(random, brokers) })
 	for range simulatedStrikes {
 		s.strike()
 	}
@@ -198,6 +201,6 @@ func (s *simulation) tell() {
 	for _, p := range s.payers {
 		committed, unknown = committed+len(p.committed), unknown+len(p.unknown)
 	}
-	s.t.Logf("%d records; %d transactions committed, %d perhaps; %d offsets committed of %d, and %v by readers",
-		sent, committed, unknown, s.offsets.answered, s.offsets.sent, s.readings.committed)
+	s.t.Logf("%d records; %d transactions committed, %d perhaps; %d offsets committed of %d, and %v by readers; %d grants",
+		sent, committed, unknown, s.offsets.answered, s.offsets.sent, s.readings.committed, len(s.grants))
 }

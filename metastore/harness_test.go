@@ -105,6 +105,15 @@ func describe(img *image.Image) string {
 	for _, name := range img.Features() {
 		fmt.Fprintf(&out, "feature %s level %d\n", name, img.FeatureLevel(name))
 	}
+	for acl := range img.ACLs() {
+		fmt.Fprintln(&out, acl)
+	}
+	for c := range img.Credentials() {
+		fmt.Fprintln(&out, c, c.Salt, c.StoredKey, c.ServerKey)
+	}
+	for quota := range img.Quotas() {
+		fmt.Fprintln(&out, quota)
+	}
 	for _, name := range img.BrokerConfigNames() {
 		fmt.Fprintf(&out, "settings of broker %q %v\n", name, img.BrokerConfig(name))
 	}

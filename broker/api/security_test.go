@@ -8,48 +8,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// TestF13QuotasAreCheckedAndRefused with the codes of Apache Kafka 4.4, but for those that it would keep.
-func TestF13QuotasAreCheckedAndRefused(t *testing.T) {
-	n := newTestNode(t, nil)
-	name := "a"
-	of := func(kinds ...string) (entity []kmsg.AlterClientQuotasRequestEntryEntity) {
-		for _, kind := range kinds {
-			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: &name})
-		}
-		return entity
-	}
-	set := func(key string) kmsg.AlterClientQuotasRequestEntryOp {
-		return kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: 1}
-	}
-	removal := kmsg.AlterClientQuotasRequestEntryOp{Key: "producer_byte_rate", Remove: true}
-	for _, test := range []struct {
-		name   string
-		entity []kmsg.AlterClientQuotasRequestEntryEntity
-		ops    []kmsg.AlterClientQuotasRequestEntryOp
-		want   kafka.Errno
-	}{
-		{"a good one", of("user", "client-id"), []kmsg.AlterClientQuotasRequestEntryOp{set("producer_byte_rate")},
-			kafka.UnsupportedVersion},
-		{"one of an address", of("ip"), []kmsg.AlterClientQuotasRequestEntryOp{set("connection_creation_rate")},
-			kafka.UnsupportedVersion},
-		{"one that is not an address's", of("ip"), []kmsg.AlterClientQuotasRequestEntryOp{set("producer_byte_rate")},
-			kafka.InvalidRequest},
-		{"an unknown one", of("user"), []kmsg.AlterClientQuotasRequestEntryOp{set("x")}, kafka.InvalidRequest},
-		{"one of nobody", nil, []kmsg.AlterClientQuotasRequestEntryOp{removal}, kafka.InvalidRequest},
-		{"one of a planet", of("planet"), []kmsg.AlterClientQuotasRequestEntryOp{removal}, kafka.InvalidRequest},
-		{"one that is taken back", of("user"), []kmsg.AlterClientQuotasRequestEntryOp{removal}, kafka.None},
-		{"one that is set and taken back", of("user"),
-			[]kmsg.AlterClientQuotasRequestEntryOp{set("producer_byte_rate"), removal}, kafka.InvalidRequest},
-	} {
-		req := kmsg.NewPtrAlterClientQuotasRequest()
-		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: test.entity, Ops: test.ops}}
-		got := ask[*kmsg.AlterClientQuotasResponse](n, req, 1).Entries[0]
-		if kafka.Errno(got.ErrorCode) != test.want || len(got.Entity) != len(test.entity) {
-			t.Errorf("%s: %v, want %v", test.name, kafka.Errno(got.ErrorCode), test.want)
-		}
-	}
-}
-
 func TestSE05UsersAreCheckedOneByOne(t *testing.T) {
 	n := newTestNode(t, nil)
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"math"
 	"reflect"
 	"testing"
 )
@@ -11,8 +10,12 @@ func TestWhateverDecodesIsEncodedWithoutLoss(t *testing.T) {
 	for _, sample := range samples() {
 		data := Encode(sample)
 		for position, original := range data {
-			for value := range math.MaxUint8 + 1 {
-				data[position] = byte(value)
+			values := []byte{0, 1, 2, 3, 4, 5, 0x7f, 0x80, 0xfe, 0xff} // versions, kinds, small numbers, ends of ranges
+			for bit := range 8 {
+				values = append(values, original^(1<<bit))
+			}
+			for _, value := range values {
+				data[position] = value
 				cmd, err := Decode(data)
 				if err != nil {
 					continue

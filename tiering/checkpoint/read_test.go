@@ -76,8 +76,10 @@ func sampleOffsets() []*shard {
 func TestTheFormatIsForEver(t *testing.T) {
 	since3 := append(sampleShards()[:1], sampleOffsets()...)
 	since3[0].topics[0].topic.ReplicationFactor = 3
-	for level, shards := range [][]*shard{sampleShards(), since3} {
-		root, version := sampleRoot(int16(level)), versionAt(int16(level))
+	guarded := sampleRoot(0)
+	guarded.shards[0].kind = shardOfAccess
+	for root, shards := range map[*Root][]*shard{sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}} {
+		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}
 		for _, s := range shards {
 			objects = append(objects, seal(segment.KindShard, version, s.append(nil, ours, version)))
@@ -212,16 +214,17 @@ func TestClustersAreFoundWithoutListingTheirObjects(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	f.Add(sampleRoot(1).append(nil))
+	f.Add(sampleAccess().append(nil, ours, formatVersion))
 	for _, s := range append(sampleShards(), sampleOffsets()...) {
 		f.Add(s.append(nil, ours, formatVersion))
 	}
 	f.Fuzz(func(t *testing.T, contents []byte) {
 		if root, err := parseRoot(seal(segment.KindCheckpoint, formatVersion, contents[:len(contents):len(contents)])); err == nil {
-			if again, err := parseRoot(seal(segment.KindCheckpoint, formatVersion, root.append(nil))); err != nil {
+			if again, err := parseRoot(seal(segment.KindCheckpoint, root.version(), root.append(nil))); err != nil {
 				t.Errorf("%+v cannot be read back: %v", again, err)
 			}
 		}
-		for _, id := range []shardID{{shardOfTopics, 3}, {shardOfGroups, 15}, {shardOfOffsets, 3}, {kind: shardOfGroupConfigs}} {
+		for _, id := range []shardID{{shardOfTopics, 3}, {shardOfGroups, 15}, {shardOfOffsets, 3}, {kind: shardOfGroupConfigs}, {shardOfAccess, 3}} {
 			s, err := parseShard(seal(segment.KindShard, formatVersion, contents[:len(contents):len(contents)]), ours, id)
 			if err == nil {
 				_ = (&Checkpoint{}).join([]*shard{s})

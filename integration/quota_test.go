@@ -1,0 +1,225 @@
+package integration
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// quotaChange sets a quota, or removes it if the value is 0.
+func quotaChange(kind, name, key string, value float64) []kadm.AlterClientQuotaEntry {
+	return []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: kind, Name: &name}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: key, Value: value, Remove: value == 0}},
+	}}
+}
+
+func (b *bubble) setQuota(kind, name, key string, value float64) {
+	b.t.Helper()
+	must(b.t, try(b.admin().AlterClientQuotas(b.context(), quotaChange(kind, name, key, value))).orFail(b.t)[0].Err)
+}
+
+// takesSeconds checks how much of the bubble's time something takes.
+func (b *bubble) takesSeconds(least, most float64, do func()) {
+	b.t.Helper()
+	began := time.Now()
+	do()
+	if took := time.Since(began).Seconds(); took < least || took > most {
+		b.t.Errorf("it takes %.2f s, want %v to %v", took, least, most)
+	}
+}
+
+// roundTrip sends a request as the client "app", whatever it was told before, and drops the answer.
+func roundTrip(conn net.Conn, req kmsg.Request) error {
+	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("app")).AppendRequest(nil, req, 1)); err != nil {
+		return err
+	}
+	var size int32
+	if err := binary.Read(conn, binary.BigEndian, &size); err != nil {
+		return err
+	}
+	_, err := io.CopyN(io.Discard, conn, int64(size))
+	return err
+}
+
+// Each client sends 40 s of its quota in requests of one. Ten are free, and the last is not waited for.
+func TestQU01AProducerWaitsOnceWhetherItObeysOrNot(t *testing.T) {
+	run(t, 1, nil, func(s *scenario) {
+		s.createTopic("events", 1, nil)
+		s.setQuota("client-id", "app", "producer_byte_rate", 20_000)
+		for i, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.NoAck()} {
+			client := s.client(kgo.ClientID("app"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
+			s.takesSeconds(28, 32, func() {
+				for _, record := range numbered("events", 0, 0, 40, 20_000) {
+					s.produce(client, record)
+				}
+				s.readTo("events", 0, 0, int64(40*(i+1)))
+			})
+			s.sleep(time.Minute)
+		}
+		conn := try(s.network.Host(clientHost).Dial(s.context(), brokerAddress)).orFail(t)
+		defer conn.Close()
+		s.takesSeconds(28, 32, func() {
+			for range 40 { // what is refused counts, too
+				must(t, roundTrip(conn, &kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{
+					Topic: "events", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: make([]byte, 20_000)}},
+				}}}))
+			}
+		})
+		_, page := s.get("/metrics")
+		if !strings.Contains(page, `firn_quota_entity_throttles_total{client_id="app",ip="",quota="producer_byte_rate",user=""} 9`) {
+			t.Error("the metrics do not show some ninety waits of the client")
+		}
+	})
+}
+
+func TestQU02ConnectionsShareTheRateOfTheirEntity(t *testing.T) {
+	run(t, 2, []string{"quota.window.num=2"}, func(s *scenario) {
+		s.createTopic("events", 4, nil)
+		together := func(do func(partition int32)) {
+			var clients sync.WaitGroup
+			for partition := range int32(4) {
+				clients.Go(func() { do(partition) })
+			}
+			clients.Wait()
+		}
+		s.setQuota("client-id", "app", "producer_byte_rate", 20_000)
+		s.setQuota("client-id", "app", "consumer_byte_rate", 20_000)
+		s.takesSeconds(92, 105, func() {
+			together(func(partition int32) {
+				client := s.client(kgo.ClientID("app"), kgo.ProducerBatchMaxBytes(6000))
+				s.produce(client, numbered("events", partition, 0, 100, 5000)...)
+			})
+		})
+		read := func() { together(func(partition int32) { s.readTo("events", partition, 0, 100, kgo.ClientID("app")) }) }
+		s.takesSeconds(92, 105, read)
+		s.setQuota("client-id", "app", "consumer_byte_rate", 0)
+		s.takesSeconds(0, 1, read)
+	})
+}
+
+func TestQU08AnAddressOverItsRateHoldsUpNobodyElse(t *testing.T) {
+	run(t, 3, nil, func(s *scenario) {
+		s.setQuota("ip", "192.0.2.1", "connection_creation_rate", 10)
+		served := func(host string, connections int) int32 {
+			var count atomic.Int32
+			var clients sync.WaitGroup
+			for range connections {
+				conn := try(s.network.Host(host).Dial(t.Context(), brokerAddress)).orFail(t)
+				clients.Go(func() {
+					defer conn.Close()
+					if roundTrip(conn, &kmsg.ApiVersionsRequest{}) == nil {
+						count.Add(1)
+					}
+				})
+				s.sleep(0)
+			}
+			clients.Wait()
+			return count.Load()
+		}
+		var first, second int32
+		s.takesSeconds(0.1, 0.1, func() { first = served("192.0.2.1", 500) }) // all wait side by side
+		s.takesSeconds(0, 0, func() { second = served("192.0.2.2", 150) })
+		s.sleep(900 * time.Millisecond)
+		if later := served("192.0.2.1", 20); first != 100 || second != 150 || later != 10 {
+			t.Errorf("served are %d of the first address, %d of the second, and %d a second later", first, second, later)
+		}
+	})
+}
+
+// sunkMegabytes makes a topic of batches of 1 MB, of which all but the last are in the bucket only.
+func (s *scenario) sunkMegabytes(topic string, count int) {
+	s.createTopic(topic, 1, tiered(map[string]string{"internal.segment.bytes": "1100000"}))
+	s.produce(s.client(), numbered(topic, 0, 0, count, 990_000)...)
+	s.sink(topic)
+}
+
+func TestS29AThrottledConsumerOfHistoryAdvancesAndReadsNothingTwice(t *testing.T) {
+	run(t, 4, []string{"firn.tier.merge.bytes=0"}, func(s *scenario) {
+		s.sunkMegabytes("events", 8)
+		s.sunkMegabytes("other", 2)
+		var read atomic.Int64
+		s.onBucket = func(call objectstore.Call) {
+			if call.Operation == objectstore.OpGet && strings.HasSuffix(call.Key, ".seg") {
+				read.Add(call.Bytes)
+			}
+		}
+		s.setQuota("client-id", "app", "consumer_byte_rate", 100_000)
+		s.restart()
+		s.takesSeconds(58, 62, func() { s.readTo("events", 0, 0, 8, kgo.ClientID("app")) })
+		if bytes := read.Swap(0); bytes < 7*990_000 || bytes >= 8*990_000 {
+			t.Errorf("%d bytes of seven objects are read", bytes)
+		}
+		cold := s.client(kgo.ClientID("app"), kgo.ConsumeTopics("other"))
+		if s.sleep(8 * time.Second); read.Load() > 0 {
+			t.Errorf("%d bytes are read for a client that is over its quota", read.Load())
+		}
+		s.takesSeconds(1, 3, func() { must(t, cold.PollFetches(s.context()).Err()) })
+	})
+}
+
+func TestReadsOfHistoryKeepToTheLimitOfTheBroker(t *testing.T) {
+	run(t, 5, nil, func(s *scenario) {
+		s.sunkMegabytes("events", 6)
+		must(t, s.alterBrokers("remote.log.manager.fetch.max.bytes.per.second", "100000"))
+		s.takesSeconds(29, 32, func() { s.readTo("events", 0, 0, 5) })
+		s.takesSeconds(0, 1, func() { s.readTo("events", 0, 5, 6) }) // from the disk
+	})
+}
+
+func TestOnlyThrottledReplicasThatCatchUpKeepToTheirRate(t *testing.T) {
+	for role, replicas := range map[string]string{"leader": "*", "follower": "0:2,0:3"} {
+		t.Run(role, func(t *testing.T) {
+			inCluster(t, 1, 3, []string{role + ".replication.throttled.rate=20000", "replica.fetch.max.bytes=20000"}, func(c *cluster) {
+				c.begin(1, 2, 3)
+				setting := role + ".replication.throttled.replicas"
+				c.createOn([]int{1, 2, 3}, "slow", map[string]string{setting: replicas})
+				c.createOn([]int{1, 2, 3}, "quick", map[string]string{setting: "1:1,1:3,0:13"})
+				c.stop(3)
+				client := c.clientOf(1, kgo.ProducerBatchMaxBytes(10_000))
+				must(t, identify(client))
+				for _, topic := range []string{"slow", "quick"} {
+					c.takesSeconds(0, 5, func() { c.produce(client, numbered(topic, 0, 0, 70, 9000)...) }) // with node 2
+				}
+				c.sleep(20 * time.Second)
+				c.begin(3)
+				copied := func(topic string) {
+					size := len(c.logOf(1, topic, 0))
+					c.within(time.Minute, fmt.Sprint("node 3 has ", topic), func() bool { return len(c.logOf(3, topic, 0)) == size })
+				}
+				c.takesSeconds(18, 25, func() {
+					c.takesSeconds(0, 3, func() { copied("quick") })
+					copied("slow")
+				})
+				c.inSync("slow")
+			})
+		})
+	}
+}
+
+func TestTheControllerCountsTheChangesThatAnyBrokerIsAskedFor(t *testing.T) {
+	inReplicated(t, 1, func(c *cluster) {
+		c.setQuota("client-id", "app", "controller_mutation_rate", 0.1)
+		client := c.client(kgo.ClientID("app"))
+		for id, want := range []int16{0, 89, 89} {
+			req := kmsg.NewPtrCreateTopicsRequest()
+			req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: fmt.Sprint("t", id), NumPartitions: 3, ReplicationFactor: 1}}
+			got := try(req.RequestWith(c.context(), client.Broker(id+1))).orFail(t)
+			if got.Topics[0].ErrorCode != want || (got.ThrottleMillis > 0) != (want != 0) {
+				t.Errorf("broker %d answers %d and %d ms", id+1, got.Topics[0].ErrorCode, got.ThrottleMillis)
+			}
+		}
+	})
+}

@@ -1,0 +1,145 @@
+package integration
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// storingACLs adds the settings under which a cluster takes ACLs, and clients without a login may do everything.
+func storingACLs(settings ...string) []string {
+	return append(settings, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users=User:ANONYMOUS")
+}
+
+// grant is the ACL, the credential or the quota of a user.
+type grant struct{ kind, user string }
+
+var grantKinds = []string{"ACL", "credential", "quota"}
+
+// grants tells of each grant whose last change was answered whether it has to be there.
+type grants map[grant]bool
+
+// change gives a grant, or takes it back if it is there.
+func (known grants) change(broker kmsg.Requestor, g grant) error {
+	ctx, cancel := patient()
+	defer cancel()
+	there := known[g]
+	delete(known, g)
+	answer, err := broker.Request(ctx, g.request(there))
+	if err != nil {
+		return err
+	}
+	var code int16
+	switch answer := answer.(type) {
+	case *kmsg.CreateACLsResponse:
+		code = answer.Results[0].ErrorCode
+	case *kmsg.DeleteACLsResponse:
+		code = answer.Results[0].ErrorCode
+		for _, matched := range answer.Results[0].MatchingACLs {
+			code = cmp.Or(code, matched.ErrorCode)
+		}
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		code = answer.Results[0].ErrorCode
+	case *kmsg.AlterClientQuotasResponse:
+		code = answer.Entries[0].ErrorCode
+	}
+	if code == 0 {
+		known[g] = !there
+	}
+	return kerr.ErrorForCode(code)
+}
+
+func (g grant) request(removes bool) kmsg.Request {
+	principal := "User:" + g.user
+	switch {
+	case g.kind == "quota":
+		return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &g.user}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000, Remove: removes}},
+		}}}
+	case g.kind == "credential" && removes:
+		return &kmsg.AlterUserSCRAMCredentialsRequest{
+			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: g.user, Mechanism: 1}},
+		}
+	case g.kind == "credential":
+		return &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+			Name: g.user, Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32),
+		}}}
+	case removes:
+		return &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Principal: &principal,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}}}
+	}
+	return &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: plainTopic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: principal, Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny,
+	}}}
+}
+
+// grantOneOfEach gives a user an ACL, a credential and a quota.
+func (c *cluster) grantOneOfEach() grants {
+	known, client := grants{}, c.client()
+	defer client.Close()
+	for _, kind := range grantKinds {
+		must(c.t, known.change(client, grant{kind, "first"}))
+	}
+	return known
+}
+
+// changeGrants asks any broker, and never twice for the same: a request without an answer may act at any later time.
+func (s *simulation) changeGrants(random *rand.Rand, brokers int) {
+	client := s.client(impatient, kgo.RequestRetries(0))
+	defer client.Close()
+	var given []grant
+	for n := 0; !s.over.Load(); n++ {
+		g := grant{grantKinds[random.IntN(len(grantKinds))], fmt.Sprint("user-", n)}
+		if len(given) > 0 && random.IntN(3) == 0 {
+			at := random.IntN(len(given))
+			g = given[at]
+			given = slices.Delete(given, at, at+1)
+		}
+		if s.grants.change(client.Broker(1+random.IntN(brokers)), g) == nil && s.grants[g] {
+			given = append(given, g)
+		}
+		time.Sleep(upTo(random, time.Second))
+	}
+}
+
+// expectGrants asks each node that runs.
+func (c *cluster) expectGrants(known grants) {
+	c.t.Helper()
+	client := c.client()
+	defer client.Close()
+	for _, id := range c.running() {
+		ctx, broker, found := c.context(), client.Broker(id), grants{}
+		acls := kmsg.DescribeACLsRequest{
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}
+		for _, resource := range try(acls.RequestWith(ctx, broker)).orFail(c.t).Resources {
+			for _, acl := range resource.ACLs {
+				found[grant{"ACL", strings.TrimPrefix(acl.Principal, "User:")}] = true
+			}
+		}
+		for _, user := range try(new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, broker)).orFail(c.t).Results {
+			found[grant{"credential", user.User}] = true
+		}
+		for _, entry := range try(new(kmsg.DescribeClientQuotasRequest).RequestWith(ctx, broker)).orFail(c.t).Entries {
+			found[grant{"quota", *entry.Entity[0].Name}] = true
+		}
+		for g, want := range known {
+			if found[g] != want {
+				c.t.Errorf("node %d has the %s of %s: %t, want %t", id, g.kind, g.user, found[g], want)
+			}
+		}
+	}
+}

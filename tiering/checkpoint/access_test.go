@@ -1,0 +1,86 @@
+package checkpoint
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+func numberedACL(n int) access.ACL {
+	return access.ACL{
+		Resource: access.Resource{Type: access.Topic, Name: fmt.Sprint("topic-", n)}, Pattern: access.Literal,
+		Principal: "User:alice", Host: "*", Operation: access.Read, Permission: access.Deny,
+	}
+}
+
+func sampleAccess() *shard {
+	return &shard{shardID: shardID{shardOfAccess, 3}, access: Access{
+		ACLs: []access.ACL{numberedACL(1)},
+		Credentials: []access.Credential{{
+			User: "alice", Mechanism: access.ScramSHA512, Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2},
+			ServerKey: []byte{3},
+		}},
+		Quotas: []access.Quota{{Entity: access.Entity{User: access.Default()}, Key: access.RequestPercentage, Value: 2.5}},
+	}}
+}
+
+// editACLs adds or removes the ACLs with the numbers below count, and lets an interval pass.
+func (w *world) editACLs(count int, edit func(*image.Image, access.ACL) *image.Image) {
+	w.change(func(img *image.Image) (*image.Image, image.Delta) {
+		for n := range count {
+			img = edit(img, numberedACL(n))
+		}
+		return img, image.Delta{ACLsChanged: true}
+	})
+	w.pass(w.interval)
+}
+
+func TestAChangeOfRightsWritesItsShardAlsoAfterAFailure(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.begin()
+		w.editACLs(200, (*image.Image).WithACL)
+		shards := len(w.keys(shardPrefix(ours)))
+		w.editACLs(201, (*image.Image).WithACL)
+		if written := len(w.keys(shardPrefix(ours))) - shards; written != 1 || len(w.read().Access.ACLs) != 201 {
+			t.Errorf("%d shards are written, and %d ACLs read", written, len(w.read().Access.ACLs))
+		}
+		w.fail(func(call objectstore.Call) bool { return isRootKey(ours, call.Key) })
+		w.editACLs(1, (*image.Image).WithoutACL)
+		w.fail(func(objectstore.Call) bool { return false })
+		if w.pass(w.interval); len(w.read().Access.ACLs) != 200 {
+			t.Errorf("%d ACLs are read", len(w.read().Access.ACLs))
+		}
+	})
+}
+
+func TestNoCheckpointWithoutRightsStaysBehindThoseWithThem(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		expect := func(want string) {
+			t.Helper()
+			var versions []uint8
+			for _, key := range w.keys(rootPrefix(ours)) {
+				trailer, err := segment.ParseTrailer(object(t, w.bucket, key))
+				must(t, err)
+				versions = append(versions, trailer.Version)
+			}
+			if fmt.Sprint(versions) != want {
+				t.Errorf("the checkpoints have the versions %v, want %s", versions, want)
+			}
+		}
+		w.createTopic(0x20, "events", 1)
+		w.begin()
+		expect("[2]")
+		w.editACLs(1, (*image.Image).WithACL)
+		expect("[4 4]")
+		w.pass(3 * w.interval)
+		w.editACLs(1, (*image.Image).WithoutACL)
+		expect("[4 4 2]")
+		if read := w.read(); !read.Access.Empty() || len(read.Topics) != 1 {
+			t.Errorf("%+v", read)
+		}
+	})
+}
