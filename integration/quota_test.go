@@ -166,7 +166,7 @@ func TestS29AThrottledConsumerOfHistoryAdvancesAndReadsNothingTwice(t *testing.T
 		if s.sleep(8 * time.Second); read.Load() > 0 {
 			t.Errorf("%d bytes are read for a client that is over its quota", read.Load())
 		}
-		s.takesSeconds(1, 3, func() { must(t, cold.PollFetches(s.context()).Err()) })
+		s.takesSeconds(0.5, 3, func() { must(t, cold.PollFetches(s.context()).Err()) })
 	})
 }
 

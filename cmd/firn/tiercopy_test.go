@@ -68,6 +68,7 @@ func TestANodeStartsOnTheCopyOfItsHistory(t *testing.T) {
 	if first := n.copy(t, url); first.Copied == 0 || first.Present != 0 || !first.Running {
 		t.Errorf("while the node serves: %+v", first)
 	}
+	n.ok(t, "", "quota set --user alice producer_byte_rate=1000") // in the checkpoint that the next topic waits for
 	n.ok(t, "", "topic create later -c remote.storage.enable=true -c segment.ms=1000 -c retention.ms=-1")
 	for _, record := range []string{ // each begins a segment
 		`{"value":"one","timestamp":1000000000000}`, `{"value":"two","timestamp":1000000060000}`,
@@ -83,6 +84,10 @@ func TestANodeStartsOnTheCopyOfItsHistory(t *testing.T) {
 	}
 	if nothing := n.copy(t, url); nothing.Copied != 0 {
 		t.Errorf("once more: %+v", nothing)
+	}
+	plan := firn(t, "", "restore", "--store", url, "--data-dir", t.TempDir(), "--dry-run")
+	if !strings.Contains(plan.out, "1 quota") {
+		t.Errorf("a restore from the copy: %+v", plan)
 	}
 	moved := filepath.Join(n.dir, "bucket")
 	if err := os.RemoveAll(moved); err != nil { // so that nothing can come from there

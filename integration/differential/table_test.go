@@ -27,7 +27,6 @@ const (
 	ofTheTest       = "what a node of Kafka needs to be set, and where either keeps its data and listens"
 	wholeBatches    = "batches always go out whole; Kafka cuts the last one where the bytes end"
 	strictRecords   = "what a reader would stumble over is refused when it is written"
-	noSecurity      = "there are no quotas and no users yet: what would not be kept is refused"
 	noOtherReplicas = "a broker that has no replica is answered UNKNOWN_LEADER_EPOCH, whether it names an epoch or not"
 )
 
@@ -45,7 +44,6 @@ func clusterDifferences() []difference {
 		{"RemoveRaftVoter/malformed/*", "ErrorCode", "INVALID_REQUEST", "UNSUPPORTED_VERSION",
 			"a node that is to vote and has never started has no directory that could be named"},
 		{"DescribeAcls/without an authorizer/an empty filter", "answer", "connection closed", "present", bugOfKafka},
-		{"AlterClientQuotas/good and bad/to set a quota", "Entries[0].Error*", "", "", noSecurity},
 		{"Metadata/automatic creation/allowed", "Topics[auto].ErrorCode", "UNKNOWN_TOPIC_OR_PARTITION", "NONE", atOnce},
 		{"Metadata/automatic creation/allowed", "Topics[auto].Partitions[0]", "absent", "present", atOnce},
 		{"Metadata/automatic creation/allowed", "Topics[auto].TopicID", "zero id", "id of auto", atOnce},

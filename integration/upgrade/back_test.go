@@ -5,7 +5,10 @@ package upgrade
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/integration/launch"
 )
@@ -50,5 +53,28 @@ func TestGoingBackARelease(t *testing.T) {
 			}
 			n.stop()
 		})
+	}
+}
+
+// The first release knows no ACLs, users or quotas, and must not serve data that has any.
+func TestGoingBackIsRefusedUntilRightsAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	for _, removes := range []bool{false, true} {
+		n := start(t, filepath.Join(dir, "data"))
+		altered, err := kadm.NewClient(n.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user"}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000, Remove: removes}},
+		}})
+		if err != nil || altered[0].Err != nil {
+			t.Fatal(altered, err)
+		}
+		n.stop()
+		older, err := launch.Firn{Binary: *releaseBinary, Dir: dir, CPU: launch.AnyCPU, Settings: smallNode}.Start(t.Context())
+		if err == nil {
+			older.Kill()
+		}
+		if (err == nil) != removes || err != nil && !strings.Contains(err.Error(), "not known to this program") {
+			t.Errorf("the quota is removed: %t; the older release says: %v", removes, err)
+		}
 	}
 }
