@@ -57,6 +57,7 @@ func BenchmarkExport(b *testing.B) {
 				theirs += processorTime(b, func() error { return bare.Write(values) })
 				ours += processorTime(b, func() error {
 					totals, err := e.Run(b.Context(), plan, plan.Ranges(), 1)
+					b.ReportMetric(float64(size)/float64(totals.Bytes), "times-smaller")
 					if totals.Rows != log.end {
 						b.Errorf("%+v", totals)
 					}

@@ -42,6 +42,7 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 // Writer writes one file after the other and keeps its memory. It is not for concurrent use.
 type Writer struct {
 	file   *parquet.Writer
+	kinds  []parquet.Kind // by leaf
 	values []parquet.Value
 	held   int // bytes of the open row group
 }
@@ -52,8 +53,13 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	options = append(options, parquet.NewSchema("record", groupOf(schema)))
-	return &Writer{file: parquet.NewWriter(io.Discard, options...)}, nil
+	converted := parquet.NewSchema("record", groupOf(schema))
+	w := &Writer{file: parquet.NewWriter(io.Discard, append(options, converted)...)}
+	for _, path := range converted.Columns() {
+		leaf, _ := converted.Lookup(path...)
+		w.kinds = append(w.kinds, leaf.Node.Type().Kind())
+	}
+	return w, nil
 }
 
 // Begin begins a file. All files of a writer have metadata with the same keys.
@@ -85,34 +91,33 @@ func (w *Writer) Write(rows *columns.Rows) error {
 // End completes the file.
 func (w *Writer) End() error { return w.file.Close() }
 
-// convert makes the library's values of a leaf. The library tells a null by its level alone.
+// convert makes the library's values of a leaf. Making one is slow beside copying one, and many columns hardly change.
 func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
-	cells := rows.Leaves[leaf].Cells
+	cells, kind := rows.Leaves[leaf].Cells, w.kinds[leaf]
 	w.values = slices.Grow(w.values[:0], len(cells))
 	w.held += cellBytes * len(cells)
 	values := w.values[:len(cells)]
-	switch rows.Leaves[leaf].Type {
-	case columns.Boolean:
-		for i, c := range cells {
-			values[i] = parquet.BooleanValue(c.Bits != 0).Level(int(c.Repetition), int(c.Definition), leaf)
-		}
-	case columns.Int:
-		for i, c := range cells {
-			values[i] = parquet.Int32Value(int32(c.Bits)).Level(int(c.Repetition), int(c.Definition), leaf)
-		}
-	case columns.Long, columns.Timestamp:
-		for i, c := range cells {
-			values[i] = parquet.Int64Value(int64(c.Bits)).Level(int(c.Repetition), int(c.Definition), leaf)
-		}
-	case columns.Double:
-		for i, c := range cells {
-			values[i] = parquet.DoubleValue(math.Float64frombits(c.Bits)).Level(int(c.Repetition), int(c.Definition), leaf)
-		}
-	default:
-		for i, c := range cells {
+	for i := 0; i < len(cells); {
+		c, made := cells[i], &values[i]
+		switch kind {
+		case parquet.Boolean:
+			*made = parquet.BooleanValue(c.Bits != 0)
+		case parquet.Int32:
+			*made = parquet.Int32Value(int32(c.Bits))
+		case parquet.Int64:
+			*made = parquet.Int64Value(int64(c.Bits))
+		case parquet.Double:
+			*made = parquet.DoubleValue(math.Float64frombits(c.Bits))
+		default:
 			data := rows.Bytes(c)
 			w.held += len(data)
-			values[i] = parquet.ByteArrayValue(data).Level(int(c.Repetition), int(c.Definition), leaf)
+			*made = parquet.ByteArrayValue(data)
+		}
+		if c.Definition > 0 { // the library tells a null by its level alone
+			*made = made.Level(int(c.Repetition), int(c.Definition), leaf)
+		}
+		for i++; i < len(cells) && cells[i] == c; i++ {
+			values[i] = *made
 		}
 	}
 	return values
