@@ -16,9 +16,6 @@ import (
 type day int32
 
 const (
-	// noDay is that of a record without a timestamp, or with a year that no reader takes for one.
-	noDay day = -1
-
 	millisPerDay = 24 * 60 * 60 * 1000
 	year1        = -62_135_596_800_000 // Unix milliseconds
 	year10000    = 253_402_300_800_000
@@ -29,11 +26,9 @@ const (
 	blockBytes = 256 << 10
 )
 
+// dayOf is always a date that readers know: pandas refuses a table that has a folder for null.
 func dayOf(timestamp int64) day {
-	if timestamp == columns.NoTimestamp || timestamp < year1 || timestamp >= year10000 {
-		return noDay
-	}
-	return day((timestamp - year1) / millisPerDay)
+	return day((min(max(timestamp, year1), year10000-1) - year1) / millisPerDay)
 }
 
 func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + year1).UTC() }

@@ -94,7 +94,7 @@ func TestEX07RecordsComeOutAsTheyWentIn(t *testing.T) {
 		slices.Sort(got)
 		same(t, got, []string{"k|v|events|0|0|-2000|0|∅|∅", "|∅|events|0|2|1234000|0|h|h||1|∅|", "∅||events|0|1|∅|0|∅|∅", "∅|∅|events|0|3|5000|1|∅|∅"})
 		if by == ByDay {
-			same(t, folders, map[string]int{"day=1969-12-31": 1, "day=1970-01-01": 2, "day=__HIVE_DEFAULT_PARTITION__": 1})
+			same(t, folders, map[string]int{"day=1969-12-31": 2, "day=1970-01-01": 2})
 		}
 		for _, file := range w.files(".jsonl") {
 			_, rest, _ := strings.Cut(string(file), `"timestamp":`)

@@ -98,14 +98,11 @@ func (p *Plan) name(r Range) string {
 }
 
 func (p *Plan) fileKey(r Range, d day) string {
-	switch name := p.name(r) + ".parquet"; {
-	case p.Layout.PartitionBy != ByDay:
+	name := p.name(r) + ".parquet"
+	if p.Layout.PartitionBy != ByDay {
 		return name
-	case d == noDay:
-		return ByDay + "=__HIVE_DEFAULT_PARTITION__/" + name // which readers take for null
-	default:
-		return ByDay + "=" + d.start().Format(time.DateOnly) + "/" + name
 	}
+	return ByDay + "=" + d.start().Format(time.DateOnly) + "/" + name
 }
 
 // Totals say what became of some ranges.
