@@ -52,7 +52,7 @@ var imports = []importRow{
 	{packages: "broker/record", never: "net os " + modulePath + "/internal/network"},
 	{packages: "broker/wire", may: "broker/record", never: "net/http os"},
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
-	{packages: "broker/auth/acl", may: "broker/auth/audit metastore/image", never: pebbleAndRaft + " os time"},
+	{packages: "broker/auth/acl", may: "broker/auth/audit metastore/image", testsMay: "broker/api/apitest", never: pebbleAndRaft + " os time"},
 	{packages: "broker/auth/audit", never: pebbleAndRaft + " os"},
 	{packages: "broker/quota", may: "metastore/image", never: pebbleAndRaft + " net/http os"},
 	{packages: "broker/purgatory", never: "net os"},

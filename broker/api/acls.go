@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
@@ -83,7 +84,7 @@ func (h *Handlers) createACLs(_ context.Context, req *wire.Request) wire.Reply {
 		invalid := make([]error, len(request.Creations))
 		for i := range request.Creations {
 			rule := createdACL(&request.Creations[i])
-			if invalid[i] = rule.Validate(); invalid[i] == nil {
+			if invalid[i] = cmp.Or(rule.Validate(), acl.CheckHost(rule.Host)); invalid[i] == nil {
 				change.Add = append(change.Add, rule)
 			}
 		}

@@ -158,6 +158,11 @@ func refuseAccess(request kmsg.Request, err error) kmsg.Response {
 			response.Entries = append(response.Entries, entry)
 		}
 		return response
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		one := []kmsg.DescribeUserSCRAMCredentialsResponseResult{{ErrorCode: code, ErrorMessage: message}}
+		return &kmsg.DescribeUserSCRAMCredentialsResponse{
+			ErrorCode: code, ErrorMessage: message, Results: slices.Repeat(one, len(request.Users)),
+		}
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		users := map[string]bool{}
 		for _, one := range request.Deletions {

@@ -27,6 +27,11 @@ var coordinators = []string{
 // the answers of DescribeConfigs, and in the table of differences.
 func startKafka(t *testing.T, settings ...string) *peer {
 	t.Helper()
+	return startKafkaWith(t, launch.Member{}, settings)
+}
+
+func startKafkaWith(t *testing.T, member launch.Member, settings []string) *peer {
+	t.Helper()
 	lib := os.Getenv("FIRN_KAFKA_LIB")
 	switch version, err := launch.KafkaVersion(lib); {
 	case err == nil && strings.HasPrefix(version, "4.4."):
@@ -36,7 +41,7 @@ func startKafka(t *testing.T, settings ...string) *peer {
 		t.Skipf("no Apache Kafka 4.4 to compare with: %v", err)
 	}
 	kafka := launch.Kafka{
-		Lib: lib, Dir: t.TempDir(), CPU: launch.AnyCPU,
+		Lib: lib, Dir: t.TempDir(), CPU: launch.AnyCPU, Member: member,
 		// It lives for a minute: what makes it fast later would make it slow now.
 		Java:     []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx768m"},
 		Settings: append(slices.Clone(coordinators), settings...),

@@ -33,13 +33,16 @@ func Members(ctx context.Context, count int) ([]Member, error) {
 }
 
 // AloneWithSSL is the place of a single node that also has a listener called SSL, and the address of that.
-func AloneWithSSL(ctx context.Context) (Member, string, error) {
+func AloneWithSSL(ctx context.Context) (Member, string, error) { return AloneWith(ctx, "SSL") }
+
+// AloneWith is the same for a listener of any name.
+func AloneWith(ctx context.Context, listener string) (Member, string, error) {
 	two, err := Members(ctx, 2) // the second one only gives its port
 	if err != nil {
 		return Member{}, "", err
 	}
 	m, address := two[0], two[1].address
-	m.voters, m.more = m.voters[:1], ",SSL://"+address
+	m.voters, m.more = m.voters[:1], ","+listener+"://"+address
 	return m, address, nil
 }
 

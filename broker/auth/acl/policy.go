@@ -1,12 +1,14 @@
 package acl
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -118,6 +120,23 @@ func coversAddress(rule *access.ACL, client netip.Addr) bool {
 	case !client.IsValid():
 		return rule.Permission != access.Allow
 	}
+	client = client.Unmap().WithZone("")
+	if strings.Contains(rule.Host, "/") {
+		hosts, err := netip.ParsePrefix(rule.Host)
+		return err == nil && hosts.Contains(client)
+	}
 	host, err := netip.ParseAddr(rule.Host)
-	return err == nil && host.Unmap().WithZone("") == client.Unmap().WithZone("")
+	return err == nil && host.Unmap().WithZone("") == client
+}
+
+// CheckHost refuses a range of addresses (KIP-1276) that would match no client. As in Kafka, any other text passes.
+func CheckHost(host string) error {
+	if !strings.Contains(host, "/") {
+		return nil
+	}
+	if hosts, err := netip.ParsePrefix(host); err != nil || hosts.Addr().Is4In6() {
+		return fmt.Errorf("the host %.64q is no range of addresses: write it like 10.0.0.0/8 or fd00::/8: %w", host,
+			kafka.InvalidRequest)
+	}
+	return nil
 }
