@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -109,6 +110,7 @@ func TestASecuredNodeIsRunWithFirnAlone(t *testing.T) {
 	t.Run("each kind of login works", s.logins)
 	t.Run("SE-08 a client that is not let in learns what to do", s.refusals)
 	t.Run("users", s.users)
+	t.Run("a command ends when its user is deleted", s.deletedUser)
 	t.Run("ACLs", s.acls)
 	t.Run("quotas", s.quotas)
 	t.Run("principals", func(t *testing.T) {
@@ -151,6 +153,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 	})
 	expect(t, cli.ExitDenied, "consume x --from-bucket"+wrong, "check the name and the password")
 	expect(t, cli.ExitDenied, "export x --to out"+wrong, "check the name and the password")
+	expect(t, 0, "import imported rows.csv --create")
 	expect(t, 0, "export run plan.json --split 0")
 	expect(t, 0, "export commit plan.json --command-config admin")
 	expect(t, 0, "healthcheck"+wrong, "ready")
@@ -229,6 +232,30 @@ func (s secured) users(t *testing.T) {
 	expect(t, 0, "user list --data-dir data", "a node has run in data")
 }
 
+func (s secured) deletedUser(t *testing.T) {
+	for _, line := range []string{"user add erin", "acl add erin --operation read --topic news", "topic create news", "produce news"} {
+		expect(t, 0, line)
+	}
+	args := strings.Fields("consume news -F" + s.properties("erin", "sasl.username=erin"))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	printed, out := io.Pipe()
+	var said strings.Builder
+	status := make(chan int, 1)
+	go func() {
+		defer out.Close()
+		status <- run(ctx, args, streams{out: out, err: &said})
+	}()
+	if _, err := io.ReadFull(printed, make([]byte, len("word\n"))); err != nil {
+		t.Error(err)
+	}
+	expect(t, 0, "user delete erin")
+	if got := <-status; got != cli.ExitDenied {
+		t.Errorf("status %d, %q", got, &said)
+	}
+	expect(t, 0, "acl remove erin --all")
+}
+
 func (s secured) acls(t *testing.T) {
 	alice := s.properties("alice", "sasl.username=alice")
 	expect(t, 0, "user add alice")
@@ -255,7 +282,7 @@ func (s secured) acls(t *testing.T) {
 	expect(t, 0, "acl check admin"+write, "super")
 	expect(t, cli.ExitDenied, "acl check bob"+write, "User:bob may not WRITE")
 	expect(t, cli.ExitDenied, "acl check alice --operation all --topic shop.orders", "DELETE TOPIC shop.orders no")
-	expect(t, 0, "acl add * --deny --host 127.0.0.1"+write)
+	expect(t, 0, "acl add * --deny --host 127.0.0.0/8"+write)
 	expect(t, cli.ExitDenied, "acl check alice --host 127.0.0.1"+write, "DENY")
 	expect(t, 0, "acl check alice --host 192.0.2.1"+write)
 	expect(t, cli.ExitDenied, "produce shop.orders"+alice)
@@ -264,7 +291,7 @@ func (s secured) acls(t *testing.T) {
 	}
 	expect(t, cli.ExitFailed, "acl remove *"+write, "no such ACL")
 	expect(t, 0, "acl remove alice --all")
-	expect(t, 0, "acl remove * --deny --host 127.0.0.1"+write)
+	expect(t, 0, "acl remove * --deny --host 127.0.0.0/8"+write)
 	expect(t, 0, "acl list -f json", `"acls": []`)
 	for line, want := range map[string]string{
 		"add u --operation read": "on what?", "add u --topic t": "to do what", "add u --consumer --topic t": "needs --topic and --group",

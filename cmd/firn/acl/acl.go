@@ -98,8 +98,9 @@ func neverMatches(a access.ACL) error {
 	if name, isUser := strings.CutPrefix(a.Principal, "User:"); !isUser || name == "" {
 		return fmt.Errorf("%q is nobody: write NAME or User:NAME", a.Principal)
 	}
-	if _, err := netip.ParseAddr(a.Host); err != nil && a.Host != access.Wildcard {
-		return fmt.Errorf("--host %q is no IP address: names and ranges never match", a.Host)
+	address, _, _ := strings.Cut(a.Host, "/") // the cluster judges the rest of a range
+	if _, err := netip.ParseAddr(address); err != nil && a.Host != access.Wildcard {
+		return fmt.Errorf("--host %q is no IP address, nor a range such as 10.0.0.0/8: names never match", a.Host)
 	}
 	if name := a.Resource.Name; strings.HasSuffix(name, "*") && (name != access.Wildcard || a.Pattern == access.Prefixed) {
 		return fmt.Errorf("%q: a star stands for all names only by itself; with --prefix give the start of the names", name)

@@ -58,7 +58,7 @@ func addRuleFlags(cmd *cobra.Command) *selection {
 	s, flags := addRightFlags(cmd), cmd.Flags()
 	flags.BoolVar(&s.prefix, "prefix", false, "the names are prefixes")
 	flags.BoolVar(&s.deny, "deny", false, "rules that deny, which win over all that allow")
-	flags.StringSliceVar(&s.hosts, "host", []string{access.Wildcard}, "IP `ADDRESSES` of the clients")
+	flags.StringSliceVar(&s.hosts, "host", []string{access.Wildcard}, "IP `ADDRESSES` of the clients, or ranges of them")
 	return s
 }
 

@@ -15,7 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/clientconfig"
 )
@@ -35,6 +37,10 @@ const (
 	// unreachablePatience is how long a cluster that was there may be gone before a command gives up: longer than
 	// the restart of a broker.
 	unreachablePatience = 30 * time.Second
+
+	// refusedPatience is how long brokers may refuse a login that one of them has taken: enough for a new user to reach
+	// them all. It also holds for a command that waits for its cluster for ever.
+	refusedPatience = 5 * time.Second
 
 	// InterruptPatience is how long an interrupted command waits for the acknowledgement of what it has taken on.
 	InterruptPatience = 5 * time.Second
@@ -234,8 +240,9 @@ type reachability struct {
 	cancel   context.CancelCauseFunc
 	patience time.Duration // 0: never give up
 
-	mu           sync.Mutex // guards the field below
+	mu           sync.Mutex // guards the fields below
 	firstFailure time.Time  // when the present row of failed dials began; zero after anything worked
+	firstRefusal time.Time  // the same for logins
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -244,15 +251,21 @@ func (r *reachability) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration,
 		r.worked()
 		return
 	}
-	if r.failedFor(time.Now()) >= r.patience && r.patience > 0 {
+	patience, since := r.patience, &r.firstFailure
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		patience, since = refusedPatience, &r.firstRefusal
+	}
+	if r.failedFor(since, time.Now()) >= patience && patience > 0 {
 		address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
-		r.cancel(fmt.Errorf("gave up after %v: %w", r.patience, unreachable(r.config, []string{address}, err)))
+		r.cancel(fmt.Errorf("gave up after %v: %w", patience, unreachable(r.config, []string{address}, err)))
 	}
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead: one broker of several that answers is enough to go on.
-func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
-	if err == nil {
+func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	api := kmsg.Key(key)
+	greeting := api == kmsg.ApiVersions || api == kmsg.SASLHandshake || api == kmsg.SASLAuthenticate // anybody is answered
+	if err == nil && !greeting {
 		r.worked()
 	}
 }
@@ -260,16 +273,16 @@ func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ t
 func (r *reachability) worked() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.firstFailure = time.Time{}
+	r.firstFailure, r.firstRefusal = time.Time{}, time.Time{}
 }
 
-func (r *reachability) failedFor(now time.Time) time.Duration {
+func (r *reachability) failedFor(first *time.Time, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.firstFailure.IsZero() {
-		r.firstFailure = now
+	if first.IsZero() {
+		*first = now
 	}
-	return now.Sub(r.firstFailure)
+	return now.Sub(*first)
 }
 
 var (

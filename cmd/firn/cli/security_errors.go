@@ -107,7 +107,7 @@ func securityAdvice(code *kerr.Error) string {
 	case kerr.GroupAuthorizationFailed.Code:
 		return fmt.Sprintf(ask, "--group NAME --operation …")
 	case kerr.ClusterAuthorizationFailed.Code:
-		return fmt.Sprintf(ask, "--cluster --operation …")
+		return fmt.Sprintf(ask, "--cluster --operation …") + "; a producer only needs --producer --topic NAME"
 	case kerr.TransactionalIDAuthorizationFailed.Code:
 		return fmt.Sprintf(ask, "--transactional-id ID --operation …")
 	case kerr.SaslAuthenticationFailed.Code:
