@@ -84,7 +84,7 @@ type buffer struct{ data []byte }
 
 func (b *buffer) of(size int64) []byte {
 	if int64(cap(b.data)) < size {
-		b.data = make([]byte, size)
+		b.data = make([]byte, size, size+size/8) // the next split may be a batch longer
 	}
 	return b.data[:size]
 }

@@ -1,7 +1,6 @@
 package columns
 
 import (
-	"bytes"
 	"cmp"
 	"unicode/utf8"
 )
@@ -41,9 +40,12 @@ func (s *Sample) SeeBytes(key, value []byte) {
 }
 
 func isText(data []byte) bool {
-	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(r rune) bool {
-		return r < ' ' && r != '\t' && r != '\n' && r != '\r'
-	})
+	for _, c := range data {
+		if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
+			return false
+		}
+	}
+	return utf8.Valid(data)
 }
 
 // Types are String or Binary, as the keys and values were.

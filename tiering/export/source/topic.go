@@ -17,7 +17,7 @@ import (
 
 const (
 	// requestBytes and requestsAhead bring one job more from a store than it can write, in little memory.
-	requestBytes  = 4 << 20
+	requestBytes  = 2 << 20
 	requestsAhead = 3
 	// glanceBytes is what one request reads for a sample.
 	glanceBytes = 256 << 10
