@@ -115,6 +115,9 @@ func TestConfigurationPageListsWhatActsAtRunTime(t *testing.T) {
 	}
 	var acts []string
 	for _, setting := range settings.Broker() {
+		if setting.Name == "config.providers" {
+			continue // tools may alter it, as in Kafka, but only the value of the start acts
+		}
 		if setting.Effect == settings.Acts && !setting.ReadOnly && !inherited[setting.Name] {
 			acts = append(acts, "`"+setting.Name+"`")
 		}
@@ -208,7 +211,7 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 	}
 	want := map[string]int{
 		"PR": 6, "PD": 11, "FE": 10, "OF": 14, "ME": 11, "AD": 5, "CL": 10, "CR": 9, "GR": 9, "TX": 10, "MX": 7, "RE": 6, "CO": 8,
-		"RP": 6, "CN": 3, "TI": 18, "PF": 4, "QU": 6, "SE": 9,
+		"RP": 6, "CN": 3, "TI": 18, "PF": 4, "QU": 6, "SE": 10,
 	}
 	if diff := cmp.Diff(want, count); diff != "" {
 		t.Errorf("rows in docs/cases.md (-want +got):\n%s", diff)
