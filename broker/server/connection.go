@@ -118,8 +118,12 @@ func (c *connection) serve() (closed bool) {
 	_ = c.sendUnsent() // whether that fails or not, the connection ends for the first reason
 	c.logEnd(err)
 	c.endWriter()
+	refused := c.session != nil && c.session.Refused()
+	if refused {
+		c.awaitClose() // kafka-python drops an answer that it reads together with the end of the connection
+	}
 	c.sender.tls.end()
-	if c.info.Context.Err() == nil && c.sender.sentAny {
+	if !refused && c.info.Context.Err() == nil && c.sender.sentAny {
 		c.linger()
 	}
 	stopWatching()
@@ -150,9 +154,12 @@ const lingerMax = 500 * time.Millisecond
 
 func (c *connection) linger() {
 	half, ok := c.conn.(interface{ CloseWrite() error })
-	if !ok || half.CloseWrite() != nil {
-		return
+	if ok && half.CloseWrite() == nil {
+		c.awaitClose()
 	}
+}
+
+func (c *connection) awaitClose() {
 	if c.conn.SetReadDeadline(time.Now().Add(lingerMax)) == nil {
 		_, _ = io.Copy(io.Discard, c.conn) // until the client closes or the time is over
 	}

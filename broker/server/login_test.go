@@ -173,7 +173,9 @@ func TestSE08SE16RefusalsAreToldLateAndHoldNobodyUp(t *testing.T) {
 				t.Fatalf("refused after %v", time.Since(began))
 			}
 		}
-		guessing[0].expectClosed()
+		if guessing[0].expectClosed(); time.Since(began) != loginDelay+lingerMax {
+			t.Errorf("closed after %v: the client must have time to read the answer alone", time.Since(began))
+		}
 		c := r.dial()
 		if c.send(saslHandshake(1, "GSSAPI")); !strings.Contains(string(c.expectCode(17, 33)), login.ScramSHA256) {
 			t.Error("the mechanisms are not listed")

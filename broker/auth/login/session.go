@@ -43,6 +43,7 @@ type Session struct {
 	bare      bool      // its messages come without headers: the handshake was of version 0
 	ofNode    bool      // the client says that it is a node
 	failure   error     // why the login has failed
+	refused   bool      // the client is sent an answer that says so
 	who       *identity // nil before the first login
 	renewed   time.Time
 }
@@ -68,6 +69,9 @@ func (s *Session) revoke() {
 
 // LoggedIn tells whether the connection has ever logged in.
 func (s *Session) LoggedIn() bool { return s.who != nil }
+
+// Refused tells whether the last answer was SASL_AUTHENTICATION_FAILED.
+func (s *Session) Refused() bool { return s.refused }
 
 // Bare tells whether the next frame is a message of the mechanism without a header, which Admit and Handle take as a
 // SaslAuthenticate and its body.
@@ -158,6 +162,7 @@ func (s *Session) authenticate(request *kmsg.SASLAuthenticateRequest) (kmsg.Resp
 	response.SASLAuthBytes, reply = s.step(request.SASLAuthBytes)
 	switch ends := s.conn.SessionEnds(); {
 	case reply.Close != nil:
+		s.refused = true
 		response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(ErrRefused.Error())
 	case s.exchange == nil && !ends.IsZero():
 		response.SessionLifetimeMillis = max(time.Until(ends).Milliseconds(), 1) // 0 would be for ever
