@@ -44,7 +44,8 @@ var toolClasses = map[string]string{
 // Why commands do not do what they are asked to.
 const (
 	forShares   = "waits for share groups"
-	forSecurity = "waits for security and quotas"
+	noTokens    = "(there are no delegation tokens)"
+	noACLs      = "(this node has no authorizer: see [security](#security))"
 	fixedLevels = "(the levels come with what they are levels of)"
 	noMetrics   = "(there are no client metrics to be configured)"
 	noLoggers   = "(there are no loggers by name)"
@@ -226,10 +227,10 @@ func otherConfigCommands() []toolCommand {
 			more:  "consumer.session.timeout.ms --entity-name g"},
 		{tool: tool, command: "--describe --entity-type users", wants: `^$`},
 		{tool: tool, command: "--alter --entity-type users", more: "--entity-name u --add-config SCRAM-SHA-256=[password=p]",
-			wants: `UnsupportedVersionException: user "u" cannot be made`, lacks: forSecurity},
+			wants: `^Completed updating config for user u`},
 		{tool: tool, command: "--alter --entity-type clients", more: "--entity-name c --add-config producer_byte_rate=1",
-			wants: `UnsupportedVersionException: producer_byte_rate cannot be set`, lacks: forSecurity},
-		{tool: tool, command: "--describe --entity-type clients", wants: `^$`},
+			wants: `^Completed updating config for client c`},
+		{tool: tool, command: "--describe --entity-type clients", wants: `client-id 'c' are producer_byte_rate=1.0\n$`},
 		{tool: tool, command: "--describe --entity-type ips", wants: `^$`},
 		{tool: "kafka-client-metrics", command: "--list", wants: `^\n$`},
 		{tool: "kafka-client-metrics", command: "--describe", wants: `^$`},
@@ -396,12 +397,12 @@ func securityCommands() []toolCommand {
 	const noAuthorizer = `SecurityDisabledException: there is no authorizer`
 	const noToken = `Delegation Token requests are not allowed on PLAINTEXT`
 	return []toolCommand{
-		{tool: "kafka-acls", command: "--list", wants: noAuthorizer, lacks: forSecurity},
+		{tool: "kafka-acls", command: "--list", wants: noAuthorizer, lacks: noACLs},
 		{tool: "kafka-acls", command: "--add", more: "--allow-principal User:u --operation read --topic flights",
-			wants: noAuthorizer, lacks: forSecurity},
+			wants: noAuthorizer, lacks: noACLs},
 		{tool: "kafka-delegation-tokens", command: "--create", more: "--max-life-time-period -1 " + config,
-			wants: noToken, lacks: forSecurity},
+			wants: noToken, lacks: noTokens},
 		{tool: "kafka-delegation-tokens", command: "--describe", more: config,
-			wants: noToken, lacks: forSecurity},
+			wants: noToken, lacks: noTokens},
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,6 +51,8 @@ type library interface {
 	member(ctx context.Context, j join, hear func(partition int32, offset int64, value []byte)) error
 	// transact does transactions.
 	transact(t transactions) error
+	// visit writes and reads on a secured node, and returns the keys that it has read.
+	visit(ctx context.Context, v visit, secure *tls.Config) ([]string, error)
 }
 
 // start is where reading begins: at an offset, or at the first record that is not older than a time in ms.
@@ -70,7 +73,7 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if len(args) != 3 {
-		return errors.New("usage: gopeers segmentio|sarama produce|consume|members|transact BROKERS")
+		return errors.New("usage: gopeers segmentio|sarama produce|consume|members|transact|visit BROKERS")
 	}
 	var lib library
 	brokers := strings.Split(args[2], ",")
@@ -89,6 +92,8 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 		return consume(ctx, lib, stdin, stdout)
 	case "members":
 		return members(lib, stdin, stdout)
+	case "visit": // each names its own broker
+		return visits(ctx, lib, stdin, stdout)
 	case "transact":
 		var t transactions
 		if err := json.NewDecoder(stdin).Decode(&t); err != nil {
@@ -96,7 +101,7 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 		}
 		return lib.transact(t)
 	default:
-		return fmt.Errorf("%q is none of produce, consume, members and transact", args[1])
+		return fmt.Errorf("%q is none of produce, consume, members, transact and visit", args[1])
 	}
 }
 
