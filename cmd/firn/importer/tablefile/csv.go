@@ -22,6 +22,9 @@ type table struct {
 	unitsLine  int64
 	totalIsRow bool // rows in the middle are called "Total", too
 	allQuoted  bool // so "" says no more than an empty cell
+
+	mayBePlain bool
+	endsText   [256]bool // the bytes that a plain text does not have
 }
 
 type column struct {
@@ -29,6 +32,7 @@ type column struct {
 	label   []byte // "name":
 	unnamed bool   // left out where it is empty
 	kind    Type
+	fields  []int       // that are picked from it
 	noted   atomic.Bool // that a value is not of the type
 }
 
@@ -73,6 +77,7 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 		}
 		t.picked = append(t.picked, at)
 	}
+	t.preparePlain()
 	return t.settleTypes(names, t.dataRows(rows))
 }
 
@@ -159,13 +164,12 @@ func (t *table) check(raw *rawRow, cells []cell) error {
 	return nil
 }
 
-func (t *table) decode(p *Piece, raw *rawRow, row *Row) error {
+func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 	t.cut(p, raw.text)
 	if err := t.check(raw, p.cells); err != nil {
 		return err
 	}
 	cells := p.cells[:min(len(p.cells), len(t.columns))]
-	plain := skipPlain(raw.text, 0) == len(raw.text)
 	start := len(p.decoded)
 	p.decoded = append(p.decoded, '{')
 	out := p.decoded
@@ -179,8 +183,6 @@ func (t *table) decode(p *Piece, raw *rawRow, row *Row) error {
 			out = append(out, "null"...)
 		case c.kind != Text:
 			out = t.appendTyped(out, c, cell.text, raw.number)
-		case plain:
-			out = append(append(append(out, '"'), cell.text...), '"')
 		default:
 			out = appendString(out, cell.text)
 		}

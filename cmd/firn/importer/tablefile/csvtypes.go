@@ -156,9 +156,11 @@ func booleanOf(text []byte) string {
 	return ""
 }
 
+// safeDigits always fit into 64 bits.
+const safeDigits = 18
+
 // isNumber tells whether JSON would write a number so. An integer that 64 bits do not hold is a code.
 func isNumber(text []byte) bool {
-	const safeDigits = 18
 	if skipNumber(text, 0) != len(text) {
 		return false
 	}
