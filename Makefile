@@ -58,6 +58,7 @@ export FIRN_BIN ?= $(BIN)/firn
 export FIRN_VERSITYGW ?= $(BIN)/tools/versitygw
 export FIRN_GOPEERS ?= $(BIN)/tools/gopeers
 export FIRN_PYTHON ?= $(CACHE)/python/bin/python
+export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -171,6 +172,7 @@ bench: $(BIN)/tools/benchstat ## benchmarks of the hot path beside a saved run (
 # The client has a processor of its own, 1; the brokers get 0. See docs/testing.md.
 .PHONY: bench-kafka
 bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
+bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)
 bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## firn beside Apache Kafka: docs/benchmarks.md (ROWS=list|goals|all|names EFFORT=quick BLOCKS= BASE=commit)
 	CGO_ENABLED=0 $(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench
@@ -253,6 +255,15 @@ python: $(CACHE)/python/.installed ## a virtual environment with the Python clie
 $(CACHE)/python/.installed: integration/clients/requirements.txt
 	$(PYTHON) -m venv --clear $(CACHE)/python
 	$(CACHE)/python/bin/python -m pip install --quiet --disable-pip-version-check -r $<
+	@touch $@
+
+.PHONY: spark
+spark: $(CACHE)/spark/.installed ## PySpark with its Kafka source and the servers of HDFS
+
+$(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
+	$(PYTHON) -m venv --clear $(CACHE)/spark
+	$(CACHE)/spark/bin/python -m pip install --quiet --disable-pip-version-check -r $<
+	$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CACHE)/spark/jars
 	@touch $@
 
 .PHONY: node

@@ -48,6 +48,7 @@ type options struct {
 	firn, kafkaLib      string
 	earlier             string // the firn that takes Kafka's place; "" is none
 	versitygw, rdkafka  string
+	spark               string
 	scratch             string
 	brokerCPU           int
 	effort              effort
@@ -105,6 +106,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars")
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
 	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
+	flags.StringVar(&o.spark, "spark", os.Getenv("FIRN_SPARK"), "the environment with PySpark")
 	flags.StringVar(&o.scratch, "scratch", os.TempDir(), "folder for data, on the disk to measure; some 30 GB")
 	flags.IntVar(&o.brokerCPU, "broker-cpu", 0, "processor of the brokers; the client should be pinned to another")
 	blocks := flags.Int("blocks", 0, "blocks of Kafka, firn, firn, Kafka for a row; 0 leaves it to the effort")

@@ -1,0 +1,196 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/integration/bench/report"
+	"github.com/firnlog/firn/integration/bench/sampler"
+)
+
+const (
+	// tableRecordBytes is about the size of a flight as JSON.
+	tableRecordBytes = 190
+	// sparkWarmUps are the runs that Java's compiler gets.
+	sparkWarmUps = 3
+)
+
+func tableRows() []entry {
+	metrics := []report.Metric{report.Rate, report.RateOfCore}
+	entries := []entry{{Row: report.Row{
+		Name: "export-spark", Section: "Tables", Class: "–", Subject: "firn export", Base: "Spark",
+		What: "Both read the same topic from Kafka, flights of 190 B in 4 partitions, and write Parquet with the fastest " +
+			"level of zstd. Spark 4.3 is one session that has done the job three times before; firn's time includes its " +
+			"start. MB are of values, and the core is the client's",
+		Metrics: metrics, ByName: true, Seconds: 400,
+	}, run: exportBesideSpark}}
+	for _, format := range []string{"jsonl", "csv"} {
+		entries = append(entries, entry{Row: report.Row{
+			Name: "import-" + format, Section: "Tables", Class: "B", Subject: "firn import", Base: "firn bench produce",
+			What: "Flights of 10 fields and 190 B, from a " + format + " file to 1 partition, beside as many records of that " +
+				"size from memory, in the same batches. Whole commands are timed. MB are of values, and the core is the client's",
+			Metrics: metrics, Goals: []report.Goal{{Metric: report.Rate, Value: 1}}, ByName: true, Seconds: 90,
+		}, run: func(ctx context.Context, b *bench) (report.Result, error) { return b.importRow(ctx, format) }})
+	}
+	return entries
+}
+
+// flightsFile has flights in random order.
+type flightsFile struct {
+	name        string
+	rows, bytes int64 // as JSON
+}
+
+func (b *bench) writeFlights(format string) (flightsFile, error) {
+	f := flightsFile{name: filepath.Join(b.dir, "flights."+format)}
+	events, lines := b.events.Events, [][]byte(b.events.Events)
+	var text bytes.Buffer
+	if format == "csv" {
+		lines = nil
+		for _, event := range events {
+			var names, values []string
+			for field := range strings.SplitSeq(strings.ReplaceAll(strings.Trim(string(event), "{}\n"), `"`, ""), ",") {
+				name, value, _ := strings.Cut(field, ":")
+				names, values = append(names, name), append(values, strings.TrimPrefix(value, "null"))
+			}
+			if lines = append(lines, []byte(strings.Join(values, ","))); len(lines) == 1 {
+				text.WriteString(strings.Join(names, ",") + "\n")
+			}
+		}
+	}
+	for random := rand.New(rand.NewPCG(1, 1)); f.bytes < b.options.effort.mostPerRun/2; f.rows++ {
+		i := random.IntN(len(events))
+		text.Write(bytes.TrimSpace(lines[i]))
+		text.WriteByte('\n')
+		f.bytes += int64(len(bytes.TrimSpace(events[i])))
+	}
+	return f, os.WriteFile(f.name, text.Bytes(), 0o644)
+}
+
+// commandSide runs a command of firn that must move all flights of a file.
+func (b *bench) commandSide(r *running, f flightsFile, args ...string) *side {
+	args = append(args, "-b", r.Address, "-f", "json")
+	return &side{run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
+		cmd, began := exec.CommandContext(ctx, b.options.firn, args...), time.Now()
+		var messages bytes.Buffer
+		cmd.Stderr = &messages
+		output, err := cmd.Output()
+		if err != nil {
+			return 0, nil, fmt.Errorf("firn %s: %w: %s", args[0], err, &messages)
+		}
+		values := exportRates(f.bytes, time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+		var did struct {
+			Rows, Records int64
+			Results       struct{ Records int64 }
+		}
+		if json.Unmarshal(output, &did) != nil || max(did.Rows, did.Records, did.Results.Records) != f.rows {
+			return 0, nil, fmt.Errorf("firn %s has not moved %d records: %s", args[0], f.rows, output)
+		}
+		return f.bytes, values, nil
+	}}
+}
+
+func (b *bench) importRow(ctx context.Context, format string) (report.Result, error) {
+	r, err := b.broker(ctx, firnAuto)
+	if err != nil {
+		return report.Result{}, err
+	}
+	f, err := b.writeFlights(format)
+	if err = errors.Join(err, r.sync()); err != nil {
+		return report.Result{}, err
+	}
+	topic := b.topicName()
+	subject := b.commandSide(r, f, "import", topic, f.name)
+	base := b.commandSide(r, f, "bench", "produce", topic, "--warm-up", "0s", "-n", strconv.FormatInt(f.rows, 10),
+		"-s", strconv.Itoa(tableRecordBytes))
+	for _, s := range []*side{subject, base} {
+		s.before = func(ctx context.Context) error { return r.createTopic(ctx, topic, 1, nil) }
+		s.after = func(ctx context.Context) error { return r.drop(ctx, topic) }
+	}
+	if _, err := b.once(ctx, base); err != nil { // the first run pays for new pages
+		return report.Result{}, err
+	}
+	result, err := b.compare(ctx, comparison{subject: *subject, base: base})
+	return result, errors.Join(err, os.Remove(f.name))
+}
+
+func exportBesideSpark(ctx context.Context, b *bench) (result report.Result, err error) {
+	r, err := b.broker(ctx, apacheKafka)
+	if err != nil {
+		return result, err
+	}
+	f, err := b.writeFlights("jsonl")
+	if err != nil {
+		return result, err
+	}
+	topic, folder := b.topicName(), filepath.Join(b.dir, "table")
+	if _, err := b.once(ctx, b.commandSide(r, f, "import", topic, f.name, "--create", "-p", "4")); err != nil {
+		return result, err
+	}
+	base, stop, err := b.sparkSide(ctx, f, folder, r.Address, topic)
+	if err != nil {
+		return result, fmt.Errorf("start Spark (`make spark`): %w", err)
+	}
+	defer stop()
+	subject := b.commandSide(r, f, "export", topic, "--to", folder)
+	subject.after = func(context.Context) error { return os.RemoveAll(folder) }
+	base.after = subject.after
+	for range sparkWarmUps {
+		if _, err := b.once(ctx, base); err != nil {
+			return result, err
+		}
+	}
+	result, err = b.compare(ctx, comparison{subject: *subject, base: base})
+	return result, errors.Join(err, os.Remove(f.name), r.drop(ctx, topic))
+}
+
+// sparkSide starts a session that writes a topic to a folder in each run.
+func (b *bench) sparkSide(ctx context.Context, f flightsFile, folder, broker, topic string) (*side, func(), error) {
+	script, err := filepath.Abs("integration/tables/spark/bench.py")
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd := exec.CommandContext(ctx, filepath.Join(b.options.spark, "bin", "python"), "-B", script, broker, topic)
+	cmd.Dir, cmd.Stderr = b.dir, b.out
+	orders, inErr := cmd.StdinPipe()
+	output, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		return nil, nil, err
+	}
+	stop := func() {
+		b.beside = nil
+		_ = errors.Join(orders.Close(), cmd.Wait())
+	}
+	answers, java := bufio.NewReader(output), 0
+	if _, err := fmt.Fscanln(answers, &java); err != nil {
+		stop()
+		return nil, nil, err
+	}
+	b.beside = []int{java}
+	return &side{run: func(context.Context, int64) (int64, report.Values, error) {
+		before, err := sampler.Of(java)
+		if err != nil {
+			return 0, nil, err
+		}
+		began := time.Now()
+		fmt.Fprintln(orders, folder)
+		if answer, _ := answers.ReadString('\n'); answer != "done\n" {
+			return 0, nil, fmt.Errorf("Spark has failed: %q", answer)
+		}
+		after, err := sampler.Of(java)
+		return f.bytes, exportRates(f.bytes, time.Since(began), after.Since(before).CPU), err
+	}}, stop, nil
+}
