@@ -45,7 +45,8 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
-func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest, i int) error {
+func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest, i int,
+) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
 		other := &request.Resources[j]

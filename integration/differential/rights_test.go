@@ -109,7 +109,7 @@ var (
 func askAsUsers(s *script, login string) {
 	prepareForUsers(s)
 	for _, user := range slices.Sorted(maps.Keys(usersWithRights())) {
-		p := &peer{name: s.peer.name, address: login, timeout: 10 * time.Second}
+		p := &peer{name: s.peer.name, address: login}
 		as := &script{peer: p}
 		for _, one := range requestsOfUser(s, user) {
 			served, _ := wire.LookupAPI(one.request.Key())

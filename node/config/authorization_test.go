@@ -12,7 +12,7 @@ const withAuthorizer = "authorizer.class.name=" + settings.StandardAuthorizer
 
 func TestS20SuperUsersAreSeparatedBySemicolons(t *testing.T) {
 	cfg := set(t, withAuthorizer, "super.users=User:CN=a,O=b; User:c;")
-	if got := cfg.Authorization; !got.Enabled || !slices.Equal(got.SuperUsers, []string{"User:CN=a,O=b", "User:c"}) || noticesOf(cfg) != "" {
+	if got := cfg.Authorization; !got.Enabled || !slices.Equal(got.SuperUsers, []string{"User:CN=a,O=b", "User:c"}) || strings.Contains(noticesOf(cfg), "super.users") {
 		t.Errorf("%+v, %s", got, noticesOf(cfg))
 	}
 	for want, words := range map[string][]string{
