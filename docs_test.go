@@ -217,7 +217,7 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 		t.Errorf("rows in docs/cases.md (-want +got):\n%s", diff)
 	}
 	scenarios := map[string]bool{}
-	inName := regexp.MustCompile(`(?:_|Test|And|\d)((?:PR|PD|FE|OF|ME|AD|CL|CR|GR|TX|MX|RE|CO|CN|TI|EX|PF)_?\d\d)`)
+	inName := regexp.MustCompile(`(?:_|Test|And|\d)((?:PR|PD|FE|OF|ME|AD|CL|CR|GR|TX|MX|RE|CO|CN|TI|EX|QU|PF)_?\d\d)`)
 	listed := func(name string) {
 		for _, carried := range inName.FindAllStringSubmatch(name, -1) {
 			if id := strings.Replace(carried[1], "_", "", 1); !strings.Contains(held[id], "`"+name+"`") {

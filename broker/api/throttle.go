@@ -40,6 +40,7 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 	if wait == 0 && refusesMutationsFrom(req.Key) == 0 { // else the controller may have put a wait into the answer
 		return reply
 	}
+	reply.Pause = wait
 	return throttled(reply, req.Key, req.Version, ended.Add(wait))
 }
 
@@ -62,13 +63,9 @@ func throttled(reply wire.Reply, key, version int16, until time.Time) wire.Reply
 		}
 		return response
 	}
-	switch finish := reply.Finish; {
-	case finish != nil:
+	raise(reply.Response)
+	if finish := reply.Finish; finish != nil {
 		reply.Finish = func() *wire.Response { return raise(finish()) }
-	case reply.None && reply.Response == nil:
-		reply.Response = raise(wire.NewResponse())
-	default:
-		raise(reply.Response)
 	}
 	return reply
 }

@@ -18,7 +18,7 @@ type Config struct {
 	// (controller.quota.window.*); 11 samples of 1 s.
 	Clients, Mutations Window
 	// LeaderRate and FollowerRate are bytes a second of throttled replicas ({leader,follower}.replication.throttled.rate),
-	// RemoteRate those of history (remote.log.manager.fetch.max.bytes.per.second). The default, math.MaxInt64, is no limit.
+	// RemoteRate those of history (remote.log.manager.fetch.max.bytes.per.second). math.MaxInt64 is no limit.
 	LeaderRate, FollowerRate, RemoteRate int64
 	// Replication and Remote are their windows (replication.quota.window.*, remote.log.manager.fetch.quota.window.*).
 	Replication, Remote Window

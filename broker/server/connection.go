@@ -346,14 +346,7 @@ func (c *connection) answer(reply pendingReply) error {
 	case reply.None:
 		now := c.clock()
 		reply.api.answered(&reply, now, now)
-		throttled := reply.Response != nil && reply.Response.Throttle() > 0 && reply.Close == nil
-		if throttled {
-			c.mute(reply.Response.Throttle())
-		}
 		c.settle(reply)
-		if throttled {
-			return c.sendUnsent()
-		}
 	case reply.Close != nil && reply.Response == nil && reply.Finish == nil: // nothing to send
 	case reply.Wait == nil && reply.Finish == nil && c.owed.Load() == 0:
 		c.unsent = append(c.unsent, reply)
@@ -367,6 +360,10 @@ func (c *connection) answer(reply pendingReply) error {
 		if err := errors.Join(c.sendUnsent(), c.enqueue(reply)); err != nil {
 			return err
 		}
+	}
+	if reply.Pause > 0 && reply.Close == nil {
+		c.mute(reply.times.handled + reply.Pause - c.clock())
+		return c.sendUnsent()
 	}
 	return reply.Close
 }

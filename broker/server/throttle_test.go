@@ -117,3 +117,24 @@ func TestConnectionsAreAcceptedAtABoundedRate(t *testing.T) {
 		last.expect(1)
 	})
 }
+
+func TestAPauseBeginsBeforeTheAnswerIsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var handled atomic.Int64
+		committed := make(chan struct{})
+		server := start(t, network.NewMemory(), func(_ context.Context, req *wire.Request) wire.Reply {
+			handled.Add(1)
+			return wire.Reply{Wait: committed, Response: text(req, "late"), Pause: time.Second}
+		})
+		client := server.dial()
+		client.send(request(1), request(2), request(3))
+		time.Sleep(1500 * time.Millisecond)
+		if got := handled.Load(); got != 2 {
+			t.Errorf("%d requests are handled in a pause and a half", got)
+		}
+		close(committed)
+		for id := range int32(3) {
+			client.expect(id + 1)
+		}
+	})
+}

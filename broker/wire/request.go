@@ -116,4 +116,6 @@ type Reply struct {
 	Close error
 	// None means that the client expects no answer (acks=0): nothing is written, and a Response is only counted.
 	None bool
+	// Pause keeps the next request from being read for so long, whether this one has been answered by then or not.
+	Pause time.Duration
 }
