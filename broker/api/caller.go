@@ -176,21 +176,16 @@ func (c caller) clusterOperations() int32 {
 	return c.operations(allClusterOperations, acl.Cluster())
 }
 
-const (
-	groupAuthorizationFailed   kafka.Errno = 30
-	clusterAuthorizationFailed kafka.Errno = 31
-)
-
 func deniedCode(kind access.ResourceType) kafka.Errno {
 	switch kind {
 	case access.Topic:
 		return kafka.TopicAuthorizationFailed
 	case access.Group:
-		return groupAuthorizationFailed
+		return kafka.GroupAuthorizationFailed
 	case access.TransactionalID:
 		return kafka.TransactionalIDAuthorizationFailed
 	}
-	return clusterAuthorizationFailed
+	return kafka.ClusterAuthorizationFailed
 }
 
 // isAbsent tells a partition that was not found from one that was, and from one that the caller has no right to.

@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // consumerGroupDescribe serves ConsumerGroupDescribe v0–v1 (KIP-848): groups of the consumer protocol with their
@@ -26,7 +27,7 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 	for i, name := range request.Groups {
 		name = h.groupNamed(name)
 		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			denied := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
 			promised[i] = kept(&kmsg.ConsumerGroupDescribeResponse{Groups: denied})
 			continue
 		}

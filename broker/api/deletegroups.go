@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // deleteGroups serves DeleteGroups v0–v2: groups without members go, with their offsets.
@@ -24,7 +25,7 @@ func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply
 	for i, name := range request.Groups {
 		name = h.groupNamed(name)
 		if c.need(access.Delete, acl.Group(name)) != nil {
-			denied := []kmsg.DeleteGroupsResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			denied := []kmsg.DeleteGroupsResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
 			promised[i] = kept(&kmsg.DeleteGroupsResponse{Groups: denied})
 			continue
 		}

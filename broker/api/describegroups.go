@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // allGroupOperations are Kafka's operations on a group, as bits: everything that there is to do with one.
@@ -28,7 +29,7 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 	for i, name := range request.Groups {
 		name = h.groupNamed(name)
 		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			denied := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
 			promised[i] = kept(&kmsg.DescribeGroupsResponse{Groups: denied})
 			continue
 		}

@@ -39,7 +39,7 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	for i := range asked {
 		name := h.groupNamed(asked[i].Group)
 		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.OffsetFetchResponseGroup{{ErrorCode: int16(groupAuthorizationFailed)}}
+			denied := []kmsg.OffsetFetchResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
 			promised[i] = kept(&kmsg.OffsetFetchResponse{Groups: denied})
 			continue
 		}

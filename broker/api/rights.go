@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -91,7 +92,7 @@ func (r right) check(c caller) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no right allows this API: %w", clusterAuthorizationFailed)
+	return fmt.Errorf("no right allows this API: %w", kafka.ClusterAuthorizationFailed)
 }
 
 // configResource is what has the rights to the settings of something.

@@ -39,6 +39,8 @@ const (
 	RebalanceInProgress                Errno = 27
 	InvalidCommitOffsetSize            Errno = 28
 	TopicAuthorizationFailed           Errno = 29
+	GroupAuthorizationFailed           Errno = 30
+	ClusterAuthorizationFailed         Errno = 31
 	InvalidTimestamp                   Errno = 32
 	UnsupportedSASLMechanism           Errno = 33
 	IllegalSASLState                   Errno = 34
