@@ -39,15 +39,15 @@ BREAK ?=
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
-	./broker/storage ./broker/txn ./broker/wire \
+	./broker/storage ./broker/txn ./broker/wire ./broker/admin ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
-# These take longest under the detector. `make ci` runs one test of each part that is at work in them, and
-# `make integration-long` all.
-RACE_LONG := ./integration ./tiering
+# These take longest under the detector, and are left to `make integration-long`. `make ci` runs a sample of the first.
+RACE_LONG := ./integration ./tiering ./cmd/firn/export ./cmd/firn/importer
 RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsEndAlthoughLeadersDie ConsumersShareATopic \
 	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
-	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode
+	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode \
+	CertificatesAreRenewed AUserIsDeletedUnderLoad QU02
 # Names of tests, or parts of them, for `make race`.
 TESTS ?= .
 # The packages that have tests behind the tag; `make test` runs the others.
@@ -81,10 +81,11 @@ integration: build versitygw gopeers ## the built binary, an S3 server and other
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
 .PHONY: integration-long
-integration-long: build $(CACHE)/release/$(RELEASE)/firn ## what takes too long for CI, to be run before an issue is done
+integration-long: build versitygw python kafka-lib spark $(CACHE)/release/$(RELEASE)/firn ## what takes too long for CI, to be run before an issue is done
 	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args -release $(CACHE)/release/$(RELEASE)/firn
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
 	$(MAKE) breakages simulate SEEDS=1000
 	$(MAKE) race RACE="$(RACE_LONG)"
 	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
@@ -206,7 +207,7 @@ lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
 	if [[ -n "$$unformatted" ]]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) -C $(GOPEERS) vet ./...
 	$(GO) -C $(PROMQL) vet ./...
-	$(BIN)/tools/golangci-lint run --build-tags integration,release ./...
+	$(BIN)/tools/golangci-lint run --build-tags integration,release,long ./...
 
 .PHONY: ci
 ci: ## all that CI runs besides `make test`
