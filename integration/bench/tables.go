@@ -35,7 +35,7 @@ func tableRows() []entry {
 		What: "Both read the same topic from Kafka, flights of 190 B in 4 partitions, and write Parquet with the fastest " +
 			"level of zstd. Spark 4.3 is one session that has done the job three times before; firn's time includes its " +
 			"start. MB are of values, and the core is the client's",
-		Metrics: metrics, ByName: true, Seconds: 400,
+		Metrics: []report.Metric{report.RateOfCore}, ByName: true, Seconds: 400,
 	}, run: exportBesideSpark}}
 	for _, format := range []string{"jsonl", "csv"} {
 		entries = append(entries, entry{Row: report.Row{

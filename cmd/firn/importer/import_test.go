@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
@@ -27,8 +29,8 @@ type user struct {
 	onMessage func(text string)
 }
 
-func newUser(t *testing.T) *user {
-	t.Setenv("FIRN_BROKERS", firntest.Start(t).Addr())
+func newUser(t *testing.T, settings ...string) *user {
+	t.Setenv("FIRN_BROKERS", firntest.Start(t, settings...).Addr())
 	t.Chdir(t.TempDir())
 	return &user{T: t}
 }
@@ -172,6 +174,38 @@ func TestASecondRunFencesTheFirst(t *testing.T) {
 	}
 	u.firn(line, 1, "another producer has taken over")
 	u.has("t", "%v", good)
+}
+
+func TestTheRightsThatThePageNamesAreEnough(t *testing.T) {
+	u := newUser(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true")
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(os.Getenv("FIRN_BROKERS")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	allow := func(on *kadm.ACLBuilder, operation kadm.ACLOperation) {
+		on.ResourcePatternType(kadm.ACLPatternPrefixed).Allow("User:ANONYMOUS").Operations(operation)
+		if made, err := admin.CreateACLs(t.Context(), on); err != nil || made[0].Err != nil {
+			t.Fatal(made, err)
+		}
+	}
+	save(t, "a", `{}`)
+	u.firn("topic create t", 0)
+	allow(kadm.NewACLs().Topics("t").Groups(namePrefix).TransactionalIDs(namePrefix), kadm.OpDescribe)
+	for _, right := range []struct {
+		on        *kadm.ACLBuilder
+		operation kadm.ACLOperation
+	}{
+		{kadm.NewACLs().Topics("t"), kadm.OpDescribeConfigs}, {kadm.NewACLs().TransactionalIDs(namePrefix), kadm.OpWrite},
+		{kadm.NewACLs().Topics("t"), kadm.OpWrite}, {kadm.NewACLs().Groups(namePrefix), kadm.OpRead},
+		{kadm.NewACLs().Topics("t"), kadm.OpRead},
+	} {
+		u.firn("import t a", cli.ExitDenied)
+		allow(right.on, right.operation)
+	}
+	u.firn("import t a", 0)
+	u.has("t", "%v", "{}\n")
 }
 
 func TestFoldersAndPatternsFindFiles(t *testing.T) {

@@ -27,7 +27,7 @@ def start_hdfs():
     conf.set("hadoop.tmp.dir", here + "/hdfs")
     hadoop.metrics2.lib.DefaultMetricsSystem.setMiniClusterMode(True)
     hadoop.hdfs.server.namenode.NameNode.format(conf)
-    names = hadoop.hdfs.server.namenode.NameNode.createNameNode(None, conf)
+    names = hadoop.hdfs.server.namenode.NameNode(conf)
     data = hadoop.hdfs.server.datanode.DataNode.createDataNode(None, conf)
     for _ in range(1200):
         if data.isDatanodeFullyStarted(True):
