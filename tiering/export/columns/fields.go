@@ -15,6 +15,7 @@ type node struct {
 	byField    map[string]int
 	lead       string // how its member usually begins: "name":
 	visit      uint64 // of the object that had it last
+	clock      clock
 }
 
 // newNode adds the leaves of a column whose parent has the given levels.
@@ -112,7 +113,7 @@ func (r *Rows) object(n *node, repetition uint8) {
 			}
 		}
 		s.at = value
-		s.skip(0)
+		s.skip()
 		r.other, separator = append(append(r.other[:before], separator), s.data[start:s.at]...), ','
 	}
 	if separator == ',' {
@@ -161,7 +162,7 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	case c == '[' && n.kind == List:
 		return r.list(n, repetition)
 	default:
-		bits, fits := r.scalar(n.kind, c)
+		bits, fits := r.scalar(n, c)
 		if !fits {
 			return false
 		}
@@ -198,8 +199,8 @@ func (r *Rows) list(n *node, repetition uint8) bool {
 const maxListCells = 1 << 20
 
 // scalar reads a value that begins with c.
-func (r *Rows) scalar(kind Type, c byte) (bits uint64, fits bool) {
-	s := &r.scanner
+func (r *Rows) scalar(column *node, c byte) (bits uint64, fits bool) {
+	s, kind := &r.scanner, column.kind
 	switch {
 	case c == '"' && kind == String:
 		text, escaped := s.text()
@@ -211,10 +212,10 @@ func (r *Rows) scalar(kind Type, c byte) (bits uint64, fits bool) {
 		return r.since(start), fits
 	case c == '"' && kind == Timestamp:
 		text, _ := s.text()
-		micros, fits := parseTime(text)
+		micros, fits := column.clock.parse(text)
 		return uint64(micros), fits
 	case kind == Long && beginsNumber(c):
-		n, fits := parseLong(s.number())
+		n, fits := s.long()
 		return uint64(n), fits
 	case kind == Double && beginsNumber(c):
 		f, fits := parseDouble(s.number())
@@ -223,7 +224,7 @@ func (r *Rows) scalar(kind Type, c byte) (bits uint64, fits bool) {
 		return bit(c == 't'), s.take("true") || s.take("false")
 	case kind == JSON:
 		start := s.at
-		s.skip(0)
+		s.skip()
 		return r.keep(s.data[start:s.at]), true
 	}
 	return 0, false

@@ -62,7 +62,7 @@ func (s *Sample) SeeFields(value []byte) {
 	err := s.scanner.begin(value)
 	start := s.scanner.at
 	if err == nil {
-		s.scanner.skip(0)
+		s.scanner.skip()
 		err = s.scanner.end()
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *Sample) Fault() error {
 func (s *Sample) see(place *shape, depth int) {
 	c := s.scanner.peek()
 	if place == nil || c == 'n' {
-		s.scanner.skip(0)
+		s.scanner.skip()
 		return
 	}
 	kind := JSON
@@ -93,7 +93,7 @@ func (s *Sample) see(place *shape, depth int) {
 	case c != '{' && c != '[':
 		kind = s.scalar(place, c)
 	case depth > maxDepth:
-		s.scanner.skip(0)
+		s.scanner.skip()
 	case c == '{':
 		kind = Struct
 		for more := s.scanner.enter('}'); more; more = s.scanner.more('}') {
@@ -155,6 +155,6 @@ func (s *Sample) scalar(place *shape, c byte) Type {
 		}
 		return JSON
 	}
-	s.scanner.skip(0)
+	s.scanner.skip()
 	return Boolean
 }

@@ -47,9 +47,11 @@ func unescape(dst, text []byte) ([]byte, bool) {
 	}
 }
 
+// safeDigits cannot overflow a long.
+const safeDigits = 18
+
 // parseLong reads a scanned number that is an integer, also one that is written as 5.0.
 func parseLong(text []byte, whole bool) (n int64, fits bool) {
-	const safeDigits = 18 // cannot overflow
 	if !whole {
 		if text, whole = bytes.CutSuffix(bytes.TrimRight(text, "0"), []byte(".")); !whole {
 			return 0, false
@@ -100,3 +102,41 @@ func parseTime(text []byte) (micros int64, fits bool) {
 	}
 	return t.UnixMicro(), t.Nanosecond()%int(time.Microsecond) == 0
 }
+
+// clock reads the times of a column. It remembers the last date, which the next time mostly shares.
+type clock struct {
+	date     [len("2006-01-02T")]byte
+	midnight int64 // of that date in UTC, in microseconds
+}
+
+// parse is parseTime.
+func (c *clock) parse(text []byte) (micros int64, fits bool) {
+	since, plain := sinceMidnight(text[min(len(c.date), len(text)):])
+	if plain && string(text[:len(c.date)]) == string(c.date[:]) {
+		return c.midnight + since, true
+	}
+	if micros, fits = parseTime(text); fits && plain {
+		copy(c.date[:], text)
+		c.midnight = micros - since
+	}
+	return micros, fits
+}
+
+// sinceMidnight reads 15:04:05Z, with up to six digits of a fraction.
+func sinceMidnight(text []byte) (micros int64, plain bool) {
+	const highest = "29:59:59.999999"
+	last := len(text) - 1
+	if last < len(time.TimeOnly) || last > len(highest) || text[last] != 'Z' || text[last-1] == '.' {
+		return 0, false
+	}
+	for i, c := range text[:last] {
+		if c != highest[i] && (c < '0' || c > highest[i] || microsOfDigit[i] == 0) {
+			return 0, false
+		}
+		micros += int64(c-'0') * microsOfDigit[i]
+	}
+	return micros, micros < (24 * time.Hour).Microseconds()
+}
+
+// microsOfDigit is what each place of 15:04:05.000000 counts.
+var microsOfDigit = [...]int64{36000e6, 3600e6, 0, 600e6, 60e6, 0, 10e6, 1e6, 0, 1e5, 1e4, 1e3, 100, 10, 1}

@@ -2,15 +2,12 @@ package columns
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"unicode/utf8"
-)
 
-// maxNesting bounds the stack that one value takes.
-const maxNesting = 1000
+	"github.com/firnlog/firn/internal/jsonscan"
+)
 
 var (
 	errValueNotText = errors.New("the value is not UTF-8")
@@ -20,14 +17,14 @@ var (
 // scanner walks over one JSON object and checks it on the way. After a fault it stands at the end, so that every loop
 // ends and the caller has to look for an error only once.
 type scanner struct {
-	data  []byte
-	at    int
-	fault int // where the text stops being JSON; −1 if it does not
+	data   []byte
+	at     int
+	failed bool
 }
 
 // begin stands at the opening brace of a value.
 func (s *scanner) begin(value []byte) error {
-	*s = scanner{data: bytes.TrimPrefix(value, []byte("\uFEFF")), fault: -1}
+	*s = scanner{data: bytes.TrimPrefix(value, []byte("\uFEFF"))}
 	if !utf8.Valid(value) {
 		return errValueNotText
 	}
@@ -39,26 +36,28 @@ func (s *scanner) begin(value []byte) error {
 
 // end tells whether all of the value was JSON.
 func (s *scanner) end() error {
-	if s.peek(); s.at < len(s.data) {
-		s.fail()
-	}
-	if s.fault >= 0 {
-		return fmt.Errorf("the value cannot be read as JSON at byte %d of %d", s.fault, len(s.data))
+	if s.peek(); s.failed || s.at < len(s.data) {
+		return fmt.Errorf("the value is %w", jsonscan.Fault(s.data))
 	}
 	return nil
 }
 
-func (s *scanner) fail() {
-	if s.fault < 0 {
-		s.fault = s.at
+func (s *scanner) fail() { s.at, s.failed = len(s.data), true }
+
+// pass moves to a position that jsonscan has found, and returns what lies before it.
+func (s *scanner) pass(end int) (text []byte) {
+	if end == jsonscan.Invalid {
+		s.fail()
+		return nil
 	}
-	s.at = len(s.data)
+	text, s.at = s.data[s.at:end], end
+	return text
 }
 
 // peek passes over white space and returns the next byte; 0 at the end.
 func (s *scanner) peek() byte {
 	for ; s.at < len(s.data); s.at++ {
-		if c := s.data[s.at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+		if c := s.data[s.at]; !jsonscan.IsSpace(c) {
 			return c
 		}
 	}
@@ -108,88 +107,41 @@ func (s *scanner) name() (text []byte, escaped bool) {
 
 // text reads the string that begins here and returns what stands between its quotes.
 func (s *scanner) text() (text []byte, escaped bool) {
-	start := s.at + 1
-	for s.at = plainUntil(s.data, start); s.at < len(s.data); s.at = plainUntil(s.data, s.at) {
-		if s.data[s.at] == '"' {
-			s.at++
-			return s.data[start : s.at-1], escaped
-		}
-		_, size := escape(s.data[s.at:])
-		if size == 0 {
-			break
-		}
-		s.at, escaped = s.at+size, true
+	if end := jsonscan.SkipPlain(s.data, s.at+1); jsonscan.ByteAt(s.data, end) == '"' {
+		text, s.at = s.data[s.at+1:end], end+1
+		return text, false
 	}
-	s.fail()
-	return nil, false
-}
-
-// plainUntil finds the next quote, backslash or control character, eight bytes at a time.
-func plainUntil(data []byte, at int) int {
-	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	for ; at+8 <= len(data); at += 8 {
-		w := binary.LittleEndian.Uint64(data[at:])
-		if found := ((w ^ ones*'"' - ones) | (w ^ ones*'\\' - ones) | (w - ones*' ')) &^ w & tops; found != 0 {
-			return at + bits.TrailingZeros64(found)/8
-		}
+	if text = s.pass(jsonscan.SkipString(s.data, s.at)); text == nil {
+		return nil, false
 	}
-	for at < len(data) && data[at] >= ' ' && data[at] != '"' && data[at] != '\\' {
-		at++
-	}
-	return at
+	return text[1 : len(text)-1], true
 }
 
 func beginsNumber(c byte) bool { return c == '-' || c-'0' <= 9 }
 
 // number reads the number that begins here, and tells whether it is written without fraction and exponent.
 func (s *scanner) number() (text []byte, whole bool) {
-	start := s.at
-	s.take("-")
-	if !s.take("0") {
-		s.digits()
-	}
-	integer := s.at
-	if s.take(".") {
-		s.digits()
-	}
-	if s.take("e") || s.take("E") {
-		_ = s.take("+") || s.take("-")
-		s.digits()
-	}
-	return s.data[start:s.at], s.at == integer
+	text = s.pass(jsonscan.SkipNumber(s.data, s.at))
+	return text, len(text) == 1 || jsonscan.SkipDigits(text, 1) == len(text)
 }
 
-func (s *scanner) digits() {
-	at := s.at
-	for at < len(s.data) && s.data[at]-'0' <= 9 {
-		at++
+// long is parseLong of the number that begins here. The usual integer takes one pass.
+func (s *scanner) long() (n int64, fits bool) {
+	data, first, sign := s.data, s.at, int64(1)
+	if data[first] == '-' {
+		first, sign = first+1, -1
 	}
-	if at == s.at {
-		s.fail()
-		return
+	at := first
+	for ; at < len(data) && data[at]-'0' <= 9; at++ {
+		n = n*10 + int64(data[at]-'0')
+	}
+	digits, next := at-first, jsonscan.ByteAt(data, at)
+	if digits == 0 || digits > safeDigits || data[first] == '0' && digits > 1 || next != ',' && next != '}' {
+		return parseLong(s.number())
 	}
 	s.at = at
+	return sign * n, true
 }
 
 // skip passes over any value.
-func (s *scanner) skip(depth int) {
-	switch c := s.peek(); {
-	case depth > maxNesting:
-		s.fail()
-	case c == '"':
-		s.text()
-	case c == '{':
-		for more := s.enter('}'); more; more = s.more('}') {
-			s.name()
-			s.skip(depth + 1)
-		}
-	case c == '[':
-		for more := s.enter(']'); more; more = s.more(']') {
-			s.skip(depth + 1)
-		}
-	case beginsNumber(c):
-		s.number()
-	case !s.take("null") && !s.take("true") && !s.take("false"):
-		s.fail()
-	}
-}
+func (s *scanner) skip() { s.pass(jsonscan.SkipValue(s.data, jsonscan.SkipSpace(s.data, s.at))) }

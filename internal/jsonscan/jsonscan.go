@@ -1,0 +1,200 @@
+package jsonscan
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/bits"
+	"strings"
+)
+
+// Invalid is the position behind what is not JSON.
+const Invalid = -1
+
+// maxDepth is that of encoding/json, which explains what is refused here.
+const maxDepth = 10000
+
+// Valid tells whether a text is one value.
+func Valid(text []byte) bool {
+	text = bytes.Trim(text, " \t\r\n")
+	return SkipValue(text, 0) == len(text)
+}
+
+// Fault explains why a text is not valid. Its words follow "is".
+func Fault(text []byte) error {
+	var syntax *json.SyntaxError
+	if !errors.As(json.Unmarshal(text, new(json.RawMessage)), &syntax) {
+		return errors.New("not JSON")
+	}
+	const around = 12
+	at := int(syntax.Offset)
+	return fmt.Errorf("not JSON near %#q: %w", text[max(at-around, 0):min(at+around, len(text))], syntax)
+}
+
+// SkipValue passes any value.
+func SkipValue(text []byte, at int) int { return skipValue(text, at, 0) }
+
+func skipValue(text []byte, at, depth int) int {
+	switch ByteAt(text, at) {
+	case '"':
+		return SkipString(text, at)
+	case '{':
+		return skipObject(text, at, depth+1, nil)
+	case '[':
+		return skipArray(text, at, depth+1)
+	case 't':
+		return SkipWord(text, at, "true")
+	case 'f':
+		return SkipWord(text, at, "false")
+	case 'n':
+		return SkipWord(text, at, "null")
+	}
+	return SkipNumber(text, at)
+}
+
+// ByteAt is 0 outside the text, so that Invalid is passed on.
+func ByteAt(text []byte, at int) byte {
+	if uint(at) < uint(len(text)) {
+		return text[at]
+	}
+	return 0
+}
+
+// SkipSpace passes white space, if there is any.
+func SkipSpace(text []byte, at int) int {
+	for IsSpace(ByteAt(text, at)) {
+		at++
+	}
+	return at
+}
+
+// IsSpace tells whether a byte is white space.
+func IsSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r') }
+
+// SkipWord passes a word such as null.
+func SkipWord(text []byte, at int, word string) int {
+	if end := at + len(word); end <= len(text) && string(text[at:end]) == word {
+		return end
+	}
+	return Invalid
+}
+
+// Members passes the object that a text begins with, and visits each member. Names have their quotes.
+func Members(text []byte, visit func(name, value []byte)) int { return skipObject(text, 0, 1, visit) }
+
+func skipObject(text []byte, at, depth int, visit func(name, value []byte)) int {
+	if at = SkipSpace(text, at+1); ByteAt(text, at) == '}' {
+		return at + 1
+	}
+	for depth <= maxDepth && ByteAt(text, at) == '"' {
+		nameEnd := SkipString(text, at)
+		colon := SkipSpace(text, nameEnd)
+		if ByteAt(text, colon) != ':' {
+			break
+		}
+		start := SkipSpace(text, colon+1)
+		end := skipValue(text, start, depth)
+		if visit != nil && end != Invalid {
+			visit(text[at:nameEnd], text[start:end])
+		}
+		switch at = SkipSpace(text, end); ByteAt(text, at) {
+		case '}':
+			return at + 1
+		case ',':
+			at = SkipSpace(text, at+1)
+		default:
+			return Invalid
+		}
+	}
+	return Invalid
+}
+
+func skipArray(text []byte, at, depth int) int {
+	if at = SkipSpace(text, at+1); ByteAt(text, at) == ']' {
+		return at + 1
+	}
+	for depth <= maxDepth {
+		switch at = SkipSpace(text, skipValue(text, at, depth)); ByteAt(text, at) {
+		case ']':
+			return at + 1
+		case ',':
+			at = SkipSpace(text, at+1)
+		default:
+			return Invalid
+		}
+	}
+	return Invalid
+}
+
+// SkipString passes the string whose opening quote is at a position.
+func SkipString(text []byte, at int) int {
+	for at++; ; {
+		at = SkipPlain(text, at)
+		switch c := ByteAt(text, at); {
+		case c == '"':
+			return at + 1
+		case c != '\\':
+			return Invalid
+		case strings.IndexByte(`"\/bfnrt`, ByteAt(text, at+1)) >= 0:
+			at += 2
+		case ByteAt(text, at+1) == 'u' && at+6 <= len(text) &&
+			len(bytes.TrimLeft(text[at+2:at+6], "0123456789abcdefABCDEF")) == 0:
+			at += 6
+		default:
+			return Invalid
+		}
+	}
+}
+
+// SkipPlain passes the bytes that a string holds without an escape, eight at a time.
+func SkipPlain(text []byte, at int) int {
+	const ones, signs = 0x0101010101010101, 0x8080808080808080
+	for ; at+8 <= len(text); at += 8 {
+		word := binary.LittleEndian.Uint64(text[at : at+8])
+		// A subtraction borrows in a byte that is below a space, or that the exclusive or has made zero.
+		found := ((word - ones*' ') | ((word ^ ones*'"') - ones) | ((word ^ ones*'\\') - ones)) &^ word & signs
+		if found != 0 {
+			return at + bits.TrailingZeros64(found)/8
+		}
+	}
+	for at < len(text) && text[at] >= ' ' && text[at] != '"' && text[at] != '\\' {
+		at++
+	}
+	return at
+}
+
+// SkipNumber passes a number.
+func SkipNumber(text []byte, at int) int {
+	if ByteAt(text, at) == '-' {
+		at++
+	}
+	if ByteAt(text, at) == '0' {
+		at++
+	} else {
+		at = SkipDigits(text, at)
+	}
+	if ByteAt(text, at) == '.' {
+		at = SkipDigits(text, at+1)
+	}
+	if c := ByteAt(text, at); c == 'e' || c == 'E' {
+		if at++; ByteAt(text, at) == '+' || ByteAt(text, at) == '-' {
+			at++
+		}
+		at = SkipDigits(text, at)
+	}
+	return at
+}
+
+// SkipDigits passes one digit or more.
+func SkipDigits(text []byte, at int) int {
+	end := at
+	for ByteAt(text, end)-'0' <= 9 {
+		end++
+	}
+	if end == at {
+		return Invalid
+	}
+	return end
+}
