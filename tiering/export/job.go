@@ -15,7 +15,7 @@ import (
 // Rows go to the writer in lots that stay in the processor's cache.
 const (
 	lotRows  = 256
-	lotBytes = 64 << 10
+	lotBytes = parquetfile.LotBytes
 )
 
 // job writes one range after the other. It has one Parquet file open at a time, however many days a range has: records

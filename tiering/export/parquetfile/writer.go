@@ -4,17 +4,18 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
-	"github.com/parquet-go/parquet-go/compress/zstd"
 
 	"github.com/firnlog/firn/tiering/export/columns"
 )
 
 const (
+	// LotBytes is how much Write should get at a time. A page ends with the lot that fills half a block of zstd, so it
+	// stays within one block.
+	LotBytes = 56 << 10
 	// rowGroupBytes, before compression, bounds a writer's memory: a row group is held until it is complete.
 	rowGroupBytes = 64 << 20
 	// cellBytes is what a cell counts besides its text.
@@ -26,16 +27,20 @@ const (
 // Compressions are the names of the codecs, the default first.
 func Compressions() []string { return []string{"zstd", "snappy", "gzip", "none"} }
 
-// Options are the library's options for files of a schema.
+// Options are the library's options for one writer of files of a schema.
 func Options(schema columns.Schema, compression string) ([]parquet.WriterOption, error) {
 	codec, known := map[string]compress.Codec{
-		"zstd": &zstd.Codec{Level: zstd.SpeedFastest}, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
+		"zstd": &zstdCodec{}, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
 		"none": &parquet.Uncompressed,
 	}[compression]
 	if !known {
 		return nil, fmt.Errorf("unknown compression %q", compression)
 	}
-	return append(withoutBounds(schema, nil), parquet.Compression(codec), parquet.DataPageStatistics(false),
+	options := withoutBounds(schema, nil)
+	if compression == "zstd" && schema.TypeOf(columns.Value) != "" {
+		options = append(options, parquet.PageBufferSize(zstdBlockBytes/2))
+	}
+	return append(options, parquet.Compression(codec), parquet.DataPageStatistics(false),
 		parquet.WriteBufferSize(writeBytes)), nil
 }
 
@@ -90,35 +95,3 @@ func (w *Writer) Write(rows *columns.Rows) error {
 
 // End completes the file.
 func (w *Writer) End() error { return w.file.Close() }
-
-// convert makes the library's values of a leaf. Making one is slow beside copying one, and many columns hardly change.
-func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
-	cells, kind := rows.Leaves[leaf].Cells, w.kinds[leaf]
-	w.values = slices.Grow(w.values[:0], len(cells))
-	w.held += cellBytes * len(cells)
-	values := w.values[:len(cells)]
-	for i := 0; i < len(cells); {
-		c, made := cells[i], &values[i]
-		switch kind {
-		case parquet.Boolean:
-			*made = parquet.BooleanValue(c.Bits != 0)
-		case parquet.Int32:
-			*made = parquet.Int32Value(int32(c.Bits))
-		case parquet.Int64:
-			*made = parquet.Int64Value(int64(c.Bits))
-		case parquet.Double:
-			*made = parquet.DoubleValue(math.Float64frombits(c.Bits))
-		default:
-			data := rows.Bytes(c)
-			w.held += len(data)
-			*made = parquet.ByteArrayValue(data)
-		}
-		if c.Definition > 0 { // the library tells a null by its level alone
-			*made = made.Level(int(c.Repetition), int(c.Definition), leaf)
-		}
-		for i++; i < len(cells) && cells[i] == c; i++ {
-			values[i] = *made
-		}
-	}
-	return values
-}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -72,6 +73,15 @@ func TestEachFileOfAWriterHasItsColumnsInOrder(t *testing.T) {
 					t.Errorf("%s, file %s: column %d is %q", compression, said, i, got)
 				}
 			}
+		}
+	}
+}
+
+func TestAValueOfTheLibraryBeginsWithItsContent(t *testing.T) {
+	for ours := range reflect.TypeFor[content]().Fields() {
+		theirs, _ := reflect.TypeFor[parquet.Value]().FieldByName(ours.Name)
+		if theirs.Type != ours.Type || theirs.Offset != ours.Offset {
+			t.Errorf("the library has %+v, want %+v", theirs, ours)
 		}
 	}
 }
