@@ -71,11 +71,21 @@ const headerTimeout = 10 * time.Second
 // idleTimeout is longer than the pause between two scrapes of metrics.
 const idleTimeout = 5 * time.Minute
 
+const (
+	// requestTimeout ends the wait for a body, which net/http reads even of a caller that is refused.
+	requestTimeout = time.Minute
+	// answerTimeout frees an answer that nobody takes. A profile adds its own time.
+	answerTimeout = 10 * time.Minute
+	// maxHeaderBytes has room for the largest token, and for a query that names a thousand topics.
+	maxHeaderBytes = 384 << 10
+)
+
 // New makes a server that Run serves.
 func New(options Options) *Server {
 	s := &Server{options: options}
 	s.server = http.Server{
 		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, MaxHeaderBytes: maxHeaderBytes,
 		ConnState: s.noteHandshake,
 		ErrorLog:  slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
 	}

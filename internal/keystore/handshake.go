@@ -18,6 +18,8 @@ const HandshakeTimeout = 10 * time.Second
 // ErrSilent is the error of a client that left, or let the time pass, without a hello: load balancers do so.
 var ErrSilent = errors.New("the client has not begun a handshake")
 
+var errCrowded = errors.New("too many handshakes are under way")
+
 // Accept shakes hands with a client. It also returns the name of the host that the client asked for, which decides
 // nothing. Its error says what went wrong in the same words each time. CheckServer must have passed.
 func (s *Store) Accept(ctx context.Context, conn net.Conn) (_ *tls.Conn, serverName string, err error) {
@@ -46,9 +48,27 @@ func (s *Store) Accept(ctx context.Context, conn net.Conn) (_ *tls.Conn, serverN
 	case !greeted && (ctx.Err() != nil || gone(err)):
 		return nil, "", ErrSilent
 	case greeted && leave == nil:
-		return nil, serverName, errors.New("too many handshakes are under way")
+		return nil, serverName, errCrowded
 	}
 	return nil, serverName, explain(err)
+}
+
+// ServerConfig is for one server that shakes hands itself, and bounds their time. It has places of its own for them, so
+// that its clients cannot keep those of Accept out. It follows Reload. CheckServer must have passed.
+func (s *Store) ServerConfig() *tls.Config {
+	c, handshakes := s.policy.config(), newPlaces()
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		ctx, cancel := context.WithTimeout(hello.Context(), HandshakeTimeout)
+		defer cancel()
+		host, _, _ := net.SplitHostPort(hello.Conn.RemoteAddr().String())
+		leave, err := handshakes.enter(ctx, host)
+		if err != nil {
+			return nil, errCrowded
+		}
+		context.AfterFunc(hello.Context(), leave) // which ends with the handshake
+		return s.current.Load().server, nil
+	}
+	return c
 }
 
 // Connect shakes hands with the server on a host.

@@ -83,13 +83,6 @@ func (s *Store) Certificate() *x509.Certificate {
 // OffersMoreSuites tells whether ssl.cipher.suites leaves out a suite of TLS 1.3, which is offered all the same.
 func (s *Store) OffersMoreSuites() bool { return s.policy.someOf13 }
 
-// ServerConfig is for a server that shakes hands itself. It follows Reload. CheckServer must have passed.
-func (s *Store) ServerConfig() *tls.Config {
-	c := s.policy.config()
-	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.current.Load().server, nil }
-	return c
-}
-
 // RequiresClientCertificate tells whether ssl.client.auth is required.
 func (s *Store) RequiresClientCertificate() bool {
 	return s.policy.clientAuth == tls.RequireAndVerifyClientCert
