@@ -101,7 +101,7 @@ func (d directory) set(c access.Credential, password string) error {
 	if err != nil {
 		return err
 	}
-	return login.AddFirstUsers(vfs.OS(), string(d), made)
+	return login.AddFirstUsers(privateFiles{vfs.OS()}, string(d), made)
 }
 
 func (d directory) remove(c access.Credential) error {
@@ -110,7 +110,21 @@ func (d directory) remove(c access.Credential) error {
 		return err
 	}
 	rest := slices.DeleteFunc(all, func(other access.Credential) bool { return other.ID() == c.ID() })
-	return login.WriteFirstUsers(vfs.OS(), string(d), rest)
+	return login.WriteFirstUsers(privateFiles{vfs.OS()}, string(d), rest)
 }
 
 func (directory) Close() {}
+
+// privateFiles makes files that only their owner can open: who has a user's keys can try passwords at leisure.
+type privateFiles struct{ vfs.FS }
+
+// Create implements vfs.FS. A file that is there is not used again, since others may have it open.
+func (p privateFiles) Create(name string) (vfs.File, error) {
+	if err := p.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	if err := os.WriteFile(name, nil, 0o600); err != nil {
+		return nil, err
+	}
+	return p.OpenReadWrite(name)
+}
