@@ -3,6 +3,7 @@ package clientconfig
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -75,6 +76,9 @@ func (p properties) protocol() (string, error) {
 // tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.
 func (p properties) tls() (*tls.Config, error) {
 	const identification = "ssl.endpoint.identification.algorithm"
+	if p["ssl.crl.location"] != "" {
+		return nil, errors.New("ssl.crl.location: firn checks no revocation lists; take it out to connect without")
+	}
 	java := properties{identification: "https"}
 	maps.Copy(java, p)
 	if strings.EqualFold(java[identification], "none") {
@@ -90,6 +94,9 @@ func (p properties) tls() (*tls.Config, error) {
 			var err error
 			if content, err = readFile(file); err != nil {
 				return nil, fmt.Errorf("%s.location: %w", piece.theirs, err)
+			}
+			if len(content) == 0 { // or the CAs of the machine would take its place
+				return nil, fmt.Errorf("%s.location: %s is empty", piece.theirs, file)
 			}
 		}
 		if text := cmp.Or(p[piece.theirs+".pem"], string(content)); text != "" {

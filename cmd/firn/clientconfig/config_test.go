@@ -62,6 +62,8 @@ func TestWrongPropertiesSayWhatToDoAndShowNoSecret(t *testing.T) {
 		sasl + "OAUTHBEARER":      "file:PATH",
 		sasl + "OAUTHBEARER\n" + endpointProperty + "=https://127.0.0.1": clientIDProperty,
 		sasl + "PLAIN\nsasl.jaas.config=M required password=\"hush":      "sasl.jaas.config",
+		"security.protocol=SSL\nssl.ca.location=/dev/null":               "is empty",
+		"security.protocol=SSL\nssl.crl.location=list":                   "no revocation lists",
 		"security.protocol=SSL\nssl.ca.location=missing":                 "ssl.ca.location: open missing",
 		"security.protocol=SSL\nssl.truststore.location=missing":         "ssl.truststore.location",
 	} {
