@@ -55,11 +55,24 @@ func (s *Settings) noteStrays(listeners []string) {
 			!strings.HasPrefix(name, settings.ListenerPrefix) {
 			continue
 		}
-		if !slices.ContainsFunc(listeners, func(l string) bool { return strings.HasPrefix(name, listenerPrefix(l)) }) {
-			s.warn("%s (%s) is ignored: it names no listener of this node (%s)", name, s.values[name].origin,
-				strings.ToLower(strings.Join(listeners, ", ")))
+		if !slices.ContainsFunc(listeners, func(l string) bool { return reaches(name, l) }) {
+			s.warn("%s (%s) is ignored: it names no listener of this node (%s), or no mechanism that has such a setting",
+				name, s.values[name].origin, strings.ToLower(strings.Join(listeners, ", ")))
 		}
 	}
+}
+
+// reaches tells whether a listener looks for a setting under a name.
+func reaches(name, listener string) bool {
+	key, found := strings.CutPrefix(name, listenerPrefix(listener))
+	mechanism, rest, _ := strings.Cut(key, ".")
+	if slices.Contains(knownMechanisms(), strings.ToUpper(mechanism)) && mechanism == strings.ToLower(mechanism) &&
+		(rest == jaasSetting || rest == "connections.max.reauth.ms" || strings.HasSuffix(rest, ".class") ||
+			strings.HasPrefix(rest, "sasl."+mechanism+".")) {
+		key = rest
+	}
+	_, known := settings.LookupBroker(key)
+	return found && known
 }
 
 // UsesTLS tells whether the node takes or makes connections with TLS.

@@ -149,6 +149,10 @@ func (r saslReader) fill(mechanism string, rows ...row) {
 	}
 }
 
+func knownMechanisms() []string {
+	return []string{login.ScramSHA512, login.ScramSHA256, login.Plain, login.OAuthBearer}
+}
+
 func (r saslReader) mechanisms() []string {
 	return settings.ParseList(strings.ToUpper(r.text("", mechanismsSetting)))
 }
@@ -174,7 +178,7 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 	if config.MaxFrameBytes < leastRequestBytes {
 		r.refuse("", "sasl.server.max.receive.size", "no client could log in: must be at least %d", leastRequestBytes)
 	}
-	known := []string{login.ScramSHA512, login.ScramSHA256, login.Plain, login.OAuthBearer}
+	known := knownMechanisms()
 	if len(mechanisms) == 0 || slices.ContainsFunc(mechanisms, func(m string) bool { return !slices.Contains(known, m) }) {
 		r.refuse("", mechanismsSetting, "listener %s needs some of %s, and no others: firn has no Kerberos (GSSAPI)",
 			r.listener, strings.Join(known, ", "))

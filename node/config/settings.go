@@ -104,6 +104,8 @@ func (s *Settings) accept(a assignment) error {
 	case setting.Effect == settings.Removed:
 		s.warn("%s (%s) is ignored, Kafka 4.4 no longer has it: %s", a.name, a.origin, setting.Doc)
 		return nil
+	case leftBlank(setting, a.value):
+		return nil
 	}
 	if password, ok := settings.PasswordInFile(a.name); ok {
 		s.values[password] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin, inFile: true}
@@ -111,6 +113,14 @@ func (s *Settings) accept(a assignment) error {
 	}
 	s.values[a.name] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin}
 	return nil
+}
+
+// leftBlank tells whether a security setting that cannot be empty is, as templates of containers leave them. That is no
+// word on it: it must not take back what another source, or the setting of all listeners, demands.
+func leftBlank(setting settings.Setting, value string) bool {
+	return strings.TrimSpace(value) == "" && setting.ValidateBroker("") != nil && slices.ContainsFunc([]string{
+		"ssl.", "sasl.", "security.inter.broker.protocol", "connections.max.reauth.ms", "allow.everyone.if.no.acl.found",
+	}, func(part string) bool { return strings.Contains(setting.Name, part) })
 }
 
 func didYouMean(name string) string {
@@ -150,8 +160,7 @@ const notSupported = "firn loads no Java classes and has neither Kerberos nor de
 // harmless tells whether a security setting says what holds anyway: nothing, or Kafka's default.
 func harmless(setting settings.Setting, value string) bool {
 	if setting.Effect != settings.Refused {
-		// Templates of containers leave these empty.
-		return value == "" && (setting.Name == "security.inter.broker.protocol" || strings.Contains(setting.Name, "ssl."))
+		return false
 	}
 	return value == "" || setting.KafkaDefault != nil && value == settings.Canonical(setting.Type, *setting.KafkaDefault)
 }
