@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -128,4 +129,38 @@ func TestAStopEndsHandshakesAndAnswersWhatIsOwedThroughTLS(t *testing.T) {
 			t.Errorf("the stop takes %v", time.Since(began))
 		}
 	})
+}
+
+func TestSendingThroughTLSAllocatesNothingForARecord(t *testing.T) {
+	if raceEnabled {
+		t.Skip("allocations are not those of the program under the race detector")
+	}
+	near, far := net.Pipe()
+	defer near.Close()
+	with := &secured{running: &running{t: t}, ca: certtest.NewCA("ca"), cuts: make(chan func(), 1)}
+	go io.Copy(io.Discard, with.over(near))
+	c := newConnection(t.Context(), New(discard(), newRegistry(), network.NewMemory(), Defaults(), echo), "PLAINTEXT", far)
+	defer c.cancel()
+	c.secure(with)
+	if err := c.sender.tls.shakeHands(); err != nil {
+		t.Fatal(err)
+	}
+	c.sender.conn = &endless{} // so that the client's work does not count
+	const pieces = 5
+	file := newSegment(t, pieces*sealedPiece)
+	for limit, chunk := range map[float64]wire.Chunk{ // a handle for each buffer of the pool
+		0:          {Bytes: file.data[:100]},
+		1:          {Bytes: file.data},
+		1 + pieces: file.chunk(0, pieces*sealedPiece, new(counted)),
+	} {
+		response := chunks(1, chunk)
+		if got := testing.AllocsPerRun(20, func() {
+			if err := errors.Join(c.sender.add(response), c.sender.flush()); err != nil {
+				t.Fatal(err)
+			}
+		}); got > limit {
+			t.Errorf("%d bytes: %v allocations, want %v", chunk.Size(), got, limit)
+		}
+		response.Release()
+	}
 }
