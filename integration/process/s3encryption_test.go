@@ -32,8 +32,8 @@ func TestAStoreThatDoesNotEncryptIsRefused(t *testing.T) {
 	}
 }
 
-// TestEachUserOfTheBucketBringsTheKeyOfSSEC has history written, read, copied and restored where no object is to be had
-// without the key, and then looks for the key in all that firn has said and stored.
+// TestEachUserOfTheBucketBringsTheKeyOfSSEC has history written, read, exported, copied and restored where no object is
+// to be had without the key, and then looks for the key in all that firn has said and stored.
 func TestEachUserOfTheBucketBringsTheKeyOfSSEC(t *testing.T) {
 	s3, raw := ServeS3(t, testBucket), make([]byte, 32)
 	rand.Read(raw)
@@ -72,6 +72,8 @@ func TestEachUserOfTheBucketBringsTheKeyOfSSEC(t *testing.T) {
 	read("-b", node.Kafka)
 	read("--http", node.HTTP, "--from-bucket")
 	firn("log", "verify", store)
+	firn("export", "events", "-b", node.Kafka, "--http", node.HTTP, "--from-bucket", "--scratch", t.TempDir(),
+		"--to", strings.Replace(store, "first", "table", 1))
 	_, metrics := node.Get("/metrics")
 	node.Stop()
 	firn("tier", "copy", "--data-dir", node.Dir, "--set", "firn.object.store="+store, "--to", copied)
