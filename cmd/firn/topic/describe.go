@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -98,7 +100,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 	if len(known) == 0 {
 		return nil, cli.Failures("topic", len(names), failed)
 	}
-	configs, err := client.Admin.DescribeTopicConfigs(client.Ctx, known...)
+	configs, err := topicConfigs(client, known)
 	if err != nil {
 		return nil, fmt.Errorf("describe the settings of %s: %w", strings.Join(known, ", "), err)
 	}
@@ -113,6 +115,9 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		if err != nil {
 			failed = append(failed, fmt.Errorf("settings of topic %s: %w", name, err))
 		}
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			topic.Notes = append(topic.Notes, "its settings are left out: they need the right DescribeConfigs")
+		}
 		topic.Configs = describeConfigs(resource.Configs)
 		if topic.compacted() && isFirn() {
 			topic.Notes = append(topic.Notes, compactionNotes(client.Ctx, server, &topic)...)
@@ -123,7 +128,30 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		}
 		described.Topics = append(described.Topics, topic)
 	}
+	if len(names) == 1 && len(failed) == 1 {
+		return described, failed[0] // Failures would have the error take the place of the partitions
+	}
 	return described, cli.Failures("topic", len(names), failed)
+}
+
+// topicConfigs has a missing right as the error of its topic. kadm gives up the whole answer for one.
+func topicConfigs(client *cli.Session, names []string) (kadm.ResourceConfigs, error) {
+	configs, err := client.Admin.DescribeTopicConfigs(client.Ctx, names...)
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return configs, err
+	}
+	if len(names) == 1 {
+		return kadm.ResourceConfigs{{Name: names[0], Err: err}}, nil
+	}
+	configs = nil
+	for one := range slices.Chunk(names, 1) {
+		found, err := topicConfigs(client, one)
+		if err != nil {
+			return nil, err
+		}
+		configs = append(configs, found...)
+	}
+	return configs, nil
 }
 
 func describeTopic(detail kadm.TopicDetail, offsets cli.TopicOffsets) topicDescription {
