@@ -88,7 +88,7 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	params := replica.FetchParams{
 		Session:   call.resolve(),
-		MaxWait:   time.Duration(call.request.MaxWaitMillis) * time.Millisecond,
+		MaxWait:   withinLogin(req.Conn, time.Duration(call.request.MaxWaitMillis)*time.Millisecond),
 		MinBytes:  int(call.request.MinBytes),
 		MaxBytes:  min(int(call.request.MaxBytes), h.options.FetchMaxBytes),
 		Isolation: replica.Isolation(call.request.IsolationLevel),
