@@ -41,6 +41,7 @@ type door struct {
 	cfg     config.Config
 	memory  *network.Memory
 	signals chan os.Signal
+	shown   *prometheus.Registry
 
 	mu  sync.Mutex
 	log strings.Builder
@@ -56,7 +57,8 @@ func atDoor(t *testing.T, body func(d *door), more ...string) {
 			"ssl.keystore.certificate.chain.file=" + d.put("chain", own.CertPEM()),
 			"ssl.truststore.certificates.file=" + d.put("trusted", d.ca.PEM()),
 		}, more...)}))
-		d.Channels = must(Open(slog.New(slog.NewTextHandler(d, nil)), prometheus.NewRegistry(), d.cfg))
+		d.shown = prometheus.NewRegistry()
+		d.Channels = must(Open(slog.New(slog.NewTextHandler(d, nil)), d.shown, d.cfg))
 		listener := must(d.ListenForNodes(t.Context(), d.memory.Host("n"), d.cfg.Listeners[0], Guard{}))
 		go d.Run(t.Context(), d.signals)
 		go listener.(*Acceptor).Run(t.Context())
@@ -264,4 +266,26 @@ func TestANodeChecksWhomItHasDialled(t *testing.T) {
 			d.expectLines(1, "does not cover the advertised host")
 		}, "ssl.endpoint.identification.algorithm="+algorithm)
 	}
+}
+
+func TestMX08TheTimeThatIsLeftFollowsARenewal(t *testing.T) {
+	atDoor(t, func(d *door) {
+		for _, life := range []time.Duration{time.Hour, 48 * time.Hour} {
+			template := certtest.Template("renewed", "n")
+			template.NotAfter = time.Now().Add(life)
+			renewed := d.ca.Sign(template)
+			d.put("chain", renewed.CertPEM())
+			d.put("key", renewed.KeyPEM())
+			time.Sleep(time.Minute)
+			var left float64
+			for _, family := range must(d.shown.Gather()) {
+				if family.GetName() == "firn_tls_certificate_remaining_seconds" {
+					left = family.GetMetric()[0].GetGauge().GetValue()
+				}
+			}
+			if left != (life - time.Minute).Seconds() {
+				d.t.Errorf("%v s are left of %v after a minute", left, life)
+			}
+		}
+	})
 }

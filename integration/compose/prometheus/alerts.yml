@@ -79,3 +79,7 @@ groups:
         expr: min_over_time(kafka_consumergroup_lag_sum[30m]) > 0 and deriv(kafka_consumergroup_lag_sum[30m]) > 0
         labels: {severity: warning}
         annotations: {summary: "group {{ $labels.consumergroup }} falls behind in {{ $labels.topic }}"}
+      - alert: FirnCertificateExpiresSoon
+        expr: firn_tls_certificate_remaining_seconds < 7 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "the certificate of listener {{ $labels.listener }} of {{ $labels.instance }} has less than a week left"}
