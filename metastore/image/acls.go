@@ -12,28 +12,30 @@ import (
 type aclIndex struct {
 	count  int
 	byType [access.User + 1]struct {
-		literal, prefixed *tree[Rules] // by name, then by principal
-		principals        *tree[Rules] // by principal, then by pattern type and name
+		literal    hashed[Rules]              // by name, then by principal
+		prefixed   *tree[Rules]               // the same
+		principals *tree[*tree[[]access.ACL]] // by principal, then by pattern type and name
 	}
 }
 
 // Rules are the ACLs that have one pattern.
 type Rules struct {
-	lists *tree[[]access.ACL]
+	lists hashed[[]access.ACL]
 }
 
 // Of gives those that name a principal by exactly this text. The list must not be changed.
-func (r Rules) Of(principal string) []access.ACL { return r.lists.get(principal) }
+func (r *Rules) Of(principal Key) []access.ACL { return r.lists.get(principal) }
 
-func (r Rules) each(visit func(access.ACL) bool) bool {
-	return r.lists.each(func(list []access.ACL) bool {
+// eachOfList makes a visitor of lists from one of ACLs.
+func eachOfList(visit func(access.ACL) bool) func([]access.ACL) bool {
+	return func(list []access.ACL) bool {
 		for _, acl := range list {
 			if !visit(acl) {
 				return false
 			}
 		}
 		return true
-	})
+	}
 }
 
 // ACLVersion is equal in two images only if their ACLs are.
@@ -60,10 +62,10 @@ func (i *Image) RulesOn(dst []Rules, resource access.Resource) []Rules {
 		return dst
 	}
 	trees := &i.acls.byType[resource.Type]
-	if rules := trees.literal.get(resource.Name); rules.lists != nil && resource.Name != access.Wildcard {
+	if rules := trees.literal.get(KeyOf(resource.Name)); !rules.lists.empty() && resource.Name != access.Wildcard {
 		dst = append(dst, rules)
 	}
-	if rules := trees.literal.get(access.Wildcard); rules.lists != nil {
+	if rules := trees.literal.get(KeyOf(access.Wildcard)); !rules.lists.empty() {
 		dst = append(dst, rules)
 	}
 	return trees.prefixed.appendPrefixes(dst, resource.Name)
@@ -81,7 +83,7 @@ func (i *Image) ACLs() iter.Seq[access.ACL] {
 func (i *Image) ACLsOf(principal string, kind access.ResourceType) iter.Seq[access.ACL] {
 	return func(yield func(access.ACL) bool) {
 		if i.acls.knows(kind) {
-			i.acls.byType[kind].principals.get(principal).each(yield)
+			i.acls.byType[kind].principals.get(principal).each(eachOfList(yield))
 		}
 	}
 }
@@ -89,9 +91,7 @@ func (i *Image) ACLsOf(principal string, kind access.ResourceType) iter.Seq[acce
 // FindACLs yields the ACLs that a filter selects. Those of one pattern follow each other.
 func (i *Image) FindACLs(filter access.Filter) iter.Seq[access.ACL] {
 	return func(yield func(access.ACL) bool) {
-		visit := func(rules Rules) bool {
-			return rules.each(func(acl access.ACL) bool { return !filter.Matches(acl) || yield(acl) })
-		}
+		visit := eachOfList(func(acl access.ACL) bool { return !filter.Matches(acl) || yield(acl) })
 		for kind := access.Topic; i.acls.knows(kind); kind++ {
 			if (filter.Type == kind || filter.Type == access.AnyResource) && !i.eachCandidate(kind, filter, visit) {
 				return
@@ -100,21 +100,22 @@ func (i *Image) FindACLs(filter access.Filter) iter.Seq[access.ACL] {
 	}
 }
 
-// eachCandidate visits the rules in which a filter may find something, by the index that the filter allows.
-func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, visit func(Rules) bool) bool {
+// eachCandidate visits the lists in which a filter may find something, by the index that the filter allows.
+func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, visit func([]access.ACL) bool) bool {
+	visitAll := func(rules Rules) bool { return rules.lists.each(visit) }
 	trees := &i.acls.byType[kind]
 	switch {
 	case filter.Name != nil:
 		for _, rules := range i.RulesOn(nil, access.Resource{Type: kind, Name: *filter.Name}) {
-			if !visit(rules) {
+			if !visitAll(rules) {
 				return false
 			}
 		}
 		return true
 	case filter.Principal != nil:
-		return visit(trees.principals.get(*filter.Principal))
+		return trees.principals.get(*filter.Principal).each(visit)
 	}
-	return trees.literal.each(visit) && trees.prefixed.each(visit)
+	return trees.literal.each(visitAll) && trees.prefixed.each(visitAll)
 }
 
 // WithACL adds a valid ACL. If it is there already, the result is the same image.
@@ -138,7 +139,7 @@ func (i *Image) WithoutACL(acl access.ACL) *Image {
 // find gives the list that an ACL belongs in, and its place there.
 func (x *aclIndex) find(acl access.ACL) (list []access.ACL, at int, found bool) {
 	if x.knows(acl.Resource.Type) {
-		list = x.byType[acl.Resource.Type].principals.get(acl.Principal).lists.get(patternKey(acl))
+		list = x.byType[acl.Resource.Type].principals.get(acl.Principal).get(patternKey(acl))
 	}
 	at, found = slices.BinarySearchFunc(list, acl, func(a, b access.ACL) int {
 		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Operation, b.Operation),
@@ -149,7 +150,8 @@ func (x *aclIndex) find(acl access.ACL) (list []access.ACL, at int, found bool) 
 
 func patternKey(acl access.ACL) string { return string(rune(acl.Pattern)) + acl.Resource.Name }
 
-// withList replaces the list that an ACL belongs in.
+// withList replaces the list that an ACL belongs in. It leaves nothing empty behind: rules without an ACL would shut
+// everybody out of their resource.
 func (i *Image) withList(acl access.ACL, list []access.ACL, growth int) *Image {
 	var index aclIndex
 	if i.acls != nil {
@@ -157,23 +159,17 @@ func (i *Image) withList(acl access.ACL, list []access.ACL, growth int) *Image {
 	}
 	index.count += growth
 	trees := &index.byType[acl.Resource.Type]
+	name, keep := acl.Resource.Name, len(list) > 0
 	if acl.Pattern == access.Prefixed {
-		trees.prefixed = withLeaf(trees.prefixed, acl.Resource.Name, acl.Principal, list)
+		lists := trees.prefixed.get(name).lists
+		lists = lists.put(acl.Principal, list, keep)
+		trees.prefixed = trees.prefixed.put(name, Rules{lists}, !lists.empty())
 	} else {
-		trees.literal = withLeaf(trees.literal, acl.Resource.Name, acl.Principal, list)
+		lists := trees.literal.get(KeyOf(name)).lists
+		lists = lists.put(acl.Principal, list, keep)
+		trees.literal = trees.literal.put(name, Rules{lists}, !lists.empty())
 	}
-	trees.principals = withLeaf(trees.principals, acl.Principal, patternKey(acl), list)
+	patterns := trees.principals.get(acl.Principal).put(patternKey(acl), list, keep)
+	trees.principals = trees.principals.put(acl.Principal, patterns, patterns != nil)
 	return i.With(func(next *Image) { next.acls = &index })
-}
-
-// withLeaf leaves nothing empty behind: rules without an ACL would shut everybody out of their resource.
-func withLeaf(all *tree[Rules], outer, inner string, list []access.ACL) *tree[Rules] {
-	lists := all.get(outer).lists
-	if len(list) > 0 {
-		return all.with(outer, Rules{lists.with(inner, list)})
-	}
-	if lists = lists.without(inner); lists != nil {
-		return all.with(outer, Rules{lists})
-	}
-	return all.without(outer)
 }

@@ -66,7 +66,7 @@ func TestTheIndexOfACLsAgreesWithASet(t *testing.T) {
 			return a.Principal == acl.Principal && a.Resource.Type == access.Topic
 		})
 		for _, rules := range img.RulesOn(nil, acl.Resource) {
-			if len(rules.Of("User:a"))+len(rules.Of("User:ab"))+len(rules.Of("User:*")) == 0 {
+			if len(rules.Of(KeyOf("User:a")))+len(rules.Of(KeyOf("User:ab")))+len(rules.Of(KeyOf("User:*"))) == 0 {
 				t.Fatalf("step %d: %s has rules without an ACL", step, acl.Resource)
 			}
 		}

@@ -64,6 +64,14 @@ func (t *tree[V]) each(visit func(V) bool) bool {
 	return true
 }
 
+// put sets a key if keep is true, and else removes it.
+func (t *tree[V]) put(key string, value V, keep bool) *tree[V] {
+	if keep {
+		return t.with(key, value)
+	}
+	return t.without(key)
+}
+
 func (t *tree[V]) with(key string, value V) *tree[V] {
 	if t == nil {
 		return &tree[V]{edge: key, value: value, has: true}

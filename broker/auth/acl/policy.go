@@ -47,8 +47,9 @@ func (p *Policy) Decide(img *image.Image, who audit.Who, op access.Operation, re
 		return Decision{Allowed: p.AllowWithoutACL, Reason: NoACL}
 	}
 	var decision Decision
-	for _, pattern := range covering {
-		for _, rules := range [...][]access.ACL{pattern.Of(who.Principal), pattern.Of(access.Everybody)} {
+	principal, everybody := image.KeyOf(who.Principal), image.KeyOf(access.Everybody)
+	for at := range covering {
+		for _, rules := range [...][]access.ACL{covering[at].Of(principal), covering[at].Of(everybody)} {
 			for i := range rules {
 				switch rule := &rules[i]; {
 				case !coversOperation(rule, op) || !coversAddress(rule, who.Address):

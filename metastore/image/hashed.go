@@ -1,0 +1,131 @@
+package image
+
+import (
+	"slices"
+	"strings"
+)
+
+// hashed is a hash trie that never changes, as tree does not. It knows no prefixes and has to sort for a list, but
+// finds a key with one load from memory for each factor of 16 in its size. The zero value is empty.
+type hashed[V any] struct {
+	entries []hashEntry[V]        // by key, if they are few
+	sieve   uint64                // has the bit of each entry, so that most absent keys load none
+	parts   *[hashParts]hashed[V] // else, by the next bits of the hash; not all are empty
+}
+
+type hashEntry[V any] struct {
+	key   Key
+	value V
+}
+
+const (
+	hashBits       = 4
+	hashParts      = 1 << hashBits
+	maxHashEntries = 16
+)
+
+// Key is a text with its hash, for several look-ups.
+type Key struct {
+	hash uint64
+	text string
+}
+
+// KeyOf hashes by FNV-1a, and mixes the last bytes into all bits. It needs no seed: only those who may alter the
+// cluster add keys.
+func KeyOf(text string) Key {
+	const basis, prime, golden = 0xcbf29ce484222325, 0x100000001b3, 0x9e3779b97f4a7c15
+	hash := uint64(basis)
+	for i := range len(text) {
+		hash = (hash ^ uint64(text[i])) * prime
+	}
+	hash *= golden
+	return Key{hash ^ hash>>32, text}
+}
+
+func (k Key) bit() uint64 { return 1 << (k.hash >> 58) }
+
+func hashedOf[V any](entries []hashEntry[V]) hashed[V] {
+	h := hashed[V]{entries: entries}
+	for _, entry := range entries {
+		h.sieve |= entry.key.bit()
+	}
+	return h
+}
+
+func (h *hashed[V]) empty() bool { return h.parts == nil && len(h.entries) == 0 }
+
+// get gives the value of a key; the zero value if it has none.
+func (h *hashed[V]) get(key Key) (value V) {
+	for rest := key.hash; h.parts != nil; rest >>= hashBits {
+		h = &h.parts[rest%hashParts]
+	}
+	if h.sieve&key.bit() == 0 {
+		return value
+	}
+	for i := range h.entries {
+		if entry := &h.entries[i]; entry.key == key {
+			return entry.value
+		}
+	}
+	return value
+}
+
+// each visits the values in the order of their keys, and tells whether visit wanted all of them.
+func (h *hashed[V]) each(visit func(V) bool) bool {
+	all := h.entries
+	if h.parts != nil {
+		all = h.appendTo(nil)
+		slices.SortFunc(all, hashEntry[V].compare)
+	}
+	return !slices.ContainsFunc(all, func(entry hashEntry[V]) bool { return !visit(entry.value) })
+}
+
+func (e hashEntry[V]) compare(other hashEntry[V]) int {
+	return strings.Compare(e.key.text, other.key.text)
+}
+
+func (h *hashed[V]) appendTo(dst []hashEntry[V]) []hashEntry[V] {
+	if h.parts == nil {
+		return append(dst, h.entries...)
+	}
+	for _, part := range h.parts {
+		dst = part.appendTo(dst)
+	}
+	return dst
+}
+
+// put sets a key if keep is true, and else removes it.
+func (h *hashed[V]) put(key string, value V, keep bool) hashed[V] {
+	return h.putBelow(0, hashEntry[V]{KeyOf(key), value}, keep)
+}
+
+// putBelow is put for a part that so many bits of the hash lead to.
+func (h *hashed[V]) putBelow(bits int, entry hashEntry[V], keep bool) hashed[V] {
+	if h.parts != nil {
+		parts := *h.parts
+		part := &parts[(entry.key.hash>>bits)%hashParts]
+		*part = part.putBelow(bits+hashBits, entry, keep)
+		if !slices.ContainsFunc(parts[:], func(one hashed[V]) bool { return !one.empty() }) {
+			return hashed[V]{}
+		}
+		return hashed[V]{parts: &parts}
+	}
+	at, found := slices.BinarySearchFunc(h.entries, entry, hashEntry[V].compare)
+	before, after := h.entries[:at], h.entries[at:]
+	if found {
+		after = after[1:]
+	}
+	if !keep {
+		return hashedOf(slices.Concat(before, after))
+	}
+	entries := slices.Concat(before, []hashEntry[V]{entry}, after)
+	if len(entries) <= maxHashEntries || bits >= 64 {
+		return hashedOf(entries)
+	}
+	var parts [hashParts]hashed[V]
+	for _, one := range entries {
+		part := &parts[(one.key.hash>>bits)%hashParts]
+		*part = hashedOf(append(part.entries, one))
+	}
+	return hashed[V]{parts: &parts}
+}
