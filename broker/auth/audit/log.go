@@ -15,7 +15,8 @@ const (
 	maxDistinct = 1000
 	// maxOfOneClient keeps one client from using up the lines, and so from hiding what others do.
 	maxOfOneClient = 100
-	// maxChanges lets two of the largest requests of an interval have a line for each of their ACLs.
+	// maxChanges lets two of the largest requests of an interval have a line for each of their ACLs. It holds for
+	// one user, and twice for all: who may set up one topic must not be able to hide changes of rights.
 	maxChanges = 20_000
 	// maxText is how many bytes of a name or a reason are kept. The name of a topic has at most 249.
 	maxText = 512
@@ -126,7 +127,7 @@ func (l *Log) Changed(who Who, what string, attrs ...any) {
 		return
 	}
 	l.mu.Lock()
-	room := l.current().takeLine(changed, maxChanges)
+	room := l.current().takeChange(who.Principal)
 	l.mu.Unlock()
 	if room {
 		l.logger.Info(what, append(who.attrs(), attrs...)...)
@@ -175,6 +176,19 @@ func (w *window) add(e event, describe func(texts [3]string) []any) []any {
 	w.seen[e] = &repeats{attrs: attrs}
 	w.byClient[e.client()]++
 	return attrs
+}
+
+func (w *window) takeChange(principal string) bool {
+	user := event{kind: changed, who: Who{Principal: strings.Clone(cut(principal))}}
+	if w.byClient[user] >= maxChanges {
+		w.leftOut[changed]++
+		return false
+	}
+	if !w.takeLine(changed, 2*maxChanges) {
+		return false
+	}
+	w.byClient[user]++
+	return true
 }
 
 func (w *window) takeLine(k kind, limit int) bool {

@@ -76,6 +76,18 @@ func TestAFloodIsBoundedAndHidesNobodyElse(t *testing.T) {
 	})
 }
 
+func TestAFloodOfChangesHidesNotThoseOfAnotherUser(t *testing.T) {
+	expectCounts(t, written(t, func(l *Log) {
+		for range maxChanges {
+			l.Changed(client("noisy"), "settings changed")
+		}
+		l.Changed(client("admin"), "ACL created")
+		for range maxChanges {
+			l.Changed(client("third"), "settings changed")
+		}
+	}), map[string]int{"ACL created": 1, "settings changed": 2*maxChanges - 1, "left_out=1\n": 1})
+}
+
 func TestAddressOf(t *testing.T) {
 	for want, end := range map[string]net.Addr{
 		"192.0.2.1": &net.TCPAddr{IP: net.ParseIP("::ffff:192.0.2.1")}, "invalid IP": nil,
