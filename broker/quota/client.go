@@ -30,7 +30,9 @@ func (q *Quotas) Client(memo *atomic.Value, principal, clientID string) *Client 
 	}
 	c, _ := memo.Load().(*Client)
 	if c == nil || c.epoch != q.epoch.Load() || c.id != clientID || c.principal != principal {
+		before := c
 		c = q.lookUp(principal, clientID)
+		c.keepTurn(before)
 		memo.Store(c)
 	}
 	if !c.limited {
@@ -51,6 +53,15 @@ func (q *Quotas) lookUp(principal, clientID string) *Client {
 		c.limited = c.limited || c.meters[key] != nil
 	}
 	return c
+}
+
+// keepTurn takes over the turn of a connection whose quotas were looked up again, which may happen each second.
+func (c *Client) keepTurn(before *Client) {
+	const key = access.ConsumerByteRate
+	if before != nil && before.id == c.id && before.meters[key] == c.meters[key] {
+		c.since = before.since
+		c.turn.Store(before.turn.Load())
+	}
 }
 
 // Produced charges the bytes of a Produce request.

@@ -170,3 +170,20 @@ func TestChargesDoNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+func TestAConsumerKeepsItsTurnWhenOtherQuotasChange(t *testing.T) {
+	withQuotas(t, func(t *testing.T, q *Quotas) {
+		q.set(eachClient, access.ConsumerByteRate, megabyte)
+		var connection atomic.Value
+		wait := func() time.Duration {
+			_, wait := q.Client(&connection, "User:a", "app").MayFetch(time.Now())
+			return wait
+		}
+		q.of("quick", "app").Fetched(12*megabyte, time.Now())
+		expectWait(t, wait(), 2*time.Second)
+		time.Sleep(2 * time.Second)
+		q.of("quick", "app").Fetched(2*megabyte, time.Now())
+		q.set(access.Entity{User: access.Named("other")}, access.ProducerByteRate, 1)
+		expectWait(t, wait(), 0)
+	})
+}
