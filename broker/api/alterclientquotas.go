@@ -26,20 +26,19 @@ func (h *Handlers) alterClientQuotas(_ context.Context, req *wire.Request) wire.
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
-		if _, err := h.options.Metadata.Propose(ctx, change); err != nil {
-			for i := range resp.Entries {
-				if answer := &resp.Entries[i]; answer.ErrorCode == 0 {
-					answer.ErrorCode, answer.ErrorMessage = fail(commitError(err))
-				}
+		_, err := h.options.Metadata.Propose(ctx, change)
+		err = commitError(err)
+		for i := range resp.Entries {
+			if answer := &resp.Entries[i]; answer.ErrorCode == 0 {
+				answer.ErrorCode, answer.ErrorMessage = fail(err)
 			}
-			return resp
 		}
 		for _, one := range change.Quotas {
 			if one.Value == 0 {
-				h.options.Audit.Changed(who, "quota removed", "entity", one.Entity.String(), "quota", one.Key.String())
+				h.auditChange(who, err, "quota removed", "entity", one.Entity.String(), "quota", one.Key.String())
 				continue
 			}
-			h.options.Audit.Changed(who, "quota set", "entity", one.Entity.String(), "quota", one.Key.String(),
+			h.auditChange(who, err, "quota set", "entity", one.Entity.String(), "quota", one.Key.String(),
 				"value", one.Value)
 		}
 		return resp

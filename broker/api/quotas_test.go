@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 func withQuotas(t *testing.T, body func(t *testing.T, n *testNode)) {
@@ -188,11 +189,13 @@ func TestRequestTimeIsChargedToClientsAndNotToBrokers(t *testing.T) {
 		if got := ask[*kmsg.MetadataResponse](n, req, 12).ThrottleMillis; got != 500 {
 			t.Errorf("a client waits %d ms", got)
 		}
-		reply := n.handlers.Dispatch(t.Context(), &wire.Request{
-			Key: wire.KeyMetadata, Version: 12, ClientID: BrokerClientID + "2", Body: req.AppendTo(nil), Conn: n.conn,
-		})
-		if got := reply.Response.Throttle(); got != 0 {
-			t.Errorf("a broker waits %v", got)
+		for id, want := range map[string]time.Duration{BrokerClientID + "2": 0, BrokerClientID + "gateway": time.Second} {
+			reply := n.handlers.Dispatch(t.Context(), &wire.Request{
+				Key: wire.KeyMetadata, Version: 12, ClientID: id, Body: req.AppendTo(nil), Conn: n.conn,
+			})
+			if got := reply.Response.Throttle(); got != want {
+				t.Errorf("%s waits %v, want %v", id, got, want)
+			}
 		}
 	})
 }
@@ -225,5 +228,27 @@ func TestChangesOfTopicsAreRefusedOverTheirQuota(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		deleted = ask[*kmsg.DeleteTopicsResponse](n, remove, 5)
 		expect(deleted.Topics[0].ErrorCode, deleted.ThrottleMillis, kafka.None, 0)
+	})
+}
+
+// hungUp commits for a client that does not stay to hear of it.
+type hungUp struct{ Metadata }
+
+func (h hungUp) Propose(ctx context.Context, cmd command.Command) (any, error) {
+	if _, err := h.Metadata.Propose(ctx, cmd); err != nil {
+		return nil, err
+	}
+	return nil, context.Canceled
+}
+
+func TestAChangeOfQuotasIsAuditedThoughItsClientHangsUp(t *testing.T) {
+	withQuotas(t, func(t *testing.T, n *testNode) {
+		lines := n.secure()
+		n.handlers.options.Metadata = hungUp{n.handlers.options.Metadata}
+		got := n.alterQuotas(quotaEntry("user=a",
+			quotaOp{Key: "producer_byte_rate", Value: 1}, quotaOp{Key: "consumer_byte_rate", Remove: true}))
+		if kafka.Errno(got[0].ErrorCode) != kafka.RequestTimedOut || strings.Count(lines.String(), "outcome=unknown") != 2 {
+			t.Errorf("code %d, and the lines %q", got[0].ErrorCode, lines)
+		}
 	})
 }

@@ -44,15 +44,19 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 	return throttled(reply, req.Key, req.Version, ended.Add(wait))
 }
 
-// BrokerClientID is what the client id of a broker begins with.
+// BrokerClientID is what the client id of a broker begins with. Its number follows.
 const BrokerClientID = "broker-"
 
 // amongBrokers tells whether another broker has sent a request that has been served. Anybody can take a broker's client
 // id, and without an authorizer has its rights too, so that frees no producer or consumer.
 func (h *Handlers) amongBrokers(req *wire.Request) bool {
-	claims := req.FromFollower ||
-		req.Key != wire.KeyProduce && req.Key != wire.KeyFetch && strings.HasPrefix(req.ClientID, BrokerClientID)
+	claims := req.FromFollower || req.Key != wire.KeyProduce && req.Key != wire.KeyFetch && namesBroker(req.ClientID)
 	return claims && h.caller(req).may(access.ClusterAction, acl.Cluster())
+}
+
+func namesBroker(clientID string) bool {
+	number, found := strings.CutPrefix(clientID, BrokerClientID)
+	return found && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
 // throttled has a reply tell what is left of a wait when it is ready.
