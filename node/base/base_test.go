@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -33,7 +34,7 @@ type opened struct {
 	parts *lifecycle.Parts
 }
 
-func (d disks) open(t *testing.T, newCluster kafka.UUID) (*opened, error) {
+func (d disks) open(t *testing.T, newCluster kafka.UUID, changes ...func(*Options)) (*opened, error) {
 	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
 	o := &opened{parts: lifecycle.New(logger)}
@@ -41,10 +42,14 @@ func (d disks) open(t *testing.T, newCluster kafka.UUID) (*opened, error) {
 	var err error
 	cfg := config.Defaults()
 	cfg.NodeID, cfg.MetadataDir, cfg.LogDirs = 7, "metadata", []string{"log"}
-	o.Base, err = Open(t.Context(), o.parts, Options{
+	options := Options{
 		Config: cfg, Logger: logger, Registerer: prometheus.NewRegistry(), FS: d.files, PebbleFS: d.databases,
 		NewCluster: newCluster,
-	})
+	}
+	for _, change := range changes {
+		change(&options)
+	}
+	o.Base, err = Open(t.Context(), o.parts, options)
 	if err != nil {
 		return nil, err
 	}
@@ -137,6 +142,29 @@ func TestLogsWithoutTheirMetadataAreRefused(t *testing.T) {
 		_, err = d.open(t, kafka.UUID{})
 		if err == nil || !strings.Contains(err.Error(), "log belongs to cluster "+cluster.String()) {
 			t.Errorf("it says %v", err)
+		}
+	})
+}
+
+func TestANodeWithACLsAndNoAuthorizerWarns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := disks{files: vfs.NewMem(), databases: pebblevfs.NewCrashableMem()}
+		for i, start := range []struct{ authorizer, warns bool }{{false, false}, {true, false}, {false, true}} {
+			var lines strings.Builder
+			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
+				o.Logger, o.Config.Authorization.Enabled = slog.New(slog.NewTextHandler(&lines, nil)), start.authorizer
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			node.propose(t, command.AlterACLs{Add: []access.ACL{{
+				Resource: access.Resource{Type: access.Topic, Name: "t"}, Pattern: access.Literal,
+				Principal: access.Everybody, Host: access.Wildcard, Operation: access.Read, Permission: access.Deny,
+			}}})
+			node.stop(t)
+			if strings.Contains(lines.String(), "authorizer.class.name") != start.warns {
+				t.Errorf("start %d: %s", i, &lines)
+			}
 		}
 	})
 }

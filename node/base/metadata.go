@@ -126,8 +126,17 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.addFirstUsers(ctx, first); err != nil {
 		return nil, err
 	}
+	m.warnOfIdleACLs()
 	m.Follow(m.Meta.Image()) // the notes are reported when the parts follow the metadata
 	return m, nil
+}
+
+// warnOfIdleACLs is for a node that has lost its security settings, as after a restore on another machine.
+func (m *Metadata) warnOfIdleACLs() {
+	if count := m.Meta.Image().ACLCount(); count > 0 && m.Authorizer == nil && !m.Restoring {
+		m.Logger.Warn("the cluster has ACLs, but this node lets everybody do everything: set authorizer.class.name",
+			"acls", count)
+	}
 }
 
 // openState takes the metadata directory and opens the state database in it. It returns how to open the other one.
