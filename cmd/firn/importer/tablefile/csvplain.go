@@ -3,6 +3,8 @@ package tablefile
 import (
 	"bytes"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // decode takes the short way for a row that needs no more.
@@ -32,7 +34,7 @@ func (t *table) decodePlain(p *Piece, text []byte, row *Row) bool {
 	for i := range t.columns {
 		c := &t.columns[i]
 		end := t.plainEnd(c.kind, text, at)
-		if end != len(text) && byteAt(text, end) != t.delimiter {
+		if end != len(text) && jsonscan.ByteAt(text, end) != t.delimiter {
 			return false
 		}
 		value := text[at:end]
@@ -65,17 +67,17 @@ func (t *table) plainEnd(kind Type, text []byte, at int) int {
 	switch {
 	case at >= len(text) || text[at] == t.delimiter:
 	case kind == Number:
-		if end = skipNumber(text, at); end-at > safeDigits && !isNumber(text[at:end]) {
-			return invalid
+		if end = jsonscan.SkipNumber(text, at); end-at > safeDigits && !isNumber(text[at:end]) {
+			return jsonscan.Invalid
 		}
 	case kind == Boolean:
-		return max(skipWord(text, at, "true"), skipWord(text, at, "false"))
+		return max(jsonscan.SkipWord(text, at, "true"), jsonscan.SkipWord(text, at, "false"))
 	default:
 		for end < len(text) && !t.endsText[text[end]] {
 			end++
 		}
-		if text[at] == ' ' || byteAt(text, end-1) == ' ' {
-			return invalid
+		if text[at] == ' ' || jsonscan.ByteAt(text, end-1) == ' ' {
+			return jsonscan.Invalid
 		}
 	}
 	return end

@@ -3,6 +3,8 @@ package tablefile
 import (
 	"bytes"
 	"errors"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 var errQuote = errors.New(`a quote is not closed, or text follows it: inside quotes, write " as ""`)
@@ -33,7 +35,7 @@ func (d dialect) split(text []byte, whole bool) cut {
 		switch {
 		case end == len(text) && !whole && len(text) <= MaxRowBytes:
 			return cut{}
-		case closing != invalid:
+		case closing != jsonscan.Invalid:
 			if at = end; closing >= next.size {
 				next.count += int64(countLines(text[next.size-1 : closing]))
 				next.size = lineEnd(text, end, whole)
@@ -65,7 +67,7 @@ func (d dialect) isPadding(c byte) bool { return c == ' ' && d.delimiter != ' ' 
 // endsWithBorder tells whether a cell begins after the start of a row.
 func (d dialect) endsWithBorder(start []byte) bool {
 	at := len(start) - 1
-	for d.isPadding(byteAt(start, at)) {
+	for d.isPadding(jsonscan.ByteAt(start, at)) {
 		at--
 	}
 	return at < 0 || start[at] == d.delimiter
@@ -77,19 +79,19 @@ func (d dialect) closingQuote(text []byte, at int) (closing, end int) {
 	for {
 		quote := bytes.IndexByte(text[at:], '"')
 		if quote < 0 {
-			return invalid, len(text)
+			return jsonscan.Invalid, len(text)
 		}
-		if at += quote + 1; byteAt(text, at) != '"' {
+		if at += quote + 1; jsonscan.ByteAt(text, at) != '"' {
 			break
 		}
 		at++
 	}
 	end = at
-	for d.isPadding(byteAt(text, end)) || byteAt(text, end) == '\r' {
+	for d.isPadding(jsonscan.ByteAt(text, end)) || jsonscan.ByteAt(text, end) == '\r' {
 		end++
 	}
 	if end < len(text) && text[end] != d.delimiter && text[end] != '\n' {
-		return invalid, end
+		return jsonscan.Invalid, end
 	}
 	return at - 1, end
 }
@@ -99,11 +101,11 @@ func (d dialect) cut(p *Piece, row []byte) {
 	cells := p.cells[:0]
 	for at := 0; at <= len(row); {
 		start := at
-		for d.isPadding(byteAt(row, start)) {
+		for d.isPadding(jsonscan.ByteAt(row, start)) {
 			start++
 		}
-		if byteAt(row, start) == '"' {
-			if closing, end := d.closingQuote(row, start+1); closing != invalid {
+		if jsonscan.ByteAt(row, start) == '"' {
+			if closing, end := d.closingQuote(row, start+1); closing != jsonscan.Invalid {
 				cells, at = append(cells, cell{text: p.undouble(row[start+1 : closing]), quoted: true}), end+1
 				continue
 			}
@@ -115,7 +117,7 @@ func (d dialect) cut(p *Piece, row []byte) {
 		text := row[at:end]
 		if !d.keepSpaces {
 			text = row[start:end]
-			for byteAt(text, len(text)-1) == ' ' {
+			for jsonscan.ByteAt(text, len(text)-1) == ' ' {
 				text = text[:len(text)-1]
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // Type is what the values of a CSV column become in JSON.
@@ -70,7 +72,7 @@ func (t *table) inferType(at int, rows []sampleRow) Type {
 			thousands += t.pointIsThousands(text)
 		case booleanOf(text) != "":
 			booleans++
-		case skipDigits(text, 0) != len(text): // else it is a code, such as 01569
+		case jsonscan.SkipDigits(text, 0) != len(text): // else it is a code, such as 01569
 			if odd.line == 0 {
 				odd = row
 			}
@@ -161,7 +163,7 @@ const safeDigits = 18
 
 // isNumber tells whether JSON would write a number so. An integer that 64 bits do not hold is a code.
 func isNumber(text []byte) bool {
-	if skipNumber(text, 0) != len(text) {
+	if jsonscan.SkipNumber(text, 0) != len(text) {
 		return false
 	}
 	if len(text) <= safeDigits || bytes.ContainsAny(text, ".eE") {

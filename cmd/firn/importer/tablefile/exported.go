@@ -12,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/tiering/export/columns"
 )
 
@@ -131,9 +132,9 @@ func (p *Piece) keep(value parquet.Value) []byte {
 func appendMerged(dst, first, second []byte) []byte {
 	type member struct{ name, value []byte }
 	var others []member
-	skipObject(second, 0, 0, func(name, value []byte) { others = append(others, member{name, value}) })
+	jsonscan.Members(second, func(name, value []byte) { others = append(others, member{name, value}) })
 	dst = append(dst, '{')
-	skipObject(first, 0, 0, func(name, value []byte) {
+	jsonscan.Members(first, func(name, value []byte) {
 		dst = append(append(dst, name...), ':')
 		at := slices.IndexFunc(others, func(m member) bool {
 			return value[0] == '{' && m.value[0] == '{' && bytes.Equal(textOf(m.name), textOf(name))

@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // formatLines is how many lines tell the format of a text.
@@ -18,7 +20,7 @@ func textFormat(head []byte) string {
 	objects := 0 // lines that are one, from margin to margin
 	for line := range bytes.Lines(head) {
 		if row := splitJSONLine(line, true).row; len(row) > 0 {
-			if line[0] == '{' && isJSON(line) {
+			if line[0] == '{' && jsonscan.Valid(line) {
 				objects++
 			}
 			if lines = append(lines, row); len(lines) == formatLines {
@@ -30,11 +32,11 @@ func textFormat(head []byte) string {
 		return CSV
 	}
 	first := lines[0]
-	second := byteAt(first, skipSpace(first, 1))
+	second := jsonscan.ByteAt(first, jsonscan.SkipSpace(first, 1))
 	switch {
-	case first[0] == '[' && len(lines) > 1 && isJSON(first) && second != '{':
+	case first[0] == '[' && len(lines) > 1 && jsonscan.Valid(first) && second != '{':
 		return JSONLines
-	case first[0] == '[' && (isJSON(first) || strings.IndexByte("\x00{[\"", second) >= 0):
+	case first[0] == '[' && (jsonscan.Valid(first) || strings.IndexByte("\x00{[\"", second) >= 0):
 		return JSON
 	case 2*objects >= len(lines):
 		return JSONLines
@@ -56,7 +58,7 @@ func splitJSONLine(text []byte, whole bool) cut {
 }
 
 func isRemark(line []byte) bool {
-	return byteAt(line, 0) == '#' || bytes.HasPrefix(line, []byte("//")) || isFence(line)
+	return jsonscan.ByteAt(line, 0) == '#' || bytes.HasPrefix(line, []byte("//")) || isFence(line)
 }
 
 // openJSON returns the head from where the rows begin.
@@ -95,11 +97,11 @@ func enterField(decoder *json.Decoder, name string) bool {
 
 // noteOuterObject points out that a text is one object around a list of others, as the answers of services are.
 func (r *Reader) noteOuterObject(text []byte) {
-	if text = bytes.TrimSpace(text); byteAt(text, 0) != '{' || !isJSON(text) {
+	if text = bytes.TrimSpace(text); jsonscan.ByteAt(text, 0) != '{' || !jsonscan.Valid(text) {
 		return
 	}
-	skipObject(text, 0, 0, func(name, value []byte) {
-		if value[0] == '[' && byteAt(value, skipSpace(value, 1)) == '{' {
+	jsonscan.Members(text, func(name, value []byte) {
+		if value[0] == '[' && jsonscan.ByteAt(value, jsonscan.SkipSpace(value, 1)) == '{' {
 			r.note(fmt.Sprintf("it is one object, so one record; --rows %s makes one of each element of that field", name))
 		}
 	})
@@ -117,7 +119,7 @@ func (j *jsonValues) split(text []byte, whole bool) cut {
 	case j.done:
 		return cut{size: len(text)}
 	case c == ',' || c <= ' ':
-		return cut{size: skipSpace(text, 1)}
+		return cut{size: jsonscan.SkipSpace(text, 1)}
 	case c == '[' && !j.inArray, c == ']' && j.inArray:
 		j.inArray, j.done = c == '[', c == ']' && j.onlyFirst
 		return cut{size: 1}
@@ -147,11 +149,11 @@ func valueEnd(text []byte) int {
 	for at, depth := 0, 0; at < len(text); at++ {
 		switch text[at] {
 		case '"':
-			for at = skipPlain(text, at+1); at < len(text) && text[at] != '"' && text[at] != '\n'; {
+			for at = jsonscan.SkipPlain(text, at+1); at < len(text) && text[at] != '"' && text[at] != '\n'; {
 				if text[at] == '\\' {
 					at++
 				}
-				at = skipPlain(text, at+1)
+				at = jsonscan.SkipPlain(text, at+1)
 			}
 		case '{', '[':
 			depth++
@@ -185,7 +187,7 @@ func (p picker) decodeLine(_ *Piece, raw *rawRow, row *Row) error {
 		return errNotUTF8
 	}
 	if !p.pick(raw.text, row.Fields) {
-		return notJSON(raw.text)
+		return fmt.Errorf("it is %w", jsonscan.Fault(raw.text))
 	}
 	row.Value = raw.text
 	return nil
@@ -203,22 +205,12 @@ func (p picker) decodeValue(piece *Piece, raw *rawRow, row *Row) error {
 	return err
 }
 
-func notJSON(text []byte) error {
-	var syntax *json.SyntaxError
-	if !errors.As(json.Unmarshal(text, new(json.RawMessage)), &syntax) {
-		return errors.New("it is not JSON")
-	}
-	const around = 12
-	at := int(syntax.Offset)
-	return fmt.Errorf("it is not JSON near %#q: %w", text[max(at-around, 0):min(at+around, len(text))], syntax)
-}
-
 // pick fills fields, and tells whether the text is JSON.
 func (p picker) pick(text []byte, fields [][]byte) bool {
-	if len(p) == 0 || byteAt(text, 0) != '{' {
-		return skipValue(text, 0, 0) == len(text)
+	if len(p) == 0 || jsonscan.ByteAt(text, 0) != '{' {
+		return jsonscan.SkipValue(text, 0) == len(text)
 	}
-	end := skipObject(text, 0, 1, func(name, value []byte) {
+	end := jsonscan.Members(text, func(name, value []byte) {
 		for i, wanted := range p {
 			if bytes.Equal(name[1:len(name)-1], wanted) {
 				fields[i] = value
@@ -237,7 +229,7 @@ func (p picker) pick(text []byte, fields [][]byte) bool {
 // lookUp finds a field whose name has escapes or another case, or that is nested.
 func lookUp(object, path []byte) (found []byte) {
 	outer, inner, nested := bytes.Cut(path, []byte("."))
-	skipObject(object, 0, 1, func(name, value []byte) {
+	jsonscan.Members(object, func(name, value []byte) {
 		switch name = textOf(name); {
 		case bytes.Equal(name, path), found == nil && bytes.EqualFold(name, path):
 			found = value

@@ -11,6 +11,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // scalar is how the values of a Parquet type are written as JSON.
@@ -105,7 +107,7 @@ func appendUnsigned(dst []byte, v parquet.Value) []byte {
 }
 
 func appendEmbedded(dst []byte, v parquet.Value) []byte {
-	if isJSON(v.ByteArray()) {
+	if jsonscan.Valid(v.ByteArray()) {
 		return append(dst, v.ByteArray()...)
 	}
 	return appendString(dst, v.ByteArray())

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // Times reads the times of a column. It remembers the layout of the last one, so each goroutine needs its own copy.
@@ -47,8 +49,8 @@ func (t *Times) Parse(text []byte) (time.Time, error) {
 	var moment time.Time
 	var err error
 	switch {
-	case t.format == "" && byteAt(text, len(text)-1) == 'Z' && moment.UnmarshalText(text) == nil:
-	case t.unit != 0 || t.format == "" && skipNumber(text, 0) == len(text):
+	case t.format == "" && jsonscan.ByteAt(text, len(text)-1) == 'Z' && moment.UnmarshalText(text) == nil:
+	case t.unit != 0 || t.format == "" && jsonscan.SkipNumber(text, 0) == len(text):
 		moment, err = t.parseNumber(string(text))
 	case t.format == "":
 		moment, err = t.parseAny(string(text))
@@ -149,3 +151,5 @@ func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
 	}
 	return "", false
 }
+
+func isDigit(c byte) bool { return c-'0' <= 9 }
