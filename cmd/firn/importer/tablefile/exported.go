@@ -22,6 +22,7 @@ type exportedColumns struct {
 	headers                           *node // nil: Spark was not asked for them
 	value                             *node // nil if the value is spread over the three below
 	fields, other, deleted            *node
+	foreign                           []string // names of columns that are no part of a record
 }
 
 // findExportedColumns returns nil for a file that does not hold records.
@@ -56,6 +57,12 @@ func findExportedColumns(root *node, file *parquet.File) (*exportedColumns, erro
 	}
 	if parts[columns.TimestampType] == nil || !e.complete() {
 		return nil, nil
+	}
+	known := columns.Raw(columns.Binary, columns.Binary)
+	for _, n := range root.children {
+		if schema == nil && known.TypeOf(columns.Part(n.name)) == "" {
+			e.foreign = append(e.foreign, n.name)
+		}
 	}
 	return e, nil
 }

@@ -99,6 +99,10 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 	r.closers = append(r.closers, file)
 	r.readParquet(func() (*parquetFile, error) { return file, file.advance() })
 	if r.Exported = file.exported != nil; r.Exported {
+		if foreign := file.exported.foreign; len(foreign) > 0 {
+			r.note(fmt.Sprintf("it has the columns of exported records, so %.60q are left out; without the column "+
+				"timestampType, whole rows are imported", foreign))
+		}
 		return nil
 	}
 	var binary []int // of the fields; they are picked as their bytes

@@ -43,3 +43,20 @@ func TestParquetRowsBecomeJSON(t *testing.T) {
 		t.Run(name, c.run)
 	}
 }
+
+func TestColumnsThatWereAddedToRecordsAreNamed(t *testing.T) {
+	type scored struct {
+		Key           []byte    `parquet:"key"`
+		Value         []byte    `parquet:"value"`
+		Partition     int32     `parquet:"partition"`
+		Offset        int64     `parquet:"offset"`
+		Timestamp     time.Time `parquet:"timestamp"`
+		TimestampType int32     `parquet:"timestampType"`
+		Score         int32     `parquet:"score"`
+	}
+	var out bytes.Buffer
+	if err := parquet.Write(&out, []scored{{Value: []byte("v")}}); err != nil {
+		t.Fatal(err)
+	}
+	textCase{content: out.String(), rows: "v", told: `["score"] are left out`}.run(t)
+}

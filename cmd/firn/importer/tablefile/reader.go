@@ -1,6 +1,7 @@
 package tablefile
 
 import (
+	"bytes"
 	"io"
 	"slices"
 	"sync"
@@ -90,6 +91,8 @@ type Reader struct {
 	decode  func(p *Piece, raw *rawRow, row *Row) error
 	peeked  *Piece
 	closers []io.Closer
+	// marksFaults says that the text's encoding has no replacement character, so each one stands for lost bytes.
+	marksFaults bool
 
 	mu    sync.Mutex // guards the field below
 	notes []string
@@ -126,6 +129,9 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 		raw := &p.rows[i]
 		clear(row.Fields)
 		row.Number, row.Text, row.Err, row.Value, row.Record = raw.number, raw.text, raw.err, nil, raw.record
+		if r.marksFaults && bytes.Contains(raw.text, []byte(replacement)) {
+			row.Err = errEncoding
+		}
 		if row.Err == nil {
 			row.Err = r.decode(p, raw, row)
 		}

@@ -15,7 +15,13 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-var errNotUTF8 = errors.New("it is not UTF-8: name the file's encoding, such as --encoding windows-1252")
+var (
+	errNotUTF8  = errors.New("it is not UTF-8: name the file's encoding, such as --encoding windows-1252")
+	errEncoding = errors.New("it has bytes that are no letters of its encoding: check --encoding")
+)
+
+// replacement is what a decoder writes for bytes that it cannot read.
+const replacement = "\ufffd"
 
 // sample is the start of a text.
 type sample struct {
@@ -71,6 +77,8 @@ func (r *Reader) asUTF8(raw *bufio.Reader) io.Reader {
 	case r.options.Encoding == encoding.Nop:
 		return raw
 	case r.options.Encoding != nil:
+		_, err := r.options.Encoding.NewEncoder().String(replacement)
+		r.marksFaults = err != nil
 		return r.options.Encoding.NewDecoder().Reader(raw)
 	case len(head) < 4 || bytes.Count(head, []byte{0}) != 2:
 		return raw
@@ -151,10 +159,10 @@ type cutter struct {
 
 func (c *cutter) fill(p *Piece) error {
 	for len(p.rows) == 0 {
-		p.text = append(p.text[:0], c.rest...)
+		p.text = p.text[:0]
 		c.read(p, pieceBytes)
 		used := c.cutRows(p)
-		for used == 0 && c.err == nil {
+		for used == 0 && (c.err == nil || len(p.text) < len(c.rest)) {
 			if len(p.text) > MaxRowBytes {
 				return fmt.Errorf("%s %d has more than %d MiB; if it is an object that holds the rows, give --rows FIELD",
 					c.unit, c.count+1, MaxRowBytes>>20)
@@ -165,7 +173,11 @@ func (c *cutter) fill(p *Piece) error {
 		if used == 0 {
 			return c.ended()
 		}
-		c.rest = append(c.rest[:0], p.text[used:]...)
+		if len(p.text) < len(c.rest) {
+			c.rest = c.rest[used:]
+		} else {
+			c.rest = append(c.rest[:0], p.text[used:]...)
+		}
 	}
 	p.rows[len(p.rows)-1].last = c.err == io.EOF && len(c.rest) == 0
 	return nil
@@ -182,9 +194,13 @@ func (c *cutter) ended() error {
 	return fmt.Errorf("after %s %d: %w", c.unit, c.count, damaged(err))
 }
 
-// read makes the piece's text so long, unless the input ends.
+// read makes the piece's text so long, unless the input ends. It takes no more of the rest either: the search for a
+// closing quote may have left MaxRowBytes there.
 func (c *cutter) read(p *Piece, size int) {
 	p.text = slices.Grow(p.text, max(size-len(p.text), 0))
+	if len(p.text) < len(c.rest) {
+		p.text = append(p.text, c.rest[len(p.text):min(size, len(c.rest))]...)
+	}
 	for len(p.text) < size && c.err == nil {
 		var n int
 		n, c.err = c.in.Read(p.text[len(p.text):size])
@@ -194,7 +210,7 @@ func (c *cutter) read(p *Piece, size int) {
 
 func (c *cutter) cutRows(p *Piece) (used int) {
 	for used < len(p.text) && len(p.rows) < pieceRows {
-		next := c.split(p.text[used:], c.err == io.EOF)
+		next := c.split(p.text[used:], c.err == io.EOF && len(p.text) >= len(c.rest))
 		if next.size == 0 {
 			break
 		}
