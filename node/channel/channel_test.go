@@ -289,3 +289,13 @@ func TestMX08TheTimeThatIsLeftFollowsARenewal(t *testing.T) {
 		}
 	})
 }
+
+func TestAnEmptyFileOfCAsDoesNotStandForThoseOfTheMachine(t *testing.T) {
+	atDoor(t, func(d *door) {
+		d.put("trusted", nil)
+		_, err := Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), d.cfg)
+		if err == nil || !strings.Contains(err.Error(), "ssl.truststore.certificates: its source is empty") {
+			d.t.Error(err)
+		}
+	}, "listener.name.ssl.ssl.client.auth=none")
+}

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -64,7 +65,11 @@ func (c *Channels) add(l config.Listener, settings *config.Settings) error {
 			}
 			return "none", nil
 		}
-		return settings.Reread(name)
+		value, err := settings.Reread(name)
+		if err == nil && value == "" && key == "ssl.truststore.certificates" && settings.LiesElsewhere(name) {
+			return "", errors.New("its source is empty: put the certificates of the CAs there") // or all public ones count
+		}
+		return value, err
 	})
 	if err == nil && l.Address != "" {
 		err = store.CheckServer()

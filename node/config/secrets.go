@@ -22,6 +22,9 @@ func (s *Settings) String() string { return hidden }
 // Provided tells whether a config provider gave some of a setting's value. It is then hidden like a password.
 func (s *Settings) Provided(name string) bool { return len(s.values[name].pieces) > 0 }
 
+// LiesElsewhere tells whether the value of a setting comes from a file or a config provider.
+func (s *Settings) LiesElsewhere(name string) bool { return s.values[name].reread != nil }
+
 // Reread is the value of a setting by what its file, or those of its config providers, hold at the moment.
 func (s *Settings) Reread(name string) (string, error) {
 	if reread := s.values[name].reread; reread != nil {
