@@ -180,6 +180,9 @@ func (n *Node) openChannels(options base.Options, deps Dependencies) (*channel.C
 	if options.Restoring {
 		return nil, nil
 	}
+	if options.Config.CheckQuorum() != nil { // it goes on by itself, or not at all
+		options.Config = options.Config.Apart()
+	}
 	channels, err := channel.Open(options.Logger, options.Registerer, options.Config)
 	if err == nil && options.Config.UsesTLS() {
 		n.parts.Run("certificates", func(ctx context.Context) error { return channels.Run(ctx, deps.Reload) })

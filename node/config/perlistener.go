@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -86,6 +87,15 @@ func (c Config) UsesTLS() bool {
 func (s *Settings) authenticates(l Listener) bool {
 	clientAuth, _ := s.OfListener(l.Name, "", "ssl.client.auth")
 	return l.SASL || l.TLS && clientAuth == "required"
+}
+
+// checkKey tells of a listener with TLS for which no setting names a key.
+func (s *Settings) checkKey(l Listener) error {
+	location, _ := s.OfListener(l.Name, "", "ssl.keystore.location")
+	if key, _ := s.OfListener(l.Name, "", "ssl.keystore.key"); !l.TLS || location != "" || key != "" {
+		return nil
+	}
+	return fmt.Errorf("%s is a %s listener, and there is no key: set ssl.keystore.location", l.Name, l.Protocol())
 }
 
 // noteUnusedKeys warns those who take a key store to be enough for TLS.

@@ -132,6 +132,7 @@ func (r *reader) controllerListener(
 		if i >= 0 && q.Listener == nil {
 			own := Listener{Name: name, Address: all[i].address(), Advertised: advertised[name]}.speaking(protocols[name])
 			q.Listener = &own
+			r.mistake(protocolsSetting, r.settings.checkKey(own))
 		}
 	}
 	if len(named) > 0 {

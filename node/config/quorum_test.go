@@ -89,6 +89,8 @@ func TestMistakesOfACluster(t *testing.T) {
 		{"a broker with a controller listener", "process.roles=broker node.id=4", "CONTROLLER://:9093 is a controller's " +
 			"listener, and this node does not have the role controller: take it out"},
 		{"a controller with a listener for clients", "process.roles=controller", "serves no clients: take PLAINTEXT out"},
+		{"a controller listener with TLS and no key", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+			"CONTROLLER is a SSL listener, and there is no key"},
 		{"a controller listener without a protocol", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT",
 			"add CONTROLLER:PLAINTEXT"},
 		{"one address for two listeners", "listeners=PLAINTEXT://:9092,CONTROLLER://:9092", "a port of its own"},
