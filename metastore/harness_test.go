@@ -109,7 +109,7 @@ func describe(img *image.Image) string {
 		fmt.Fprintln(&out, acl)
 	}
 	for c := range img.Credentials() {
-		fmt.Fprintln(&out, c, c.Salt, c.StoredKey, c.ServerKey)
+		fmt.Fprintf(&out, "%v %v %v %v\n", c, c.Salt, c.StoredKey, c.ServerKey)
 	}
 	for quota := range img.Quotas() {
 		fmt.Fprintln(&out, quota)

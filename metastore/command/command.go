@@ -48,7 +48,7 @@ const (
 
 // String is the command's name, as in metrics and log lines.
 func (t Type) String() string {
-	names := [...]string{
+	names := [...]string{ //nolint:gosec // names of commands
 		TypeInitCluster:         "init_cluster",
 		TypeRegisterBroker:      "register_broker",
 		TypeCreateTopics:        "create_topics",

@@ -67,7 +67,7 @@ func TestNoCheckpointWithoutRightsStaysBehindThoseWithThem(t *testing.T) {
 				must(t, err)
 				versions = append(versions, trailer.Version)
 			}
-			if fmt.Sprint(versions) != want {
+			if fmt.Sprintf("%d", versions) != want {
 				t.Errorf("the checkpoints have the versions %v, want %s", versions, want)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 )
@@ -48,7 +49,7 @@ func loadCustomerKeys() (*customerKeys, error) {
 }
 
 func readCustomerKeys(name string) (*customerKeys, error) {
-	file, err := os.Open(name)
+	file, err := os.Open(filepath.Clean(name))
 	if err != nil {
 		return nil, err
 	}

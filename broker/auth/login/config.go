@@ -39,7 +39,7 @@ type TokenConfig struct {
 	// KeySet is where the issuer's keys are: https, http or file (jwks.endpoint.url).
 	KeySet *url.URL
 	// TLS is for that URL (ssl.* options in sasl.jaas.config); nil trusts what the system does.
-	TLS *tls.Config
+	TLS *tls.Config `json:"-"`
 	// Refresh is the time between two fetches of the keys (jwks.endpoint.refresh.ms, 1 h).
 	Refresh time.Duration
 	// Backoff follows a failed fetch, and doubles up to MaxBackoff (jwks.endpoint.retry.backoff.*, 100 ms and 10 s).

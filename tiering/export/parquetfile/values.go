@@ -29,10 +29,10 @@ func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
 			model = model.Level(int(repetition), int(definition), leaf)
 		}
 		values[i] = model
-		if made := (*content)(unsafe.Pointer(&values[i])); kind == parquet.ByteArray {
+		if made := (*content)(unsafe.Pointer(&values[i])); kind == parquet.ByteArray { //nolint:gosec // see content
 			data := rows.Bytes(c)
 			w.held += len(data)
-			made.ptr, made.u64 = unsafe.SliceData(data), uint64(len(data))
+			made.ptr, made.u64 = unsafe.SliceData(data), uint64(len(data)) //nolint:gosec // see content
 		} else {
 			made.u64 = c.Bits
 		}

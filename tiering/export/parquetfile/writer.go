@@ -46,7 +46,7 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 
 // Writer writes one file after the other and keeps its memory. It is not for concurrent use.
 type Writer struct {
-	file   *parquet.Writer
+	file   *parquet.GenericWriter[any]
 	kinds  []parquet.Kind // by leaf
 	values []parquet.Value
 	held   int // bytes of the open row group
@@ -59,7 +59,7 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 		return nil, err
 	}
 	converted := parquet.NewSchema("record", groupOf(schema))
-	w := &Writer{file: parquet.NewWriter(io.Discard, append(options, converted)...)}
+	w := &Writer{file: parquet.NewGenericWriter[any](io.Discard, append(options, converted)...)}
 	for _, path := range converted.Columns() {
 		leaf, _ := converted.Lookup(path...)
 		w.kinds = append(w.kinds, leaf.Node.Type().Kind())

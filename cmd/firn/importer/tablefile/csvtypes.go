@@ -64,8 +64,9 @@ func (t *table) inferType(at int, rows []sampleRow) Type {
 		if at >= len(row.cells) || len(row.cells[at].text) == 0 || isMissing(row.cells[at].text) {
 			continue
 		}
-		text, ok := row.cells[at].text, false
+		text := row.cells[at].text
 		values++
+		var ok bool
 		switch scratch, ok = t.appendNumber(scratch[:0], text); {
 		case ok:
 			numbers++

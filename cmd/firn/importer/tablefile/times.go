@@ -137,14 +137,15 @@ func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
 	if len(parts) == 0 {
 		return "", false
 	}
-	for _, part := range parts[0] {
+	next, rest := parts[0], parts[1:]
+	for _, part := range next {
 		_, err := time.Parse(start+part, text)
 		if err == nil {
 			return start + part, true
 		}
 		var fault *time.ParseError
 		if errors.As(err, &fault) && fault.LayoutElem == "" { // text is left over
-			if layout, ok := findLayout(text, start+part, parts[1:]); ok {
+			if layout, ok := findLayout(text, start+part, rest); ok {
 				return layout, true
 			}
 		}
