@@ -210,9 +210,9 @@ func TestHistory23ACopyOfANodeIsStarted(t *testing.T) {
 			c.start(4)
 			time.Sleep(time.Minute)
 			// The leader of the quorum reaches one of the two, and which one may change at any time. The other is told by
-			// its next heartbeat that it has been replaced.
-			for range 50 {
-				if !c.serves(4) || !c.serves(13) {
+			// its next heartbeat that it has been replaced, which may be before or after its successor is ready.
+			for range 600 {
+				if c.serves(4) != c.serves(13) {
 					break
 				}
 				time.Sleep(100 * time.Millisecond)
