@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/node/config"
 )
 
 // A page that says which test holds a rule must not outlive the test.
@@ -115,10 +116,7 @@ func TestConfigurationPageListsWhatActsAtRunTime(t *testing.T) {
 	}
 	var acts []string
 	for _, setting := range settings.Broker() {
-		if setting.Name == "config.providers" {
-			continue // tools may alter it, as in Kafka, but only the value of the start acts
-		}
-		if setting.Effect == settings.Acts && !setting.ReadOnly && !inherited[setting.Name] {
+		if config.ActsWhenAltered(setting) && !inherited[setting.Name] {
 			acts = append(acts, "`"+setting.Name+"`")
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/config"
 )
 
 // applySettings hands the settings of an image to the parts, if the broker's have changed.
@@ -34,7 +35,7 @@ func (n *Node) noteIdle(img *image.Image) {
 	var idle []string
 	for _, layer := range []map[string]string{layers.DynamicDefault, layers.Dynamic} {
 		for name := range layer {
-			if setting, _ := settings.LookupBroker(name); setting.Effect != settings.Acts && !slices.Contains(idle, name) {
+			if setting, _ := settings.LookupBroker(name); !config.ActsWhenAltered(setting) && !slices.Contains(idle, name) {
 				idle = append(idle, name)
 			}
 		}

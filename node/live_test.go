@@ -35,7 +35,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 		return []any{
 			c.Server.ConnectionLimits, c.Log.ProducerIDExpiration, uploadLimits(c.Tier), c.Tier.FetchConcurrency,
 			c.Tier.FetchMaxWait, c.Tier.ListOffsetsTimeout, c.Cleaner, c.GroupIntervals.Default, c.VerifyTransactions,
-			c.Followers.Threads, c.Tier.MergeBytes,
+			c.Followers.Threads, c.Tier.MergeBytes, c.Quotas.LeaderRate, c.Quotas.FollowerRate, c.Quotas.RemoteRate,
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 			}
 			alter(setting.Name, &value)
 			taken := !reflect.DeepEqual(followed(n.base.Live()), before)
-			if want := !setting.ReadOnly && setting.Effect == settings.Acts && !inherited[setting.Name]; taken != want {
+			if want := config.ActsWhenAltered(setting) && !inherited[setting.Name]; taken != want {
 				t.Errorf("%s: taken over %v, want %v", setting.Name, taken, want)
 			}
 			alter(setting.Name, nil)
