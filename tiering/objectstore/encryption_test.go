@@ -69,7 +69,7 @@ func (e *encrypting) check(request *http.Request, _ []byte) *http.Response {
 func (e *encrypting) confirm(request *http.Request, response *http.Response) *http.Response {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	maps.Copy(response.Header, e.written[request.URL.Path])
+	maps.Copy(response.Header, e.written[request.URL.Path].Clone()) // the library trims values in place
 	response.Header.Del(customerKeyHeader)
 	return response
 }
