@@ -210,15 +210,11 @@ func TestHistory23ACopyOfANodeIsStarted(t *testing.T) {
 			c.start(4)
 			time.Sleep(time.Minute)
 			// The leader of the quorum reaches one of the two, and which one may change at any time. The other is told by
-			// its next heartbeat that it has been replaced, which may be before or after its successor is ready.
-			for range 600 {
-				if c.serves(4) != c.serves(13) {
-					break
-				}
-				time.Sleep(100 * time.Millisecond)
-			}
-			if c.serves(4) == c.serves(13) {
-				t.Errorf("the node serves: %t, its copy: %t", c.serves(4), c.serves(13))
+			// its next heartbeat that it has been replaced. Its process ends then; until it has, it may still get the log.
+			c.within(time.Minute, "at most one of the two serves", func() bool { return !c.serves(4) || !c.serves(13) })
+			if !c.serves(13) {
+				_ = c.endRun(c.member(13), time.Minute) // with the failure
+				c.within(time.Minute, "the node serves in the place of its copy", func() bool { return c.serves(4) })
 			}
 			c.create(1, "after")
 		})
