@@ -116,12 +116,13 @@ func (c *cluster) stop(id kafka.BrokerID) {
 // crash ends a node as a power cut does: what it had not synced is lost, and nobody is told.
 func (c *cluster) crash(id kafka.BrokerID) {
 	c.t.Helper()
-	disk := c.nodes[id].fs.CrashClone(vfs.CrashCloneCfg{})
+	// First the network: else the node could tell others of what it writes behind the copy of its disk.
 	for _, other := range c.nodes {
 		if other.id != id {
 			c.cut(id, other.id)
 		}
 	}
+	disk := c.nodes[id].fs.CrashClone(vfs.CrashCloneCfg{})
 	c.stop(id)
 	c.nodes[id].fs = disk
 	for _, other := range c.nodes {

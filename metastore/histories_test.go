@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -203,6 +204,7 @@ func TestHistory3TheFounderDies(t *testing.T) {
 						c.start(id + 1)
 					}
 					time.Sleep(time.Duration(after) * time.Millisecond)
+					synctest.Wait() // the votes must not change between the count and the crash
 					votes := c.votes(1)
 					c.crash(1)
 					for _, id := range wiped {
