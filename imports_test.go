@@ -150,7 +150,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
-	{packages: "node/peers", may: "metastore/image", never: pebbleAndRaft + " " + buckets},
+	{packages: "node/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	// What puts a node together knows every part.
 	{packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...", never: modulePath + "/tiering/export"},
 	{

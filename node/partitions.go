@@ -34,6 +34,7 @@ import (
 // partitions, and the upkeep of the logs.
 type partitions struct {
 	peers        *peers.Client // reaches the other brokers
+	questions    *peers.Questions
 	replicas     *replica.Manager
 	fetcher      *fetcher.Fetcher // has the partitions that others lead follow them
 	quotas       *quota.Quotas
@@ -49,12 +50,9 @@ type partitions struct {
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.
 func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Dependencies) *partitions {
 	p := &partitions{membership: newMembership(b)}
-	p.peers = peers.New(peers.Options{
-		Network: b.Channels.ToBrokers(deps.Network, b.Config), Image: b.Meta.Image, Listener: b.Config.Quorum.BrokerListener,
-		ClientID: fmt.Sprint(api.BrokerClientID, b.Config.NodeID),
-		// A batch comes whole, however large it is, and none is larger than a request.
-		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),
-	})
+	p.peers = newPeers(b, deps)
+	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)
+	parts.OnStop(p.questions.Stop)
 	p.replicas = replica.NewManager(replica.Options{
 		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Heavy: b.Heavy, Logger: b.Logger,
 		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
@@ -110,6 +108,15 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 	})
 	p.merger = newMerger(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
 	return p
+}
+
+func newPeers(b *base.Base, deps Dependencies) *peers.Client {
+	return peers.New(peers.Options{
+		Network: b.Channels.ToBrokers(deps.Network, b.Config), Image: b.Meta.Image, Listener: b.Config.Quorum.BrokerListener,
+		ClientID: fmt.Sprint(api.BrokerClientID, b.Config.NodeID),
+		// A batch comes whole, however large it is, and none is larger than a request.
+		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),
+	})
 }
 
 func newMerger(b *base.Base, h *history, tiered func() []merge.Partition) *merge.Merger {

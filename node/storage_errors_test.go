@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/broker/record"
 )
 
-// ask sends a request to the node, whatever the client knows about leaders.
-func ask[R kmsg.Response](n *memoryNode, request kmsg.Request) R {
+// askNode sends a request to the node, whatever the client knows about leaders.
+func askNode[R kmsg.Response](n *memoryNode, request kmsg.Request) R {
 	n.t.Helper()
 	response, err := n.client.Broker(int(n.config.NodeID)).Request(n.t.Context(), request)
 	if err != nil {
@@ -27,7 +27,7 @@ func (n *memoryNode) metadata(topic string) kmsg.MetadataResponseTopic {
 	one := kmsg.NewMetadataRequestTopic()
 	one.Topic = &topic
 	request.Topics = append(request.Topics, one)
-	return ask[*kmsg.MetadataResponse](n, request).Topics[0]
+	return askNode[*kmsg.MetadataResponse](n, request).Topics[0]
 }
 
 // answers are the error codes that a partition gives, by API.
@@ -46,7 +46,7 @@ func (n *memoryNode) answers(topic string, partition int32) map[string]int16 {
 	records.Partition, records.Records = partition, builder.Build()
 	into.Partitions = append(into.Partitions, records)
 	produce.Topics = append(produce.Topics, into)
-	codes["Produce"] = ask[*kmsg.ProduceResponse](n, produce).Topics[0].Partitions[0].ErrorCode
+	codes["Produce"] = askNode[*kmsg.ProduceResponse](n, produce).Topics[0].Partitions[0].ErrorCode
 
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.MaxBytes, fetch.SessionEpoch = 1<<20, -1
@@ -56,7 +56,7 @@ func (n *memoryNode) answers(topic string, partition int32) map[string]int16 {
 	wanted.Partition, wanted.PartitionMaxBytes = partition, 1<<20
 	from.Partitions = append(from.Partitions, wanted)
 	fetch.Topics = append(fetch.Topics, from)
-	codes["Fetch"] = ask[*kmsg.FetchResponse](n, fetch).Topics[0].Partitions[0].ErrorCode
+	codes["Fetch"] = askNode[*kmsg.FetchResponse](n, fetch).Topics[0].Partitions[0].ErrorCode
 
 	offsets := kmsg.NewPtrListOffsetsRequest()
 	of := kmsg.NewListOffsetsRequestTopic()
@@ -65,7 +65,7 @@ func (n *memoryNode) answers(topic string, partition int32) map[string]int16 {
 	latest.Partition, latest.Timestamp = partition, -1
 	of.Partitions = append(of.Partitions, latest)
 	offsets.Topics = append(offsets.Topics, of)
-	codes["ListOffsets"] = ask[*kmsg.ListOffsetsResponse](n, offsets).Topics[0].Partitions[0].ErrorCode
+	codes["ListOffsets"] = askNode[*kmsg.ListOffsetsResponse](n, offsets).Topics[0].Partitions[0].ErrorCode
 
 	deletion := kmsg.NewPtrDeleteRecordsRequest()
 	deletion.TimeoutMillis = 5000
@@ -75,7 +75,7 @@ func (n *memoryNode) answers(topic string, partition int32) map[string]int16 {
 	nothing.Partition = partition
 	down.Partitions = append(down.Partitions, nothing)
 	deletion.Topics = append(deletion.Topics, down)
-	codes["DeleteRecords"] = ask[*kmsg.DeleteRecordsResponse](n, deletion).Topics[0].Partitions[0].ErrorCode
+	codes["DeleteRecords"] = askNode[*kmsg.DeleteRecordsResponse](n, deletion).Topics[0].Partitions[0].ErrorCode
 
 	epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	epochs.ReplicaID = -2
@@ -85,13 +85,13 @@ func (n *memoryNode) answers(topic string, partition int32) map[string]int16 {
 	first.Partition = partition
 	lineage.Partitions = append(lineage.Partitions, first)
 	epochs.Topics = append(epochs.Topics, lineage)
-	codes["OffsetForLeaderEpoch"] = ask[*kmsg.OffsetForLeaderEpochResponse](n, epochs).Topics[0].Partitions[0].ErrorCode
+	codes["OffsetForLeaderEpoch"] = askNode[*kmsg.OffsetForLeaderEpochResponse](n, epochs).Topics[0].Partitions[0].ErrorCode
 
 	producers := kmsg.NewPtrDescribeProducersRequest()
 	active := kmsg.NewDescribeProducersRequestTopic()
 	active.Topic, active.Partitions = topic, []int32{partition}
 	producers.Topics = append(producers.Topics, active)
-	codes["DescribeProducers"] = ask[*kmsg.DescribeProducersResponse](n, producers).Topics[0].Partitions[0].ErrorCode
+	codes["DescribeProducers"] = askNode[*kmsg.DescribeProducersResponse](n, producers).Topics[0].Partitions[0].ErrorCode
 	return codes
 }
 
@@ -104,7 +104,7 @@ func (n *memoryNode) expectOffline(topic, directory string, partitions []int32) 
 	described := kmsg.NewDescribeTopicPartitionsRequestTopic()
 	described.Topic = topic
 	pages.Topics, pages.ResponsePartitionLimit = append(pages.Topics, described), 100
-	page := ask[*kmsg.DescribeTopicPartitionsResponse](n, pages).Topics[0].Partitions
+	page := askNode[*kmsg.DescribeTopicPartitionsResponse](n, pages).Topics[0].Partitions
 	for i, p := range n.metadata(topic).Partitions {
 		if !slices.Contains(partitions, p.Partition) {
 			if p.Leader != self[0] || p.ErrorCode != 0 || len(p.OfflineReplicas) != 0 || page[i].LeaderID != self[0] {
@@ -126,7 +126,7 @@ func (n *memoryNode) expectOffline(topic, directory string, partitions []int32) 
 			}
 		}
 	}
-	for _, dir := range ask[*kmsg.DescribeLogDirsResponse](n, kmsg.NewPtrDescribeLogDirsRequest()).Dirs {
+	for _, dir := range askNode[*kmsg.DescribeLogDirsResponse](n, kmsg.NewPtrDescribeLogDirsRequest()).Dirs {
 		failed := filepath.Base(dir.Dir) == directory
 		if failed != (dir.ErrorCode == kerr.KafkaStorageError.Code) || failed != (dir.TotalBytes == -1) ||
 			failed && len(dir.Topics) != 0 {
@@ -159,7 +159,7 @@ func (n *memoryNode) waitInSession(topic string, partitions int32) <-chan []int3
 		from.Partitions = append(from.Partitions, wanted)
 	}
 	fetch.Topics = append(fetch.Topics, from)
-	begun := ask[*kmsg.FetchResponse](n, fetch)
+	begun := askNode[*kmsg.FetchResponse](n, fetch)
 	if begun.SessionID == 0 || len(begun.Topics[0].Partitions) != int(partitions) {
 		n.t.Fatalf("the session begins with %+v", begun)
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	Audit *audit.Log
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
 	Forwarder Forwarder
+	// Questions answers other brokers; nil: no question is known.
+	Questions Questions
 	// Quotas measures what clients take; nil: nobody is limited.
 	Quotas *quota.Quotas
 	// ProducerIDs hands out ids for InitProducerId.

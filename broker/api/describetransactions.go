@@ -19,6 +19,9 @@ func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wi
 	if err != nil {
 		return malformed(err)
 	}
+	if question, found := wire.QuestionIn(request); found && h.options.Questions != nil {
+		return h.question(req, question)
+	}
 	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrDescribeTransactionsResponse()

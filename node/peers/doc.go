@@ -1,4 +1,5 @@
 // Package peers sends Kafka requests to other brokers of the cluster, over the listener that inter.broker.listener.name
 // names. A node has one Client, which has one connection for each broker that it was asked to reach. What is in the
-// requests, and whether to send them again, is the business of their senders.
+// requests, and whether to send them again, is the business of their senders. Questions carries those of
+// package ask, on connections of their own.
 package peers

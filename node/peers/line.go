@@ -19,6 +19,8 @@ import (
 // Line is a connection to a broker for one sender alone, whose requests may wait for long and have large answers. Only
 // one goroutine may use it.
 type Line struct {
+	maxAnswerBytes int64
+
 	client *Client
 	socket net.Conn
 	from   *bufio.Reader // of the socket
@@ -48,7 +50,10 @@ func (c *Client) Open(ctx context.Context, broker kafka.BrokerID) (*Line, error)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	return &Line{client: c, socket: socket, from: bufio.NewReader(socket), nudged: make(chan error, 1)}, nil
+	return &Line{
+		maxAnswerBytes: c.options.MaxAnswerBytes, client: c, socket: socket, from: bufio.NewReader(socket),
+		nudged: make(chan error, 1),
+	}, nil
 }
 
 // Close ends the line.
@@ -115,8 +120,7 @@ func (l *Line) readHeader(correlation int32) (int64, error) {
 		return 0, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(header[:4]))) - 4
-	if got := int32(binary.BigEndian.Uint32(header[4:])); size < 0 || size > l.client.options.MaxAnswerBytes ||
-		got != correlation {
+	if got := int32(binary.BigEndian.Uint32(header[4:])); size < 0 || size > l.maxAnswerBytes || got != correlation {
 		return 0, fmt.Errorf("an answer of %d bytes to request %d, not %d", size, got, correlation)
 	}
 	return size, nil

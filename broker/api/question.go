@@ -1,0 +1,30 @@
+package api
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// Questions answers what other brokers ask this one (peers.Questions).
+type Questions interface {
+	// Answer answers a question that has come over a listener.
+	Answer(ctx context.Context, listener string, question wire.Question) ([]byte, error)
+}
+
+// question serves the question of another broker.
+func (h *Handlers) question(req *wire.Request, question wire.Question) wire.Reply {
+	if err := h.caller(req).need(access.ClusterAction, acl.Cluster()); err != nil {
+		return now(req, wire.AnswerQuestion(nil, err))
+	}
+	listener := req.Conn.Listener
+	question.Bytes = bytes.Clone(question.Bytes) // the frame goes back first
+	return later(req, func(ctx context.Context) kmsg.Response {
+		return wire.AnswerQuestion(h.options.Questions.Answer(ctx, listener, question))
+	})
+}

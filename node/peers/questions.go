@@ -1,0 +1,243 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/internal/invariant"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// maxAsked bounds the questions of one kind that a broker has not answered, each of which has a connection.
+	maxAsked = 16
+	// maxKept is how many lines to a broker wait for the next question, and keepFor how long: a console that is open
+	// asks every few seconds, and should not pay for a handshake and a login each time.
+	maxKept = 4
+	keepFor = time.Minute
+	// answerFraming is far more than a response needs around an answer.
+	answerFraming = 1 << 10
+)
+
+// Questions asks brokers, and answers them. A question has a line to itself, so a slow one holds up nothing else.
+type Questions struct {
+	client  *Client
+	self    kafka.BrokerID
+	running context.Context // until Stop
+	stop    context.CancelFunc
+
+	mu     sync.Mutex // guards the fields below
+	duties map[byte]ask.Duty
+	places map[lane]*gate.Gate
+	kept   map[kafka.BrokerID][]*keptLine
+}
+
+var _ ask.Brokers = (*Questions)(nil)
+
+// lane is the questions that wait for each other.
+type lane struct {
+	broker kafka.BrokerID
+	kind   byte
+}
+
+// keptLine is a line between two questions.
+type keptLine struct {
+	*Line
+	address string
+	expiry  *time.Timer
+}
+
+// NewQuestions makes the questions of a node. It opens no connection before the first one.
+func NewQuestions(client *Client, self kafka.BrokerID) *Questions {
+	q := &Questions{
+		client: client, self: self,
+		duties: map[byte]ask.Duty{}, places: map[lane]*gate.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
+	}
+	q.running, q.stop = context.WithCancel(context.Background())
+	return q
+}
+
+// Stop ends the questions and duties that are under way, and those that come.
+func (q *Questions) Stop() {
+	q.stop()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, lines := range q.kept {
+		for _, line := range lines {
+			line.expiry.Stop()
+			line.Close()
+		}
+	}
+	clear(q.kept)
+}
+
+// Serve implements ask.Brokers.
+func (q *Questions) Serve(kind byte, duty ask.Duty) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	invariant.Check(q.duties[kind] == nil, "questions of kind %q are served twice", kind)
+	q.duties[kind] = duty
+}
+
+// Answer implements api.Questions.
+func (q *Questions) Answer(ctx context.Context, listener string, question wire.Question) ([]byte, error) {
+	if own := q.client.options.Listener; listener != own {
+		return nil, fmt.Errorf("it takes questions on its listener %s only: give all nodes the same "+
+			"inter.broker.listener.name: %w", own, kafka.InvalidRequest)
+	}
+	ctx, cancel := q.within(ctx, question.Patience)
+	defer cancel()
+	return q.answer(ctx, question)
+}
+
+func (q *Questions) answer(ctx context.Context, question wire.Question) ([]byte, error) {
+	q.mu.Lock()
+	duty := q.duties[question.Kind]
+	q.mu.Unlock()
+	if duty == nil {
+		return nil, ask.ErrNotKnown
+	}
+	answer, err := duty(ctx, question.From, question.Bytes)
+	if err == nil && len(answer) > ask.MaxAnswerBytes {
+		return nil, ask.ErrTooLarge
+	}
+	return answer, err
+}
+
+// within is a context that ends after some time, or with the node.
+func (q *Questions) within(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, min(patience, ask.MaxWait))
+	spare := context.AfterFunc(q.running, cancel)
+	return ctx, func() { spare(); cancel() }
+}
+
+func patienceOf(ctx context.Context) time.Duration {
+	if deadline, has := ctx.Deadline(); has {
+		return max(time.Until(deadline), 0)
+	}
+	return ask.Patience
+}
+
+// Ask implements ask.Brokers.
+func (q *Questions) Ask(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
+	if len(question) > ask.MaxQuestionBytes {
+		return nil, fmt.Errorf("the question: %w", ask.ErrTooLarge)
+	}
+	ctx, cancel := q.within(ctx, patienceOf(ctx))
+	defer cancel()
+	asked := wire.Question{Kind: kind, From: q.self, Bytes: question}
+	if broker == q.self {
+		return q.answer(ctx, asked)
+	}
+	places := q.placesOf(lane{broker, kind})
+	if err := places.Enter(ctx); err != nil {
+		return nil, fmt.Errorf("broker %d has not answered %d earlier questions: %w", broker, maxAsked, err)
+	}
+	defer places.Leave()
+	return q.exchange(ctx, broker, asked)
+}
+
+// AskAll implements ask.Brokers.
+func (q *Questions) AskAll(ctx context.Context, kind byte, question []byte) []ask.Answer {
+	questions := map[kafka.BrokerID][]byte{q.self: question}
+	for _, broker := range q.client.options.Image().Brokers {
+		questions[broker.ID] = question
+	}
+	return q.AskEach(ctx, kind, questions)
+}
+
+// AskEach implements ask.Brokers.
+func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.BrokerID][]byte) []ask.Answer {
+	img, answers := q.client.options.Image(), make([]ask.Answer, len(questions))
+	var asking sync.WaitGroup
+	for i, id := range slices.Sorted(maps.Keys(questions)) {
+		answer := &answers[i]
+		answer.Broker = id
+		if broker, known := img.Broker(id); known && broker.Fenced && id != q.self {
+			answer.Err = fmt.Errorf("broker %d: %w", id, ask.ErrFenced)
+			continue
+		}
+		asking.Go(func() { answer.Bytes, answer.Err = q.Ask(ctx, id, kind, questions[id]) })
+	}
+	asking.Wait()
+	return answers
+}
+
+func (q *Questions) placesOf(of lane) *gate.Gate {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.places[of] == nil {
+		q.places[of] = gate.New(maxAsked)
+	}
+	return q.places[of]
+}
+
+// exchange asks on a line that was kept. The broker may have closed that one since, so a new one is tried as well.
+func (q *Questions) exchange(ctx context.Context, broker kafka.BrokerID, question wire.Question) ([]byte, error) {
+	address, err := q.client.address(broker)
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %w", broker, err)
+	}
+	for line := q.take(broker, address); ; line = nil {
+		fresh := line == nil
+		if fresh {
+			if line, err = q.client.Open(ctx, broker); err != nil {
+				return nil, err
+			}
+			line.maxAnswerBytes = ask.MaxAnswerBytes + answerFraming
+		}
+		question.Patience = patienceOf(ctx)
+		response, err := line.Send(ctx, context.Background(), question.Request(), ask.MaxWait+time.Second)
+		if err == nil {
+			answer, err := wire.AnswerIn(response.(*kmsg.DescribeTransactionsResponse))
+			answer = bytes.Clone(answer)
+			q.keep(broker, address, line)
+			return answer, err
+		}
+		line.Close()
+		if fresh || ctx.Err() != nil {
+			return nil, fmt.Errorf("broker %d does not answer: %w", broker, errors.Unwrap(err)) // not the request's name
+		}
+	}
+}
+
+// take returns a line that was kept, or nil.
+func (q *Questions) take(broker kafka.BrokerID, address string) *Line {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.kept[broker]) > 0 {
+		last := len(q.kept[broker]) - 1
+		line := q.kept[broker][last]
+		q.kept[broker] = slices.Delete(q.kept[broker], last, last+1)
+		if line.expiry.Stop() && line.address == address {
+			return line.Line
+		}
+		line.Close()
+	}
+	return nil
+}
+
+// keep has a line wait for the next question. It gives up the memory of a large answer.
+func (q *Questions) keep(broker kafka.BrokerID, address string, line *Line) {
+	if line.in.Cap() > keptAnswerBytes || cap(line.out) > keptAnswerBytes {
+		line.in, line.out = bytes.Buffer{}, nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.running.Err() != nil || len(q.kept[broker]) == maxKept {
+		line.Close()
+		return
+	}
+	q.kept[broker] = append(q.kept[broker], &keptLine{line, address, time.AfterFunc(keepFor, line.Close)})
+}
