@@ -43,19 +43,20 @@ type SearchProgress struct {
 // Message is a record. In a search its key, value and headers are cut to 2 KB each; asked for by itself, to 1 MB.
 type Message struct {
 	Partition     int32  `json:"partition"`
-	Offset        int64  `json:"offset"`
+	Offset        int64  `json:"offset,string"`
 	Timestamp     int64  `json:"timestamp"`
 	TimestampType string `json:"timestamp_type"` // CreateTime or LogAppendTime
 	// Marker is commit or abort where the record ends a transaction.
 	Marker string `json:"marker,omitempty"`
-	// Gap is how many offsets right before this one have no record: compaction has removed them.
+	// Gap is how many offsets have no record between this one and its neighbour on the side from which the search comes:
+	// compaction has removed them.
 	Gap           int64           `json:"gap"`
 	Key           Content         `json:"key"`
 	Value         Content         `json:"value"`
 	Headers       []MessageHeader `json:"headers"`
 	HeaderCount   int             `json:"header_count"` // more than there are in Headers if those are cut
 	Compression   string          `json:"compression"`
-	ProducerID    int64           `json:"producer_id"` // −1 without idempotence
+	ProducerID    int64           `json:"producer_id,string"` // −1 without idempotence
 	Transactional bool            `json:"transactional"`
 }
 
@@ -110,7 +111,7 @@ type NewHeader struct {
 // Produced says where a NewMessage is.
 type Produced struct {
 	Partition int32 `json:"partition"`
-	Offset    int64 `json:"offset"`
+	Offset    int64 `json:"offset,string"`
 }
 
 // Replay copies what a search finds to another topic. The search stands in the query.
