@@ -87,9 +87,11 @@ var imports = []importRow{
 	},
 	{packages: "broker/api/apitest", may: "broker/record"},
 	{packages: "broker/admin/view", never: "net net/http os"},
+	{packages: "broker/admin/session", never: "net os"},
+	{packages: "broker/admin/call", may: "broker/admin/view broker/auth/acl broker/auth/audit", never: "os"},
 	{
 		packages: "broker/admin", // read only: it shows what the others have
-		may:      "broker/admin/view broker/auth/acl broker/auth/audit broker/storage broker/replica metastore/image metastore/command",
+		may:      "broker/admin/... broker/auth/... broker/storage broker/replica metastore/image metastore/command",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 

@@ -25,6 +25,8 @@ type Access struct {
 	TLS *keystore.Store
 	// Logins name the caller. If they are nil, its certificate does.
 	Logins Logins
+	// Tickets open sessions, for the same users; nil: there are none.
+	Tickets Tickets
 	// Authorizer judges callers, and so asks each for a login; nil allows everything.
 	Authorizer *acl.Authorizer
 	Audit      *audit.Log
@@ -50,10 +52,7 @@ func (s *Server) admit(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		who, err := s.identify(r)
 		if err != nil {
-			if s.options.Access.Logins != nil {
-				w.Header().Set("WWW-Authenticate", `Basic realm="firn", charset="UTF-8"`)
-			}
-			s.fail(w, http.StatusUnauthorized, err)
+			s.challenge(w, r, err)
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
@@ -61,11 +60,26 @@ func (s *Server) admit(route route) http.HandlerFunc {
 			s.fail(w, http.StatusForbidden, err)
 			return
 		}
+		if changes(r) && route.need != judgedByHandler { // which says more
+			s.caller(r).Audit("change asked for", "path", cutText(r.URL.RequestURI()))
+		}
 		route.handler(w, r)
 	}
 }
 
 func (a *Access) needsLogin() bool { return a.Closed || a.Authorizer != nil }
+
+// readOnly tells why the listener changes nothing, if that is so.
+func (a *Access) readOnly() string {
+	if !a.ReadOnly || a.needsLogin() {
+		return ""
+	}
+	return "this listener is open to other machines and has no login, so it changes nothing: set " +
+		"firn.http.security.listener on the node, or firn.http.write=true if all who reach it may"
+}
+
+// cutText bounds what a caller can put into a line of the audit log.
+func cutText(text string) string { return text[:min(len(text), 1024)] }
 
 // identify finds out who calls. Where a login is needed nobody passes as User:ANONYMOUS: clusters whose nodes talk in
 // plain text make that a super user.
@@ -78,14 +92,19 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 	}
 	name, password, basic := r.BasicAuth()
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	current, inSession := s.sessionOf(r)
 	switch err = s.checkCertificate(r); {
 	case err != nil:
+	case inSession:
+		who.Principal = current.Principal
+	case a.Tickets != nil && scheme == "" && s.secretOf(r) != "":
+		return who, errSessionOver
 	case a.Logins != nil && basic:
 		who.Principal, err = a.Logins.CheckPassword(r.Context(), r.RemoteAddr, name, password)
-		return who, refusedLogin(err, "the login is refused: check the name and the password")
+		return who, refusedLogin(err, refusedPassword)
 	case a.Logins != nil && strings.EqualFold(scheme, "Bearer"):
 		who.Principal, err = a.Logins.CheckToken(r.Context(), r.RemoteAddr, strings.TrimSpace(token))
-		return who, refusedLogin(err, "the token is refused: check its issuer, audience and expiry")
+		return who, refusedLogin(err, refusedToken)
 	case a.Logins != nil:
 		err = errors.New("this needs a login: a user's name and password, or a bearer token")
 	case hasCertificate(r):
@@ -103,6 +122,11 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 // auditName stands for this listener in the audit log.
 const auditName = "HTTP"
 
+const (
+	refusedPassword = "the login is refused: check the name and the password"
+	refusedToken    = "the token is refused: check its issuer, audience and expiry" //nolint:gosec // no token
+)
+
 // refusedLogin has one text for all causes, so that a caller cannot tell which users there are.
 func refusedLogin(err error, text string) error {
 	if err == nil {
@@ -114,27 +138,21 @@ func refusedLogin(err error, text string) error {
 // permit tells why a caller that is known may not use a route.
 func (s *Server) permit(r *http.Request, needed need) error {
 	switch a := &s.options.Access; {
-	case needed == readPinned:
+	case (needed == changeCluster || needed == judgedByHandler && changes(r)) && a.readOnly() != "":
+		return errors.New(a.readOnly())
+	case needed == readPinned, needed == judgedByHandler:
 		return nil
 	case needed == readTopic:
 		return s.authorize(r, access.Read, acl.Topic(r.PathValue("topic")))
 	case needed == describeCluster:
 		return s.authorize(r, access.Describe, acl.Cluster())
-	case needed == changeCluster && a.ReadOnly && !a.needsLogin():
-		return errors.New("this listener is open to other machines and has no login, so it changes nothing: set " +
-			"firn.http.security.listener on the node, or firn.http.write=true if all who reach it may")
 	}
 	return s.authorize(r, access.Alter, acl.Cluster())
 }
 
 // authorize refuses, with a line in the audit log, unless the caller has a right.
 func (s *Server) authorize(r *http.Request, operation access.Operation, resource access.Resource) error {
-	who := callerOf(r)
-	if s.options.Access.Authorizer.Authorize(who, operation, resource, r.Pattern) {
-		return nil
-	}
-	return refuse(http.StatusForbidden, "%s may not %s %s: `firn acl add` gives the right", who.Principal, operation,
-		resource)
+	return s.caller(r).Need(operation, resource)
 }
 
 // may tells whether the caller has a right, without a line in the audit log.

@@ -83,8 +83,8 @@ func withRights() Access {
 	}
 }
 
-// call asks a route about topic cold. Its context has ended, so that no profile takes its time.
-func call(s *Server, pattern, user, password string) *httptest.ResponseRecorder {
+// callAs asks a route about topic cold. Its context has ended, so that no profile takes its time.
+func callAs(s *Server, pattern, user, password string) *httptest.ResponseRecorder {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	method, path, _ := strings.Cut(strings.NewReplacer("{topic}", "cold", "{id}", kafka.UUID{9}.Hex()).Replace(pattern), " ")
@@ -101,7 +101,8 @@ func call(s *Server, pattern, user, password string) *httptest.ResponseRecorder 
 
 func closedRoutes(s *Server) []route {
 	return slices.DeleteFunc(s.table(), func(r route) bool {
-		return r.pattern == "/" || r.pattern == "GET /healthz" || r.pattern == "GET /readyz"
+		return r.pattern == "/" || r.pattern == "GET /healthz" || r.pattern == "GET /readyz" ||
+			strings.HasSuffix(r.pattern, view.PathSession)
 	})
 }
 
@@ -114,7 +115,7 @@ func TestS28NoCallIsServedWithoutALogin(t *testing.T) {
 		s, parts := serverWith(a)
 		for _, route := range closedRoutes(s) {
 			for user, password := range map[string]string{"": "", "root": "wrong"} {
-				if got := call(s, route.pattern, user, password); got.Code != http.StatusUnauthorized || parts.acts > 0 {
+				if got := callAs(s, route.pattern, user, password); got.Code != http.StatusUnauthorized || parts.acts > 0 {
 					t.Errorf("%s: %s as %q: %d, %d acts", name, route.pattern, user, got.Code, parts.acts)
 				}
 			}
@@ -143,12 +144,12 @@ func TestEachRouteNeedsItsRight(t *testing.T) {
 				want = http.StatusOK
 			}
 			parts.acts = 0
-			if got := call(s, route.pattern, user, user+"'s"); got.Code != want || want != http.StatusOK && parts.acts > 0 {
+			if got := callAs(s, route.pattern, user, user+"'s"); got.Code != want || want != http.StatusOK && parts.acts > 0 {
 				t.Errorf("%s as %s: %d, want %d; %d acts", route.pattern, user, got.Code, want, parts.acts)
 			}
 		}
 	}
-	if got := call(s, "GET /api/v1/tier/missing", "reader", ""); got.Code != http.StatusForbidden {
+	if got := callAs(s, "GET /api/v1/tier/missing", "reader", ""); got.Code != http.StatusForbidden {
 		t.Errorf("a caller without the right learns that a topic does not exist: %d", got.Code)
 	}
 }
@@ -157,7 +158,7 @@ func TestAnswersNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 	s, _ := serverWith(withRights())
 	for _, pattern := range []string{"GET /api/v1/tier", "GET /api/v1/pins", "GET /api/v1/verify", "POST /api/v1/pins/{id}"} {
 		for user, sees := range map[string]bool{"root": true, "viewer": false} {
-			if got := call(s, pattern, user, "").Body.String(); strings.Contains(got, "cold") != sees {
+			if got := callAs(s, pattern, user, "").Body.String(); strings.Contains(got, "cold") != sees {
 				t.Errorf("%s as %s: %s", pattern, user, got)
 			}
 		}
@@ -168,7 +169,7 @@ func TestAListenerBeyondLoopbackOnlyReadsAndPins(t *testing.T) {
 	s, parts := serverWith(Access{ReadOnly: true})
 	for _, route := range closedRoutes(s) {
 		parts.acts = 0
-		got := call(s, route.pattern, "", "")
+		got := callAs(s, route.pattern, "", "")
 		if strings.HasPrefix(route.pattern, "GET") || strings.Contains(route.pattern, view.PathPins) {
 			if got.Code != http.StatusOK {
 				t.Errorf("%s: %d %s", route.pattern, got.Code, got.Body)

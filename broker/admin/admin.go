@@ -13,6 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/broker/admin/call"
+	"github.com/firnlog/firn/broker/admin/session"
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -57,12 +59,16 @@ type Options struct {
 	Sites []string
 	// Access says who may use it.
 	Access Access
+	// Routes are calls that other packages serve, and Kafka serves the requests that these make for their callers.
+	Routes []call.Route
+	Kafka  call.Kafka
 }
 
 // Server serves the HTTP listener.
 type Server struct {
-	options Options
-	server  http.Server
+	options  Options
+	server   http.Server
+	sessions session.Store
 }
 
 // headerTimeout bounds how long a client may take to say what it wants: a slow one must not hold a connection for ever.

@@ -22,6 +22,10 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if strings.HasPrefix(r.URL.Path, "/api/") {
+			w.Header().Set("Cache-Control", "no-store") // what a caller may see does not outlast its login
+		}
 		if err := protection.Check(r); err != nil {
 			site := r.Header.Get("Origin")
 			if _, host, found := strings.Cut(site, "://"); found {

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
@@ -45,30 +46,11 @@ const (
 	pinTimeout = 15 * time.Second
 )
 
-// refusal is an error that has a status of its own.
-type refusal struct {
-	status int
-	err    error
-}
-
-func (r *refusal) Error() string { return r.err.Error() }
-func (r *refusal) Unwrap() error { return r.err }
-
-func refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Errorf(format, args...)}
-}
-
 // failPin answers with the status that fits an error.
 func (s *Server) failPin(w http.ResponseWriter, err error) {
-	var refused *refusal
-	status := http.StatusServiceUnavailable
-	switch {
-	case errors.As(err, &refused):
-		status = refused.status
-	case errors.Is(err, command.ErrNoPin), errors.Is(err, kafka.UnknownTopicID):
+	status := call.StatusOf(err)
+	if errors.Is(err, command.ErrNoPin) {
 		status = http.StatusNotFound
-	case errors.Is(err, kafka.PolicyViolation):
-		status = http.StatusConflict
 	}
 	s.fail(w, status, err)
 }
@@ -102,7 +84,7 @@ func (s *Server) pinRequest(r *http.Request, body io.Reader) (wish pinWish, err 
 	decoder := json.NewDecoder(body)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&request); err != nil {
-		return wish, refuse(http.StatusBadRequest, `read the request, which is JSON as {"topic":"events"}: %w`, err)
+		return wish, call.Refuse(http.StatusBadRequest, `read the request, which is JSON as {"topic":"events"}: %w`, err)
 	}
 	if err := s.authorize(r, access.Read, acl.Topic(request.Topic)); err != nil {
 		return wish, err
@@ -112,10 +94,10 @@ func (s *Server) pinRequest(r *http.Request, body io.Reader) (wish pinWish, err 
 	}
 	topic, found := s.options.Metadata.Image().Topic(request.Topic)
 	if !found {
-		return wish, refuse(http.StatusNotFound, "there is no topic %q", request.Topic)
+		return wish, call.Refuse(http.StatusNotFound, "there is no topic %q", request.Topic)
 	}
 	if !slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil }) {
-		return wish, refuse(http.StatusConflict,
+		return wish, call.Refuse(http.StatusConflict,
 			"nothing of topic %s is in the bucket: remote.storage.enable=true puts it there", topic.Name)
 	}
 	wish.topic = topic
@@ -129,7 +111,7 @@ func leaseOf(leaseMs int64) (time.Duration, error) {
 	case leaseMs == 0:
 		return defaultLease, nil
 	case leaseMs < 0 || leaseMs > maxLease.Milliseconds():
-		return 0, refuse(http.StatusBadRequest,
+		return 0, call.Refuse(http.StatusBadRequest,
 			"a lease of %d ms is none: it has 1 to %d ms (seven days), and can be extended", leaseMs,
 			maxLease.Milliseconds())
 	}
@@ -141,21 +123,21 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	var ranges []command.PartitionRange
 	for _, part := range wanted {
 		if part.Partition < 0 || int(part.Partition) >= len(topic.Partitions) {
-			return nil, refuse(http.StatusBadRequest, "topic %s has no partition %d", topic.Name, part.Partition)
+			return nil, call.Refuse(http.StatusBadRequest, "topic %s has no partition %d", topic.Name, part.Partition)
 		}
 		to := part.To
 		if to == 0 {
 			to = math.MaxInt64
 		}
 		if part.From < 0 || to < part.From {
-			return nil, refuse(http.StatusBadRequest, "[%d, %d) of partition %d is no range", part.From, part.To, part.Partition)
+			return nil, call.Refuse(http.StatusBadRequest, "[%d, %d) of partition %d is no range", part.From, part.To, part.Partition)
 		}
 		ranges = append(ranges, command.PartitionRange{Partition: part.Partition, From: part.From, To: to})
 	}
 	slices.SortFunc(ranges, func(a, b command.PartitionRange) int { return cmp.Compare(a.Partition, b.Partition) })
 	for i := 1; i < len(ranges); i++ {
 		if ranges[i].Partition == ranges[i-1].Partition {
-			return nil, refuse(http.StatusBadRequest, "partition %d is there twice", ranges[i].Partition)
+			return nil, call.Refuse(http.StatusBadRequest, "partition %d is there twice", ranges[i].Partition)
 		}
 	}
 	return ranges, nil
@@ -197,7 +179,7 @@ func (s *Server) extendPin(w http.ResponseWriter, r *http.Request) {
 		text := r.URL.Query().Get("lease.ms")
 		leaseMs, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
 		if err != nil {
-			return shown, refuse(http.StatusBadRequest, "lease.ms=%s is no number", text)
+			return shown, call.Refuse(http.StatusBadRequest, "lease.ms=%s is no number", text)
 		}
 		lease, err := leaseOf(leaseMs)
 		if err == nil {
@@ -230,7 +212,7 @@ func (s *Server) changePin(w http.ResponseWriter, r *http.Request,
 	text := r.PathValue("id")
 	data, err := hex.DecodeString(text)
 	if err != nil || len(data) != len(kafka.UUID{}) {
-		s.failPin(w, refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text))
+		s.failPin(w, call.Refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text))
 		return
 	}
 	var shown view.PinStatus
@@ -257,7 +239,7 @@ func (s *Server) authorizePin(r *http.Request, id kafka.UUID) error {
 	case pin.Topic == "":
 		return s.authorize(r, access.Alter, acl.Cluster())
 	case s.authorize(r, access.Read, acl.Topic(pin.Topic)) != nil:
-		return refuse(http.StatusForbidden, "%s may not READ its topic", callerOf(r).Principal) // nor learn the name
+		return call.Refuse(http.StatusForbidden, "%s may not READ its topic", callerOf(r).Principal) // nor learn the name
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ const (
 	describeCluster             // Describe on the cluster
 	readTopic                   // Read on the topic in the path
 	readPinned                  // Read on the topic of a pin, which only the handler finds out
+	judgedByHandler             // a login; for changes also that Access.ReadOnly is off
 	nothing                     // not even a login
 )
 
@@ -63,6 +64,7 @@ func (s *Server) table() []route {
 		{"DELETE " + view.PathPins + "/{id}", readPinned, s.endPin},
 		{"/", nothing, s.notFound},
 	}...)
+	routes = append(routes, s.consoleRoutes()...)
 	if s.options.Profiles {
 		routes = append(routes, []route{
 			{"GET /debug/pprof/", profileNode, pprof.Index},

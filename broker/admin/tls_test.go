@@ -88,7 +88,7 @@ func TestCertificatesNameCallersAndAreRenewed(t *testing.T) {
 	expect(as(other.Issue("viewer").TLS()), view.PathTier, http.StatusOK, "new")
 
 	both, _ := serverWith(Access{TLS: store, Logins: everyone{}, Closed: true})
-	if got := call(both, "GET "+view.PathTier, "root", "root's"); got.Code != http.StatusUnauthorized {
+	if got := callAs(both, "GET "+view.PathTier, "root", "root's"); got.Code != http.StatusUnauthorized {
 		t.Errorf("a password stands in for a required certificate: %d", got.Code)
 	}
 }

@@ -99,6 +99,19 @@ func (h *Handlers) Carry(ctx context.Context, request []byte) (frame []byte, err
 
 // carryOut serves a request that stands alone.
 func (h *Handlers) carryOut(ctx context.Context, request []byte) (*wire.Response, error) {
+	req, err := h.forwarded(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	handle := h.carried[req.Key]
+	if handle == nil {
+		return nil, fmt.Errorf("API %d is not for the controller: %w", req.Key, kafka.InvalidRequest)
+	}
+	return complete(ctx, handle(ctx, req))
+}
+
+// forwarded reads a request that another broker has passed on.
+func (h *Handlers) forwarded(ctx context.Context, request []byte) (*wire.Request, error) {
 	req, policy, err := parseForwarded(request)
 	if err != nil {
 		return nil, err
@@ -107,11 +120,11 @@ func (h *Handlers) carryOut(ctx context.Context, request []byte) (*wire.Response
 	if h.options.Authorizer == nil && policy.Enabled { // else the way through a broker would lead past all ACLs
 		h.judgeBy(acl.NewAuthorizer(policy, h.options.Metadata.Image, h.options.Audit), req.Conn)
 	}
-	handle := h.carried[req.Key]
-	if handle == nil {
-		return nil, fmt.Errorf("API %d is not for the controller: %w", req.Key, kafka.InvalidRequest)
-	}
-	reply := handle(ctx, req)
+	return req, nil
+}
+
+// complete waits for the answer of a reply.
+func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
 	if reply.Wait != nil {
 		select {
 		case <-reply.Wait:

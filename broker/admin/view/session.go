@@ -5,7 +5,7 @@ package view
 const PathSession = "/api/v1/session"
 
 // HeaderConsole marks a call of a page that asks for logins itself: a 401 then makes no browser ask for a password.
-const HeaderConsole = "X-Firn-Console"
+const HeaderConsole = "X-Requested-With"
 
 // Login is a name with its password, or a bearer token.
 type Login struct {
@@ -16,15 +16,14 @@ type Login struct {
 
 // Session says who calls, and what this listener lets it do.
 type Session struct {
-	Principal   string `json:"principal"`    // such as `User:alice`; empty while a login is needed
-	By          string `json:"by"`           // `none`, `session`, `basic`, `bearer` or `certificate`
-	NeedsLogin  bool   `json:"needs_login"`  // other calls get 401 until the caller has logged in
-	NoLogin     string `json:"no_login"`     // why a session cannot be had here; empty if it can
-	ExpiresAt   int64  `json:"expires_at"`   // end of the session; 0 without one
-	ReadOnly    string `json:"read_only"`    // why this listener changes nothing; empty if it does
-	Authorizer  bool   `json:"authorizer"`   // ACLs are in force
-	Broker      int32  `json:"broker"`       // the node that has answered
-	ObjectStore bool   `json:"object_store"` // the node has a bucket; false while a login is needed
+	Principal  string `json:"principal"`   // such as `User:alice`; empty while a login is needed
+	By         string `json:"by"`          // `none`, `session`, `basic`, `bearer` or `certificate`
+	NeedsLogin bool   `json:"needs_login"` // other calls get 401 until the caller has logged in
+	NoLogin    string `json:"no_login"`    // why a session cannot be had here; empty if it can
+	ExpiresAt  int64  `json:"expires_at"`  // end of the session; 0 without one
+	ReadOnly   string `json:"read_only"`   // why this listener changes nothing; empty if it does
+	Authorizer bool   `json:"authorizer"`  // ACLs are in force
+	Broker     int32  `json:"broker"`      // the node that has answered
 }
 
 // Action says whether the caller may do something.

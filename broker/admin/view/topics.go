@@ -56,6 +56,8 @@ type NewTopic struct {
 type Topic struct {
 	Summary    TopicRow         `json:"summary"`
 	TopicID    string           `json:"topic_id"`
+	Oldest     int64            `json:"oldest"` // timestamp of its first record; −1 if there is none
+	Newest     int64            `json:"newest"` // of its newest one
 	Partitions []TopicPartition `json:"partitions"`
 	Silent     []int32          `json:"silent"` // brokers that have not answered
 	Actions    TopicActions     `json:"actions"`

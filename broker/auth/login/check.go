@@ -46,19 +46,6 @@ func (l *Listener) CheckPassword(ctx context.Context, remote, name, password str
 	return l.letIn(remote, how, name), nil
 }
 
-// CheckToken is CheckPassword for a bearer token.
-func (l *Listener) CheckToken(ctx context.Context, remote, token string) (principal string, err error) {
-	const how = "HTTP Bearer"
-	if l.keys == nil {
-		return "", l.turnAway(ctx, remote, how, refuse(wrongMechanism, "OAUTHBEARER is not in sasl.enabled.mechanisms"))
-	}
-	who, err := l.verify(ctx, token)
-	if err != nil {
-		return "", l.turnAway(ctx, remote, how, refuse(badToken, err.Error()))
-	}
-	return l.letIn(remote, how, who.user), nil
-}
-
 func (l *Listener) letIn(remote, how, user string) (principal string) {
 	l.audit.Login(audit.Who{Principal: principalOf(user), Address: addressOf(remote)}, l.name, how)
 	return principalOf(user)

@@ -1,0 +1,59 @@
+package call
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// refusal is an error that has a status of its own.
+type refusal struct {
+	status int
+	err    error
+}
+
+func (r *refusal) Error() string { return r.err.Error() }
+func (r *refusal) Unwrap() error { return r.err }
+
+// Refuse makes an error that is answered with a status.
+func Refuse(status int, format string, args ...any) error {
+	return &refusal{status, fmt.Errorf(format, args...)}
+}
+
+// KafkaError is the error in an answer of Kafka's, or nil.
+func KafkaError(code int16, message *string) error {
+	switch {
+	case code == 0:
+		return nil
+	case message == nil || *message == "":
+		return kafka.Errno(code)
+	}
+	return fmt.Errorf("%s: %w", *message, kafka.Errno(code))
+}
+
+// StatusOf is the status that answers an error. What is not the caller's fault may pass, and is 503.
+func StatusOf(err error) int {
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return refused.status
+	}
+	switch kafka.CodeOf(err) {
+	case kafka.TopicAuthorizationFailed, kafka.GroupAuthorizationFailed, kafka.ClusterAuthorizationFailed,
+		kafka.TransactionalIDAuthorizationFailed:
+		return http.StatusForbidden
+	case kafka.UnknownTopicOrPartition, kafka.UnknownTopicID, kafka.GroupIDNotFound, kafka.ResourceNotFound:
+		return http.StatusNotFound
+	case kafka.InvalidRequest, kafka.InvalidTopic, kafka.InvalidConfig, kafka.InvalidPartitions,
+		kafka.InvalidReplicationFactor, kafka.InvalidGroupID, kafka.InvalidRecord, kafka.InvalidTimestamp,
+		kafka.MessageTooLarge, kafka.OffsetOutOfRange, kafka.UnacceptableCredential, kafka.UnsupportedSASLMechanism,
+		kafka.DuplicateResource:
+		return http.StatusBadRequest
+	case kafka.TopicAlreadyExists, kafka.TopicDeletionDisabled, kafka.NonEmptyGroup, kafka.GroupSubscribedToTopic,
+		kafka.UnknownMemberID, kafka.PolicyViolation, kafka.SecurityDisabled, kafka.UnsupportedVersion:
+		return http.StatusConflict
+	case kafka.ThrottlingQuotaExceeded:
+		return http.StatusTooManyRequests
+	}
+	return http.StatusServiceUnavailable
+}

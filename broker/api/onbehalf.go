@@ -1,0 +1,120 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ConsoleClientID is the client id of requests that callers of the JSON API make. Quotas go by it.
+const ConsoleClientID = "firn-console"
+
+// onBehalfQuestion carries such a request to another broker, in the form in which requests go to the controller.
+const onBehalfQuestion byte = 'k'
+
+// OnBehalf serves requests of those who have no connection: the callers of the JSON API. They meet the rights, quotas
+// and audit lines that a client does.
+type OnBehalf struct {
+	handlers *Handlers
+	brokers  ask.Brokers
+}
+
+// NewOnBehalf makes an OnBehalf, which also serves those of the other brokers.
+func NewOnBehalf(handlers *Handlers, brokers ask.Brokers) *OnBehalf {
+	o := &OnBehalf{handlers: handlers, brokers: brokers}
+	brokers.Serve(onBehalfQuestion, func(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
+		req, err := handlers.forwarded(ctx, question)
+		if err != nil {
+			return nil, err
+		}
+		return o.serve(ctx, req)
+	})
+	return o
+}
+
+// Send has a broker serve a request, in the version that it has, and waits as long as a quota tells a client to.
+func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerID, request kmsg.Request) (
+	kmsg.Response, error,
+) {
+	req := &wire.Request{
+		Key: request.Key(), Version: request.GetVersion(), ClientID: ConsoleClientID, Body: request.AppendTo(nil),
+		Conn: &wire.Conn{Context: ctx, Remote: &net.TCPAddr{IP: who.Address.AsSlice()}}, ReceivedAt: time.Now(),
+	}
+	req.Conn.SetPrincipal(who.Principal)
+	var (
+		frame []byte
+		err   error
+	)
+	if options := &o.handlers.options; broker == options.BrokerID {
+		frame, err = o.serve(ctx, req)
+	} else {
+		frame, err = o.brokers.Ask(ctx, broker, onBehalfQuestion, encodeForwarded(req, options.Authorizer.Policy()))
+	}
+	response := request.ResponseKind()
+	if err == nil {
+		err = readResponse(frame, response)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key), broker, err)
+	}
+	if throttling, ok := response.(kmsg.ThrottleResponse); ok {
+		if ms, _ := throttling.Throttle(); ms > 0 {
+			select {
+			case <-time.After(time.Duration(ms) * time.Millisecond):
+			case <-ctx.Done(): // the request is carried out, and its answer counts
+			}
+		}
+	}
+	return response, nil
+}
+
+// serve answers a request with a whole frame.
+func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error) {
+	if known, ok := wire.LookupAPI(req.Key); !ok || !known.Serves(req.Version) {
+		return nil, fmt.Errorf("version %d of API %d: %w", req.Version, req.Key, kafka.UnsupportedVersion)
+	}
+	if req.Conn.Remote == nil {
+		req.Conn.Remote = &net.TCPAddr{}
+	}
+	req.Conn.Local = &net.TCPAddr{}
+	response, err := complete(ctx, o.handlers.Dispatch(ctx, req))
+	if err != nil {
+		return nil, err
+	}
+	if response == nil {
+		return nil, fmt.Errorf("there is no answer, and it may have been carried out or not: %w", kafka.RequestTimedOut)
+	}
+	defer response.Release()
+	frame := make([]byte, response.Size())
+	rest := frame
+	for _, chunk := range response.Chunks() {
+		copy(rest, chunk.Bytes)
+		if size := chunk.Region.Size(); size > 0 {
+			if n, err := chunk.Region.ReadAt(rest[:size], 0); int64(n) < size {
+				return nil, fmt.Errorf("read records: %w", err)
+			}
+		}
+		rest = rest[chunk.Size():]
+	}
+	return frame, nil
+}
+
+// readResponse decodes a frame, which the response then aliases.
+func readResponse(frame []byte, response kmsg.Response) error {
+	header := 8 // length and correlation id
+	if response.IsFlexible() && response.Key() != wire.KeyApiVersions {
+		header++ // no tagged fields
+	}
+	if len(frame) < header {
+		return fmt.Errorf("an answer of %d bytes is too short", len(frame))
+	}
+	return response.ReadFrom(frame[header:])
+}

@@ -1,0 +1,68 @@
+package login
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+// Ticket is a login that outlasts the request by which it was made. It keeps neither password nor token.
+type Ticket struct {
+	Principal string
+	Expires   time.Time // of a token; else zero
+	// Holds tells whether the user is still there, with the same password, or the token is still good.
+	Holds func() bool
+}
+
+// PasswordTicket is CheckPassword for a login that lasts.
+func (l *Listener) PasswordTicket(ctx context.Context, remote, name, password string) (Ticket, error) {
+	var stored []access.Credential // before the check: a change in between ends the ticket
+	if fixed, _ := l.checkPlain(name, password); !fixed {
+		for _, offered := range l.config.Mechanisms {
+			if mechanism, ok := scramMechanism(offered); ok {
+				if credential, known := l.credential(access.CredentialID{User: name, Mechanism: mechanism}); known {
+					stored = append(stored, credential)
+				}
+			}
+		}
+		if len(stored) == 0 { // a user who is added during the check
+			stored = append(stored, blank(name, access.ScramSHA256))
+		}
+	}
+	principal, err := l.CheckPassword(ctx, remote, name, password)
+	if err != nil {
+		return Ticket{}, err
+	}
+	return Ticket{Principal: principal, Holds: func() bool {
+		return !slices.ContainsFunc(stored, func(was access.Credential) bool {
+			is, known := l.credential(was.ID())
+			return !known || !bytes.Equal(is.StoredKey, was.StoredKey)
+		})
+	}}, nil
+}
+
+// CheckToken is CheckPassword for a bearer token.
+func (l *Listener) CheckToken(ctx context.Context, remote, token string) (principal string, err error) {
+	ticket, err := l.TokenTicket(ctx, remote, token)
+	return ticket.Principal, err
+}
+
+// TokenTicket is CheckToken for a login that lasts.
+func (l *Listener) TokenTicket(ctx context.Context, remote, token string) (Ticket, error) {
+	const how = "HTTP Bearer"
+	if l.keys == nil {
+		return Ticket{}, l.turnAway(ctx, remote, how,
+			refuse(wrongMechanism, "OAUTHBEARER is not in sasl.enabled.mechanisms"))
+	}
+	who, err := l.verify(ctx, token)
+	if err != nil {
+		return Ticket{}, l.turnAway(ctx, remote, how, refuse(badToken, err.Error()))
+	}
+	return Ticket{
+		Principal: l.letIn(remote, how, who.user), Expires: who.expires,
+		Holds: func() bool { return time.Now().Before(who.expires) },
+	}, nil
+}
