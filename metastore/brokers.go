@@ -92,8 +92,8 @@ func (t *transition) unregisterBroker(cmd command.UnregisterBroker) error {
 	return nil
 }
 
-// changePartitions takes over the changes that were decided on what still holds, topic by topic: a topic's partitions
-// are copied once for all of its changes.
+// changePartitions takes over the changes that were decided on what still holds, topic by topic: the image is edited
+// once for all changes of a topic.
 func (t *transition) changePartitions(changes []command.PartitionChange) command.PartitionsChanged {
 	var result command.PartitionsChanged
 	for first := 0; first < len(changes); {
@@ -113,35 +113,25 @@ func (t *transition) changePartitions(changes []command.PartitionChange) command
 
 // changeTopic gives the numbers of the changes that do not hold.
 func (t *transition) changeTopic(id kafka.TopicID, changes []command.PartitionChange) (outdated []int) {
-	topic, found := t.image.TopicByID(id)
-	if !found {
-		for i := range changes {
+	changed := map[int32]*image.Partition{}
+	for i := range changes {
+		change, tp := &changes[i], changes[i].Partition
+		before, found := changed[tp.Partition]
+		if !found {
+			before, found = t.image.PartitionByID(tp)
+		}
+		if !found || before.PartitionEpoch != change.PartitionEpoch {
 			outdated = append(outdated, i)
+			continue
 		}
-		return outdated
+		next := *before
+		controller.TakeEffect(&next, change, t.index)
+		changed[tp.Partition] = &next
+		t.storePartition(tp, &next)
 	}
-	var changed []int
-	next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
-		for i := range changes {
-			change := &changes[i]
-			number := int(change.Partition.Partition)
-			if number < 0 || number >= len(partitions) ||
-				partitions[number].PartitionEpoch != change.PartitionEpoch {
-				outdated = append(outdated, i)
-				continue
-			}
-			controller.TakeEffect(image.Change(partitions, number), change, t.index)
-			changed = append(changed, number)
-		}
-		return partitions
-	})
-	if len(changed) == 0 {
-		return outdated
+	if len(changed) > 0 {
+		t.image = t.image.WithChanged(id, changed)
 	}
-	for _, number := range changed {
-		t.setPartition(next, number)
-	}
-	t.image = t.image.WithTopic(next)
 	return outdated
 }
 

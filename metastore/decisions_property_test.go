@@ -233,7 +233,7 @@ func (c *court) settle() {
 		c.commit(command.ChangePartitions{Changes: changes})
 	}
 	minimum := int32(c.draw("minimum", 1, 3))
-	if changes := controller.Minimums(c.image, func(*image.Topic) int32 { return minimum }); len(changes) > 0 {
+	if changes := controller.Minimums(c.image, func(image.Heading) int32 { return minimum }); len(changes) > 0 {
 		c.commit(command.ChangePartitions{Changes: changes})
 	}
 	if more := controller.Follow(c.image, c.sessions); len(more) > 0 {

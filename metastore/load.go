@@ -109,10 +109,11 @@ func (l *loader) loadConfigs() error {
 // loadTopics reads topics, partitions and tier states, which all sort by topic id.
 func (l *loader) loadTopics() error {
 	topics := make(map[kafka.TopicID]*image.Topic)
+	var inOrder []*image.Topic
 	err := l.metadata.Scan([]byte{keyTopic}, func(key, value []byte) error {
 		id := kafka.UUID(key[1:])
 		topic, err := parseTopic(id, value)
-		topics[id] = topic
+		topics[id], inOrder = topic, append(inOrder, topic)
 		return err
 	})
 	if err != nil {
@@ -121,9 +122,7 @@ func (l *loader) loadTopics() error {
 	if err := l.loadPartitions(topics); err != nil {
 		return err
 	}
-	for _, topic := range topics {
-		l.image = l.image.WithTopic(topic)
-	}
+	l.image = l.image.WithTopics(inOrder...)
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (t *transition) pinSnapshot(cmd command.PinSnapshot) error {
 }
 
 func (t *transition) checkPin(pin command.Pin, now int64) error {
-	topic, found := t.image.TopicByID(pin.TopicID)
+	topic, found := t.image.HeadingByID(pin.TopicID)
 	switch {
 	case !found:
 		return fmt.Errorf("topic %s: %w", pin.TopicID, kafka.UnknownTopicID)
@@ -47,7 +47,7 @@ func (t *transition) checkPin(pin command.Pin, now int64) error {
 			return fmt.Errorf("range [%d, %d) of partition %d is none, or not in order: %w",
 				part.From, part.To, part.Partition, kafka.InvalidRequest)
 		}
-		if part.Partition < 0 || int(part.Partition) >= len(topic.Partitions) {
+		if !topic.Has(part.Partition) {
 			return fmt.Errorf("partition %d of topic %q: %w", part.Partition, topic.Name, kafka.UnknownTopicOrPartition)
 		}
 	}

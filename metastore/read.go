@@ -96,7 +96,7 @@ func (s *Store) Predecessors() ([]kafka.UUID, error) {
 			}
 		}
 	}
-	for topic := range img.Topics() {
+	for topic := range img.Headings() {
 		add(topic.Origins)
 	}
 	deleted, err := s.DeletedTopics()

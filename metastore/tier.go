@@ -15,7 +15,7 @@ import (
 // leads finds a partition and checks that the proposer leads it in its current epoch: what a former leader wants, or
 // one that this node has not heard of yet, is refused whatever it is.
 func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (*image.Partition, error) {
-	if _, found := t.image.TopicByID(tp.ID); !found {
+	if _, found := t.image.HeadingByID(tp.ID); !found {
 		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
 	}
 	partition, found := t.image.PartitionByID(tp)
@@ -194,7 +194,7 @@ func (t *transition) consume(tp kafka.TopicIDPartition, uploads ...kafka.UUID) e
 
 // checkOrigin refuses an object that claims to be another cluster's: its key would lead nowhere.
 func (t *transition) checkOrigin(tp kafka.TopicIDPartition, origin int) error {
-	topic, _ := t.image.TopicByID(tp.ID)
+	topic, _ := t.image.HeadingByID(tp.ID)
 	if want := topic.Origin(); origin != want {
 		return fmt.Errorf("an object of %s has origin %d instead of %d: %w", tp, origin, want, kafka.InvalidRequest)
 	}

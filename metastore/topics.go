@@ -127,8 +127,11 @@ func (t *transition) setTopic(topic *image.Topic) {
 
 // setPartition writes one partition to the batch and notes the change.
 func (t *transition) setPartition(topic *image.Topic, partition int) {
-	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(partition)}
-	t.batch.Set(state.SpaceMetadata, partitionKey(keyPartition, tp), encodePartition(topic.Partitions[partition]))
+	t.storePartition(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(partition)}, topic.Partitions[partition])
+}
+
+func (t *transition) storePartition(tp kafka.TopicIDPartition, partition *image.Partition) {
+	t.batch.Set(state.SpaceMetadata, partitionKey(keyPartition, tp), encodePartition(partition))
 	t.delta.PartitionsChanged = append(t.delta.PartitionsChanged, tp)
 }
 

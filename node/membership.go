@@ -41,11 +41,11 @@ func newMembership(b *base.Base) *membership {
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),
 		},
 		BalanceInterval: balanceInterval(&b.Config),
-		Minimum: func(img *image.Image, topic *image.Topic) int32 {
+		Minimum: func(img *image.Image, topic image.Heading) int32 {
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
 		Recalled: recalled,
-		Unclean: func(img *image.Image, topic *image.Topic) bool {
+		Unclean: func(img *image.Image, topic image.Heading) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},
 	})
@@ -77,7 +77,7 @@ func balanceInterval(cfg *config.Config) time.Duration {
 }
 
 // topicConfig are the settings of a topic as the controller sees them: without its own if they cannot be resolved.
-func topicConfig(b *base.Base, img *image.Image, topic *image.Topic) settings.TopicConfig {
+func topicConfig(b *base.Base, img *image.Image, topic image.Heading) settings.TopicConfig {
 	lookup := b.Layers(img).Lookup
 	cfg, err := settings.ResolveTopic(topic.Configs, lookup)
 	if err != nil {

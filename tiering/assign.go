@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,32 +19,24 @@ type assignment struct {
 	settings  upload.Settings
 }
 
-// assign brings wanted up to an image and tells whether it has changed. It needs mu.
-func (m *Manager) assign(img *image.Image, delta image.Delta) (changed bool) {
+// assign brings wanted up to an image. It needs mu.
+func (m *Manager) assign(img *image.Image, delta image.Delta) {
 	if delta.Reset {
-		clear(m.wanted)
+		for id := range m.wanted {
+			m.unassign(id)
+		}
 		m.assignAll(img)
-		return true
+		return
 	}
 	for _, topic := range delta.TopicsDeleted {
 		for i := range topic.Partitions {
-			delete(m.wanted, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+			m.unassign(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
 		}
 	}
 	for _, topic := range delta.TopicsCreated {
 		m.assignTopic(img, topic)
 	}
-	for _, id := range delta.PartitionsChanged {
-		topic, found := img.TopicByID(id.ID)
-		if !found {
-			continue
-		}
-		var settings *upload.Settings
-		if int(id.Partition) < len(topic.Partitions) && m.leads(topic.Partitions[id.Partition]) {
-			settings = m.settings(img, topic)
-		}
-		m.assignPartition(topic, id.Partition, settings)
-	}
+	m.assignChanged(img, delta.PartitionsChanged)
 	for _, resource := range delta.ConfigsChanged {
 		if !resource.Topic {
 			m.assignAll(img)
@@ -51,7 +44,23 @@ func (m *Manager) assign(img *image.Image, delta image.Delta) (changed bool) {
 			m.assignTopic(img, topic)
 		}
 	}
-	return len(delta.TopicsDeleted)+len(delta.TopicsCreated)+len(delta.PartitionsChanged)+len(delta.ConfigsChanged) > 0
+}
+
+func (m *Manager) assignChanged(img *image.Image, changed []kafka.TopicIDPartition) {
+	var settings *upload.Settings
+	var resolved kafka.TopicID // whose settings those are: the partitions of a topic follow each other
+	for _, id := range changed {
+		partition, found := img.PartitionByID(id)
+		if !found || !m.leads(partition) {
+			m.unassign(id)
+			continue
+		}
+		topic, _ := img.HeadingByID(id.ID)
+		if resolved != topic.ID {
+			settings, resolved = m.settings(img, topic), topic.ID
+		}
+		m.assignPartition(topic, id.Partition, partition, settings)
+	}
 }
 
 func (m *Manager) assignAll(img *image.Image) {
@@ -67,16 +76,16 @@ func (m *Manager) leads(partition *image.Partition) bool {
 func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 	var settings *upload.Settings
 	if slices.ContainsFunc(topic.Partitions, m.leads) { // those of all others are not worth the time that it takes
-		settings = m.settings(img, topic)
+		settings = m.settings(img, topic.Heading())
 	}
-	for i := range topic.Partitions {
-		m.assignPartition(topic, int32(i), settings)
+	for i, partition := range topic.Partitions {
+		m.assignPartition(topic.Heading(), int32(i), partition, settings)
 	}
 }
 
 // settings resolves what a topic says about the tier; nil if it is not known. Settings that do not fit any more, which
 // a stricter table could make of them, leave everything where it is: nothing is lost by that.
-func (m *Manager) settings(img *image.Image, topic *image.Topic) *upload.Settings {
+func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settings {
 	cfg, err := settings.ResolveTopic(topic.Configs, m.options.Layers(img).Lookup)
 	if err != nil {
 		m.options.Logger.Error("topic settings do not fit any more, the topic is not copied to the object store",
@@ -90,18 +99,27 @@ func (m *Manager) settings(img *image.Image, topic *image.Topic) *upload.Setting
 	return &upload.Settings{Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen}
 }
 
-func (m *Manager) assignPartition(topic *image.Topic, index int32, settings *upload.Settings) {
+func (m *Manager) assignPartition(
+	topic image.Heading, index int32, partition *image.Partition, settings *upload.Settings,
+) {
 	id := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
-	if int(index) >= len(topic.Partitions) || settings == nil || !m.leads(topic.Partitions[index]) ||
-		settings.Off && topic.Partitions[index].Tier == nil { // it has never been tiered
-		delete(m.wanted, id)
+	if settings == nil || !m.leads(partition) || settings.Off && partition.Tier == nil { // it has never been tiered
+		m.unassign(id)
 		return
 	}
+	m.touched[id] = struct{}{}
 	m.wanted[id] = assignment{
 		partition: upload.Partition{
-			ID: id, Name: kafka.TopicPartition{Topic: topic.Name, Partition: index}, Epoch: topic.Partitions[index].Epoch,
+			ID: id, Name: kafka.TopicPartition{Topic: topic.Name, Partition: index}, Epoch: partition.Epoch,
 		},
 		settings: *settings,
+	}
+}
+
+func (m *Manager) unassign(id kafka.TopicIDPartition) {
+	if _, wanted := m.wanted[id]; wanted {
+		delete(m.wanted, id)
+		m.touched[id] = struct{}{}
 	}
 }
 
@@ -119,10 +137,11 @@ func (m *Manager) supervise(ctx context.Context) {
 	defer group.Wait()
 	running := map[kafka.TopicIDPartition]*runningTask{}
 	for {
-		for id, want := range m.snapshot() {
-			m.ensure(ctx, &group, running, id, want)
+		wanted, unwanted := m.takeTouched()
+		for _, want := range wanted {
+			m.ensure(ctx, &group, running, want.partition.ID, want)
 		}
-		m.drop(running)
+		m.drop(running, unwanted)
 		select {
 		case <-m.changed:
 		case <-ctx.Done():
@@ -134,11 +153,22 @@ func (m *Manager) supervise(ctx context.Context) {
 func (m *Manager) snapshot() map[kafka.TopicIDPartition]assignment {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	wanted := make(map[kafka.TopicIDPartition]assignment, len(m.wanted))
-	for id, want := range m.wanted {
-		wanted[id] = want
+	return maps.Clone(m.wanted)
+}
+
+// takeTouched tells what has become of wanted since the last call.
+func (m *Manager) takeTouched() (wanted []assignment, unwanted []kafka.TopicIDPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id := range m.touched {
+		if want, found := m.wanted[id]; found {
+			wanted = append(wanted, want)
+		} else {
+			unwanted = append(unwanted, id)
+		}
 	}
-	return wanted
+	m.touched = map[kafka.TopicIDPartition]struct{}{} // one that is cleared takes as long to walk as when it was full
+	return wanted, unwanted
 }
 
 // ensure has a task run as it is wanted. One for a new leader epoch takes the place of the old one, and begins when
@@ -178,11 +208,12 @@ func (m *Manager) ensure(ctx context.Context, group *sync.WaitGroup,
 }
 
 // drop stops the tasks that are not wanted any more.
-func (m *Manager) drop(running map[kafka.TopicIDPartition]*runningTask) {
+func (m *Manager) drop(running map[kafka.TopicIDPartition]*runningTask, unwanted []kafka.TopicIDPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, current := range running {
-		if _, wanted := m.wanted[id]; wanted {
+	for _, id := range unwanted {
+		current := running[id]
+		if current == nil {
 			continue
 		}
 		current.cancel()

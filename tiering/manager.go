@@ -30,6 +30,8 @@ type Manager struct {
 	mu sync.RWMutex // guards the fields below
 	// wanted is which tasks ought to run; Run brings it about.
 	wanted map[kafka.TopicIDPartition]assignment
+	// touched are the partitions whose entry in wanted has come, gone or changed since Run has looked.
+	touched map[kafka.TopicIDPartition]struct{}
 	// tasks are those that run, for whoever knows a partition by its name.
 	tasks map[kafka.TopicPartition]*upload.Task
 }
@@ -41,6 +43,7 @@ func New(options Options) *Manager {
 		options: options,
 		changed: make(chan struct{}, 1),
 		wanted:  map[kafka.TopicIDPartition]assignment{},
+		touched: map[kafka.TopicIDPartition]struct{}{},
 		tasks:   map[kafka.TopicPartition]*upload.Task{},
 	}
 	cfg, events := options.Config, options.Events
@@ -203,7 +206,7 @@ func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, p
 
 // localLog finds the local log of a partition that is known by its id.
 func (m *Manager) localLog(tp kafka.TopicIDPartition) (*storage.Log, error) {
-	topic, found := m.options.Metadata.Image().TopicByID(tp.ID)
+	topic, found := m.options.Metadata.Image().HeadingByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("local log of %s: %w", tp, kafka.UnknownTopicID)
 	}
@@ -213,7 +216,8 @@ func (m *Manager) localLog(tp kafka.TopicIDPartition) (*storage.Log, error) {
 // Apply takes over a change of the cluster's metadata; Store.Watch calls it. It neither waits nor proposes.
 func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 	m.mu.Lock()
-	changed := m.assign(img, delta)
+	m.assign(img, delta)
+	changed := len(m.touched) > 0
 	m.mu.Unlock()
 	for _, topic := range delta.TopicsDeleted {
 		m.uploader.ForgetTopic(topic.Name)

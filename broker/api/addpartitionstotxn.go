@@ -110,12 +110,12 @@ func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 	img, good := h.options.Metadata.Image(), true
 	for i, tp := range c.partitions {
-		topic, exists := img.Topic(tp.Topic)
+		topic, exists := img.Heading(tp.Topic)
 		switch {
 		case c.version < addPartitionsManyFrom && kafka.IsInternalTopic(tp.Topic),
 			client.need(access.Write, acl.Topic(tp.Topic)) != nil:
 			c.errs[i], good = kafka.TopicAuthorizationFailed, false
-		case !exists || tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
+		case !exists || !topic.Has(tp.Partition):
 			c.errs[i], good = kafka.UnknownTopicOrPartition, false
 		}
 	}

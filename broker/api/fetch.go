@@ -300,8 +300,8 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 	switch answer.ErrorCode {
 	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch:
 		if c.version >= fetchLeaderHintsFrom {
-			topic := c.handlers.namedTopic(wanted.topic, wanted.id)
-			answer.CurrentLeader = c.hints.hint(c.handlers, c.conn, topic, wanted.partition)
+			state := c.handlers.namedPartition(wanted.topic, wanted.id, wanted.partition)
+			answer.CurrentLeader = c.hints.hint(c.handlers, c.conn, state)
 		}
 	case kafka.UnknownServerError, kafka.KafkaStorageError:
 		c.handlers.logFailure("fetch failed", result.Err)

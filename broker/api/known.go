@@ -163,13 +163,13 @@ func (n *named) lookForGroups(request kmsg.Request) {
 	}
 }
 
-// topic looks for a topic by its name or, if that is nil, by its id.
-func (n *named) topic(name *string, id kafka.TopicID) *image.Topic {
-	var topic *image.Topic
+// topic looks for a topic by its name or, if that is nil, by its id. One that is not here has no partitions.
+func (n *named) topic(name *string, id kafka.TopicID) image.Heading {
+	var topic image.Heading
 	var found bool
 	if name == nil {
-		topic, found = n.image.TopicByID(id)
-	} else if topic, found = n.image.Topic(*name); !found {
+		topic, found = n.image.HeadingByID(id)
+	} else if topic, found = n.image.Heading(*name); !found {
 		found = image.CheckTopicName(*name) != nil // nowhere can there be one
 	}
 	n.missing = n.missing || !found
@@ -188,8 +188,8 @@ func (n *named) partition(topic string, id kafka.TopicID, partition int32) {
 	if !id.IsZero() {
 		name = nil
 	}
-	if found := n.topic(name, id); found != nil && partition >= 0 {
-		n.missing = n.missing || int(partition) >= len(found.Partitions)
+	if found := n.topic(name, id); found.PartitionCount > 0 {
+		n.missing = n.missing || partition >= found.PartitionCount
 	}
 }
 

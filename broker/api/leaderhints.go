@@ -19,11 +19,10 @@ const (
 type leaderHints struct{ endpoints []wire.Endpoint }
 
 // hint tells who leads a partition, nil if it is not known, and keeps how that broker is reached from the connection.
-func (l *leaderHints) hint(h *Handlers, conn *wire.Conn, topic *image.Topic, partition int32) *wire.Leader {
-	if topic == nil || partition < 0 || int(partition) >= len(topic.Partitions) {
+func (l *leaderHints) hint(h *Handlers, conn *wire.Conn, state *image.Partition) *wire.Leader {
+	if state == nil {
 		return nil
 	}
-	state := topic.Partitions[partition]
 	known := func(e wire.Endpoint) bool { return e.ID == state.Leader }
 	if !slices.ContainsFunc(l.endpoints, known) {
 		for _, broker := range h.options.Metadata.Image().AliveBrokers() {
@@ -45,15 +44,14 @@ func (h *Handlers) endpoint(broker *image.Broker, conn *wire.Conn) wire.Endpoint
 	return endpoint
 }
 
-// namedTopic finds a topic as requests name it: by its id or, if that is zero, by its name. Nil if there is none.
-func (h *Handlers) namedTopic(name string, id kafka.TopicID) *image.Topic {
+// namedPartition finds a partition as requests name it: by its topic's id or, if that is zero, by the name. Nil if
+// there is none.
+func (h *Handlers) namedPartition(name string, id kafka.TopicID, partition int32) (found *image.Partition) {
 	img := h.options.Metadata.Image()
-	topic, ok := img.TopicByID(id)
 	if id.IsZero() {
-		topic, ok = img.Topic(name)
+		found, _ = img.Partition(kafka.TopicPartition{Topic: name, Partition: partition})
+	} else {
+		found, _ = img.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: partition})
 	}
-	if !ok {
-		return nil
-	}
-	return topic
+	return found
 }

@@ -66,7 +66,7 @@ func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 			switch {
 			case err != nil:
 				whole.Topics[i].Partitions[j].ErrorCode = int16(kafka.CodeOf(err))
-			case !exists(found, partition.Partition):
+			case !found.Has(partition.Partition):
 				whole.Topics[i].Partitions[j].ErrorCode = int16(kafka.UnknownTopicOrPartition)
 			default:
 				topic.Partitions = append(topic.Partitions, partition)
@@ -80,25 +80,21 @@ func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 func hasCommits(topic kmsg.OffsetCommitRequestTopic) bool { return len(topic.Partitions) > 0 }
 
 // commitTopic finds the topic of a commit and fills in what the request does not say: its name or its id.
-func commitTopic(img *image.Image, name *string, id *kafka.TopicID, byID bool) (*image.Topic, error) {
+func commitTopic(img *image.Image, name *string, id *kafka.TopicID, byID bool) (image.Heading, error) {
 	if byID {
-		topic, ok := img.TopicByID(*id)
+		topic, ok := img.HeadingByID(*id)
 		if !ok {
-			return nil, kafka.UnknownTopicID
+			return topic, kafka.UnknownTopicID
 		}
 		*name = topic.Name
 		return topic, nil
 	}
-	topic, ok := img.Topic(*name)
+	topic, ok := img.Heading(*name)
 	if !ok {
-		return nil, kafka.UnknownTopicOrPartition
+		return topic, kafka.UnknownTopicOrPartition
 	}
 	*id = topic.ID
 	return topic, nil
-}
-
-func exists(topic *image.Topic, partition int32) bool {
-	return partition >= 0 && int(partition) < len(topic.Partitions)
 }
 
 // fillCommit takes over what the coordinator says of the partitions that it was asked for: in each topic those that

@@ -27,7 +27,7 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 		return refused(req, request, err)
 	}
 	for _, topic := range request.Topics {
-		found, ok := img.Topic(topic.Topic)
+		found, ok := img.Heading(topic.Topic)
 		code := kafka.UnknownTopicOrPartition
 		if err := c.need(access.Read, acl.Topic(topic.Topic)); err != nil {
 			ok, code = false, kafka.CodeOf(err)
@@ -35,7 +35,7 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 		there := kmsg.OffsetDeleteRequestTopic{Topic: topic.Topic}
 		missing := kmsg.OffsetDeleteResponseTopic{Topic: topic.Topic}
 		for _, partition := range topic.Partitions {
-			if ok && exists(found, partition.Partition) {
+			if ok && found.Has(partition.Partition) {
 				there.Partitions = append(there.Partitions, partition)
 				continue
 			}

@@ -99,13 +99,13 @@ func resolveFetched(c caller, img *image.Image, asked *kmsg.OffsetFetchRequestGr
 	known, unknown := asked.Topics[:0:0], []kmsg.OffsetFetchResponseGroupTopic(nil)
 	for _, topic := range asked.Topics {
 		if byID {
-			found, ok := img.TopicByID(topic.TopicID)
+			found, ok := img.HeadingByID(topic.TopicID)
 			if !ok {
 				unknown = append(unknown, notFetched(topic, kafka.UnknownTopicID))
 				continue
 			}
 			topic.Topic = found.Name
-		} else if found, ok := img.Topic(topic.Topic); ok {
+		} else if found, ok := img.Heading(topic.Topic); ok {
 			topic.TopicID = found.ID
 		}
 		if err := c.need(access.Describe, acl.Topic(topic.Topic)); err != nil {
@@ -136,7 +136,7 @@ func notFetched(asked kmsg.OffsetFetchRequestGroupTopic, code kafka.Errno) kmsg.
 func fetchedIDs(img *image.Image, topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	kept := topics[:0]
 	for _, topic := range topics {
-		if found, ok := img.Topic(topic.Topic); ok {
+		if found, ok := img.Heading(topic.Topic); ok {
 			topic.TopicID = found.ID
 			kept = append(kept, topic)
 		}

@@ -280,7 +280,7 @@ func (c *produceCall) hintLeaders() {
 		topic := &c.response.Topics[i]
 		for j := range topic.Partitions {
 			if p := &topic.Partitions[j]; p.ErrorCode == kafka.NotLeaderOrFollower {
-				p.CurrentLeader = hints.hint(c.handlers, c.conn, c.handlers.namedTopic(topic.Name, topic.ID), p.Partition)
+				p.CurrentLeader = hints.hint(c.handlers, c.conn, c.handlers.namedPartition(topic.Name, topic.ID, p.Partition))
 			}
 		}
 	}

@@ -74,17 +74,18 @@ func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartiti
 	var fresh []opening
 	prepared := map[kafka.TopicIDPartition]bool{} // a delta may name a partition twice
 	for _, id := range changed {
-		topic, ok := next.TopicByID(id.ID)
+		spec, ok := next.PartitionByID(id)
 		if !ok || prepared[id] {
 			continue
 		}
 		m.mu.RLock()
 		p := m.byID[id]
 		m.mu.RUnlock()
-		switch spec := topic.Partitions[id.Partition]; {
+		switch {
 		case p != nil && !p.moved(spec):
 			p.apply(spec, p.config.Load())
 		case m.has(spec):
+			topic, _ := next.TopicByID(id.ID)
 			one, _ := m.applyPartition(topic, id.Partition, m.resolve(next, topic))
 			fresh, prepared[id] = append(fresh, one), true
 		}

@@ -133,7 +133,7 @@ func (m *Manager) Partition(tp kafka.TopicPartition) (*Partition, error) {
 	if p, ok := m.byName[tp]; ok {
 		return p, nil
 	}
-	if topic, ok := m.image.Topic(tp.Topic); ok && tp.Partition >= 0 && int(tp.Partition) < len(topic.Partitions) {
+	if _, ok := m.image.Partition(tp); ok {
 		return nil, kafka.NotLeaderOrFollower
 	}
 	return nil, kafka.UnknownTopicOrPartition
@@ -157,11 +157,11 @@ func (m *Manager) PartitionByID(tp kafka.TopicIDPartition) (*Partition, error) {
 	if p, ok := m.byID[tp]; ok {
 		return p, nil
 	}
-	topic, ok := m.image.TopicByID(tp.ID)
+	topic, ok := m.image.HeadingByID(tp.ID)
 	switch {
 	case !ok:
 		return nil, kafka.UnknownTopicID
-	case tp.Partition >= 0 && int(tp.Partition) < len(topic.Partitions):
+	case topic.Has(tp.Partition):
 		return nil, kafka.NotLeaderOrFollower
 	}
 	return nil, kafka.UnknownTopicOrPartition

@@ -116,11 +116,12 @@ func (p *play) step() {
 	case "wish":
 		p.wish(id)
 	case "minimum":
-		p.apply(command.ChangePartitions{Changes: Minimums(p.img, func(topic *image.Topic) int32 {
+		p.apply(command.ChangePartitions{Changes: Minimums(p.img, func(topic image.Heading) int32 {
 			if topic.Name == p.text("topic") {
 				return int32(p.number("is", 1))
 			}
-			return topic.Partitions[0].MinISR
+			first, _ := p.img.Partition(kafka.TopicPartition{Topic: topic.Name})
+			return first.MinISR
 		})})
 	case "wait":
 		p.expire()
@@ -136,7 +137,7 @@ func (p *play) step() {
 		p.apply(command.ChangePartitions{Changes: FollowLost(p.img, p.text("topic"))})
 	case "allow":
 		p.apply(command.ChangePartitions{
-			Changes: FollowUnclean(p.img, func(topic *image.Topic) bool { return topic.Name == p.text("topic") }),
+			Changes: FollowUnclean(p.img, func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
 		})
 	case "feature":
 		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0)))

@@ -26,32 +26,28 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 // Minimums gives partitions the minimum in sync that their topics have by now, which resolve tells. It is capped at the
 // replicas that are not just being added: one that still copies must not stop the writes. A lower minimum lets leaders
 // commit what the eligible replicas may lack, so that those are eligible no longer.
-func Minimums(img *image.Image, resolve func(*image.Topic) int32) []command.PartitionChange {
+func Minimums(
+	img *image.Image, resolve func(image.Heading) int32, only ...kafka.TopicIDPartition,
+) []command.PartitionChange {
 	if img.FeatureLevel(command.Feature) == 0 {
 		return nil
 	}
 	var changes []command.PartitionChange
-	for topic := range img.Topics() {
-		wanted := int32(0)
-		for i, p := range topic.Partitions {
-			if len(p.Replicas) == 1 && p.MinISR <= 1 {
-				continue // as almost all are where nothing is replicated: no settings are looked up
-			}
-			if wanted == 0 {
-				wanted = max(1, resolve(topic))
-			}
-			minimum := min(wanted, int32(len(p.Replicas)-len(p.Adding)))
-			if minimum == p.MinISR {
-				continue
-			}
-			change := keep(p)
-			change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			change.MinISR = minimum
-			if int(minimum) < p.Minimum() {
-				change.Eligible = nil
-			}
-			changes = append(changes, change)
+	resolve = onceForEach(resolve)
+	for topic, p := range among(img, only) {
+		if len(p.Replicas) == 1 && p.MinISR <= 1 {
+			continue // as almost all are where nothing is replicated: no settings are looked up
 		}
+		minimum := min(max(1, resolve(topic)), int32(len(p.Replicas)-len(p.Adding)))
+		if minimum == p.MinISR {
+			continue
+		}
+		change := keep(p.Partition)
+		change.Partition, change.MinISR = p.ID, minimum
+		if int(minimum) < p.Minimum() {
+			change.Eligible = nil
+		}
+		changes = append(changes, change)
 	}
 	return changes
 }

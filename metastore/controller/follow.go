@@ -18,18 +18,11 @@ type situation struct {
 }
 
 // Follow decides about every partition whose leader or in-sync replicas do not fit the brokers as they are: after an
-// election of the controller it finds what its predecessor has not got to.
-func Follow(img *image.Image, sessions *Sessions) []command.PartitionChange {
+// election of the controller it finds what its predecessor has not got to. Like all passes over the
+// partitions it looks only at those named, if any are.
+func Follow(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	s := &situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
-	return s.follow(func(*image.Partition) bool { return true })
-}
-
-// Settled tells whether a partition's leader and in-sync replicas fit the brokers as they are, and it has its minimum.
-// That may not be so where the partition was made, or has changed, while something was decided about its brokers.
-func Settled(img *image.Image, p *image.Partition) bool {
-	s := situation{Image: img, doubtful: kafka.NoBroker}
-	_, changed := s.decide(p)
-	return !changed && !arrived(p) && (p.MinISR != 0 || len(p.Replicas) == 1) && replaceable(img, p) == kafka.NoBroker
+	return s.follow(only, func(*image.Partition) bool { return true })
 }
 
 // followBroker decides about the partitions of one broker, which is about to be as given. It is doubtful if its logs
@@ -41,19 +34,20 @@ func followBroker(
 	if doubtful {
 		s.doubtful = broker.ID
 	}
-	return s.follow(func(p *image.Partition) bool { return slices.Contains(p.Replicas, broker.ID) })
+	return s.follow(nil, func(p *image.Partition) bool { return slices.Contains(p.Replicas, broker.ID) })
 }
 
-func (s *situation) follow(concerned func(*image.Partition) bool) []command.PartitionChange {
+func (s *situation) follow(
+	only []kafka.TopicIDPartition, concerned func(*image.Partition) bool,
+) []command.PartitionChange {
 	var changes []command.PartitionChange
-	for topic := range s.Topics() {
-		for i := range topic.Partitions {
-			if p := topic.Partitions[i]; concerned(p) {
-				if change, changed := s.decide(p); changed {
-					change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-					changes = append(changes, change)
-				}
-			}
+	for _, p := range among(s.Image, only) {
+		if !concerned(p.Partition) {
+			continue
+		}
+		if change, changed := s.decide(p.Partition); changed {
+			change.Partition = p.ID
+			changes = append(changes, change)
 		}
 	}
 	return changes

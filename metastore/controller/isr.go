@@ -66,7 +66,7 @@ func (d *ISRDecision) Results(outdated []int) []error {
 
 // checkWish gives the error that Kafka's controller answers to AlterPartition.
 func checkWish(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) error {
-	topic, found := img.TopicByID(wish.Partition.ID)
+	topic, found := img.HeadingByID(wish.Partition.ID)
 	if !found {
 		return fmt.Errorf("topic %s: %w", wish.Partition.ID, kafka.UnknownTopicID)
 	}

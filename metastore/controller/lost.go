@@ -14,23 +14,18 @@ import (
 
 // Replace gives replicas whose log directory is lost another one of their broker. It leaves partitions alone that
 // nobody leads, as the lost directory may be all that has their records. Follow comes first.
-func Replace(img *image.Image) []command.PartitionChange {
+func Replace(img *image.Image, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	var changes []command.PartitionChange
-	var directories *directories
-	for topic := range img.Topics() {
-		for i, p := range topic.Partitions {
-			lost := replaceable(img, p)
-			if lost == kafka.NoBroker {
-				continue
-			}
-			if directories == nil {
-				directories = newDirectories(img)
-			}
-			change := keep(without(p, lost))
-			change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			change.Witnesses, change.Directories = besides(p.Witnesses, lost), directories.renew(p, lost)
-			changes = append(changes, change)
+	directories := newDirectories(img)
+	for _, p := range among(img, only) {
+		lost := replaceable(img, p.Partition)
+		if lost == kafka.NoBroker {
+			continue
 		}
+		change := keep(without(p.Partition, lost))
+		change.Partition = p.ID
+		change.Witnesses, change.Directories = besides(p.Witnesses, lost), directories.renew(p.Partition, lost)
+		changes = append(changes, change)
 	}
 	return changes
 }

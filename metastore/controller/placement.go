@@ -162,27 +162,14 @@ func spread(replicas []kafka.BrokerID, racks map[string]int, others []*image.Bro
 // directories chooses each replica's log directory: the one of its broker with the fewest replicas.
 type directories struct {
 	image *image.Image
-	used  map[kafka.UUID]int // replicas per directory; directory ids are unique in the cluster
+	added map[kafka.UUID]int // replicas that have been given to each directory, beside those of the image
 }
 
 func newDirectories(img *image.Image) *directories {
-	d := &directories{image: img}
-	if slices.ContainsFunc(img.Brokers, func(b *image.Broker) bool { return len(b.Directories) > 1 }) {
-		d.used = make(map[kafka.UUID]int)
-		for topic := range img.Topics() {
-			for i := range topic.Partitions {
-				d.count(topic.Partitions[i].Directories)
-			}
-		}
-	}
-	return d
+	return &directories{image: img, added: map[kafka.UUID]int{}}
 }
 
-func (d *directories) count(ids []kafka.UUID) {
-	for _, id := range ids {
-		d.used[id]++
-	}
-}
+func (d *directories) used(id kafka.UUID) int { return d.image.ReplicasIn(id) + d.added[id] }
 
 func (d *directories) assign(replicas []kafka.BrokerID) command.NewPartition {
 	partition := command.NewPartition{Replicas: replicas, Directories: make([]kafka.UUID, len(replicas))}
@@ -190,12 +177,10 @@ func (d *directories) assign(replicas []kafka.BrokerID) command.NewPartition {
 		broker, _ := d.image.Broker(replica)
 		if len(broker.Directories) > 0 {
 			partition.Directories[i] = slices.MinFunc(broker.Directories, func(a, b kafka.UUID) int {
-				return cmp.Compare(d.used[a], d.used[b])
+				return cmp.Compare(d.used(a), d.used(b))
 			})
+			d.added[partition.Directories[i]]++
 		}
-	}
-	if d.used != nil {
-		d.count(partition.Directories)
 	}
 	return partition
 }

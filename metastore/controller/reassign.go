@@ -13,37 +13,32 @@ import (
 
 // Reassign takes the next steps that are due: it ends what can end, and adds replicas where a topic wants more than it
 // has and there are enough brokers by now.
-func Reassign(img *image.Image) []command.PartitionChange {
+func Reassign(img *image.Image, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	if img.FeatureLevel(command.Feature) == 0 {
 		return nil
 	}
 	var changes []command.PartitionChange
-	var directories *directories
-	for topic := range img.Topics() {
-		wanted := int(topic.ReplicationFactor)
-		for i, p := range topic.Partitions {
-			var change command.PartitionChange
-			switch {
-			case arrived(p):
-				change = arrive(p)
-			case moving(p) || p.Leader == kafka.NoBroker || len(p.Replicas) >= wanted:
+	directories := newDirectories(img)
+	for topic, at := range among(img, only) {
+		p, wanted := at.Partition, int(topic.ReplicationFactor)
+		var change command.PartitionChange
+		switch {
+		case arrived(p):
+			change = arrive(p)
+		case moving(p) || p.Leader == kafka.NoBroker || len(p.Replicas) >= wanted:
+			continue
+		default:
+			added := more(img, p, int(at.ID.Partition), wanted)
+			if len(p.Replicas)+len(added) < wanted {
 				continue
-			default:
-				added := more(img, p, i, wanted)
-				if len(p.Replicas)+len(added) < wanted {
-					continue
-				}
-				if directories == nil {
-					directories = newDirectories(img)
-				}
-				placed := directories.assign(added)
-				change = keep(p)
-				change.Adding, change.Replicas = added, slices.Concat(p.Replicas, added)
-				change.Directories = slices.Concat(p.Directories, placed.Directories)
 			}
-			change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			changes = append(changes, change)
+			placed := directories.assign(added)
+			change = keep(p)
+			change.Adding, change.Replicas = added, slices.Concat(p.Replicas, added)
+			change.Directories = slices.Concat(p.Directories, placed.Directories)
 		}
+		change.Partition = at.ID
+		changes = append(changes, change)
 	}
 	return changes
 }

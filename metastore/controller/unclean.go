@@ -19,7 +19,7 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 	}
 	s := situation{Image: img, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
-	var directories *directories
+	directories := newDirectories(img)
 	for _, tp := range wanted {
 		p, found := img.PartitionByID(tp)
 		if !found || p.Leader != kafka.NoBroker {
@@ -35,9 +35,6 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 				PartitionEpoch: p.PartitionEpoch, Leader: leader, LeaderEpoch: p.Epoch + 1, ISR: []kafka.BrokerID{leader},
 			}
 			if serves, _ := standing(img, p, leader); !serves {
-				if directories == nil {
-					directories = newDirectories(img)
-				}
 				change.Directories = directories.renew(p, leader)
 			}
 		}
@@ -48,19 +45,15 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 }
 
 // FollowUnclean is ElectUnclean for all partitions of the topics that allow it. Follow comes first.
-func FollowUnclean(img *image.Image, allowed func(*image.Topic) bool) []command.PartitionChange {
+func FollowUnclean(
+	img *image.Image, allowed func(image.Heading) bool, only ...kafka.TopicIDPartition,
+) []command.PartitionChange {
 	var wanted []kafka.TopicIDPartition
-	for topic := range img.Topics() {
-		lost := func(p *image.Partition) bool {
-			return p.Leader == kafka.NoBroker && uncleanLeader(img, p) != kafka.NoBroker && !witnessed(img, p)
-		}
-		if !slices.ContainsFunc(topic.Partitions, lost) || !allowed(topic) {
-			continue
-		}
-		for i, p := range topic.Partitions {
-			if lost(p) {
-				wanted = append(wanted, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
-			}
+	allowed = onceForEach(allowed)
+	for topic, p := range among(img, only) {
+		if p.Leader == kafka.NoBroker && uncleanLeader(img, p.Partition) != kafka.NoBroker &&
+			!witnessed(img, p.Partition) && allowed(topic) {
+			wanted = append(wanted, p.ID)
 		}
 	}
 	return Placement{}.ElectUnclean(img, wanted)

@@ -10,7 +10,7 @@ import (
 
 // BenchmarkWithTier changes what is remote of one partition, which each broker does for each segment of the cluster.
 func BenchmarkWithTier(b *testing.B) {
-	for _, partitions := range []int{1, 100, 10_000} {
+	for _, partitions := range []int{1, 100, 10_000, 100_000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
 			large := topic("a", partitions)
 			img := Empty().WithTopic(large)
@@ -34,20 +34,25 @@ func BenchmarkCounts(b *testing.B) {
 	}
 }
 
-// A change of one partition must not copy the others.
+// A change of one partition must not copy the others, nor their list. The changes are enough for the list to be made
+// anew once.
 func TestAChangeCostsWhatHasChanged(t *testing.T) {
-	const partitions, changes = 10_000, 100
-	large := topic("a", partitions)
-	img := Empty().WithTopic(large)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for i := range changes {
-		img = img.WithTier(kafka.TopicIDPartition{ID: large.ID, Partition: int32(i)}, &TierState{End: 1})
+	const changes = 7000
+	cost := func(partitions int) uint64 {
+		large := topic("a", partitions)
+		img := Empty().WithTopic(large)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for i := range changes {
+			tp := kafka.TopicIDPartition{ID: large.ID, Partition: int32(i % partitions)}
+			img = img.WithTier(tp, &TierState{End: 1})
+			img.PartitionByID(tp)
+			img.Heading("a")
+		}
+		runtime.ReadMemStats(&after)
+		return (after.TotalAlloc - before.TotalAlloc) / changes
 	}
-	runtime.ReadMemStats(&after)
-	// The list has a pointer for each partition.
-	const limit = 9*partitions + 4<<10
-	if each := (after.TotalAlloc - before.TotalAlloc) / changes; each > limit {
-		t.Errorf("a change of one partition of %d takes %d bytes, the limit is %d", partitions, each, limit)
+	if small, large := cost(1), cost(100_000); large > small+1<<10 {
+		t.Errorf("a change takes %d bytes in a topic of 100 000 partitions, and %d in a topic of one", large, small)
 	}
 }

@@ -16,16 +16,47 @@ func (i *Image) With(change func(next *Image)) *Image {
 
 // WithTopic adds a topic, or replaces the one of the same id, which must have the same name. The image keeps topic: it
 // must not be changed afterwards.
-func (i *Image) WithTopic(topic *Topic) *Image {
+func (i *Image) WithTopic(topic *Topic) *Image { return i.WithTopics(topic) }
+
+// WithTopics is WithTopic for several different topics, and cheaper than one after the other.
+func (i *Image) WithTopics(topics ...*Topic) *Image {
+	entries, moved := make([]*entry, len(topics)), shifts{}
+	for at, topic := range topics {
+		entries[at] = &entry{base: topic}
+		moved.replaceAll(i.withID(topic.ID), topic.Partitions)
+	}
+	return i.withEntries(moved, entries...)
+}
+
+// WithChanged puts other partitions in the place of some of a topic, by their numbers, which must all exist. It costs
+// the same however many the topic has. The image keeps the partitions, but not the map.
+func (i *Image) WithChanged(id kafka.TopicID, changed map[int32]*Partition) *Image {
+	before, moved := i.withID(id), shifts{}
+	for number, partition := range changed {
+		old, _ := before.partition(number)
+		moved.replace(old, partition)
+	}
+	return i.withEntries(moved, before.with(changed))
+}
+
+func (i *Image) withEntries(moved shifts, entries ...*entry) *Image {
+	byName, byID := i.byName.Txn(), i.byID.Txn()
+	for _, one := range entries {
+		id := one.base.ID // a key that pointed into the topic would keep it from the garbage collector
+		byName.Insert(appendNormalised(nil, one.base.Name), one)
+		byID.Insert(id[:], one)
+	}
 	next := *i
-	next.byName, _, _ = i.byName.Insert(appendNormalised(nil, topic.Name), topic)
-	next.byID, _, _ = i.byID.Insert(topic.ID[:], topic)
+	next.byName, next.byID = byName.Commit(), byID.Commit()
+	next.shift(moved)
 	return &next
 }
 
 // WithoutTopic removes a topic.
 func (i *Image) WithoutTopic(topic *Topic) *Image {
-	next := *i
+	next, moved := *i, shifts{}
+	moved.replaceAll(i.withID(topic.ID), nil)
+	next.shift(moved)
 	next.byName, _, _ = i.byName.Delete(appendNormalised(nil, topic.Name))
 	next.byID, _, _ = i.byID.Delete(topic.ID[:])
 	return &next
@@ -125,12 +156,11 @@ func (t *Topic) WithConfigs(configs map[string]string) *Topic {
 
 // WithTier gives the image with another tier state for a partition that must exist.
 func (i *Image) WithTier(tp kafka.TopicIDPartition, tier *TierState) *Image {
-	topic, found := i.TopicByID(tp.ID)
+	before, found := i.PartitionByID(tp)
 	if !found {
 		return i
 	}
-	return i.WithTopic(topic.WithPartitions(func(partitions []*Partition) []*Partition {
-		Change(partitions, int(tp.Partition)).Tier = tier
-		return partitions
-	}))
+	changed := *before
+	changed.Tier = tier
+	return i.WithChanged(tp.ID, map[int32]*Partition{tp.Partition: &changed})
 }

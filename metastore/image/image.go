@@ -21,8 +21,9 @@ type Image struct {
 	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time
 	Voters         []Voter // that ought to vote on the metadata, by id; none: a node that has always been alone
 
-	byName        *radix.Tree // normalised name → *Topic
-	byID          *radix.Tree // topic id → *Topic
+	byName        *radix.Tree // normalised name → *entry
+	byID          *radix.Tree // topic id → *entry
+	usage         hashed[int] // id of a log directory → replicas in it
 	brokerConfigs map[string]map[string]string
 	groupConfigs  map[string]map[string]string
 	features      map[string]int16
@@ -100,15 +101,12 @@ func (t *Topic) WantedReplicas() int {
 	return int(t.ReplicationFactor)
 }
 
-// Origin is the index in Origins of what this cluster writes.
-func (t *Topic) Origin() int { return max(len(t.Origins)-1, 0) }
+// Origin is that of the topic's Heading.
+func (t *Topic) Origin() int { return t.Heading().Origin() }
 
-// OriginID is the cluster that has written an object of the given origin; own is the id of this cluster.
+// OriginID is that of the topic's Heading.
 func (t *Topic) OriginID(own kafka.UUID, origin int) kafka.UUID {
-	if origin < 0 || origin >= len(t.Origins) {
-		return own
-	}
-	return t.Origins[origin]
+	return t.Heading().OriginID(own, origin)
 }
 
 // Partition is where a partition's replicas are and who leads them.
@@ -216,41 +214,48 @@ func (i *Image) AliveBrokers() []*Broker {
 
 func compareBroker(broker *Broker, id kafka.BrokerID) int { return int(broker.ID) - int(id) }
 
-// Topic finds a topic by its name.
-func (i *Image) Topic(name string) (*Topic, bool) {
-	topic, found := i.collision(name)
-	if !found || topic.Name != name {
-		return nil, false
-	}
-	return topic, true
-}
+// Topic finds a topic by its name, with the list of its partitions. Heading finds it without.
+func (i *Image) Topic(name string) (*Topic, bool) { return topicOf(i.named(name)) }
+
+// TopicByID finds a topic by its id.
+func (i *Image) TopicByID(id kafka.TopicID) (*Topic, bool) { return topicOf(i.withID(id)) }
 
 // Collision finds the topic with another name that only differs by '.' and '_': metric names cannot tell the two
 // apart, so Kafka allows only one of them.
 func (i *Image) Collision(name string) (*Topic, bool) {
-	topic, found := i.collision(name)
-	if !found || topic.Name == name {
+	found := i.collision(name)
+	if found == nil || found.base.Name == name {
 		return nil, false
 	}
-	return topic, true
+	return found.topic(), true
 }
 
-func (i *Image) collision(name string) (*Topic, bool) {
+func topicOf(found *entry) (*Topic, bool) {
+	if found == nil {
+		return nil, false
+	}
+	return found.topic(), true
+}
+
+// named gives nil if there is no such topic, as do the next two.
+func (i *Image) named(name string) *entry {
+	if found := i.collision(name); found != nil && found.base.Name == name {
+		return found
+	}
+	return nil
+}
+
+func (i *Image) collision(name string) *entry {
 	var buffer [MaxTopicNameLength]byte
-	value, found := i.byName.Get(appendNormalised(buffer[:0], name))
-	if !found {
-		return nil, false
-	}
-	return value.(*Topic), true
+	value, _ := i.byName.Get(appendNormalised(buffer[:0], name))
+	found, _ := value.(*entry)
+	return found
 }
 
-// TopicByID finds a topic by its id.
-func (i *Image) TopicByID(id kafka.TopicID) (*Topic, bool) {
-	value, found := i.byID.Get(id[:])
-	if !found {
-		return nil, false
-	}
-	return value.(*Topic), true
+func (i *Image) withID(id kafka.TopicID) *entry {
+	value, _ := i.byID.Get(id[:])
+	found, _ := value.(*entry)
+	return found
 }
 
 // Topics yields all topics, in the order of their names with '.' and '_' taken as the same.
@@ -259,7 +264,7 @@ func (i *Image) Topics() iter.Seq[*Topic] {
 		walk := i.byName.Root().Iterator()
 		for {
 			_, value, more := walk.Next()
-			if !more || !yield(value.(*Topic)) {
+			if !more || !yield(value.(*entry).topic()) {
 				return
 			}
 		}
@@ -271,8 +276,8 @@ func (i *Image) TopicCount() int { return i.byName.Len() }
 
 // Partition finds a partition by its topic's name.
 func (i *Image) Partition(tp kafka.TopicPartition) (*Partition, bool) {
-	topic, found := i.Topic(tp.Topic)
-	if !found {
+	topic := i.named(tp.Topic)
+	if topic == nil {
 		return nil, false
 	}
 	return topic.partition(tp.Partition)
@@ -280,18 +285,11 @@ func (i *Image) Partition(tp kafka.TopicPartition) (*Partition, bool) {
 
 // PartitionByID finds a partition by its topic's id.
 func (i *Image) PartitionByID(tp kafka.TopicIDPartition) (*Partition, bool) {
-	topic, found := i.TopicByID(tp.ID)
-	if !found {
+	topic := i.withID(tp.ID)
+	if topic == nil {
 		return nil, false
 	}
 	return topic.partition(tp.Partition)
-}
-
-func (t *Topic) partition(partition int32) (*Partition, bool) {
-	if partition < 0 || int(partition) >= len(t.Partitions) {
-		return nil, false
-	}
-	return t.Partitions[partition], true
 }
 
 // BrokerConfig gives the dynamic settings of one broker (its id as text) or, under "", the default of all brokers. The

@@ -43,7 +43,7 @@ func (i *Image) CheckNewTopicName(name string) error {
 	if err := CheckTopicName(name); err != nil {
 		return err
 	}
-	if _, exists := i.Topic(name); exists {
+	if _, exists := i.Heading(name); exists {
 		return fmt.Errorf("topic %q: %w", name, kafka.TopicAlreadyExists)
 	}
 	if other, collides := i.Collision(name); collides {

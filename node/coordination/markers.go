@@ -53,7 +53,7 @@ func (m markers) Write(ctx context.Context, list []txn.Marker) []error {
 			errs[i] = kafka.UnknownTopicOrPartition
 			continue
 		}
-		topic, _ := img.Topic(tp.Topic)
+		topic, _ := img.Heading(tp.Topic)
 		topics[i] = topic.ID
 		if partition.Leader == kafka.NoBroker {
 			errs[i] = fmt.Errorf("%s: %w", tp, kafka.LeaderNotAvailable)

@@ -12,17 +12,17 @@ import (
 type topics struct{ image *image.Image }
 
 // Named implements consumer.Topics.
-func (t *topics) Named(name string) (consumer.Topic, bool) { return topicOf(t.image.Topic(name)) }
+func (t *topics) Named(name string) (consumer.Topic, bool) { return topicOf(t.image.Heading(name)) }
 
 // WithID implements consumer.Topics.
 func (t *topics) WithID(id kafka.TopicID) (consumer.Topic, bool) {
-	return topicOf(t.image.TopicByID(id))
+	return topicOf(t.image.HeadingByID(id))
 }
 
 // Names implements consumer.Topics.
 func (t *topics) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for topic := range t.image.Topics() {
+		for topic := range t.image.Headings() {
 			if !yield(topic.Name) {
 				return
 			}
@@ -30,9 +30,9 @@ func (t *topics) Names() iter.Seq[string] {
 	}
 }
 
-func topicOf(topic *image.Topic, exists bool) (consumer.Topic, bool) {
+func topicOf(topic image.Heading, exists bool) (consumer.Topic, bool) {
 	if !exists {
 		return consumer.Topic{}, false
 	}
-	return consumer.Topic{ID: topic.ID, Name: topic.Name, Partitions: int32(len(topic.Partitions))}, true
+	return consumer.Topic{ID: topic.ID, Name: topic.Name, Partitions: topic.PartitionCount}, true
 }

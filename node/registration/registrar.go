@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -40,11 +38,11 @@ type RegistrarOptions struct {
 	// BalanceInterval is the time between two looks at leaders that are not the preferred ones; 0: they stay.
 	BalanceInterval time.Duration
 	// Minimum tells how many replicas of a topic's partitions must be in sync, as its settings say; nil: one.
-	Minimum func(*image.Image, *image.Topic) int32
+	Minimum func(*image.Image, image.Heading) int32
 	// Recalled are topics whose records are known from elsewhere: their partitions are led again if all logs are lost.
 	Recalled []string
 	// Unclean tells whether partitions of a topic may be led although acknowledged records are lost by that; nil: none.
-	Unclean func(*image.Image, *image.Topic) bool
+	Unclean func(*image.Image, image.Heading) bool
 }
 
 // Registrar is the controller's side. It decides about one thing at a time, each on an image that has what it decided
@@ -54,17 +52,16 @@ type Registrar struct {
 	begun    time.Time // where its clock begins
 	requests chan request
 	wake     chan struct{} // has room for one: the leader of the quorum is another one
-	look     chan struct{} // has room for one: unsettled was raised
+	look     chan struct{} // has room for one: something is unsettled
 	sessions *controller.Sessions
 	// testimonies are forgotten with the sessions: witnesses say again what they have.
 	testimonies controller.Testimonies
 	balanced    time.Time // the last look at the balance of leaders
-	// unsettled says that partitions may not fit the brokers as they are: all are looked at.
-	unsettled atomic.Bool
 
 	mu          sync.Mutex     // guards the fields below
 	leader      kafka.BrokerID // of the quorum
 	predecessor kafka.BrokerID // who led before
+	unsettled   unsettled
 	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for this node's own logs,
 	// and its slow disk must not look like the silence of all others.
 	arrived map[kafka.BrokerID]int64
@@ -96,9 +93,11 @@ func (r *Registrar) now() int64 { return time.Since(r.begun).Milliseconds() }
 // Apply follows who leads the quorum, and what others than the registrar have made of partitions: a topic may have been
 // placed on a broker that has fallen silent since.
 func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
-	if img.Controller == r.options.NodeID && img.FeatureLevel(Feature) > 0 && unsettles(img, &delta) {
-		r.unsettled.Store(true)
-		raise(r.look)
+	if img.Controller == r.options.NodeID && img.FeatureLevel(Feature) > 0 {
+		if more := unsettledBy(img, &delta); !more.none() {
+			r.unsettle(more)
+			raise(r.look)
+		}
 	}
 	if !delta.Reset && !delta.ControllerChanged {
 		return
@@ -113,15 +112,6 @@ func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
 	}
 	r.leader = img.Controller
 	raise(r.wake)
-}
-
-// unsettles tells whether partitions may not fit the brokers after a change.
-func unsettles(img *image.Image, delta *image.Delta) bool {
-	return len(delta.BrokersChanged) > 0 || len(delta.ConfigsChanged) > 0 || // which may allow an unclean election
-		slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
-			partition, found := img.PartitionByID(tp)
-			return found && !controller.Settled(img, partition)
-		})
 }
 
 // retryPause is the pause after a decision that was not committed, so that a quorum in trouble is not pressed.
@@ -195,11 +185,12 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: NewestLevel}}
 	}
 	if due := controller.RecallReplicas(img, r.options.InternalTopics); len(due) > 0 {
+		r.unsettle(everything()) // no delta says that a topic wants more replicas
 		return due
 	}
 	if r.sessions == nil {
 		r.testimonies, r.balanced = controller.Testimonies{}, time.Now()
-		r.unsettled.Store(true) // the one before may have left something undone
+		r.unsettle(everything()) // the one before may have left something undone
 		r.mu.Lock()
 		predecessor := r.predecessor
 		r.mu.Unlock()
@@ -237,29 +228,37 @@ func (r *Registrar) updateSessions() {
 	clear(r.arrived)
 }
 
-// settle looks at every partition if one may need another leader. What is decided is looked at again once it is
+// settle looks at the partitions that may not be as they ought to. What is decided is looked at again once it is
 // committed: something may have come in between.
 func (r *Registrar) settle() []command.Command {
-	if !r.unsettled.Swap(false) {
+	open := r.takeUnsettled()
+	if open.none() {
 		return nil
 	}
 	img := r.options.Metadata.Image()
-	changes := controller.Follow(img, r.sessions)
-	if len(changes) == 0 {
-		changes = controller.Minimums(img, func(topic *image.Topic) int32 {
+	var named, only []kafka.TopicIDPartition // none are all
+	if !open.settings {
+		named = open.named()
+	}
+	if !open.brokers {
+		only = named
+	}
+	changes := controller.Follow(img, r.sessions, only...)
+	if len(changes) == 0 && (open.settings || len(named) > 0) { // brokers make no difference to minimums
+		changes = controller.Minimums(img, func(topic image.Heading) int32 {
 			if r.options.Minimum == nil {
 				return 1
 			}
 			return r.options.Minimum(img, topic)
-		})
+		}, named...)
 	}
 	if len(changes) == 0 {
-		if changes = controller.Replace(img); len(changes) > 0 {
+		if changes = controller.Replace(img, only...); len(changes) > 0 {
 			r.options.Logger.Warn("replicas whose log directory is lost are copied anew", "partitions", len(changes))
 		}
 	}
 	if len(changes) == 0 {
-		changes = controller.Reassign(img)
+		changes = controller.Reassign(img, only...)
 	}
 	for _, topic := range r.options.Recalled {
 		if len(changes) == 0 {
@@ -267,7 +266,8 @@ func (r *Registrar) settle() []command.Command {
 		}
 	}
 	if len(changes) == 0 && r.options.Unclean != nil {
-		changes = controller.FollowUnclean(img, func(topic *image.Topic) bool { return r.options.Unclean(img, topic) })
+		allowed := func(topic image.Heading) bool { return r.options.Unclean(img, topic) }
+		changes = controller.FollowUnclean(img, allowed, only...)
 		if len(changes) > 0 {
 			r.options.Logger.Warn("partitions are led again whose records are lost, as unclean.leader.election.enable allows",
 				"partitions", len(changes))
@@ -276,7 +276,7 @@ func (r *Registrar) settle() []command.Command {
 	if len(changes) == 0 {
 		return nil
 	}
-	r.unsettled.Store(true)
+	r.unsettle(open)
 	return []command.Command{command.ChangePartitions{Changes: changes}}
 }
 

@@ -37,7 +37,7 @@ var _ admin.Tier = (*Tier)(nil)
 func (t *Tier) ObjectKey(tp kafka.TopicIDPartition, entry command.SegmentEntry) string {
 	img := t.Image()
 	cluster := img.ClusterID
-	if topic, found := img.TopicByID(tp.ID); found {
+	if topic, found := img.HeadingByID(tp.ID); found {
 		cluster = topic.OriginID(cluster, entry.Origin())
 	}
 	return segment.KeyOf(cluster, tp, entry).String()

@@ -42,6 +42,7 @@ func newTracker() *tracker {
 func (t *tracker) apply(img *image.Image, delta image.Delta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	before := t.image
 	t.image = img
 	if delta.Reset {
 		t.all, t.needsAll = true, img.Index
@@ -60,6 +61,9 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) {
 		}
 	}
 	for _, tp := range delta.PartitionsChanged {
+		if unchanged(before, img, tp) {
+			continue
+		}
 		t.dirty[shardOfPartition(tp)] = struct{}{}
 		t.dirty[shardOfTopic(tp.ID)] = struct{}{} // it may be a new one
 		if partition, found := img.PartitionByID(tp); found && partition.Tier == nil {
@@ -69,6 +73,13 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) {
 	for _, tp := range delta.TierChanged {
 		t.dirty[shardOfPartition(tp)] = struct{}{}
 	}
+}
+
+// unchanged tells whether a checkpoint says the same of a partition in two images, as after another ISR.
+func unchanged(before, after *image.Image, tp kafka.TopicIDPartition) bool {
+	old, existed := before.PartitionByID(tp)
+	next, exists := after.PartitionByID(tp)
+	return existed && exists && old.Epoch == next.Epoch && len(old.Replicas) == len(next.Replicas)
 }
 
 func (t *tracker) topicChanged(topic *image.Topic, index uint64) {

@@ -66,7 +66,7 @@ func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage
 }
 
 func (c *Collector) keyOf(piece command.Garbage) (key string, known bool) {
-	topic, known := c.options.Metadata.Image().TopicByID(piece.Partition.ID)
+	topic, known := c.options.Metadata.Image().HeadingByID(piece.Partition.ID)
 	if !known {
 		return "", false
 	}
@@ -84,7 +84,7 @@ func (c *Collector) keyOf(piece command.Garbage) (key string, known bool) {
 // below the log start is garbage, and a damaged part must not keep it for ever. Segments go before the leaves that list
 // them, and these before nodes.
 func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) error {
-	topic, found := c.options.Metadata.Image().TopicByID(piece.Partition.ID)
+	topic, found := c.options.Metadata.Image().HeadingByID(piece.Partition.ID)
 	if found { // else it goes with the topic
 		kinds := []segment.Kind{segment.KindSegment}
 		if piece.Whole {

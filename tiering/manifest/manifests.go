@@ -76,7 +76,7 @@ func New(options Options) *Manifests {
 // Get gives the manifest of a partition as of now. What is not known is an error that says "try again".
 func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, error) {
 	img := m.options.Source.Image()
-	topic, found := img.TopicByID(tp.ID)
+	topic, found := img.HeadingByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("topic %s is not known here: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
@@ -157,14 +157,14 @@ func IsDamaged(err error) bool {
 func (m *Manifests) Open(ctx context.Context, tp kafka.TopicIDPartition, reference command.Reference) (
 	[]command.Item, error,
 ) {
-	topic, found := m.options.Source.Image().TopicByID(tp.ID)
+	topic, found := m.options.Source.Image().HeadingByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("topic %s is not known here: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
 	return m.load(ctx, m.keyOf(topic, tp, reference), reference)
 }
 
-func (m *Manifests) keyOf(topic *image.Topic, tp kafka.TopicIDPartition, item command.Item) segment.Key {
+func (m *Manifests) keyOf(topic image.Heading, tp kafka.TopicIDPartition, item command.Item) segment.Key {
 	return segment.KeyOfItem(topic.OriginID(m.options.ClusterID, item.Summary().Origin()), tp, item)
 }
 

@@ -22,7 +22,7 @@ type Tree struct {
 
 	manifests *Manifests
 	tp        kafka.TopicIDPartition
-	topic     *image.Topic
+	topic     image.Heading
 	items     []command.Item
 }
 

@@ -73,14 +73,14 @@ func (r *Rewriter) Prepare() error {
 type Log struct {
 	*Rewriter
 	tp    kafka.TopicIDPartition
-	topic *image.Topic
+	topic image.Heading
 	epoch kafka.LeaderEpoch
 }
 
 // Log gives the remote part of a partition that this broker leads in its present epoch.
 func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 	img := r.options.Metadata.Image()
-	topic, found := img.TopicByID(tp.ID)
+	topic, found := img.HeadingByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("compact %s: %w", tp, kafka.UnknownTopicID)
 	}

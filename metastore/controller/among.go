@@ -1,0 +1,51 @@
+package controller
+
+import (
+	"iter"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// located is a partition with its name.
+type located struct {
+	ID kafka.TopicIDPartition
+	*image.Partition
+}
+
+// among yields the partitions that a pass is to look at, with their topics: those named that exist, or all if none is
+// named. So a pass after a change takes as long as the change is large.
+func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.Heading, located] {
+	return func(yield func(image.Heading, located) bool) {
+		if len(only) > 0 {
+			for _, id := range only {
+				topic, _ := img.HeadingByID(id.ID)
+				if p, found := img.PartitionByID(id); found && !yield(topic, located{id, p}) {
+					return
+				}
+			}
+			return
+		}
+		for topic := range img.Topics() {
+			heading := topic.Heading()
+			for i, p := range topic.Partitions {
+				if !yield(heading, located{kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// onceForEach keeps what is found out about a topic for as long as its partitions follow each other.
+func onceForEach[T any](find func(image.Heading) T) func(image.Heading) T {
+	var last kafka.TopicID
+	var found T
+	known := false
+	return func(topic image.Heading) T {
+		if !known || topic.ID != last {
+			last, found, known = topic.ID, find(topic), true
+		}
+		return found
+	}
+}

@@ -1,0 +1,61 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ReplicasIn is how many replicas lie in a log directory. The ids of directories are unique in a cluster.
+func (i *Image) ReplicasIn(directory kafka.UUID) int { return i.usage.get(KeyOf(string(directory[:]))) }
+
+// shifts are how many replicas more each log directory has after an edit.
+type shifts map[kafka.UUID]int
+
+// replace notes that a partition takes the place of another. Nil is none.
+func (s shifts) replace(before, after *Partition) {
+	var left, entered []kafka.UUID
+	if before != nil {
+		left = before.Directories
+	}
+	if after != nil {
+		entered = after.Directories
+	}
+	if slices.Equal(left, entered) {
+		return
+	}
+	for _, directory := range left {
+		s[directory]--
+	}
+	for _, directory := range entered {
+		s[directory]++
+	}
+}
+
+// replaceAll is replace for the partitions of a topic.
+func (s shifts) replaceAll(before *entry, after []*Partition) {
+	var old []*Partition
+	if before != nil {
+		old = before.topic().Partitions
+	}
+	both := min(len(old), len(after))
+	for number := range both {
+		if old[number] != after[number] {
+			s.replace(old[number], after[number])
+		}
+	}
+	for _, gone := range old[both:] {
+		s.replace(gone, nil)
+	}
+	for _, added := range after[both:] {
+		s.replace(nil, added)
+	}
+}
+
+// shift changes an image that nobody else has seen yet.
+func (i *Image) shift(by shifts) {
+	for directory, more := range by {
+		count := i.ReplicasIn(directory) + more
+		i.usage = i.usage.put(string(directory[:]), count, count != 0)
+	}
+}

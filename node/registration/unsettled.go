@@ -1,0 +1,80 @@
+package registration
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// unsettled says which partitions may not be as the controller would have them. The zero value says none.
+type unsettled struct {
+	partitions map[kafka.TopicIDPartition]struct{} // that have changed, or their topic's settings
+	brokers    bool                                // have changed, which any partition may have to follow
+	settings   bool                                // that any topic may inherit have changed
+}
+
+// everything is unsettled where it is not known what has changed.
+func everything() unsettled { return unsettled{brokers: true, settings: true} }
+
+// unsettledBy tells what a change may ask of the controller.
+func unsettledBy(img *image.Image, delta *image.Delta) unsettled {
+	if delta.Reset || delta.FeaturesChanged {
+		return everything()
+	}
+	u := unsettled{brokers: len(delta.BrokersChanged) > 0}
+	for _, tp := range delta.PartitionsChanged {
+		u.name(tp)
+	}
+	for _, resource := range delta.ConfigsChanged {
+		if !resource.Topic {
+			return everything()
+		}
+		topic, _ := img.Heading(resource.Name)
+		for number := range topic.PartitionCount {
+			u.name(kafka.TopicIDPartition{ID: topic.ID, Partition: number})
+		}
+	}
+	return u
+}
+
+func (u *unsettled) name(tp kafka.TopicIDPartition) {
+	if u.partitions == nil {
+		u.partitions = map[kafka.TopicIDPartition]struct{}{}
+	}
+	u.partitions[tp] = struct{}{}
+}
+
+func (u *unsettled) add(more unsettled) {
+	u.brokers, u.settings = u.brokers || more.brokers, u.settings || more.settings
+	for tp := range more.partitions {
+		u.name(tp)
+	}
+}
+
+func (u *unsettled) none() bool { return !u.brokers && !u.settings && len(u.partitions) == 0 }
+
+// named lists the partitions in order, so that those of a topic follow each other.
+func (u *unsettled) named() []kafka.TopicIDPartition {
+	return slices.SortedFunc(maps.Keys(u.partitions), func(a, b kafka.TopicIDPartition) int {
+		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// unsettle notes what the controller has to look at.
+func (r *Registrar) unsettle(more unsettled) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unsettled.add(more)
+}
+
+func (r *Registrar) takeUnsettled() unsettled {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	taken := r.unsettled
+	r.unsettled = unsettled{}
+	return taken
+}
