@@ -103,7 +103,7 @@ func (c *court) decide() command.Command {
 	case 8:
 		return c.wish(img, id)
 	case 9:
-		return command.ChangePartitions{Changes: controller.Reassign(img)}
+		return command.ChangePartitions{Changes: controller.Reassign(img, nil)}
 	case 10:
 		return command.ChangePartitions{Changes: controller.Balance(img, c.sessions)}
 	default:

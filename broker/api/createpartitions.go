@@ -92,8 +92,9 @@ func (h *Handlers) placeMore(img *image.Image, topic *image.Topic, asked *kmsg.C
 		return nil, fmt.Errorf("topic %q has %d partitions, and their number cannot go down to %d: %w",
 			topic.Name, existing, asked.Count, kafka.InvalidPartitions)
 	}
+	replicas := len(topic.Partitions[0].Target())
 	if asked.Assignment == nil {
-		return h.options.Placement.Place(img, existing, asked.Count-existing, int16(len(topic.Partitions[0].Replicas)))
+		return h.options.Placement.Place(img, existing, asked.Count-existing, int16(replicas))
 	}
 	if len(asked.Assignment) != int(asked.Count-existing) {
 		return nil, fmt.Errorf("%d new partitions of %q need as many assignments, not %d: %w",
@@ -102,6 +103,10 @@ func (h *Handlers) placeMore(img *image.Image, topic *image.Topic, asked *kmsg.C
 	brokers := make([][]kafka.BrokerID, len(asked.Assignment))
 	for i := range asked.Assignment {
 		brokers[i] = brokersOf(asked.Assignment[i].Replicas)
+		if len(brokers[i]) != replicas {
+			return nil, fmt.Errorf("new partition %d of %q would have %d replicas, and the first one has %d: %w",
+				int(existing)+i, topic.Name, len(brokers[i]), replicas, kafka.InvalidReplicaAssignment)
+		}
 	}
 	return h.options.Placement.Assign(img, brokers)
 }

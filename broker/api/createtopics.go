@@ -17,14 +17,13 @@ import (
 
 // Placement decides where replicas go, and who leads. It is the controller's part in requests.
 type Placement interface {
+	Elections
 	// Place spreads new partitions of a topic over the live brokers. first is the number of the first of them.
 	Place(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
 	// Assign checks an assignment that the client made by hand; brokers[i] are the replicas of partition first+i.
 	Assign(img *image.Image, brokers [][]kafka.BrokerID) ([]command.NewPartition, error)
-	// ElectUnclean finds leaders for partitions that have none, though acknowledged records are lost by that.
-	ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
-	// ElectPreferred has partitions led by their first replica, where that is in sync.
-	ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
+	// Move begins, redirects and cancels moves of partitions to other replicas.
+	Move(img *image.Image, moves []command.Move) command.MoveDecision
 }
 
 // createTopics serves CreateTopics v2–v7: −1 partitions or replicas mean the broker's defaults (KIP-464), v5 answers

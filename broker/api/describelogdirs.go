@@ -69,7 +69,7 @@ func (h *Handlers) sizes(
 			topics = append(topics, topic)
 		}
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		size.Partition, size.Size = tp.Partition, log.Size()
+		size.Partition, size.Size, size.OffsetLag = tp.Partition, log.Size(), p.OffsetLag()
 		last := &topics[len(topics)-1]
 		last.Partitions = append(last.Partitions, size)
 	}

@@ -13,6 +13,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
+// Elections decide who leads.
+type Elections interface {
+	// ElectUnclean finds leaders for partitions that have none, though acknowledged records are lost by that.
+	ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
+	// ElectPreferred has partitions led by their first replica, where that is in sync.
+	ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
+}
+
 // The kinds of election (KIP-460).
 const (
 	electPreferred int8 = 0

@@ -3,69 +3,160 @@ package api
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455). Partitions cannot be
-// moved: an assignment is checked, and the one there is already is the only one that is accepted.
+// alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455): it begins moves, gives them other
+// targets or cancels them. v1 can forbid another replication factor (KIP-860). The controller ends the moves.
 func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterPartitionAssignmentsRequest())
 	if err != nil {
 		return malformed(err)
 	}
-	img := h.options.Metadata.Image()
-	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := within(ctx, request.TimeoutMillis)
+		defer cancel()
+		outcomes := h.reassign(ctx, movesOf(request))
+		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+		resp.AllowReplicationFactorChange = request.AllowReplicationFactorChange
+		for i := range request.Topics {
+			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+			topic.Topic = request.Topics[i].Topic
+			for _, asked := range request.Topics[i].Partitions {
+				answer := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+				answer.Partition = asked.Partition
+				answer.ErrorCode, answer.ErrorMessage = fail(outcomes[0])
+				topic.Partitions, outcomes = append(topic.Partitions, answer), outcomes[1:]
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+		return resp
+	})
+}
+
+func movesOf(request *kmsg.AlterPartitionAssignmentsRequest) (moves []command.Move) {
 	for i := range request.Topics {
-		topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-		topic.Topic = request.Topics[i].Topic
 		for _, asked := range request.Topics[i].Partitions {
-			answer := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			answer.Partition = asked.Partition
-			answer.ErrorCode, answer.ErrorMessage = fail(reassignment(img, topic.Topic, &asked))
-			topic.Partitions = append(topic.Partitions, answer)
+			move := command.Move{
+				Partition: kafka.TopicPartition{Topic: request.Topics[i].Topic, Partition: asked.Partition},
+				SameCount: !request.AllowReplicationFactorChange,
+			}
+			if asked.Replicas != nil {
+				move.Replicas = brokersOf(asked.Replicas)
+			}
+			moves = append(moves, move)
 		}
-		resp.Topics = append(resp.Topics, topic)
 	}
-	return now(req, resp)
+	return moves
 }
 
-func reassignment(img *image.Image, topic string, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition) error {
-	tp := kafka.TopicPartition{Topic: topic, Partition: asked.Partition}
-	partition, ok := img.Partition(tp)
-	if !ok {
-		return fmt.Errorf("there is no partition %s: %w", tp, kafka.UnknownTopicOrPartition)
+// maxMoveAttempts bounds how often a move is decided anew because its partition has changed in between. Each attempt is
+// a command, and a request may name one partition a thousand times.
+const maxMoveAttempts = 10
+
+// reassign gives the outcome of each move.
+func (h *Handlers) reassign(ctx context.Context, moves []command.Move) []error {
+	outcomes := make([]error, len(moves))
+	open := make([]int, len(moves)) // the numbers of the moves that have no outcome
+	for i := range open {
+		open[i] = i
 	}
-	if asked.Replicas == nil {
-		return kafka.NoReassignmentInProgress
-	}
-	if len(asked.Replicas) == 0 {
-		return fmt.Errorf("%s needs at least one replica: %w", tp, kafka.InvalidReplicaAssignment)
-	}
-	for i, id := range asked.Replicas {
-		if slices.Contains(asked.Replicas[:i], id) {
-			return fmt.Errorf("broker %d stands twice in the replicas of %s: %w", id, tp, kafka.InvalidReplicaAssignment)
+	for attempt := 0; len(open) > 0 && attempt < maxMoveAttempts; attempt++ {
+		asked := make([]command.Move, len(open))
+		for i, number := range open {
+			asked[i] = moves[number]
 		}
-		if _, known := img.Broker(kafka.BrokerID(id)); !known {
-			return fmt.Errorf("there is no broker %d for %s: %w", id, tp, kafka.InvalidReplicaAssignment)
+		decision := h.options.Placement.Move(h.options.Metadata.Image(), asked)
+		outdated, err := h.commitMoves(ctx, &decision)
+		for i, number := range open {
+			outcomes[number] = decision.Refusals[i]
 		}
+		for _, i := range decision.Moves {
+			outcomes[open[i]] = err
+		}
+		var again []int
+		for _, change := range outdated {
+			again = append(again, open[decision.Moves[change]])
+		}
+		open = again
 	}
-	if !slices.Equal(asked.Replicas, brokerIDs(partition.Replicas)) {
-		return fmt.Errorf("%s stays on the brokers %v: partitions cannot be moved: %w", tp, partition.Replicas,
-			kafka.InvalidReplicaAssignment)
+	for _, number := range open {
+		outcomes[number] = fmt.Errorf("%s keeps changing, and was not moved: ask again: %w",
+			moves[number].Partition, kafka.RequestTimedOut)
 	}
-	return nil
+	return outcomes
 }
 
-// listPartitionReassignments serves ListPartitionReassignments v0: none is ever under way.
+// commitMoves gives the numbers of the changes that did not hold any more.
+func (h *Handlers) commitMoves(ctx context.Context, decision *command.MoveDecision) (outdated []int, err error) {
+	for _, cmd := range decision.Commands() {
+		result, err := h.options.Metadata.Propose(ctx, cmd)
+		if err != nil && kafka.CodeOf(err) != kafka.UnknownTopicID { // the changes of a deleted topic are outdated
+			return nil, commitError(err)
+		}
+		if changed, last := result.(command.PartitionsChanged); last {
+			outdated = changed.Outdated
+		}
+	}
+	return outdated, nil
+}
+
+// listPartitionReassignments serves ListPartitionReassignments v0. Null asks for all partitions; those that do not move
+// or do not exist are left out.
 func (h *Handlers) listPartitionReassignments(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrListPartitionReassignmentsRequest()); err != nil {
+	request, err := decode(req, kmsg.NewPtrListPartitionReassignmentsRequest())
+	if err != nil {
 		return malformed(err)
 	}
-	return now(req, kmsg.NewPtrListPartitionReassignmentsResponse())
+	return later(req, func(ctx context.Context) kmsg.Response {
+		_ = h.options.Metadata.CatchUp(ctx) // without a controller the answer is what this broker knows
+		img := h.options.Metadata.Image()
+		if request.Topics == nil {
+			request.Topics = movingPartitions(img)
+		}
+		resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+		for i := range request.Topics {
+			if topic := reassignmentsOf(img, &request.Topics[i]); len(topic.Partitions) > 0 {
+				resp.Topics = append(resp.Topics, topic)
+			}
+		}
+		return resp
+	})
+}
+
+func movingPartitions(img *image.Image) (topics []kmsg.ListPartitionReassignmentsRequestTopic) {
+	for topic := range img.Topics() {
+		var moving []int32
+		for i, p := range topic.Partitions {
+			if p.Moving() {
+				moving = append(moving, int32(i))
+			}
+		}
+		if moving != nil {
+			topics = append(topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: topic.Name, Partitions: moving})
+		}
+	}
+	return topics
+}
+
+func reassignmentsOf(
+	img *image.Image, asked *kmsg.ListPartitionReassignmentsRequestTopic,
+) kmsg.ListPartitionReassignmentsResponseTopic {
+	topic := kmsg.NewListPartitionReassignmentsResponseTopic()
+	topic.Topic = asked.Topic
+	for _, number := range asked.Partitions {
+		if p, found := img.Partition(kafka.TopicPartition{Topic: asked.Topic, Partition: number}); found && p.Moving() {
+			answer := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
+			answer.Partition, answer.Replicas = number, brokerIDs(p.Replicas)
+			answer.AddingReplicas, answer.RemovingReplicas = brokerIDs(p.Adding), brokerIDs(p.Removing)
+			topic.Partitions = append(topic.Partitions, answer)
+		}
+	}
+	return topic
 }

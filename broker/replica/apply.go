@@ -228,7 +228,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 				"partition", p.topicPartition.String(), "start", next.tier.Start, "err", err)
 		}
 	}
-	if previous == nil || next.followers != nil {
+	if previous == nil || next.followers != nil || next.replicas < previous.replicas {
 		p.advance() // what was on disk at the start is as safe as it can be with an ISR of one
 	}
 }
@@ -254,6 +254,7 @@ func (m *Manager) removeTopic(topic *image.Topic) {
 	}
 	m.mu.RUnlock()
 	m.remove(gone)
+	delete(m.counts, topic.ID) // also if all of its replicas had moved away
 }
 
 // remove forgets partitions and gives their logs to deletion.
@@ -261,7 +262,9 @@ func (m *Manager) remove(gone []*Partition) {
 	var logs []kafka.TopicPartition
 	m.mu.Lock()
 	for _, p := range gone {
-		delete(m.counts, p.id.ID)
+		if _, exists := m.image.HeadingByID(p.id.ID); !exists {
+			delete(m.counts, p.id.ID)
+		}
 		delete(m.byID, p.id)
 		if m.byName[p.topicPartition] == p {
 			delete(m.byName, p.topicPartition)
@@ -279,17 +282,20 @@ func (m *Manager) remove(gone []*Partition) {
 	}
 }
 
-// removeUnclaimed gives the logs to deletion whose topics were deleted after the start had opened them, and before they
-// became partitions here.
+// removeUnclaimed gives the logs to deletion that were deleted or moved away after the start had opened them, and
+// before they became partitions here.
 func (m *Manager) removeUnclaimed(img *image.Image) {
 	for _, log := range m.options.Logs.Logs() {
-		if _, found := img.TopicByID(log.TopicID()); found {
-			continue
+		id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
+		if spec, found := img.PartitionByID(id); !found || !m.has(spec) {
+			m.deleteLog(log.TopicPartition())
 		}
-		if err := m.options.Logs.Delete(log.TopicPartition()); err != nil {
-			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", log.TopicPartition().String(),
-				"err", err)
-		}
+	}
+}
+
+func (m *Manager) deleteLog(tp kafka.TopicPartition) {
+	if err := m.options.Logs.Delete(tp); err != nil {
+		m.options.Logger.Error("deleted partition leaves its folder behind", "partition", tp.String(), "err", err)
 	}
 }
 
@@ -297,6 +303,7 @@ func (m *Manager) removeUnclaimed(img *image.Image) {
 func (p *Partition) forget() {
 	state := *p.state.Load()
 	state.deleted = true
+	_, state.elsewhere = p.manager.newest().PartitionByID(p.id)
 	if state.followers != nil {
 		state.followers.end()
 	}

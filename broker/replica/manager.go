@@ -226,6 +226,7 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	for _, topic := range delta.TopicsDeleted {
 		m.removeTopic(topic)
 	}
+	m.leave(next, delta.PartitionsChanged)
 	m.applyTopics(next, slices.Values(delta.TopicsCreated))
 	for _, resource := range delta.ConfigsChanged {
 		m.applyConfigs(next, resource)
@@ -251,6 +252,7 @@ func (m *Manager) reset(next *image.Image) {
 		}
 	}
 	m.remove(gone)
+	m.leaveUnseen(next)
 	m.removeUnclaimed(next)
 	m.applyTopics(next, next.Topics())
 }

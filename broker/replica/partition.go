@@ -55,6 +55,8 @@ type leadership struct {
 	tier     *image.TierState
 	inSync   bool // this broker is in the ISR
 	deleted  bool
+	// elsewhere says of a deleted replica that its partition lives on.
+	elsewhere bool
 	// begin is where the log ended when this broker began to lead, and followers what it knows of the other replicas:
 	// nil if there are none, or another broker leads.
 	begin     int64
@@ -112,7 +114,7 @@ func (p *Partition) leaderLog(requested kafka.LeaderEpoch) (*storage.Log, error)
 func (p *Partition) leading(requested kafka.LeaderEpoch) (*storage.Log, *leadership, error) {
 	state := p.state.Load()
 	if state.deleted {
-		return nil, state, kafka.UnknownTopicOrPartition
+		return nil, state, state.absence()
 	}
 	log, err := p.usableLog()
 	switch {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,14 +22,14 @@ func inOnePlace(img *image.Image, replicas []kafka.BrokerID) bool {
 	return len(places) <= 1
 }
 
-// flushByPlaces has the disk waited for where the in-sync replicas are in one place. Who follows is another place, or
-// adds nothing to that of its leader.
+// flushByPlaces has the disk waited for where the in-sync replicas are in one place.
 func (p *Partition) flushByPlaces(spec *image.Partition) {
-	if !p.manager.options.FlushByPlaces || len(spec.Replicas) == 1 {
+	if !p.manager.options.FlushByPlaces {
 		return
 	}
-	waits := spec.Leader == p.manager.options.BrokerID &&
-		(spec.PartitionEpoch < p.narrowsBy || inOnePlace(p.manager.newest(), spec.ISR))
+	own := p.manager.options.BrokerID
+	waits := len(spec.Replicas) == 1 || spec.Leader == own && spec.PartitionEpoch < p.narrowsBy ||
+		waitsForDisk(p.manager.newest(), spec, own)
 	switch {
 	case waits == p.groupCommit():
 	case waits:
@@ -37,6 +38,23 @@ func (p *Partition) flushByPlaces(spec *image.Partition) {
 	default:
 		p.log.SetPolicy(storage.FlushSoon)
 	}
+}
+
+// waitsForDisk tells whether a replica's disk is waited for. Who follows is another place, or adds nothing to that of
+// its leader. Replicas that go at either end of a move delete their logs at once: the others must do without them by
+// then.
+func waitsForDisk(img *image.Image, spec *image.Partition, own kafka.BrokerID) bool {
+	if !spec.Moving() {
+		return spec.Leader == own && inOnePlace(img, spec.ISR)
+	}
+	for _, gone := range [][]kafka.BrokerID{spec.Adding, spec.Removing} {
+		goes := func(id kafka.BrokerID) bool { return slices.Contains(gone, id) }
+		if !goes(own) && (spec.Leader == own || goes(spec.Leader)) &&
+			inOnePlace(img, append(slices.DeleteFunc(slices.Clone(spec.ISR), goes), own)) {
+			return true
+		}
+	}
+	return spec.Leader == own && inOnePlace(img, spec.ISR)
 }
 
 // flushNarrowed flushes the partitions whose ISR has come to be in one place. The metadata that says so counts as known

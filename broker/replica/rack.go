@@ -46,7 +46,7 @@ func (m *Manager) readByRack(f *FetchPartition, params *FetchParams, maxBytes in
 func (p *Partition) holding(requested kafka.LeaderEpoch) (*storage.Log, *leadership, error) {
 	state := p.state.Load()
 	if state.deleted {
-		return nil, state, kafka.UnknownTopicOrPartition
+		return nil, state, state.absence()
 	}
 	log, err := p.usableLog()
 	if err == nil {

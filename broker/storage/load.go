@@ -134,11 +134,11 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		return m.putAside(dir, folder, tp, id, "a log of an unknown topic") // a crash has interrupted Create
 	}
 	config, found := m.known(tp, id)
-	if !found && m.deleted != nil && m.deleted(id) {
+	if !found && m.deleted != nil && m.deleted(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
 		return "", m.deleteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path})
 	}
 	if !found {
-		return m.putAside(dir, folder, tp, id, "a log of an unknown topic")
+		return m.putAside(dir, folder, tp, id, "a log of an unknown topic, or of a partition of other brokers,")
 	}
 	if m.beganAnew(dir, tp, id) {
 		return m.putAside(dir, folder, tp, id, "what was given up of a partition that has begun anew in another directory")

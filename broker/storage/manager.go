@@ -44,9 +44,9 @@ type ManagerOptions struct {
 	// Assigned is the id of the directory in which a partition belongs where it lies in two: it has begun anew while the
 	// other one was lost. Nil, or zero, says that nobody knows.
 	Assigned func(id kafka.TopicIDPartition) kafka.UUID
-	// Deleted tells whether a topic that Load does not know was deleted: its logs go, and are not put aside. Nil says that
-	// nobody knows.
-	Deleted func(id kafka.TopicID) bool
+	// Deleted tells whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not put
+	// aside. Nil says that nobody knows.
+	Deleted func(id kafka.TopicIDPartition) bool
 	// Recalls says that RunRecalls is going to run. A log that begins anew behind what the bucket has takes no records
 	// before it has been told of them. Without it such a log knows nothing of them.
 	Recalls bool
@@ -74,8 +74,8 @@ type Manager struct {
 	env     *environment
 	policy  FlushPolicy
 	dirs    []*directory
-	deleted func(kafka.TopicID) bool // may be nil
-	changed chan struct{}            // a token when removal has grown
+	deleted func(kafka.TopicIDPartition) bool // may be nil
+	changed chan struct{}                     // a token when removal has grown
 	// brokerEpoch is that of the broker's registration, which a clean stop leaves in the directories; −1: none.
 	brokerEpoch atomic.Int64
 

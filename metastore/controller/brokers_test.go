@@ -108,7 +108,9 @@ func (p *play) step() {
 	case "balance":
 		p.apply(command.ChangePartitions{Changes: Balance(p.img, p.sessions)})
 	case "reassign":
-		p.apply(command.ChangePartitions{Changes: Reassign(p.img)})
+		p.apply(command.ChangePartitions{Changes: Reassign(p.img, p.sessions)})
+	case "move":
+		p.move()
 	case "replace":
 		p.apply(command.ChangePartitions{Changes: Replace(p.img)})
 	case "testify":
@@ -287,6 +289,8 @@ func (p *play) apply(cmd command.Command) {
 		p.img, changes = p.img.WithBroker(&changed), cmd.Changes
 	case command.ChangePartitions:
 		changes = cmd.Changes
+	case command.WantReplicas:
+		p.want(cmd)
 	default:
 		p.t.Fatalf("no such command: %T", cmd)
 	}
@@ -329,6 +333,9 @@ func (p *play) print() {
 			}
 			if len(partition.Adding) > 0 {
 				fmt.Fprintf(p.out, " adding %v to %v", partition.Adding, partition.Replicas)
+			}
+			if len(partition.Removing) > 0 {
+				fmt.Fprintf(p.out, " removing %v", partition.Removing)
 			}
 			if partition.MinISR > 1 {
 				fmt.Fprintf(p.out, " minimum %d", partition.MinISR)

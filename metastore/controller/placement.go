@@ -83,23 +83,34 @@ func checkCount(partitions int) error {
 }
 
 func checkAssignment(img *image.Image, replicas []kafka.BrokerID, replicationFactor int) error {
-	if len(replicas) == 0 || len(replicas) != replicationFactor {
+	if err := checkReplicas(img, replicas); err != nil {
+		return err
+	}
+	if len(replicas) != replicationFactor {
 		return fmt.Errorf("%d replicas, the first partition has %d: %w",
 			len(replicas), replicationFactor, kafka.InvalidReplicaAssignment)
 	}
-	serving := false
+	if !slices.ContainsFunc(replicas, func(id kafka.BrokerID) bool {
+		broker, _ := img.Broker(id)
+		return leads(broker)
+	}) {
+		return fmt.Errorf("the brokers %v are all away or about to stop: %w", replicas, kafka.InvalidReplicaAssignment)
+	}
+	return nil
+}
+
+// checkReplicas refuses a list that no partition can have. Brokers that are away are expected back.
+func checkReplicas(img *image.Image, replicas []kafka.BrokerID) error {
+	if len(replicas) == 0 {
+		return fmt.Errorf("no broker is listed, at least one is needed: %w", kafka.InvalidReplicaAssignment)
+	}
 	for i, replica := range replicas {
-		broker, known := img.Broker(replica)
-		if !known {
+		if _, known := img.Broker(replica); !known {
 			return fmt.Errorf("broker %d is not registered: %w", replica, kafka.InvalidReplicaAssignment)
 		}
-		serving = serving || leads(broker)
 		if slices.Contains(replicas[:i], replica) {
 			return fmt.Errorf("broker %d is listed twice: %w", replica, kafka.InvalidReplicaAssignment)
 		}
-	}
-	if !serving {
-		return fmt.Errorf("the brokers %v are all away or about to stop: %w", replicas, kafka.InvalidReplicaAssignment)
 	}
 	return nil
 }

@@ -21,6 +21,8 @@ type Sessions struct {
 	starting map[kafka.BrokerID]bool
 	// leaving has, for each broker that is about to stop, a command behind those that have moved its partitions.
 	leaving map[kafka.BrokerID]uint64
+	// awaited is what the moves of partitions wait for that could end otherwise.
+	awaited map[kafka.TopicIDPartition]awaiting
 }
 
 // NewSessions gives every registered broker a full session from now on. The predecessor, whose end made the election
@@ -31,6 +33,7 @@ func NewSessions(
 	s := &Sessions{
 		self: self, timeout: timeout, heard: map[kafka.BrokerID]int64{}, follows: map[kafka.BrokerID]uint64{},
 		leaving: map[kafka.BrokerID]uint64{}, starting: map[kafka.BrokerID]bool{},
+		awaited: map[kafka.TopicIDPartition]awaiting{},
 	}
 	for _, broker := range img.Brokers {
 		s.heard[broker.ID] = now
@@ -52,6 +55,34 @@ func (s *Sessions) Follows(id kafka.BrokerID, index uint64) {
 // heardSince tells whether a broker has said that it follows a command. Without sessions nobody has.
 func (s *Sessions) heardSince(id kafka.BrokerID, index uint64) bool {
 	return s != nil && s.follows[id] >= index
+}
+
+// awaiting is a command that a broker has to follow.
+type awaiting struct {
+	broker kafka.BrokerID
+	index  uint64
+}
+
+// await is heardSince for a decision about a partition that waits for the broker: Answered tells when to look again.
+func (s *Sessions) await(partition kafka.TopicIDPartition, id kafka.BrokerID, index uint64) bool {
+	if index == 0 || s.heardSince(id, index) {
+		return true
+	}
+	if s != nil {
+		s.awaited[partition] = awaiting{id, index}
+	}
+	return false
+}
+
+// Answered gives, once, the partitions whose moves have waited for a broker that has been heard from since.
+func (s *Sessions) Answered() (partitions []kafka.TopicIDPartition) {
+	for partition, wait := range s.awaited {
+		if s.heardSince(wait.broker, wait.index) {
+			partitions = append(partitions, partition)
+			delete(s.awaited, partition)
+		}
+	}
+	return partitions
 }
 
 // starts tells whether a broker is about to serve again, with all that it had.

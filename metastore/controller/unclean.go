@@ -87,10 +87,11 @@ func witnessed(img *image.Image, p *image.Partition) bool {
 	return len(there) > 0 && len(there) == len(p.Witnesses)
 }
 
-// uncleanLeader is the first replica that has a log, a witness before others, or else the first that can begin one.
+// uncleanLeader is the first replica that has a log, or else the first that can begin one. Witnesses come first, and
+// those last that are just being added.
 func uncleanLeader(img *image.Image, p *image.Partition) kafka.BrokerID {
 	begins := kafka.NoBroker
-	for _, id := range slices.Concat(p.Witnesses, p.Replicas) {
+	for _, id := range slices.Concat(p.Witnesses, p.Original(), p.Adding) {
 		broker, alive := img.Alive(id)
 		switch {
 		case !alive || broker.Stopping:

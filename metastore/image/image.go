@@ -95,8 +95,8 @@ type Topic struct {
 // WantedReplicas is how many replicas each partition ought to have. It has fewer where there were too few brokers when
 // it was made.
 func (t *Topic) WantedReplicas() int {
-	if t.ReplicationFactor == 0 && len(t.Partitions) > 0 {
-		return len(t.Partitions[0].Replicas)
+	if len(t.Partitions) > 0 {
+		return max(int(t.ReplicationFactor), len(t.Partitions[0].Target())) // a move may have given it more
 	}
 	return int(t.ReplicationFactor)
 }
@@ -129,7 +129,8 @@ type Partition struct {
 	// Unheard: one of them has everything that is committed. Empty if it is one of those that are in sync or eligible.
 	Witnesses []kafka.BrokerID
 	Unheard   uint64
-	// Adding replicas are on their way into the partition, and Removing ones leave it when those are in sync.
+	// Adding replicas are on their way into the partition, and Removing ones leave it when those are in sync. One that a
+	// second move does not want any more may be both.
 	Adding, Removing []kafka.BrokerID
 }
 

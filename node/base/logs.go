@@ -57,7 +57,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		MaxOpenIndexes:     maxOpenSegments,
 		Remote:             m.remoteRange,
 		Assigned:           m.assignedDirectory,
-		Deleted:            m.deleted.has,
+		Deleted:            m.wasDeleted,
 		Recalls:            true,
 		Logger:             logger, Registerer: m.Registerer,
 	})
@@ -112,7 +112,7 @@ func (m *Metadata) hasPartitions() bool {
 	return false
 }
 
-// knownLogs tells the log manager which folders belong to the cluster, and with which settings. The settings of each
+// knownLogs tells the log manager which folders belong to this broker, and with which settings. The settings of each
 // topic are resolved once.
 func (m *Metadata) knownLogs() storage.Known {
 	img := m.Meta.Image()
@@ -122,7 +122,8 @@ func (m *Metadata) knownLogs() storage.Known {
 	)
 	return func(tp kafka.TopicPartition, id kafka.TopicID) (storage.Config, bool) {
 		topic, ok := img.TopicByID(id)
-		if !ok || topic.Name != tp.Topic || int(tp.Partition) >= len(topic.Partitions) {
+		if !ok || topic.Name != tp.Topic || int(tp.Partition) >= len(topic.Partitions) ||
+			!slices.Contains(topic.Partitions[tp.Partition].Replicas, m.Config.NodeID) {
 			return storage.Config{}, false
 		}
 		mu.Lock()
@@ -134,6 +135,15 @@ func (m *Metadata) knownLogs() storage.Known {
 		}
 		return cfg, true
 	}
+}
+
+// wasDeleted tells the log manager which of the folders that it does not know are of no use to anybody. A broker that
+// the cluster has forgotten may have been given up as lost, with the only copy of some records.
+func (m *Metadata) wasDeleted(id kafka.TopicIDPartition) bool {
+	img := m.Meta.Image()
+	partition, found := img.PartitionByID(id)
+	_, registered := img.Broker(m.Config.NodeID)
+	return m.deleted.has(id.ID) || found && registered && !slices.Contains(partition.Replicas, m.Config.NodeID)
 }
 
 // remoteRange tells the log manager which part of a partition the bucket has.

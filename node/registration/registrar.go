@@ -226,6 +226,9 @@ func (r *Registrar) updateSessions() {
 		r.sessions.Hear(id, at)
 	}
 	clear(r.arrived)
+	for _, tp := range r.sessions.Answered() {
+		r.unsettled.name(tp)
+	}
 }
 
 // settle looks at the partitions that may not be as they ought to. What is decided is looked at again once it is
@@ -258,7 +261,7 @@ func (r *Registrar) settle() []command.Command {
 		}
 	}
 	if len(changes) == 0 {
-		changes = controller.Reassign(img, only...)
+		changes = controller.Reassign(img, r.sessions, only...)
 	}
 	for _, topic := range r.options.Recalled {
 		if len(changes) == 0 {

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// leave deletes the replicas that a move has taken from this broker.
+func (m *Manager) leave(img *image.Image, changed []kafka.TopicIDPartition) {
+	var gone []*Partition
+	seen := map[kafka.TopicIDPartition]bool{} // a delta may name a partition twice
+	m.mu.RLock()
+	for _, id := range changed {
+		if spec, found := img.PartitionByID(id); found && !m.has(spec) && m.byID[id] != nil && !seen[id] {
+			gone, seen[id] = append(gone, m.byID[id]), true
+		}
+	}
+	m.mu.RUnlock()
+	if len(gone) > 0 {
+		m.options.Logger.Info("replicas have moved to other brokers, and are deleted here", "partitions", len(gone))
+		m.remove(gone)
+	}
+}
+
+// leaveUnseen is leave for an image that has not come one change at a time. A replica may also have gone and be coming
+// back without this broker's knowledge.
+func (m *Manager) leaveUnseen(img *image.Image) {
+	var held []kafka.TopicIDPartition
+	for _, p := range m.Partitions() {
+		held = append(held, p.id)
+	}
+	m.leave(img, held)
+	for _, log := range m.options.Logs.Logs() {
+		id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
+		spec, found := img.PartitionByID(id)
+		own := m.options.BrokerID
+		// A removal begins a leader epoch, so a log with records of the present one has been copied since.
+		if !found || !slices.Contains(spec.Adding, own) || spec.Needs(own) || log.LatestEpoch() == spec.Epoch {
+			continue
+		}
+		// What it had before is no begin for the copy if it lies elsewhere, or has keys whose tombstones nobody kept for it.
+		topic, _ := img.TopicByID(id.ID)
+		if log.DirectoryID() == spec.Directory(own) && !m.resolve(img, topic).CleanupCompact {
+			continue
+		}
+		if p, err := m.PartitionByID(id); err != nil {
+			m.deleteLog(log.TopicPartition())
+		} else if p.LeaderEpoch() != spec.Epoch {
+			m.remove([]*Partition{p})
+		}
+	}
+}
+
+// absence is what a client hears of a partition that this broker has forgotten.
+func (l *leadership) absence() error {
+	if l.elsewhere {
+		return kafka.NotLeaderOrFollower
+	}
+	return kafka.UnknownTopicOrPartition
+}
+
+// OffsetLag is how many committed offsets this replica lacks, as far as its leader has told.
+func (p *Partition) OffsetLag() int64 {
+	if p.log == nil || p.Leader() == p.manager.options.BrokerID {
+		return 0
+	}
+	return max(0, p.leaderHighWatermark.Load()-p.log.EndOffset())
+}

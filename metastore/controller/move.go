@@ -1,0 +1,129 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Move decides about wishes for other replicas (KIP-455), each on its own account. Reassign ends what it begins. Of two
+// changes of one partition the second is outdated when it is to take effect.
+func (Placement) Move(img *image.Image, moves []command.Move) command.MoveDecision {
+	m := mover{
+		situation: situation{Image: img, doubtful: kafka.NoBroker}, directories: newDirectories(img),
+		wants: map[kafka.TopicID]int{},
+	}
+	m.decision.Refusals = make([]error, len(moves))
+	for i := range moves {
+		m.decision.Refusals[i] = m.move(i, &moves[i])
+	}
+	return m.decision
+}
+
+// mover gathers the decision about several moves.
+type mover struct {
+	situation
+	decision    command.MoveDecision
+	directories *directories
+	wants       map[kafka.TopicID]int // where in the decision's Wants a topic stands
+}
+
+func (m *mover) move(number int, move *command.Move) error {
+	topic, _ := m.Heading(move.Partition.Topic)
+	p, found := m.Partition(move.Partition)
+	if !found {
+		return fmt.Errorf("there is no partition %s: %w", move.Partition, kafka.UnknownTopicOrPartition)
+	}
+	decide := m.aim
+	if move.Replicas == nil {
+		decide = m.cancel
+	}
+	next, err := decide(p, move)
+	if err != nil || next == p {
+		return err
+	}
+	if count := len(next.Target()); count < max(len(p.Original()), len(p.Target())) {
+		m.wantAtMost(topic, int16(count))
+	}
+	change := become(p, next)
+	change.Partition = kafka.TopicIDPartition{ID: topic.ID, Partition: move.Partition.Partition}
+	m.decision.Changes, m.decision.Moves = append(m.decision.Changes, change), append(m.decision.Moves, number)
+	return nil
+}
+
+// wantAtMost keeps the controller from adding the replicas that somebody has taken from a partition.
+func (m *mover) wantAtMost(topic image.Heading, count int16) {
+	if count >= topic.ReplicationFactor {
+		return
+	}
+	if at, lowered := m.wants[topic.ID]; lowered {
+		m.decision.Wants[at].ReplicationFactor = min(m.decision.Wants[at].ReplicationFactor, count)
+		return
+	}
+	m.wants[topic.ID] = len(m.decision.Wants)
+	m.decision.Wants = append(m.decision.Wants, command.WantReplicas{TopicID: topic.ID, ReplicationFactor: count})
+}
+
+// aim gives a partition that is on its way to other replicas, or is there; p itself if nothing changes.
+func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, error) {
+	if err := checkReplicas(m.Image, move.Replicas); err != nil {
+		return nil, fmt.Errorf("the replicas of %s: %w", move.Partition, err)
+	}
+	switch target := p.Target(); {
+	case slices.Equal(target, move.Replicas):
+		return p, nil
+	case move.SameCount && len(target) != len(move.Replicas):
+		return nil, fmt.Errorf("%s would have %d replicas instead of %d, which the request does not allow: %w",
+			move.Partition, len(move.Replicas), len(target), kafka.InvalidReplicationFactor)
+	case m.FeatureLevel(command.Feature) == 0:
+		return nil, fmt.Errorf("%s cannot move before the cluster is at level 1 of %s, which it reaches when a second node "+
+			"has joined: %w", move.Partition, command.Feature, kafka.InvalidReplicaAssignment)
+	}
+	next := m.towards(p, move.Replicas)
+	if end, can := m.arrival(next); can && !m.narrows(next, end) {
+		return end, nil
+	} else if can {
+		next.Witnesses = m.witnesses(next) // so that the partition has the index of this change; see arrive
+	}
+	return next, nil
+}
+
+// towards has a target stand in front of the replicas that are to go. What an earlier move was adding, and this one
+// does not want, goes at once unless it may be needed: then it goes at either end of the move.
+func (m *mover) towards(p *image.Partition, target []kafka.BrokerID) *image.Partition {
+	next := *p
+	if len(p.Replicas) == 1 {
+		next.ISR = p.Replicas // which metadata of earlier versions does not say of one whose directory had failed
+	}
+	next.Removing = slices.DeleteFunc(union(p.Replicas), func(id kafka.BrokerID) bool {
+		return slices.Contains(target, id) || slices.Contains(p.Adding, id) && !p.Needs(id)
+	})
+	next.Replicas = slices.Concat(target, next.Removing)
+	next.Adding = except(union(next.Replicas), p.Original())
+	next.Directories = make([]kafka.UUID, len(next.Replicas))
+	for i, id := range next.Replicas {
+		if slices.Contains(p.Replicas, id) {
+			next.Directories[i] = p.Directory(id)
+			continue
+		}
+		next.Directories[i] = m.directories.assign([]kafka.BrokerID{id}).Directories[0]
+	}
+	return &next
+}
+
+// cancel takes away the replicas that are being added, unless the others may lack what only those have.
+func (m *mover) cancel(p *image.Partition, move *command.Move) (*image.Partition, error) {
+	if !p.Moving() {
+		return nil, kafka.NoReassignmentInProgress
+	}
+	next := m.rest(p, p.Adding)
+	if next.Leader == kafka.NoBroker && slices.ContainsFunc(p.Adding, p.Needs) {
+		return nil, fmt.Errorf("the move of %s cannot be cancelled without a loss of records: none of the brokers %v is "+
+			"in sync and can lead. Let the move end, or cancel it when one of them is back: %w",
+			move.Partition, next.Replicas, kafka.InvalidReplicaAssignment)
+	}
+	return next, nil
+}
