@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -251,11 +252,31 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 			served = append(served, f)
 		}
 	}
+	overdrawn := false
 	for _, f := range served {
 		w.look(f)
+		overdrawn = overdrawn || f.next.Throttled && !f.wanted
+	}
+	if overdrawn {
+		w.holdBack()
 	}
 	clear(served)
 	w.session.served = served
+}
+
+// holdBack has the throttled partitions rest for which an answer had no room: they would get the next one, whatever the
+// limit says.
+func (w *worker) holdBack() {
+	var throttled []*followed
+	for _, f := range w.session.partitions {
+		if f.wanted && f.next.Throttled {
+			throttled = append(throttled, f)
+		}
+	}
+	slices.SortFunc(throttled, inOrder)
+	for _, f := range throttled {
+		w.look(f)
+	}
 }
 
 func fetched(one *kmsg.FetchResponseTopicPartition) replica.Fetched {

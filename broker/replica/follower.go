@@ -19,8 +19,9 @@ type NextFetch struct {
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
 	Cleaned        int64 // how far the log of a compacted partition is cleaned
-	// Wait is how long a throttled replica has to rest first.
-	Wait time.Duration
+	// Throttled says that the replica shares the broker's limit with others, and Wait how long it has to rest first.
+	Throttled bool
+	Wait      time.Duration
 }
 
 // Fetched is what the leader has answered.
@@ -54,7 +55,9 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 	}
 	next.Offset, next.LogStartOffset = p.log.EndOffset(), p.log.LogStartOffset()
 	next.LastEpoch = p.log.EpochAt(next.Offset - 1)
-	next.Wait = p.followerWait(state, next.Offset)
+	if next.Throttled = p.heldBack(state); next.Throttled && next.Offset < p.leaderHighWatermark.Load() {
+		next.Wait = p.manager.traffic.Follower.Wait()
+	}
 	if p.Config().CleanupCompact {
 		next.Cleaned = p.Cleaned()
 	}

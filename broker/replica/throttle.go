@@ -56,12 +56,9 @@ func (p *Partition) chargeFetched(bytes int) {
 	}
 }
 
-// followerWait is how long a follower has to rest before it fetches from an offset.
-func (p *Partition) followerWait(state *leadership, offset int64) time.Duration {
-	if !p.throttled.following.Load() || state.inSync || offset >= p.leaderHighWatermark.Load() {
-		return 0
-	}
-	return p.manager.traffic.Follower.Wait()
+// heldBack tells whether a follower rests while it lacks committed records and the broker's limit is overdrawn.
+func (p *Partition) heldBack(state *leadership) bool {
+	return p.throttled.following.Load() && !state.inSync
 }
 
 // withinRemoteLimit leaves out the reads of the object store while its limit is overdrawn. The fetch then waits no
