@@ -63,6 +63,8 @@ type journals struct {
 	topic   string
 	runtime *coordinator.Runtime
 	codec   record.Codec
+	// followed are the replicas that the runtime was last told to follow. The coordinators' leading guards it.
+	followed map[int32]*replica.Partition
 }
 
 // New makes the coordinators. They lead no journal before the first Apply.
@@ -89,8 +91,8 @@ func New(options Options) *Coordinators {
 		},
 	})
 	c.journals = []journals{
-		{kafka.GroupMetadataTopic, c.Groups.Runtime(), options.GroupCodec},
-		{kafka.TransactionStateTopic, c.Transactions.Runtime(), record.None},
+		{kafka.GroupMetadataTopic, c.Groups.Runtime(), options.GroupCodec, map[int32]*replica.Partition{}},
+		{kafka.TransactionStateTopic, c.Transactions.Runtime(), record.None, map[int32]*replica.Partition{}},
 	}
 	return c
 }
@@ -137,6 +139,7 @@ func (c *Coordinators) LeadJournals() {
 				c.takePart(j, int32(partition))
 			} else {
 				j.runtime.Leave(int32(partition))
+				delete(j.followed, int32(partition))
 			}
 		}
 	}
@@ -153,6 +156,10 @@ func (c *Coordinators) takePart(j journals, partition int32) {
 	case err == nil:
 		j.runtime.Lead(partition, p.LeaderEpoch(), journal{p.Journal(), j.codec})
 	case kafka.CodeOf(err) == kafka.NotLeaderOrFollower:
+		if before := j.followed[partition]; before != nil && before != p {
+			j.runtime.Resign(partition) // the replica has begun anew, which its view has to find out
+		}
+		j.followed[partition] = p
 		j.runtime.Follow(partition, journal{p.Journal(), j.codec})
 	default:
 		j.runtime.Resign(partition)
