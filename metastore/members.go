@@ -38,6 +38,8 @@ type members struct {
 	since   time.Time  // when this node began to lead
 	reason  string     // why somebody cannot follow the log
 	reports map[kafka.UUID]report
+	// registered has the nodes that were registered as brokers in this leadership, for as long as they follow the log.
+	registered map[kafka.BrokerID]bool
 }
 
 // report is the last one of a metadata directory.
@@ -51,7 +53,9 @@ type report struct {
 }
 
 func newMembers(s *Store) *members {
-	return &members{store: s, reported: make(chan struct{}, 1), reports: map[kafka.UUID]report{}}
+	return &members{
+		store: s, reported: make(chan struct{}, 1), reports: map[kafka.UUID]report{}, registered: map[kafka.BrokerID]bool{},
+	}
 }
 
 // begin forgets what was known in an earlier leadership.
@@ -60,6 +64,7 @@ func (m *members) begin() {
 	defer m.mu.Unlock()
 	m.since = time.Now()
 	clear(m.reports)
+	clear(m.registered)
 }
 
 // report takes in what a node says.
@@ -247,7 +252,29 @@ func (m *members) state(ctx context.Context, configuration raft.Configuration) q
 			}
 		}
 	}
+	m.forgetUnregistered(&state)
 	return state
+}
+
+// forgetUnregistered has a broker count as gone that was unregistered and is silent: somebody has said that it will not
+// come back, so that forgottenAfter need not pass.
+func (m *members) forgetUnregistered(state *quorum.State) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range state.Registered {
+		m.registered[id] = true
+	}
+	for id := range m.registered {
+		if slices.Contains(state.Registered, id) {
+			continue
+		}
+		if peer, follows := state.Peers[id]; !follows {
+			delete(m.registered, id)
+		} else if id != state.Leader && time.Since(m.reports[peer.Directory].at) >= silentAfter {
+			delete(state.Peers, id)
+			delete(m.reports, peer.Directory)
+		}
+	}
 }
 
 func (m *members) leadsFor() time.Duration {

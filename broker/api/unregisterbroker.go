@@ -3,15 +3,18 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
-// unregisterBroker serves UnregisterBroker v0. A broker that is alive must not be forgotten.
+// unregisterBroker serves UnregisterBroker v0. A broker that is alive must not be forgotten, nor one that partitions
+// wait for. Its other replicas stay assigned, as in Kafka.
 func (h *Handlers) unregisterBroker(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrUnregisterBrokerRequest())
 	if err != nil {
@@ -34,6 +37,26 @@ func (h *Handlers) forgetBroker(ctx context.Context, id kafka.BrokerID) error {
 	if _, known := img.Broker(id); !known {
 		return fmt.Errorf("there is no broker %d: %w", id, kafka.BrokerIDNotRegistered)
 	}
+	if first, count := awaiting(img, id); count > 0 {
+		return fmt.Errorf("broker %d may have the only copy of records of partitions without a leader (%d, such as %s): "+
+			"start it and move them away. If it is lost, reassign them to other brokers and have an unclean election, "+
+			"or delete their topics: %w", id, count, first, kafka.InvalidRequest)
+	}
 	_, err := h.options.Metadata.Propose(ctx, command.UnregisterBroker{ID: id})
 	return commitError(err)
+}
+
+// awaiting finds the partitions that nobody leads, and that need a broker.
+func awaiting(img *image.Image, id kafka.BrokerID) (first kafka.TopicPartition, count int) {
+	for topic := range img.Topics() {
+		for i, p := range topic.Partitions {
+			if p.Leader != kafka.NoBroker || !p.Needs(id) && !slices.Equal(p.Replicas, []kafka.BrokerID{id}) {
+				continue
+			}
+			if count++; count == 1 {
+				first = kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
+			}
+		}
+	}
+	return first, count
 }
