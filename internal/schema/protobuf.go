@@ -1,0 +1,98 @@
+package schema
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+const (
+	// rootFile is the name under which a schema is compiled; the registry has none for it.
+	rootFile = "<schema>"
+	// maxNesting bounds messages in messages, as Protobuf's Java library does.
+	maxNesting = 100
+)
+
+// builtIn are files that Kafka Connect's schemas import without a reference, as far as reading data needs them.
+func builtIn() map[string]string {
+	const syntax = `syntax = "proto3"; `
+	return map[string]string{
+		"confluent/meta.proto": syntax + `package confluent; import "google/protobuf/descriptor.proto";
+			message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+			extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+			extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+			extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+			extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+			extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+		"confluent/type/decimal.proto": syntax + `package confluent.type;
+			message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
+		"google/type/date.proto": syntax + `package google.type;
+			message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
+		"google/type/timeofday.proto": syntax + `package google.type;
+			message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
+	}
+}
+
+func newProtobuf(ctx context.Context, text string, referred []source) (*decoder, error) {
+	texts := builtIn()
+	for _, other := range referred {
+		texts[other.name] = other.text
+	}
+	texts[rootFile] = text
+	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(
+		&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)})}
+	files, err := compiler.Compile(ctx, rootFile)
+	if err != nil {
+		return nil, fmt.Errorf("read it: %w", err)
+	}
+	types := files.AsResolver()
+	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
+	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
+	return &decoder{kind: Protobuf, decode: func(data []byte) ([]byte, error) {
+		named, data, err := messageOf(files[0], data)
+		if err != nil {
+			return nil, err
+		}
+		message := dynamicpb.NewMessage(named)
+		if err := read.Unmarshal(data, message); err != nil {
+			return nil, err
+		}
+		if len(message.GetUnknown()) > 0 { // JSON would leave them out without a word
+			return nil, fmt.Errorf("it has fields that %s has not", named.FullName())
+		}
+		loose, err := write.Marshal(message)
+		if err != nil {
+			return nil, err
+		}
+		var compact bytes.Buffer // protojson puts spaces where it likes, and filters read this text
+		err = json.Compact(&compact, loose)
+		return compact.Bytes(), err
+	}}, nil
+}
+
+// messageOf reads which message of a file the data is.
+func messageOf(file protoreflect.FileDescriptor, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
+	path, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
+	if err != nil {
+		return nil, nil, errors.New("it does not say which message it is")
+	}
+	var named protoreflect.MessageDescriptor
+	choice := file.Messages()
+	for _, at := range path {
+		if at < 0 || at >= choice.Len() {
+			return nil, nil, fmt.Errorf("there is no message %v", path)
+		}
+		named = choice.Get(at)
+		choice = named.Messages()
+	}
+	return named, data, nil
+}
