@@ -87,6 +87,13 @@ var imports = []importRow{
 	},
 	{packages: "broker/api/apitest", may: "broker/record"},
 	{packages: "broker/admin/view", never: "net net/http os"},
+	{packages: "broker/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
+	{
+		packages: "broker/admin/messages",
+		may:      "broker/admin/call broker/admin/view broker/auth/acl broker/record broker/search metastore/image",
+		testsMay: "firntest .", // they ask a node
+		never:    pebbleAndRaft + " os",
+	},
 	{packages: "broker/admin/session", never: "net os"},
 	{packages: "broker/admin/call", may: "broker/admin/view broker/auth/acl broker/auth/audit", never: "os"},
 	{

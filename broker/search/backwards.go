@@ -1,0 +1,112 @@
+package search
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// A log can be read forwards only. So a page with the newest first reads windows of offsets, each before the last.
+
+const (
+	// windowGrowth gets across a hole of a billion offsets in ten reads.
+	windowGrowth = 8
+	// maxWindowBytes ends the reading of a window that has grown in a hole and reaches far into the records before it.
+	maxWindowBytes = 4 * mostBytes
+)
+
+// window is what was seen of one.
+type window struct {
+	span      Span
+	matches   []match // the last ones, by offset
+	dropped   bool    // there were more
+	bytes     int64
+	records   int64
+	oldest    match // the first record, whether it matches or not
+	gapIsOpen bool  // the last match is the last record so far
+}
+
+func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
+	w := window{span: p.next(l)}
+	for unread := w.span; unread.Start < unread.End; {
+		if w.bytes > maxWindowBytes && unread.End-unread.Start > 1 {
+			p.release(w.matches...)
+			unread.Start += (unread.End - unread.Start) / 2
+			w = window{span: unread}
+		}
+		if err := p.readWindow(ctx, l, &w, &unread); err != nil {
+			p.release(w.matches...)
+			return err
+		}
+	}
+	if w.gapIsOpen {
+		last := &w.matches[len(w.matches)-1]
+		last.gap = l.border - last.offset - 1
+	}
+	l.left.End = max(w.span.Start, l.left.Start)
+	if w.dropped {
+		w.oldest = w.matches[0]
+		l.left.End = w.oldest.offset
+	}
+	if w.records > 0 {
+		l.at, l.border = -w.oldest.timestamp, w.oldest.offset
+	}
+	slices.Reverse(w.matches)
+	l.waiting = w.matches
+	l.window = min(w.span.End-w.span.Start, l.left.End/windowGrowth+1) * windowGrowth
+	if w.records > 0 {
+		l.window = min(l.window, int64(l.bytes)/l.offsetBytes+1)
+	}
+	return nil
+}
+
+// readWindow reads one chunk of a window.
+func (p *Pager) readWindow(ctx context.Context, l *lane, w *window, unread *Span) error {
+	bytes := int64(l.bytes)
+	if offsets := unread.End - unread.Start; l.offsetBytes > 0 && offsets < bytes {
+		bytes = min(mostBytes, offsets*l.offsetBytes*9/8) // what lies behind the window has been read
+	}
+	asked := unread.Start
+	chunk, err := p.read(ctx, l, unread, int(bytes))
+	if err != nil {
+		return err
+	}
+	if unread.Start > asked { // deleted, with all before it
+		l.left.Start = unread.Start
+	}
+	if first, _, err := record.Next(chunk.Batches); err == nil {
+		l.offsetBytes = int64(len(first))/(int64(first.LastOffsetDelta())+1) + 1
+		if w.bytes == 0 { // a batch comes whole, so the window may as well begin with it
+			unread.Start = max(l.left.Start, min(unread.Start, first.BaseOffset()))
+			w.span.Start = unread.Start
+		}
+	}
+	w.bytes += int64(len(chunk.Batches))
+	unread.Start, err = p.search.walk(&chunk, *unread, func(record *kgo.Record, matches bool) bool {
+		p.see(w, record, matches)
+		return true
+	})
+	return err
+}
+
+func (p *Pager) see(w *window, record *kgo.Record, matches bool) {
+	if w.records++; w.records == 1 {
+		w.oldest = match{offset: record.Offset, timestamp: record.Timestamp.UnixMilli()}
+	}
+	if w.gapIsOpen {
+		last := &w.matches[len(w.matches)-1]
+		last.gap = record.Offset - last.offset - 1
+	}
+	if w.gapIsOpen = matches; !matches {
+		return
+	}
+	if len(w.matches) == p.most {
+		p.release(w.matches[0])
+		w.matches[0].record = nil
+		w.matches, w.dropped = w.matches[1:], true
+	}
+	w.matches = append(w.matches, p.keep(record, 0))
+}

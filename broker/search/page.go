@@ -1,0 +1,268 @@
+package search
+
+import (
+	"cmp"
+	"container/heap"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+// Order is the direction in which a page goes.
+type Order int64
+
+// The orders; their values are the signs by which timestamps are compared.
+const (
+	OldestFirst Order = 1
+	NewestFirst Order = -1
+)
+
+const (
+	// maxKeptBytes bounds the copies of records that wait for their turn. Others are read again when it has come.
+	maxKeptBytes = 16 << 20
+	// maxWaiting bounds the matches that wait for their turn, in all partitions; each may have minWaiting.
+	maxWaiting, minWaiting = 50_000, 4
+	// firstReads at a time save a page of many partitions most of its waits for other brokers and for the bucket.
+	firstReads = 8
+)
+
+// Pager hands over the matches of several partitions by their timestamps, those of one partition by their offsets. It
+// always reads in the partition that is furthest behind, so one without any match does not hold up the others.
+type Pager struct {
+	search *Search
+	order  Order
+	all    []*lane
+	queue  queue
+	most   int // matches that may wait in one lane
+	kept   int64
+}
+
+// lane is a partition of a page.
+type lane struct {
+	left    Span    // not looked at
+	waiting []match // in the order of the page
+	at      int64   // timestamp of the record that was read last, times the order
+	border  int64   // of the records that were read: from there to the next one is a gap
+	bytes   int     // of the next read
+	// window is how many offsets are read next, backwards, and offsetBytes how large one was lately.
+	window, offsetBytes int64
+	first               *Chunk // read beside the first chunks of other lanes
+}
+
+// match is a record that waits for its turn.
+type match struct {
+	offset, timestamp, gap int64
+	record                 *kgo.Record // nil if there was no room for it
+}
+
+// Page begins a page of at most limit matches.
+func (s *Search) Page(spans []Span, order Order, limit int) *Pager {
+	p := &Pager{search: s, order: order, most: min(limit, max(minWaiting, maxWaiting/max(len(spans), 1)))}
+	for _, span := range spans {
+		if span.Start == span.End {
+			continue
+		}
+		l := &lane{left: span, at: math.MinInt64, border: span.Start, bytes: firstBytes, window: 1}
+		if order == NewestFirst {
+			l.border = span.End
+		}
+		p.all = append(p.all, l)
+	}
+	return p
+}
+
+// Next gives the next match, or none at the end. After an error Rest says where to go on.
+func (p *Pager) Next(ctx context.Context) (hit Hit, found bool, err error) {
+	if p.queue == nil {
+		if err := p.begin(ctx); err != nil {
+			return hit, false, err
+		}
+	}
+	for !found && len(p.queue) > 0 {
+		switch l := p.queue[0]; {
+		case len(l.waiting) > 0:
+			hit, found, err = p.take(ctx, l)
+		case l.left.Start < l.left.End:
+			err = p.fill(ctx, l)
+		default:
+			heap.Pop(&p.queue)
+			continue
+		}
+		if err != nil {
+			return Hit{}, false, err
+		}
+		heap.Fix(&p.queue, 0)
+	}
+	return hit, found, nil
+}
+
+// Rest is what has not been handed over or found not to match.
+func (p *Pager) Rest() []Span {
+	var rest []Span
+	for _, l := range p.all {
+		span := l.left
+		switch {
+		case len(l.waiting) == 0:
+		case p.order == OldestFirst:
+			span.Start = l.waiting[0].offset - l.waiting[0].gap
+		default:
+			span.End = l.waiting[0].offset + 1 + l.waiting[0].gap
+		}
+		if span.Start < span.End {
+			rest = append(rest, span)
+		}
+	}
+	return rest
+}
+
+// begin reads a little of each partition, since nothing can be handed over before the times of all are known.
+func (p *Pager) begin(ctx context.Context) error {
+	for lanes := range slices.Chunk(p.all, firstReads) {
+		var reads errgroup.Group
+		for _, l := range lanes {
+			reads.Go(func() error {
+				l.first = &p.search.Log.Fetch(ctx, []Span{p.next(l)}, l.bytes, fetchWait)[0]
+				return nil // if it has failed, fill reads again and tells
+			})
+		}
+		_ = reads.Wait()
+		for _, l := range lanes {
+			if err := errors.Join(p.fill(ctx, l), p.search.pause(ctx)); err != nil {
+				return err
+			}
+		}
+	}
+	p.queue = append(queue{}, p.all...)
+	heap.Init(&p.queue)
+	return nil
+}
+
+// next is the span that a lane reads next.
+func (p *Pager) next(l *lane) Span {
+	span := l.left
+	if p.order == NewestFirst {
+		span.Start = max(span.Start, span.End-l.window)
+	}
+	return span
+}
+
+func (p *Pager) read(ctx context.Context, l *lane, span *Span, bytes int) (Chunk, error) {
+	if first := l.first; first != nil {
+		l.first = nil
+		if p.search.count(first); first.hasBatch() {
+			return *first, nil
+		}
+	}
+	return p.search.read(ctx, span, bytes)
+}
+
+func (p *Pager) fill(ctx context.Context, l *lane) (err error) {
+	before := l.left.End - l.left.Start
+	if p.order == OldestFirst {
+		err = p.fillForwards(ctx, l)
+	} else {
+		err = p.fillBackwards(ctx, l)
+	}
+	p.search.progress.Offsets += before - (l.left.End - l.left.Start)
+	l.bytes = min(2*l.bytes, mostBytes)
+	if len(l.waiting) > 0 {
+		l.at = l.waiting[0].timestamp * int64(p.order)
+	}
+	return err
+}
+
+func (p *Pager) fillForwards(ctx context.Context, l *lane) error {
+	start := l.left.Start
+	chunk, err := p.read(ctx, l, &l.left, l.bytes)
+	if err != nil {
+		return err
+	}
+	if l.left.Start > start { // deleted records are no gap
+		l.border = l.left.Start
+	}
+	l.left.Start, err = p.search.walk(&chunk, l.left, func(record *kgo.Record, matches bool) bool {
+		if matches {
+			if len(l.waiting) == p.most {
+				return false
+			}
+			l.waiting = append(l.waiting, p.keep(record, record.Offset-l.border))
+		}
+		l.at, l.border = record.Timestamp.UnixMilli(), record.Offset+1
+		return true
+	})
+	return err
+}
+
+func (p *Pager) keep(record *kgo.Record, gap int64) match {
+	kept := match{offset: record.Offset, timestamp: record.Timestamp.UnixMilli(), gap: gap}
+	if size := weight(record); p.kept+size <= maxKeptBytes {
+		kept.record = clone(record)
+		p.kept += size
+	}
+	return kept
+}
+
+func (p *Pager) release(matches ...match) {
+	for _, m := range matches {
+		if m.record != nil {
+			p.kept -= weight(m.record)
+		}
+	}
+}
+
+// weight is the memory of a copy.
+func weight(record *kgo.Record) int64 {
+	const recordBytes, headerBytes = 160, 40
+	return records.Size(record) + recordBytes + headerBytes*int64(len(record.Headers))
+}
+
+// take hands over the first match of a lane, unless it has gone since it was found.
+func (p *Pager) take(ctx context.Context, l *lane) (hit Hit, found bool, err error) {
+	first := l.waiting[0]
+	hit = Hit{Record: first.record, Gap: first.gap}
+	if hit.Record == nil {
+		if err = p.search.pause(ctx); err == nil {
+			hit.Record, err = p.search.Record(ctx, l.left.Partition, first.offset)
+		}
+		if err != nil && !errors.Is(err, ErrNoRecord) {
+			return hit, false, err
+		}
+	}
+	p.release(first)
+	l.waiting[0].record = nil
+	if l.waiting = l.waiting[1:]; len(l.waiting) > 0 {
+		l.at = l.waiting[0].timestamp * int64(p.order)
+	}
+	if hit.Record == nil {
+		return hit, false, nil
+	}
+	p.search.progress.Found++
+	return hit, true, nil
+}
+
+// queue is a heap of lanes: the one that is furthest behind first.
+type queue []*lane
+
+func (q queue) Len() int      { return len(q) }
+func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+
+// Less takes a match before a read, where both are at one time.
+func (q queue) Less(i, j int) bool {
+	a, b := q[i], q[j]
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(min(len(b.waiting), 1), min(len(a.waiting), 1)),
+		cmp.Compare(a.left.Partition, b.left.Partition)) < 0
+}
+
+func (q *queue) Push(l any) { *q = append(*q, l.(*lane)) }
+
+func (q *queue) Pop() any {
+	last := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return last
+}

@@ -1,0 +1,154 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// produceTimeout is that of Kafka's Java client.
+const produceTimeout = 30 * time.Second
+
+// Producer writes records to a topic, with acks=all. It is not idempotent, so it sends nothing again that a broker may
+// have stored. It is for one goroutine.
+type Producer struct {
+	leaders     *Leaders
+	partitioner kgo.TopicPartitioner
+	builders    map[record.Codec]*record.Builder
+	waiting     map[int32][]*kgo.Record
+	// Records and Bytes count what waits for Flush.
+	Records, Bytes int64
+}
+
+// Producer makes one for the topic.
+func (l *Leaders) Producer() *Producer {
+	return &Producer{
+		leaders: l, partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(l.Topic.Name),
+		builders: map[record.Codec]*record.Builder{}, waiting: map[int32][]*kgo.Record{},
+	}
+}
+
+// Add takes a copy of a record for a partition, which may be records.AnyPartition: then the key chooses it, as in
+// Kafka's Java client. It tells the partition.
+func (p *Producer) Add(from *kgo.Record, partition int32, timestamp time.Time) int32 {
+	if partition == records.AnyPartition {
+		partition = int32(p.partitioner.Partition(from, len(p.leaders.Topic.Partitions)))
+	}
+	added := clone(from)
+	added.Timestamp = timestamp
+	p.waiting[partition] = append(p.waiting[partition], added)
+	p.Records++
+	p.Bytes += records.Size(added)
+	return partition
+}
+
+// Flush sends what waits, as one batch to each partition, and tells their first offsets. After an error each batch may
+// be stored or not.
+func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
+	batches := make(map[int32]record.Batch, len(p.waiting))
+	for partition, waiting := range p.waiting {
+		batches[partition] = p.build(waiting)
+	}
+	clear(p.waiting)
+	p.Records, p.Bytes = 0, 0
+	if sticky, ok := p.partitioner.(kgo.TopicPartitionerOnNewBatch); ok {
+		sticky.OnNewBatch()
+	}
+	offsets := map[int32]int64{}
+	for began := time.Now(); len(batches) > 0; {
+		partitions := slices.Sorted(maps.Keys(batches))
+		for i, stored := range p.leaders.produce(ctx, partitions, batches) {
+			switch {
+			case stored.Err == nil:
+				offsets[partitions[i]] = stored.Offset
+				delete(batches, partitions[i])
+			case !notStored(stored.Err) || time.Since(began) > electionTime:
+				return nil, fmt.Errorf("write to partition %d of %s: %w", partitions[i], p.leaders.Topic.Name, stored.Err)
+			}
+		}
+		if len(batches) > 0 {
+			if err := rest(ctx); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return offsets, nil
+}
+
+// notStored tells whether an error may go away, and has come before anything was appended. NOT_LEADER_OR_FOLLOWER may
+// come after.
+func notStored(err error) bool {
+	return err == ErrNoLeader || errors.Is(err, kafka.NotEnoughReplicas)
+}
+
+// build compresses as the first record was: what has fitted into a batch of one topic then fits into one of another.
+func (p *Producer) build(waiting []*kgo.Record) record.Batch {
+	codec := record.Codec(waiting[0].Attrs.CompressionType())
+	builder := p.builders[codec]
+	if builder == nil {
+		options := record.PlainProducer()
+		options.Codec = codec
+		builder = record.NewBuilder(options)
+		p.builders[codec] = builder
+	}
+	builder.Reset(0)
+	var headers []record.Header
+	for _, one := range waiting {
+		headers = headers[:0]
+		for _, header := range one.Headers {
+			headers = append(headers, record.Header(header))
+		}
+		builder.Append(one.Timestamp.UnixMilli(), one.Key, one.Value, headers...)
+	}
+	return builder.Build()
+}
+
+func (l *Leaders) produce(ctx context.Context, partitions []int32, batches map[int32]record.Batch) []Listed {
+	stored := make([]Listed, len(partitions))
+	l.atLeaders(partitions, func(leader kafka.BrokerID, asked places) error {
+		topic := kmsg.ProduceRequestTopic{Topic: l.Topic.Name}
+		for number := range asked {
+			topic.Partitions = append(topic.Partitions,
+				kmsg.ProduceRequestTopicPartition{Partition: number, Records: batches[number]})
+		}
+		request := kmsg.NewPtrProduceRequest()
+		request.Version, request.Acks, request.TimeoutMillis = produceVersion, -1, int32(produceTimeout.Milliseconds())
+		request.Topics = append(request.Topics, topic)
+		response, err := l.Send(ctx, leader, request)
+		if err != nil {
+			return err
+		}
+		for _, topic := range response.(*kmsg.ProduceResponse).Topics {
+			for j := range topic.Partitions {
+				if i, ok := asked.take(topic.Partitions[j].Partition); ok {
+					stored[i] = storedOf(&topic.Partitions[j])
+				}
+			}
+		}
+		return nil
+	}, func(i int, err error) { stored[i].Err = err })
+	return stored
+}
+
+func storedOf(answer *kmsg.ProduceResponseTopicPartition) Listed {
+	switch code := kafka.Errno(answer.ErrorCode); {
+	case code == kafka.None:
+		return Listed{Offset: answer.BaseOffset}
+	case len(answer.ErrorRecords) > 0 && answer.ErrorRecords[0].ErrorMessage != nil:
+		return Listed{Err: fmt.Errorf("%s: %w", *answer.ErrorRecords[0].ErrorMessage, code)}
+	case answer.ErrorMessage != nil:
+		return Listed{Err: fmt.Errorf("%s: %w", *answer.ErrorMessage, code)}
+	default:
+		return Listed{Err: code}
+	}
+}

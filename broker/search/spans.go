@@ -1,0 +1,123 @@
+package search
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// Span is the offsets [Start, End) of a partition.
+type Span struct {
+	Partition  int32
+	Start, End int64
+}
+
+// Offsets counts the offsets of spans.
+func Offsets(spans []Span) (count int64) {
+	for _, span := range spans {
+		count += min(span.End-span.Start, math.MaxInt64-count)
+	}
+	return count
+}
+
+// Resolve finds what a range means in each of some partitions. Partitions that do not answer are left out with a note,
+// unless none does or the search is to be whole.
+func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records.OffsetRange) ([]Span, error) {
+	// The ends come first: what arrives while the others are asked for is not part of the search.
+	ends := s.Log.Offsets(ctx, partitions, Latest)
+	starts := s.Log.Offsets(ctx, partitions, Earliest)
+	timed := func(border records.Border) []Listed {
+		if border.Kind != records.AtTimestamp {
+			return ends
+		}
+		return s.Log.Offsets(ctx, partitions, border.Value)
+	}
+	from, to := timed(wanted.From), timed(wanted.To)
+	var spans []Span
+	var failure error
+	for i, partition := range partitions {
+		borders, err := bordersOf(starts[i], ends[i], from[i], to[i])
+		if err != nil {
+			failure = fmt.Errorf("partition %d: %w", partition, err)
+			s.note("Partition %d is left out: %v.", partition, err)
+			continue
+		}
+		resolved := wanted.Resolve(borders)
+		if resolved.Note != "" {
+			s.note("Partition %d: %s.", partition, resolved.Note)
+		}
+		spans = append(spans, Span{Partition: partition, Start: resolved.Start, End: resolved.End})
+	}
+	if len(spans) == 0 || s.Whole && failure != nil {
+		return nil, failure
+	}
+	return spans, nil
+}
+
+func bordersOf(start, end, from, to Listed) (records.PartitionBorders, error) {
+	for _, listed := range [...]Listed{end, start, from, to} {
+		if listed.Err != nil {
+			return records.PartitionBorders{}, listed.Err
+		}
+	}
+	orEnd := func(timed Listed) int64 {
+		if timed.Offset < 0 { // no record is as young
+			return max(end.Offset, start.Offset)
+		}
+		return timed.Offset
+	}
+	return records.PartitionBorders{
+		LogStart: start.Offset, End: max(end.Offset, start.Offset), FromTime: orEnd(from), ToTime: orEnd(to),
+	}, nil
+}
+
+// Cursor writes spans of a topic as text that can stand in a URL. It is never stored, so it has no version.
+func Cursor(topic kafka.TopicID, spans []Span) string {
+	data := append([]byte(nil), topic[:]...)
+	data = binary.AppendUvarint(data, uint64(len(spans)))
+	for _, span := range spans {
+		data = binary.AppendVarint(data, int64(span.Partition))
+		data = binary.AppendVarint(data, span.Start)
+		data = binary.AppendVarint(data, span.End-span.Start)
+	}
+	return base64.RawURLEncoding.EncodeToString(data)
+}
+
+// ParseCursor reads what Cursor has written for a topic with so many partitions.
+func ParseCursor(text string, topic kafka.TopicID, partitions int) ([]Span, error) {
+	damaged := errors.New("it is not as an answer had it: begin the search again")
+	data, err := base64.RawURLEncoding.DecodeString(strings.TrimSpace(text))
+	if err != nil || len(data) <= len(topic) {
+		return nil, damaged
+	}
+	if string(data[:len(topic)]) != string(topic[:]) {
+		return nil, errors.New("it is of another topic, or of an earlier one of this name: begin the search again")
+	}
+	count, size := binary.Uvarint(data[len(topic):])
+	if size <= 0 || count > uint64(partitions) {
+		return nil, damaged
+	}
+	c := command.NewCursor(data[len(topic)+size:])
+	spans := make([]Span, count)
+	before := int32(-1)
+	for i := range spans {
+		span := Span{Partition: c.Int32(), Start: c.Int64()}
+		span.End = span.Start + c.Int64()
+		if span.Partition <= before || int(span.Partition) >= partitions || span.Start < 0 || span.End < span.Start {
+			return nil, damaged
+		}
+		spans[i], before = span, span.Partition
+	}
+	if c.Finish() != nil {
+		return nil, damaged
+	}
+	return spans, nil
+}

@@ -1,0 +1,105 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// maxBehind is how long a tail may fail to reach the ends of its partitions before it jumps there.
+const maxBehind = 10 * time.Second
+
+// Tail follows partitions as they are written.
+type Tail struct {
+	search  *Search
+	next    []Span // empty ones, at the offsets to go on from
+	current time.Time
+}
+
+// Tail follows from the starts of spans on.
+func (s *Search) Tail(spans []Span) *Tail {
+	t := &Tail{search: s, next: slices.Clone(spans), current: time.Now()}
+	for i := range t.next {
+		t.next[i].End = t.next[i].Start
+	}
+	return t
+}
+
+// Rest is where the tail would go on.
+func (t *Tail) Rest() []Span { return slices.Clone(t.next) }
+
+// Poll reads what has come, for about so long at most, and waits for nothing. Matches that deliver does not take count
+// as skipped.
+func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit) bool) error {
+	for began := time.Now(); ; {
+		if err := t.search.pause(ctx); err != nil {
+			return err
+		}
+		behind, moved, err := t.round(ctx, time.Since(t.current) > maxBehind, deliver)
+		if !behind {
+			t.current = time.Now()
+		}
+		if err != nil || !behind || !moved || time.Since(began) >= within {
+			return err
+		}
+	}
+}
+
+// round reads once from all partitions.
+func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit) bool) (behind, moved bool, err error) {
+	s := t.search
+	var left int64
+	for i, chunk := range s.Log.Fetch(ctx, t.next, s.Heavy.Step(mostBytes), 0) {
+		s.count(&chunk)
+		from := t.next[i]
+		next, err := t.take(ctx, &chunk, from, deliver)
+		if err != nil {
+			return behind, moved, fmt.Errorf("follow partition %d: %w", from.Partition, err)
+		}
+		if jump && next < chunk.End {
+			left, next = left+chunk.End-next, chunk.End
+		}
+		t.next[i].Start, t.next[i].End = next, next
+		behind, moved = behind || next < chunk.End, moved || next != from.Start
+	}
+	if left > 0 {
+		s.note("The topic is written faster than this search reads: %d offsets were not looked at.", left)
+	}
+	return behind, moved, nil
+}
+
+// take hands over the matches of a chunk, and tells where its partition goes on.
+func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(Hit) bool) (next int64, err error) {
+	s := t.search
+	switch {
+	case errors.Is(chunk.Err, kafka.OffsetOutOfRange):
+		end := s.Log.Offsets(ctx, []int32{from.Partition}, Latest)[0]
+		s.note("Partition %d has no offset %d: the search goes on at its end.", from.Partition, from.Start)
+		return end.Offset, end.Err
+	case errors.Is(chunk.Err, ErrNoLeader):
+		s.note("Partition %d does not answer: its records come when it does.", from.Partition)
+		return from.Start, nil
+	case chunk.Err != nil:
+		return 0, chunk.Err
+	}
+	from.End = math.MaxInt64
+	next, err = s.walk(chunk, from, func(record *kgo.Record, matches bool) bool {
+		switch {
+		case !matches:
+		case deliver(Hit{Record: record}):
+			s.progress.Found++
+		default:
+			s.progress.Skipped++
+		}
+		return true
+	})
+	s.progress.Offsets += next - from.Start
+	return next, err
+}

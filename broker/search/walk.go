@@ -1,0 +1,152 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+const (
+	// yieldBytes is about how much the slowest pattern gets through in a turn of heavy work.
+	yieldBytes = 2 << 10
+	// maxDecompressed is more than the largest request that Kafka takes by default.
+	maxDecompressed = 128 << 20
+)
+
+// walker has the memory with which a search goes through batches, so that records that do not match cost none.
+type walker struct {
+	records   record.Iterator
+	current   kgo.Record
+	aborting  map[int64]bool // producers whose transaction is an aborted one at this place
+	unyielded int
+}
+
+// visitor sees each record, and says whether to go on. The record is overwritten by the next.
+type visitor func(record *kgo.Record, matches bool) bool
+
+// walk visits the records of a chunk that lie in a span. It returns the offset from which to go on: that of the record
+// at which visit has stopped it, or else the end of the batches.
+func (s *Search) walk(chunk *Chunk, span Span, visit visitor) (next int64, err error) {
+	w := &s.walker
+	clear(w.aborting)
+	aborted := chunk.Aborted
+	slices.SortFunc(aborted, func(a, b Aborted) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	next = span.Start
+	for rest := chunk.Batches; len(rest) > 0 && next < span.End; {
+		var batch record.Batch
+		batch, rest, err = record.Next(rest)
+		if errors.Is(err, record.ErrShort) {
+			break
+		}
+		if err == nil {
+			aborted = w.beginAborted(aborted, batch)
+			var stopped bool
+			if next, stopped, err = s.walkBatch(batch, Span{span.Partition, next, span.End}, visit); stopped {
+				return next, nil
+			}
+		}
+		if err != nil {
+			return next, fmt.Errorf("partition %d at offset %d: %w", span.Partition, next, err)
+		}
+	}
+	return next, nil
+}
+
+// beginAborted notes the transactions that have begun by the end of a batch, and returns the others.
+func (w *walker) beginAborted(aborted []Aborted, batch record.Batch) []Aborted {
+	for ; len(aborted) > 0 && aborted[0].FirstOffset <= batch.LastOffset(); aborted = aborted[1:] {
+		if w.aborting == nil {
+			w.aborting = map[int64]bool{}
+		}
+		w.aborting[aborted[0].ProducerID] = true
+	}
+	if batch.IsControl() {
+		delete(w.aborting, batch.ProducerID())
+	}
+	return aborted
+}
+
+func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next int64, stopped bool, err error) {
+	w := &s.walker
+	if batch.BaseOffset() >= span.End {
+		return span.End, false, nil
+	}
+	w.records.MaxDecompressed = maxDecompressed
+	if err := batch.VerifyCRC(); err != nil {
+		return span.Start, false, err
+	}
+	if err := w.records.Reset(batch); err != nil {
+		return span.Start, false, err
+	}
+	w.begin(batch, span.Partition)
+	shown := s.Markers
+	if !batch.IsControl() {
+		shown = !batch.IsTransactional() || !w.aborting[batch.ProducerID()]
+	}
+	for next = span.Start; w.records.Next() && w.records.Offset() < span.End; {
+		if w.records.Offset() < span.Start {
+			continue
+		}
+		current := w.take()
+		s.progress.At = w.records.Timestamp()
+		const effort = 32 // of a record besides its bytes
+		if w.unyielded += effort + len(current.Key) + len(current.Value); w.unyielded > yieldBytes {
+			w.unyielded = 0
+			s.Heavy.Yield()
+		}
+		if !visit(current, shown && (s.Match == nil || s.Match(current))) {
+			return current.Offset, true, nil
+		}
+		next = current.Offset + 1
+	}
+	if err := w.records.Err(); err != nil {
+		return next, false, err
+	}
+	return min(max(next, batch.NextOffset()), span.End), false, nil
+}
+
+// begin sets what all records of a batch have in common.
+func (w *walker) begin(batch record.Batch, partition int32) {
+	w.current = kgo.Record{
+		Partition: partition, LeaderEpoch: int32(batch.LeaderEpoch()), Headers: w.current.Headers,
+		ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
+		Attrs: kgo.NewRecordAttrs(kgo.RecordAttrsOpts{
+			Codec: kgo.CompressionCodecType(batch.Codec()), TimestampType: int8(batch.TimestampType()),
+			Transactional: batch.IsTransactional(), Control: batch.IsControl(),
+		}),
+	}
+}
+
+// take makes the iterator's record the current one.
+func (w *walker) take() *kgo.Record {
+	from, to := w.records.Record(), &w.current
+	to.Offset, to.Timestamp = w.records.Offset(), time.UnixMilli(w.records.Timestamp())
+	to.Key, to.Value = from.Key, from.Value
+	to.Headers = slices.Grow(to.Headers[:0], from.HeaderCount())
+	for key, value := range from.Headers() {
+		to.Headers = to.Headers[:len(to.Headers)+1]
+		header := &to.Headers[len(to.Headers)-1]
+		if header.Key != string(key) { // mostly it is that of the record before
+			header.Key = string(key)
+		}
+		header.Value = value
+	}
+	return to
+}
+
+func clone(from *kgo.Record) *kgo.Record {
+	to := *from
+	to.Key, to.Value = bytes.Clone(from.Key), bytes.Clone(from.Value)
+	to.Headers = slices.Clone(from.Headers)
+	for i := range to.Headers {
+		to.Headers[i].Value = bytes.Clone(to.Headers[i].Value)
+	}
+	return &to
+}
