@@ -81,7 +81,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Compaction: report.Compaction{Cleaner: p.cleaner}, Tier: tier,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b),
-		Routes: consoleRoutes(), Kafka: api.NewOnBehalf(handlers, p.questions),
+		Routes: append(consoleRoutes(), messageRoutes(b, deps.Network)...), Kafka: api.NewOnBehalf(handlers, p.questions),
 	})
 	return f
 }

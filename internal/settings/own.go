@@ -24,6 +24,12 @@ func ownRows() []row {
 			"Whether /metrics needs a login and, with ACLs, Describe on the cluster."},
 		{"firn.http.pprof", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether the HTTP listener also serves Go's profiles under /debug/pprof."},
+		{"firn.console.schema.registry.url", List, "", ReadOnly, registryURLs, Acts,
+			"URLs of the schema registry by which the console shows Avro, Protobuf and JSON Schema as JSON."},
+		{"firn.console.schema.registry.user.info", Password, "", ReadOnly, nil, Acts,
+			"NAME:PASSWORD with which the node logs in at the schema registry."},
+		{"firn.console.search.bytes.per.second", Long, "536870912", ReadOnly, atLeast(0), Acts,
+			"Bytes a second that the searches, downloads and replays of one user read together on a node; 0 is no limit."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, minio:// likewise, or " +
 				"file:///DIRECTORY. All nodes of a cluster need the same store."},

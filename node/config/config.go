@@ -45,6 +45,8 @@ type Config struct {
 	Listeners []Listener
 	// SASL says who may log in at them, and as whom this node does at others (sasl.*).
 	SASL SASL
+	// Messages is how the JSON API reads records (firn.console.schema.*, firn.console.search.*).
+	Messages Messages
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
 	// HTTPHosts are more hosts under whose names HTTP clients may ask the node, and whose pages may use the listener

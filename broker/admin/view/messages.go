@@ -133,7 +133,7 @@ type ReplayUpdate struct {
 	Records  int64          `json:"records"` // that the other topic has acknowledged; in a preview, that it would get
 	Bytes    int64          `json:"bytes"`   // of their keys, values and headers
 	Notes    []string       `json:"notes,omitempty"`
-	// Range, in the last line, is what a preview has counted, or what a replay that has failed has not copied.
+	// Range is what a preview counts, or what a replay has still to copy. It is missing as a Cursor is.
 	Range string `json:"range,omitempty"`
 	End   string `json:"end,omitempty"`
 	Error string `json:"error,omitempty"`

@@ -1,0 +1,222 @@
+package messages
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+const (
+	usualLimit, maxLimit = 50, 500
+	// maxPatternBytes and maxHeaderFilters bound the time that a record takes.
+	maxPatternBytes, maxHeaderFilters = 1024, 16
+	// maxPartitions keeps a cursor within what the listener takes as a URL.
+	maxPartitions = 20_000
+)
+
+// Where a search starts.
+const (
+	startNewest = "newest"
+	startOldest = "oldest"
+	startOffset = "offset"
+	startTime   = "time"
+	startLive   = "live"
+)
+
+// query is a search as a URL has it.
+type query struct {
+	start      string
+	offsets    records.OffsetRange
+	partitions []int32 // those that were named, in order
+	filter     records.Filter
+	committed  bool
+	markers    bool
+	limit      int
+	format     string // "" chooses one for each key and value
+	cursor     string
+}
+
+// parameters reads those of a URL, and keeps the first thing that is wrong with them.
+type parameters struct {
+	values url.Values
+	known  []string
+	err    error
+}
+
+func parseParameters(raw string) *parameters {
+	values, err := url.ParseQuery(raw)
+	if err != nil {
+		err = fmt.Errorf("the query is not URL-encoded: %w", err)
+	}
+	return &parameters{values: values, err: err}
+}
+
+func (p *parameters) fail(name, format string, args ...any) {
+	p.err = cmp.Or(p.err, fmt.Errorf(name+": "+format, args...))
+}
+
+// all gives the values that are not empty, as forms send those of empty fields.
+func (p *parameters) all(name string) []string {
+	p.known = append(p.known, name)
+	return slices.DeleteFunc(p.values[name], func(value string) bool { return value == "" })
+}
+
+func (p *parameters) text(name string) string {
+	all := p.all(name)
+	if len(all) > 1 {
+		p.fail(name, "give it once")
+	}
+	return cmp.Or(all...)
+}
+
+// choice gives the first of the choices if the parameter is missing.
+func (p *parameters) choice(name string, choices ...string) string {
+	chosen := cmp.Or(p.text(name), choices[0])
+	if !slices.Contains(choices, chosen) {
+		p.fail(name, "%q is not known: take one of %s", chosen, strings.Join(choices, ", "))
+	}
+	return chosen
+}
+
+func (p *parameters) flag(name string) bool { return p.choice(name, "false", "true") == "true" }
+
+func (p *parameters) number(name, text string, least, most int64) int64 {
+	number, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil || number < least || number > most {
+		p.fail(name, "%q is not a number from %d to %d", text, least, most)
+	}
+	return number
+}
+
+func (p *parameters) format() string {
+	if format := p.choice("format", "auto", "json", "text", "hex"); format != "auto" {
+		return format
+	}
+	return ""
+}
+
+// finish also refuses names that nobody has asked for: a mistyped filter must not find everything.
+func (p *parameters) finish() error {
+	for name := range p.values {
+		if !slices.Contains(p.known, name) {
+			p.fail(strconv.Quote(name), "there is no such parameter: take %s", strings.Join(p.known, ", "))
+		}
+	}
+	return p.err
+}
+
+// parseQuery reads a search of a topic with so many partitions.
+func parseQuery(raw string, partitions int, now time.Time) (query, error) {
+	p := parseParameters(raw)
+	q := query{
+		start:     p.choice("start", startNewest, startOldest, startOffset, startTime, startLive),
+		committed: p.choice("isolation", "read_uncommitted", "read_committed") == "read_committed",
+		markers:   p.flag("markers"), format: p.format(), cursor: p.text("cursor"), filter: p.filter(),
+		limit: int(p.number("limit", cmp.Or(p.text("limit"), strconv.Itoa(usualLimit)), 1, maxLimit)),
+	}
+	q.offsets = p.offsets(q.start, now)
+	for _, list := range p.all("partition") {
+		for text := range strings.SplitSeq(list, ",") {
+			q.partitions = append(q.partitions, int32(p.number("partition", text, 0, int64(partitions-1))))
+		}
+	}
+	slices.Sort(q.partitions)
+	q.partitions = slices.Compact(q.partitions)
+	if cmp.Or(len(q.partitions), partitions) > maxPartitions {
+		p.fail("partition", "a search reads %d partitions at most: name some", maxPartitions)
+	}
+	return q, p.finish()
+}
+
+func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
+	offsets := records.OffsetRange{From: records.Border{Kind: records.AtStart}, To: records.Border{Kind: records.AtEnd}}
+	offset, from, until := p.text("offset"), p.text("time"), p.text("until")
+	switch {
+	case (offset != "") != (start == startOffset):
+		p.fail("offset", "it goes with start=offset, which needs it")
+	case (from != "") != (start == startTime):
+		p.fail("time", "it goes with start=time, which needs it")
+	case start == startOffset:
+		offsets.From = records.Border{Kind: records.AtOffset, Value: p.number("offset", offset, 0, 1<<62)}
+	case start == startTime:
+		offsets.From = p.moment("time", from, now)
+	case start == startLive:
+		offsets.From = offsets.To
+	}
+	if until == "" {
+		return offsets
+	}
+	offsets.To, offsets.Bounded = p.moment("until", until, now), true
+	if start == startLive {
+		p.fail("until", "a live search has no end")
+	}
+	if start == startTime && offsets.To.Value < offsets.From.Value {
+		p.fail("until", "the search ends before it begins")
+	}
+	return offsets
+}
+
+// moment reads a time as `firn consume` does.
+func (p *parameters) moment(name, text string, now time.Time) records.Border {
+	parsed, err := records.ParseOffsetRange("@"+strings.TrimSpace(text), now)
+	switch {
+	case err != nil || parsed.Bounded || parsed.From.Kind != records.AtTimestamp:
+		p.fail(name, "%q is not a time: try 1357035300000, 2013-01-31, 2013-01-31T10:00:00Z or -2h", text)
+	case parsed.From.Value < 0:
+		p.fail(name, "logs cannot be searched for times before 1970: start at the oldest records")
+	}
+	return parsed.From
+}
+
+func (p *parameters) filter() (filter records.Filter) {
+	regex, ignoreCase := p.flag("regex"), p.flag("ignore_case")
+	pattern := func(name, text string) *regexp.Regexp {
+		compiled, err := compile(text, regex, ignoreCase)
+		if err != nil {
+			p.fail(name, "%w", err)
+		}
+		return compiled
+	}
+	filter.Key, filter.Value = pattern("key", p.text("key")), pattern("value", p.text("value"))
+	headers := p.all("header")
+	if len(headers) > maxHeaderFilters {
+		p.fail("header", "a search has %d of them at most", maxHeaderFilters)
+		return filter
+	}
+	for _, text := range headers {
+		key, value, _ := strings.Cut(text, "=")
+		if key == "" {
+			p.fail("header", "%q has no name: give NAME or NAME=TEXT", text)
+		}
+		filter.Headers = append(filter.Headers, records.HeaderFilter{Key: key, Value: pattern("header", value)})
+	}
+	return filter
+}
+
+// compile gives nil for no text.
+func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
+	switch {
+	case text == "":
+		return nil, nil
+	case len(text) > maxPatternBytes:
+		return nil, errors.New("it is too long: look for 1024 bytes at most")
+	case !regex:
+		text = regexp.QuoteMeta(text)
+	}
+	if ignoreCase {
+		text = "(?i)" + text
+	}
+	return regexp.Compile(text)
+}
+
+func (q *query) filters() bool {
+	return q.filter.Key != nil || q.filter.Value != nil || len(q.filter.Headers) > 0
+}

@@ -1,0 +1,56 @@
+package messages
+
+import (
+	"net/http"
+	"sync"
+
+	"github.com/firnlog/firn/broker/admin/call"
+	"github.com/firnlog/firn/internal/budget"
+)
+
+const (
+	// maxCalls bounds the memory of searches, of which each may keep some 20 MB.
+	maxCalls = 16
+	// maxUserCalls leaves others room. Without logins all callers are one user.
+	maxUserCalls = 12
+)
+
+// readers are the users whose calls read at the moment. The zero value is ready.
+type readers struct {
+	mu    sync.Mutex // guards the fields below, and reader.calls; a leaf
+	calls int
+	users map[string]*reader
+}
+
+type reader struct {
+	calls int
+	bytes *budget.Bytes
+}
+
+// enter gives a call the budget of its user, until it leaves.
+func (r *readers) enter(principal string, bytesPerSecond int64) (bytes *budget.Bytes, leave func(), err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	user := r.users[principal]
+	if user == nil {
+		user = &reader{bytes: budget.New(float64(bytesPerSecond))}
+	}
+	if r.calls == maxCalls || user.calls == maxUserCalls {
+		return nil, nil, call.Refuse(http.StatusTooManyRequests, "this node runs %d searches, %d of them for %s: stop "+
+			"one, or wait until one has ended", r.calls, user.calls, principal)
+	}
+	if r.users == nil {
+		r.users = map[string]*reader{}
+	}
+	r.users[principal] = user
+	r.calls++
+	user.calls++
+	return user.bytes, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.calls--
+		if user.calls--; user.calls == 0 {
+			delete(r.users, principal)
+		}
+	}, nil
+}
