@@ -234,7 +234,7 @@ const version = 17
 // handOut gives the partitions what has come. Only then they are asked what they want next, as some wait for their disk
 // before they say so.
 func (w *worker) handOut(response *kmsg.FetchResponse) {
-	served := w.session.served[:0]
+	served, charged := w.session.served[:0], false
 	for i := range response.Topics {
 		topic := &response.Topics[i]
 		for j := range topic.Partitions {
@@ -249,23 +249,22 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 				continue
 			}
 			f.said, f.rested = false, 0
+			charged = charged || f.sent.Throttled && len(one.RecordBatches) > 0
 			served = append(served, f)
 		}
 	}
-	overdrawn := false
 	for _, f := range served {
 		w.look(f)
-		overdrawn = overdrawn || f.next.Throttled && !f.wanted
 	}
-	if overdrawn {
+	if charged {
 		w.holdBack()
 	}
 	clear(served)
 	w.session.served = served
 }
 
-// holdBack has the throttled partitions rest for which an answer had no room: they would get the next one, whatever the
-// limit says.
+// holdBack asks all throttled partitions whether they have to rest. Those for which an answer had no room would get the
+// next one, whatever the limit says.
 func (w *worker) holdBack() {
 	var throttled []*followed
 	for _, f := range w.session.partitions {
