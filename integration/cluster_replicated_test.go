@@ -71,8 +71,14 @@ func (c *cluster) partitionsBy(id int, topic string) []kadm.PartitionDetail {
 // logOf is what a node has on its disk of a partition: all batches, wherever its segments begin.
 func (c *cluster) logOf(id int, topic string, partition int32) []byte {
 	c.t.Helper()
+	return c.logIn(id, fmt.Sprint(topic, "-", partition))
+}
+
+// logIn is logOf by the name of a folder.
+func (c *cluster) logIn(id int, name string) []byte {
+	c.t.Helper()
 	files := c.members[id].disks.files
-	folder := path.Join(dataDir, "log", fmt.Sprint(topic, "-", partition))
+	folder := path.Join(dataDir, "log", name)
 	entries := try(files.List(folder)).orFail(c.t)
 	var log []byte
 	for _, name := range entries { // in the order of their offsets

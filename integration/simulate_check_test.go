@@ -20,6 +20,7 @@ func (s *simulation) check() {
 		w.wait()
 	}
 	s.deleteTemporary()
+	s.checkMoves()
 	s.copied()
 	for _, w := range s.writers {
 		if w.keys > 0 {

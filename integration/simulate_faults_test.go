@@ -15,7 +15,7 @@ func (s *simulation) strike() {
 	s.t.Helper()
 	pause := func() { time.Sleep(upTo(s.random, 3*simulatedSession)) }
 	id := 1 + s.random.IntN(len(s.members))
-	grave := s.oneOf(id, slices.Concat(s.bearable(id, pause), s.pairFaults(pause)))
+	grave := s.oneOf(id, slices.Concat(s.bearable(id, pause), s.pairFaults(pause), s.upkeepFaults(id, pause)))
 	if strings.Contains(grave.name, "loses") {
 		time.Sleep(time.Until(s.flushed))
 		defer func() { s.flushed = time.Now().Add(1500 * time.Millisecond) }()

@@ -62,6 +62,8 @@ type simulation struct {
 	offsets  groupProgress
 	readings groupReadings
 	grants   grants
+
+	operations operations
 }
 
 // writer fills one partition, and knows what was acknowledged or seen of it.
@@ -91,6 +93,7 @@ const (
 func newSimulation(c *cluster) *simulation {
 	c.t.Helper()
 	s := &simulation{cluster: c, grants: c.grantOneOfEach()}
+	s.operations = operations{targets: map[string][]int32{}, unsure: map[string]bool{}, forgotten: map[int]bool{}}
 	local := []string{"internal.segment.bytes=20000", "remote.storage.enable=false"}
 	s.createReplicated(plainTopic, partitionsEach, local...)
 	s.createReplicated(paidTopic, partitionsEach, local...)
@@ -159,6 +162,7 @@ func (s *simulation) run() {
 	s.work(s.makeTopics)
 	brokers := len(s.members)
 	s.work(func(random *rand.Rand) { s.changeGrants(random, brokers) })
+	s.work(func(random *rand.Rand) { s.moveAround(random, brokers) })
 	for range simulatedStrikes {
 		s.strike()
 	}
@@ -203,4 +207,5 @@ func (s *simulation) tell() {
 	}
 	s.t.Logf("%d records; %d transactions committed, %d perhaps; %d offsets committed of %d, and %v by readers; %d grants",
 		sent, committed, unknown, s.offsets.answered, s.offsets.sent, s.readings.committed, len(s.grants))
+	s.t.Logf("%d moves, and %d cancelled", s.operations.moves, s.operations.cancelled)
 }
