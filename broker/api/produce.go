@@ -37,8 +37,9 @@ type produceCall struct {
 	// partitions in which a transaction may begin.
 	refusal  error
 	verified []verifiedPartition
-	entry    int // of the request, that is appended next
-	refused  int // partitions for which the disk has no room
+	unled    []int // entries that nobody was asked about, as this broker did not lead their partitions
+	entry    int   // of the request, that is appended next
+	refused  int   // partitions for which the disk has no room
 	// waits and waiting are, for acks=all, the partitions to be committed and where in the response they stand.
 	waits   []replica.CommitItem
 	waiting []*wire.ProducePartitionResponse
@@ -164,7 +165,7 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 		Version: c.version, AwaitCommit: acks == acksAll, Guard: verified.guard,
 	})
 	if err != nil {
-		c.fail(answer, p, err)
+		c.fail(answer, p, c.unverified(entry, err))
 		return p
 	}
 	answer.BaseOffset = appended.BaseOffset

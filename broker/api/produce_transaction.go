@@ -97,13 +97,16 @@ func (c *produceCall) findTransaction(view *wire.ProduceView) (start transaction
 			start.producer, known = producer, true
 			p, err := c.find(&topics, entries.Partition())
 			if err != nil || kafka.IsInternalTopic(p.TopicPartition().Topic) {
+				c.unled = append(c.unled, entry)
 				continue // the append will say so
 			}
 			guard, err := p.BeginVerification(replica.TransactionStart{
 				ProducerID: producer.ID, ProducerEpoch: producer.Epoch, BaseSequence: batch.BaseSequence(),
 				BumpsEpoch: c.version >= produceJoinsFrom,
 			})
-			if err == nil && guard != replica.NoGuard {
+			if err != nil {
+				c.unled = append(c.unled, entry)
+			} else if guard != replica.NoGuard {
 				c.verified = append(c.verified, verifiedPartition{entry: entry, partition: p, guard: guard})
 				start.partitions = append(start.partitions, p.TopicPartition())
 			}
@@ -168,6 +171,15 @@ func (v *verifiedPartition) end(producer txn.Producer, err error) {
 	code := kafka.CodeOf(err)
 	comesAgain := code == kafka.NotEnoughReplicas || code == kafka.ConcurrentTransactions
 	v.partition.EndVerification(producer.ID, producer.Epoch, v.guard, err != nil && !comesAgain)
+}
+
+// unverified has a producer send its records again if their partition has come to this broker while the request waited
+// for the coordinator. The log refuses them, as nobody was asked about them, in words that would end the transaction.
+func (c *produceCall) unverified(entry int, err error) error {
+	if errors.Is(err, kafka.InvalidTxnState) && slices.Contains(c.unled, entry) {
+		return fmt.Errorf("this broker did not lead the partition when the records came: %w", kafka.NotLeaderOrFollower)
+	}
+	return err
 }
 
 // verifiedFor takes what became of an entry of the request, if somebody had to be asked. It is called in the order of

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 // fakeTransactions is a transaction coordinator that answers what the test says.
@@ -239,6 +240,27 @@ func TestRecordsForAnInternalTopicDoNotRefuseTheirNeighbours(t *testing.T) {
 	}
 	if want := []string{"verify id 5/0 [a-0]"}; !slices.Equal(coordinator.asked, want) {
 		t.Errorf("asked %q, want %q", coordinator.asked, want)
+	}
+}
+
+func TestRecordsForAPartitionThatComesDuringAVerificationAreSentAgain(t *testing.T) {
+	n, coordinator := newTransactionalNode(t)
+	n.createTopic("a", 1)
+	comes := kafka.TopicIDPartition{ID: n.createTopic("comes", 1)}
+	lead := func(leader kafka.BrokerID) {
+		p, _ := n.meta.Image().PartitionByID(comes)
+		must(n.meta.Propose(t.Context(), command.ChangePartitions{Changes: []command.PartitionChange{{
+			Partition: comes, PartitionEpoch: p.PartitionEpoch, Leader: leader, LeaderEpoch: p.Epoch + 1, ISR: p.ISR,
+		}}}))
+	}
+	lead(kafka.NoBroker)
+	coordinator.answer = func(int) error { lead(testBroker); return nil }
+	id := "id"
+	req := produceRequest("comes", kafka.TopicID{}, 0, -1, inTransaction(5, 0, 0, "x"))
+	req.TransactionID = &id
+	req.Topics = append(req.Topics, produceRequest("a", kafka.TopicID{}, 0, -1, inTransaction(5, 0, 0, "x")).Topics...)
+	if got := kafka.Errno(ask[*kmsg.ProduceResponse](n, req, 11).Topics[0].Partitions[0].ErrorCode); got != kafka.NotLeaderOrFollower {
+		t.Errorf("the producer hears %v", got)
 	}
 }
 
