@@ -24,7 +24,7 @@ func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Reques
 		defer cancel()
 		outcomes := h.reassign(ctx, movesOf(request))
 		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-		resp.AllowReplicationFactorChange = request.AllowReplicationFactorChange
+		resp.AllowReplicationFactorChange = request.AllowReplicationFactorChange || len(request.Topics) == 0 // as in Kafka
 		for i := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			topic.Topic = request.Topics[i].Topic
