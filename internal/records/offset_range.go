@@ -181,3 +181,12 @@ func addSaturating(offset, count int64) int64 {
 	}
 	return int64(^uint64(0) >> 1)
 }
+
+// Shifted is the range that begins some offsets after one, or before it, without leaving the range of offsets.
+func Shifted(offset, by int64) OffsetRange {
+	from := max(offset+by, 0)
+	if by > 0 {
+		from = addSaturating(offset, by)
+	}
+	return OffsetRange{From: Border{Kind: AtOffset, Value: from}, To: Border{Kind: AtEnd}}
+}

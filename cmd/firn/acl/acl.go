@@ -137,7 +137,7 @@ func listCommand() *cobra.Command {
 
 func ofUsers(acls []access.ACL, users []string) []access.ACL {
 	return slices.DeleteFunc(acls, func(a access.ACL) bool {
-		return !slices.ContainsFunc(users, func(user string) bool { return principalOf(user) == a.Principal })
+		return !slices.ContainsFunc(users, func(user string) bool { return access.PrincipalOf(user) == a.Principal })
 	})
 }
 

@@ -79,7 +79,7 @@ func checkCommand() *cobra.Command {
 		if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 			return nil, err
 		}
-		return judge(policy, acls, audit.Who{Principal: principalOf(args[0]), Address: address.Unmap()}, rights)
+		return judge(policy, acls, audit.Who{Principal: access.PrincipalOf(args[0]), Address: address.Unmap()}, rights)
 	})
 }
 
@@ -126,7 +126,7 @@ func judge(policy *authorizer.Policy, acls []access.ACL, who audit.Who, rights [
 	for _, right := range rights {
 		operations := []access.Operation{right.operation}
 		if right.operation == access.All { // no request asks for it, and each part may be denied
-			operations = operationsOn(right.resource.Type)
+			operations = access.OperationsOn(right.resource.Type)
 		}
 		for _, operation := range operations {
 			decided := policy.Explain(acls, who, operation, right.resource)

@@ -70,14 +70,6 @@ func words(operations []access.Operation) (texts []string) {
 	return texts
 }
 
-// principalOf takes a bare name for that of a user.
-func principalOf(name string) string {
-	if kind, _, found := strings.Cut(name, ":"); found && !strings.Contains(kind, "=") { // a subject may hold colons
-		return name
-	}
-	return "User:" + name
-}
-
 func (s *selection) resources() (resources []access.Resource) {
 	add := func(kind access.ResourceType, names ...string) {
 		for _, name := range names {
@@ -139,30 +131,11 @@ func (s *selection) shorthands(kind access.ResourceType) (operations []access.Op
 	return operations
 }
 
-// operationsOn are those that requests ask for on a kind of resource.
-func operationsOn(kind access.ResourceType) []access.Operation {
-	return map[access.ResourceType][]access.Operation{
-		access.Topic: {
-			access.Read, access.Write, access.Create, access.Delete, access.Alter, access.Describe, access.DescribeConfigs,
-			access.AlterConfigs,
-		},
-		access.Group: {access.Read, access.Delete, access.Describe, access.DescribeConfigs, access.AlterConfigs},
-		access.Cluster: {
-			access.Create, access.Delete, access.Alter, access.Describe, access.ClusterAction, access.DescribeConfigs,
-			access.AlterConfigs, access.IdempotentWrite,
-		},
-		access.TransactionalID: {access.Write, access.Describe},
-	}[kind]
-}
-
 // parseOperation takes describe-configs, DescribeConfigs and DESCRIBE_CONFIGS alike.
 func parseOperation(word string, kind access.ResourceType) (access.Operation, error) {
-	bare := strings.NewReplacer("-", "", "_", "")
-	known := append(operationsOn(kind), access.All)
-	for _, operation := range known {
-		if strings.EqualFold(bare.Replace(word), bare.Replace(operation.String())) {
-			return operation, nil
-		}
+	known := append(access.OperationsOn(kind), access.All)
+	if operation, err := access.ParseName(word, known); err == nil {
+		return operation, nil
 	}
 	return 0, fmt.Errorf("%q is no operation on a %s: %s are", word, kind, strings.Join(words(known), ", "))
 }
@@ -185,7 +158,7 @@ func (s *selection) rules(users []string) (rules []access.ACL, err error) {
 		}
 		for _, user := range users {
 			for _, host := range s.hosts {
-				rule.Principal, rule.Host = principalOf(user), host
+				rule.Principal, rule.Host = access.PrincipalOf(user), host
 				rules, err = append(rules, rule), cmp.Or(err, rule.Validate())
 			}
 		}

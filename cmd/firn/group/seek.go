@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -209,7 +208,7 @@ func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, comm
 					return nil, fmt.Errorf("group %s has no committed offset in %s partition %d to shift: give --to", s.group,
 						topic, partition)
 				}
-				from.From = records.Border{Kind: records.AtOffset, Value: shifted(base.At, s.shift)}
+				from = records.Shifted(base.At, s.shift)
 			}
 			resolved := from.Resolve(found)
 			move.Offset, move.Lag, move.Note = resolved.Start, found.End-resolved.Start, resolved.Note
@@ -217,14 +216,6 @@ func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, comm
 		}
 	}
 	return plan, nil
-}
-
-// shifted moves an offset without leaving the range of offsets.
-func shifted(offset, by int64) int64 {
-	if by > math.MaxInt64-offset {
-		return math.MaxInt64
-	}
-	return max(offset+by, 0)
 }
 
 // execute commits the offsets.

@@ -1,0 +1,41 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+)
+
+// ParseName finds one of some values by its name: describe-configs, DescribeConfigs and DESCRIBE_CONFIGS alike.
+func ParseName[T fmt.Stringer](word string, known []T) (value T, err error) {
+	bare, names := strings.NewReplacer("-", "", "_", ""), make([]string, len(known))
+	for i, one := range known {
+		if names[i] = one.String(); strings.EqualFold(bare.Replace(word), bare.Replace(names[i])) {
+			return one, nil
+		}
+	}
+	return value, invalid("%q is not known: take one of %s", word, strings.Join(names, ", "))
+}
+
+// PrincipalOf takes a bare name for that of a user.
+func PrincipalOf(name string) string {
+	if kind, _, found := strings.Cut(name, ":"); found && !strings.Contains(kind, "=") { // a subject may hold colons
+		return name
+	}
+	return "User:" + name
+}
+
+// OperationsOn are those that requests ask for on a kind of resource.
+func OperationsOn(kind ResourceType) []Operation {
+	return map[ResourceType][]Operation{
+		Topic: {
+			Read, Write, Create, Delete, Alter, Describe, DescribeConfigs,
+			AlterConfigs,
+		},
+		Group: {Read, Delete, Describe, DescribeConfigs, AlterConfigs},
+		Cluster: {
+			Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs,
+			AlterConfigs, IdempotentWrite,
+		},
+		TransactionalID: {Write, Describe},
+	}[kind]
+}

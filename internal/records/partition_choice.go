@@ -1,0 +1,60 @@
+package records
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// PartitionChoice is arguments of the form TOPIC or TOPIC:PARTITION,…; no partitions means all.
+type PartitionChoice map[string][]int32
+
+// Has tells whether a partition was chosen. An empty choice is everything.
+func (c PartitionChoice) Has(topic string, partition int32) bool {
+	partitions, ok := c[topic]
+	return len(c) == 0 || ok && (partitions == nil || slices.Contains(partitions, partition))
+}
+
+// Check tells which chosen partition does not exist.
+func (c PartitionChoice) Check(topics kadm.TopicDetails) error {
+	for _, topic := range slices.Sorted(maps.Keys(c)) {
+		for _, partition := range c[topic] {
+			if _, ok := topics[topic].Partitions[partition]; !ok {
+				return NoPartition(topic, partition, len(topics[topic].Partitions))
+			}
+		}
+	}
+	return nil
+}
+
+// ParsePartitionChoice reads arguments of the form TOPIC or TOPIC:PARTITION,….
+func ParsePartitionChoice(args []string) (PartitionChoice, error) {
+	choice := make(PartitionChoice, len(args))
+	for _, arg := range args {
+		topic, list, some := strings.Cut(arg, ":")
+		if _, twice := choice[topic]; twice || topic == "" {
+			return nil, fmt.Errorf("%q: give each topic once, as TOPIC or TOPIC:PARTITION,…", arg)
+		}
+		choice[topic] = nil
+		if !some {
+			continue
+		}
+		for text := range strings.SplitSeq(list, ",") {
+			partition, err := strconv.ParseUint(text, 10, 31)
+			if err != nil {
+				return nil, fmt.Errorf("%q is not a partition in %q: give TOPIC or TOPIC:PARTITION,…", text, arg)
+			}
+			choice[topic] = append(choice[topic], int32(partition))
+		}
+	}
+	return choice, nil
+}
+
+// NoPartition is the error of a partition that a topic does not have.
+func NoPartition(topic string, partition int32, count int) error {
+	return fmt.Errorf("topic %s has no partition %d: it has %d, from 0", topic, partition, count)
+}
