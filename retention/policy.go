@@ -56,8 +56,8 @@ func (s Segment) timestamp() int64 {
 	return s.MaxTimestamp
 }
 
-// expired tells whether all records of the segment are older than maxAge ms. A segment without any time is not.
-func (s Segment) expired(maxAge, now int64) bool {
+// Expired tells whether all records of the segment are older than maxAge ms. A segment without any time is not.
+func (s Segment) Expired(maxAge, now int64) bool {
 	at := s.timestamp()
 	return maxAge != Unlimited && at >= 0 && now-at > maxAge
 }
@@ -163,7 +163,7 @@ func (v PartitionState) reason(segment Segment, excess, now int64) (Reason, bool
 	case v.Limits.Bytes != Unlimited && excess >= segment.Bytes:
 		return BySize, true
 	}
-	return ByAge, segment.expired(v.Limits.Ms, now)
+	return ByAge, segment.Expired(v.Limits.Ms, now)
 }
 
 func bytesOf(segments []Segment) (total int64) {
@@ -182,7 +182,7 @@ func LocalStart(v PartitionState, now int64) int64 {
 		covered := v.Tiered && segment.EndOffset <= v.RemoteEnd
 		tooLarge := v.Limits.LocalBytes != Unlimited && excess >= segment.Bytes
 		goes := segment.EndOffset <= v.LogStart ||
-			covered && (tooLarge || segment.expired(v.Limits.LocalMs, now))
+			covered && (tooLarge || segment.Expired(v.Limits.LocalMs, now))
 		if segment.Active || !goes {
 			break
 		}
@@ -200,5 +200,5 @@ func RollDue(v PartitionState, now int64) bool {
 	}
 	active := v.Local[len(v.Local)-1]
 	return active.Active && active.EndOffset > active.BaseOffset && active.EndOffset <= v.HighWatermark &&
-		(active.expired(v.Limits.Ms, now) || v.Limits.Bytes == 0)
+		(active.Expired(v.Limits.Ms, now) || v.Limits.Bytes == 0)
 }

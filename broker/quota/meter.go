@@ -26,6 +26,7 @@ type reading struct {
 	bucket
 	source      access.Entity // for which the quota is set
 	used        float64
+	measured    float64 // what used was at the last Measure
 	usedAt      time.Time
 	throttles   int64
 	throttled   time.Duration

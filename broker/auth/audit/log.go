@@ -63,13 +63,14 @@ type Log struct {
 	logger *slog.Logger
 	begun  chan struct{} // a token when a window has begun
 
-	mu     sync.Mutex // guards the field below
-	window *window    // nil while nothing happens
+	mu       sync.Mutex // guards the fields below
+	window   *window    // nil while nothing happens
+	refusals map[event]*Refusal
 }
 
 // New makes a Log whose lines have their fields in the group "audit".
 func New(logger *slog.Logger) *Log {
-	return &Log{logger: logger.WithGroup("audit"), begun: make(chan struct{}, 1)}
+	return &Log{logger: logger.WithGroup("audit"), begun: make(chan struct{}, 1), refusals: map[event]*Refusal{}}
 }
 
 // Run writes the counts at the end of each interval, and when ctx ends.
@@ -101,10 +102,12 @@ type Denial struct {
 // Denied notes a refusal. Refusals of the same right are one event, whatever the API.
 func (l *Log) Denied(who Who, denial Denial) {
 	texts := [3]string{denial.Operation, denial.ResourceType, denial.ResourceName}
+	var api, reason string
 	l.note(event{denied, who, texts}, func(t [3]string) []any {
-		return []any{"operation", t[0], "resource", t[1] + ":" + t[2], "api", strings.Clone(cut(denial.API)),
-			"reason", strings.Clone(cut(denial.Reason()))}
+		api, reason = strings.Clone(cut(denial.API)), strings.Clone(cut(denial.Reason()))
+		return []any{"operation", t[0], "resource", t[1] + ":" + t[2], "api", api, "reason", reason}
 	})
+	l.remember(event{denied, who, texts}, api, reason)
 }
 
 // Login notes that a client has proved who it is.

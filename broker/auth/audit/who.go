@@ -25,10 +25,11 @@ func AddressOf(end net.Addr) netip.Addr {
 	return address.Addr().Unmap().WithZone("")
 }
 
-func (w Who) attrs() []any {
-	host := "unknown"
-	if w.Address.IsValid() {
-		host = w.Address.String()
+func (w Who) attrs() []any { return []any{"principal", w.Principal, "host", w.host()} }
+
+func (w Who) host() string {
+	if !w.Address.IsValid() {
+		return "unknown"
 	}
-	return []any{"principal", w.Principal, "host", host}
+	return w.Address.String()
 }

@@ -50,20 +50,37 @@ func spell(random []byte) {
 	}
 }
 
-// derive gives a credential the keys of a password. That takes milliseconds, so the rest is checked first.
+// SaltPassword makes what AlterUserScramCredentials carries of a password: a credential without keys, and the salted
+// password, which is as secret as the password.
+func SaltPassword(user, password string, mechanism access.Mechanism) (access.Credential, []byte, error) {
+	credential := blank(user, mechanism)
+	salted, err := saltedPassword(credential, password)
+	return credential, salted, err
+}
+
+// derive gives a credential the keys of a password.
 func derive(credential access.Credential, password string) (access.Credential, error) {
+	salted, err := saltedPassword(credential, password)
+	if err != nil {
+		return credential, err
+	}
+	return WithKeys(credential, salted), nil
+}
+
+// saltedPassword takes milliseconds, so the rest is checked first.
+func saltedPassword(credential access.Credential, password string) ([]byte, error) {
 	if password == "" {
-		return credential, errors.New("the password is empty")
+		return nil, errors.New("the password is empty")
 	}
 	if err := WithKeys(credential, nil).Validate(); err != nil {
-		return credential, err
+		return nil, err
 	}
 	h := hashOf(credential.Mechanism)
 	salted, err := pbkdf2.Key(h, password, credential.Salt, int(credential.Iterations), h().Size())
 	if err != nil {
-		return credential, fmt.Errorf("hash the password: %w", err)
+		return nil, fmt.Errorf("hash the password: %w", err)
 	}
-	return WithKeys(credential, salted), nil
+	return salted, nil
 }
 
 // WithKeys gives a credential the keys of a salted password (RFC 5802). One can log in with the latter, but not with

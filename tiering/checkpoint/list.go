@@ -1,0 +1,40 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Listed is a checkpoint in a list.
+type Listed struct {
+	Key       string // of its root
+	WrittenAt int64  // −1 if it is damaged
+	Topics    int
+	Damage    string // why it cannot be read; empty if it can
+}
+
+// List reads the checkpoints of a cluster, the newest first.
+func List(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (all []Listed, err error) {
+	roots, err := listRoots(ctx, bucket, cluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, object := range slices.Backward(roots) {
+		switch read, err := readAt(ctx, bucket, cluster, object); {
+		case err == nil:
+			all = append(all, Listed{Key: object.Key, WrittenAt: read.Root.WrittenAt, Topics: len(read.Topics)})
+		case errors.As(err, new(*CorruptError)):
+			if _, gone := bucket.Stat(ctx, object.Key); !errors.Is(gone, objectstore.ErrNotFound) { // else it has made room
+				all = append(all, Listed{Key: object.Key, WrittenAt: -1, Damage: err.Error()})
+			}
+		default:
+			return nil, fmt.Errorf("read the checkpoints of cluster %s: %w", cluster.Hex(), err)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,37 @@
+package objectstore
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Billed counts the requests so far by the two classes of price lists: those that write or list, and those that read.
+// Deletions are free. Of a store that is no server it counts the operations.
+func (m *Metrics) Billed() (writes, reads float64) {
+	if writes, reads = byClass(m.http); writes+reads == 0 {
+		return byClass(m.requests)
+	}
+	return writes, reads
+}
+
+func byClass(requests prometheus.Collector) (writes, reads float64) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(requests)
+	families, _ := registry.Gather() // counters always can be
+	for _, family := range families {
+		for _, metric := range family.GetMetric() {
+			kind := metric.GetLabel()[1].GetValue() // the first one is the bucket
+			begins := func(prefix string) bool { return strings.HasPrefix(kind, prefix) }
+			switch {
+			case begins("delete") || begins("abort"):
+			case slices.ContainsFunc([]string{"get", "head", "stat"}, begins):
+				reads += metric.GetCounter().GetValue()
+			default:
+				writes += metric.GetCounter().GetValue()
+			}
+		}
+	}
+	return writes, reads
+}
