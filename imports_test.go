@@ -28,6 +28,9 @@ type importRow struct {
 	never    string // import paths, with all below them, that would show that a job has crept in; tests are free
 }
 
+// screens is what the packages that serve the JSON API have in common.
+const screens = "broker/admin/call broker/admin/survey broker/admin/view broker/auth/... metastore/image"
+
 // imports says who may import whom. Paths are below the module's, "." is the root;
 // "x/..." is x and everything below it. A package without a row may not exist: a new one gets its row here first.
 //
@@ -95,7 +98,25 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " os",
 	},
 	{packages: "broker/admin/session", never: "net os"},
-	{packages: "broker/admin/call", may: "broker/admin/view broker/auth/acl broker/auth/audit", never: "os"},
+	{packages: "broker/admin/call", may: "broker/admin/view broker/auth/acl broker/auth/audit metastore/image", never: "os"},
+	{
+		packages: "broker/admin/survey",
+		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
+			"tiering/manifest",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
+		packages: "broker/admin/history", may: screens + " metastore/command retention tiering/manifest",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
+	{
+		packages: "broker/admin/restore", may: screens + " tiering/checkpoint tiering/objectstore tiering/restore",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
+	{
+		packages: "broker/admin/overview broker/admin/topics broker/admin/groups broker/admin/security", may: screens,
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
 	{
 		packages: "broker/admin", // read only: it shows what the others have
 		may:      "broker/admin/... broker/auth/... broker/storage broker/replica metastore/image metastore/command",

@@ -1,10 +1,64 @@
 package node
 
 import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/broker/admin"
 	"github.com/firnlog/firn/broker/admin/call"
+	"github.com/firnlog/firn/broker/admin/groups"
+	adminhistory "github.com/firnlog/firn/broker/admin/history"
+	"github.com/firnlog/firn/broker/admin/overview"
+	"github.com/firnlog/firn/broker/admin/restore"
+	"github.com/firnlog/firn/broker/admin/security"
+	"github.com/firnlog/firn/broker/admin/survey"
+	"github.com/firnlog/firn/broker/admin/topics"
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// consoleRoutes are the calls of the JSON API that the packages beside broker/admin serve.
-func consoleRoutes() []call.Route {
-	return nil
+// newSurvey makes the part that tells all nodes what only this one knows.
+func newSurvey(b *base.Base, h *history, p *partitions, deps Dependencies) *survey.Broker {
+	return survey.NewBroker(survey.Options{
+		NodeID: b.Config.NodeID, Replicas: p.replicas, Groups: p.coordinators.Groups, Manifests: h.tier.Manifests(),
+		Quotas: p.quotas, Audit: b.Audit,
+		Disks: func() (total, free int64) {
+			for _, dir := range logDirectories(b) {
+				total, free = total+max(dir.TotalBytes, 0), free+max(dir.UsableBytes, 0)
+			}
+			return total, free
+		},
+		StoreRequests: func() (writes, reads float64) {
+			if metrics, err := objectstore.NewMetrics(deps.Registry); err == nil { // those of the store
+				return metrics.Billed()
+			}
+			return 0, 0
+		},
+	}, p.questions)
+}
+
+// screenRoutes are the calls of the JSON API about the cluster, its topics, groups, history and users.
+func screenRoutes(b *base.Base, h *history, p *partitions, tier admin.Tier, pins admin.Pins) []call.Route {
+	cluster, cfg := survey.Cluster{Image: b.Meta.Image, Brokers: p.questions}, &b.Config
+	var plainUsers []string
+	for _, listener := range cfg.SASL.Listeners {
+		plainUsers = slices.AppendSeq(plainUsers, maps.Keys(listener.Passwords))
+	}
+	store := cfg.ObjectStore
+	if hidden := b.Layers(b.Meta.Image()).Hidden; hidden != nil && hidden("firn.object.store") {
+		store = ""
+	}
+	return slices.Concat(
+		(&overview.API{Cluster: cluster}).Routes(),
+		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
+		(&groups.API{Cluster: cluster}).Routes(),
+		(&adminhistory.API{
+			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices, Pins: pins.List,
+			Verification: func(context.Context) (view.Verification, error) { return tier.Verification(), nil },
+		}).Routes(),
+		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
+		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
+	)
 }

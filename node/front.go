@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/broker/admin/survey"
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/server"
@@ -37,6 +38,7 @@ type front struct {
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *report.NodeCollector
+	survey     *survey.Broker
 
 	addresses   []string // of the listeners, once they are open
 	httpAddress string
@@ -75,13 +77,15 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	if deps.Bucket == nil {
 		pins.Store = b.Config.ObjectStore
 	}
+	f.survey = newSurvey(b, h, p, deps)
 	f.admin = admin.New(admin.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta, Logs: b.Logs.Log,
 		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
 		Compaction: report.Compaction{Cleaner: p.cleaner}, Tier: tier,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b),
-		Routes: append(consoleRoutes(), messageRoutes(b, deps.Network)...), Kafka: api.NewOnBehalf(handlers, p.questions),
+		Routes: append(screenRoutes(b, h, p, tier, pins), messageRoutes(b, deps.Network)...),
+		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})
 	return f
 }
@@ -110,6 +114,7 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	if err := f.membership.join(ctx, parts, addresses); err != nil {
 		return errors.Join(err, f.server.Close(), httpListener.Close())
 	}
+	parts.Run("traffic", f.survey.Run)
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)
 	return nil

@@ -30,6 +30,9 @@ func ownRows() []row {
 			"NAME:PASSWORD with which the node logs in at the schema registry."},
 		{"firn.console.search.bytes.per.second", Long, "536870912", ReadOnly, atLeast(0), Acts,
 			"Bytes a second that the searches, downloads and replays of one user read together on a node; 0 is no limit."},
+		{"firn.console.prices", String, "", ReadOnly, checkPrices, Acts,
+			"What the object store charges, for the console: gb_month=PRICE,writes=PRICE,reads=PRICE,currency=NAME. " +
+				"Requests are priced by the thousand."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, minio:// likewise, or " +
 				"file:///DIRECTORY. All nodes of a cluster need the same store."},

@@ -57,6 +57,8 @@ type Config struct {
 	HTTPAccess HTTPAccess
 	// PProf serves Go's profiles too (firn.http.pprof, false).
 	PProf bool
+	// Prices are those of the object store, for the console (firn.console.prices); nil: there are none.
+	Prices *settings.Prices
 	// Server bounds connections, requests and answers (socket.*, max.connections*, connections.max.idle.ms, …).
 	Server server.Config
 	// Authorization says whether ACLs count, and what does beside them (authorizer.class.name, super.users, …).

@@ -33,6 +33,7 @@ func nodeRows(c *Config) []row {
 		{"firn.console.schema.registry.url", into(&c.Messages.Registry.URLs, list)},
 		{"firn.console.schema.registry.user.info", into(&c.Messages.Registry.UserInfo, userInfo)},
 		{"firn.console.search.bytes.per.second", into(&c.Messages.BytesPerSecond, settings.ParseLong)},
+		{"firn.console.prices", into(&c.Prices, settings.ParsePrices)},
 		{"firn.metrics.partitions.max", into(&c.Metrics.MaxPartitions, integer)},
 	}
 }

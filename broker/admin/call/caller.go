@@ -123,3 +123,26 @@ func (c *Caller) SendTo(ctx context.Context, broker kafka.BrokerID, request kmsg
 	}
 	return c.rules.Kafka.Send(ctx, c.Who, broker, request)
 }
+
+// Ask is SendTo for a request in a version, with the type of its answer.
+func Ask[R kmsg.Response](ctx context.Context, c *Caller, broker kafka.BrokerID, version int16, request kmsg.Request) (
+	answer R, err error,
+) {
+	request.SetVersion(version)
+	response, err := c.SendTo(ctx, broker, request)
+	if err != nil {
+		return answer, err
+	}
+	return response.(R), nil
+}
+
+// Here is the node that has the call.
+func (c *Caller) Here() kafka.BrokerID { return c.rules.NodeID }
+
+// Only is the answer about the one thing that a request has named.
+func Only[T any](answers []T) (answer T, err error) {
+	if len(answers) != 1 {
+		return answer, fmt.Errorf("the broker has given %d answers in place of one: %w", len(answers), kafka.RequestTimedOut)
+	}
+	return answers[0], nil
+}

@@ -31,7 +31,7 @@ type TopicRow struct {
 	Tiered      bool       `json:"tiered"`         // its history goes to the bucket
 	Compacted   bool       `json:"compacted"`      // `cleanup.policy` has `compact`
 	Offsets     int64      `json:"offsets,string"` // from start to end: at most so many records, as compaction leaves gaps
-	Rate        float64    `json:"rate"`           // offsets a second, lately
+	Rate        float64    `json:"rate"`           // records a second that were produced in the last 10 s
 	LocalBytes  int64      `json:"local_bytes"`    // on the leaders' disks
 	RemoteBytes int64      `json:"remote_bytes"`   // in the bucket
 	GroupCount  int        `json:"group_count"`    // groups that have committed an offset in it
@@ -84,7 +84,6 @@ type TopicPartition struct {
 	Start       int64   `json:"start,string"`       // log start offset
 	LocalStart  int64   `json:"local_start,string"` // first offset on the leader's disk
 	End         int64   `json:"end,string"`         // high watermark
-	Rate        float64 `json:"rate"`               // offsets a second, lately
 	LocalBytes  int64   `json:"local_bytes"`        // on the leader's disk
 	RemoteBytes int64   `json:"remote_bytes"`       // in the bucket
 }

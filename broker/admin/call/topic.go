@@ -1,0 +1,21 @@
+package call
+
+import (
+	"net/http"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Topic finds a topic on which the caller needs a right. Who lacks that does not learn whether it exists.
+func (c *Caller) Topic(img *image.Image, name string, needed access.Operation) (*image.Topic, error) {
+	if err := c.Need(needed, acl.Topic(name)); err != nil {
+		return nil, err
+	}
+	topic, found := img.Topic(name)
+	if !found {
+		return nil, Refuse(http.StatusNotFound, "there is no topic %q", name)
+	}
+	return topic, nil
+}

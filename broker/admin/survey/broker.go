@@ -1,0 +1,108 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+// Options are the parts of a node that a Broker tells of.
+type Options struct {
+	NodeID    kafka.BrokerID
+	Replicas  *replica.Manager
+	Groups    *group.Coordinator
+	Manifests *manifest.Manifests
+	Quotas    *quota.Quotas
+	Audit     *audit.Log
+	// Disks tells the size of the disks of the log directories, and how much of them is free; −1 is unknown.
+	Disks func() (total, free int64)
+	// StoreRequests counts the requests to the object store since the start.
+	StoreRequests func() (writes, reads float64)
+}
+
+// Broker answers the questions of Looks for one node.
+type Broker struct {
+	options Options
+	began   time.Time
+	traffic traffic
+}
+
+// NewBroker makes a Broker that answers on brokers. It knows of traffic once it runs.
+func NewBroker(options Options, brokers ask.Brokers) *Broker {
+	b := &Broker{options: options, began: time.Now()}
+	brokers.Serve(askLogs, duty(b.logs))
+	brokers.Serve(askGroups, duty(b.groups))
+	brokers.Serve(askTimes, duty(b.stamps))
+	brokers.Serve(askSeal, duty(b.seal))
+	brokers.Serve(askNode, duty(b.node))
+	brokers.Serve(askQuotas, duty(func(context.Context, bool) (quotasAnswer, error) {
+		return quotasAnswer{Uses: b.traffic.last().uses}, nil
+	}))
+	brokers.Serve(askDenials, duty(func(context.Context, bool) (Denials, error) {
+		return Denials{Broker: options.NodeID, Refusals: options.Audit.Refusals()}, nil
+	}))
+	return b
+}
+
+func duty[Q, A any](answer func(context.Context, Q) (A, error)) ask.Duty {
+	return func(ctx context.Context, _ kafka.BrokerID, text []byte) ([]byte, error) {
+		question, err := decode[Q](text, nil)
+		if err != nil {
+			return nil, fmt.Errorf("the question cannot be read: %w: %w", err, kafka.InvalidRequest)
+		}
+		document, err := answer(ctx, question)
+		if err != nil {
+			return nil, err
+		}
+		return encode(document), nil
+	}
+}
+
+func (b *Broker) node(context.Context, bool) (Node, error) {
+	node := Node{ID: b.options.NodeID, Traffic: b.traffic.last().samples}
+	node.TotalBytes, node.FreeBytes = b.options.Disks()
+	writes, reads := b.options.StoreRequests()
+	hours := max(time.Since(b.began).Hours(), 1) // what a start asks for is not asked all month
+	node.StoreWrites, node.StoreReads = writes/hours, reads/hours
+	return node, nil
+}
+
+func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, error) {
+	offsets := map[string][]Place{}
+	err := b.options.Groups.EachOffset(func(one group.Committed) {
+		if one.Offset >= 0 && (question.Topic == "" || one.Topic == question.Topic) {
+			offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	members := map[string]int{}
+	if err := b.options.Groups.EachGroup(func(name string, count int) { members[name] = count }); err != nil {
+		return nil, err
+	}
+	listed := b.options.Groups.List(kmsg.NewPtrListGroupsRequest())
+	if listed.ErrorCode != 0 {
+		return nil, kafka.Errno(listed.ErrorCode)
+	}
+	var groups []Group
+	for _, one := range listed.Groups {
+		if question.Topic == "" || offsets[one.Group] != nil {
+			groups = append(groups, Group{
+				Name: one.Group, State: one.GroupState, Type: one.GroupType, Members: members[one.Group],
+				Offsets: offsets[one.Group],
+			})
+		}
+	}
+	return groups, nil
+}

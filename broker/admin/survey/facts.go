@@ -1,0 +1,120 @@
+package survey
+
+import (
+	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The kinds of questions. Questions and answers are the types of this file in gob, in which releases may differ by
+// fields, and which keeps names that are no UTF-8.
+const (
+	askLogs    byte = 'a'
+	askGroups  byte = 'h'
+	askTimes   byte = 'c'
+	askNode    byte = 'd'
+	askQuotas  byte = 'e'
+	askDenials byte = 'f'
+	askSeal    byte = 'g'
+)
+
+// Depth is how much is told of logs. Each has what those before it have.
+type Depth int
+
+// The depths.
+const (
+	Borders Depth = iota // offsets and sizes
+	Uploads              // reads the metadata of each partition
+	Times                // may read its disk and the bucket
+)
+
+type logsQuestion struct {
+	All    bool
+	Topics []kafka.TopicID
+	Depth  Depth
+}
+
+type logsAnswer struct {
+	Logs  []Log
+	Rates map[kafka.TopicID]float64 // records a second; topics without any are left out
+}
+
+// Log is a log as its leader has it. −1 is unknown.
+type Log struct {
+	ID                     kafka.TopicIDPartition
+	Start, LocalStart, End int64 // End is the high watermark
+	Bytes                  int64 // on disk
+
+	UploadLagBytes int64
+	Uploads        int64 // objects whose last record came within the last hour
+
+	// The timestamps of its first record, the first on disk, the newest in the bucket, and the newest.
+	Oldest, LocalFrom, RemoteUntil, Newest int64
+}
+
+func unknownLog() Log {
+	return Log{Start: -1, LocalStart: -1, End: -1, Bytes: -1, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1}
+}
+
+// Lag is how many offsets follow one; −1 if either is unknown. What retention has removed is not to be read.
+func (l *Log) Lag(offset int64) int64 {
+	if offset < 0 || l.End < 0 {
+		return -1
+	}
+	return max(l.End-max(offset, l.Start), 0)
+}
+
+// Earlier is the earlier of two timestamps, of which −1 is unknown.
+func Earlier(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+type groupsQuestion struct {
+	Topic string // only the groups with offsets there, and only these offsets; empty: all
+}
+
+// Group is a group as its coordinator has it.
+type Group struct {
+	Name, State, Type string
+	Members           int
+	Offsets           []Place
+}
+
+// Place is an offset of a partition.
+type Place struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// Stamp is the timestamp at a Place; −1 is unknown.
+type Stamp struct {
+	Ms     int64
+	AtMost bool // the record is in the bucket only, and this is the newest timestamp of those around it
+}
+
+// Node is what a node tells of itself.
+type Node struct {
+	ID                    kafka.BrokerID
+	TotalBytes, FreeBytes int64
+	Traffic               []Sample
+	// StoreWrites and StoreReads are requests to the object store in an hour, at the rate since its start.
+	StoreWrites, StoreReads float64
+}
+
+// Sample is the traffic of one step, a second.
+type Sample struct {
+	At                           int64 // its end, a multiple of Step
+	RecordsIn, BytesIn, BytesOut float64
+}
+
+type quotasAnswer struct{ Uses []quota.Use }
+
+// Denials are the latest refusals of a node.
+type Denials struct {
+	Broker   kafka.BrokerID
+	Refusals []audit.Refusal
+}

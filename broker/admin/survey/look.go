@@ -1,0 +1,196 @@
+package survey
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Cluster is the cluster as one node reaches it.
+type Cluster struct {
+	Image   func() *image.Image
+	Brokers ask.Brokers
+}
+
+// Look begins the questions of one answer.
+func (c Cluster) Look() *Look { return &Look{Image: c.Image(), brokers: c.Brokers} }
+
+// Look is the questions of one answer. A broker that has failed to answer one is not waited for again.
+type Look struct {
+	Image *image.Image
+
+	brokers ask.Brokers
+	silent  []int32
+}
+
+// Silent lists the brokers whose part is missing. It is not nil.
+func (l *Look) Silent() []int32 {
+	silent := append([]int32{}, l.silent...)
+	slices.Sort(silent)
+	return silent
+}
+
+// Logs are the logs that leaders have told of.
+type Logs struct {
+	logs    map[kafka.TopicIDPartition]*Log
+	rates   map[kafka.TopicID]float64
+	unknown Log
+}
+
+// Of finds a log, or one of which all is unknown.
+func (l *Logs) Of(topic kafka.TopicID, partition int32) *Log {
+	if log := l.logs[kafka.TopicIDPartition{ID: topic, Partition: partition}]; log != nil {
+		return log
+	}
+	return &l.unknown
+}
+
+// Rate is how many records a second were produced to a topic in the last step.
+func (l *Logs) Rate(topic kafka.TopicID) float64 { return l.rates[topic] }
+
+// AllLogs asks for the logs of all topics.
+func (l *Look) AllLogs(ctx context.Context, depth Depth) *Logs {
+	return l.logs(ctx, logsQuestion{All: true, Depth: depth})
+}
+
+// Logs asks for the logs of some topics.
+func (l *Look) Logs(ctx context.Context, depth Depth, topics ...kafka.TopicID) *Logs {
+	return l.logs(ctx, logsQuestion{Topics: topics, Depth: depth})
+}
+
+func (l *Look) logs(ctx context.Context, question logsQuestion) *Logs {
+	answers, count := askAll[logsAnswer](ctx, l, askLogs, question), 0
+	for _, answer := range answers {
+		count += len(answer.Logs)
+	}
+	all := &Logs{
+		logs: make(map[kafka.TopicIDPartition]*Log, count), rates: map[kafka.TopicID]float64{}, unknown: unknownLog(),
+	}
+	for _, answer := range answers {
+		for i := range answer.Logs {
+			log := &answer.Logs[i]
+			if other := all.logs[log.ID]; other == nil || other.End < log.End { // an old leader may not know of the new one
+				all.logs[log.ID] = log
+			}
+		}
+		for topic, rate := range answer.Rates {
+			all.rates[topic] += rate
+		}
+	}
+	return all
+}
+
+// Groups asks for the groups with offsets in a topic, or for all if it is empty. They come by name. Ask for them before
+// the logs, so that no fast group is seen beyond an end.
+func (l *Look) Groups(ctx context.Context, topic string) []Group {
+	all := slices.Concat(askAll[[]Group](ctx, l, askGroups, groupsQuestion{Topic: topic})...)
+	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name }) // of two coordinators
+}
+
+// maxPlaces bounds the reads of a disk that one answer asks of a broker.
+const maxPlaces = 10_000
+
+// Stamps asks the leaders for the timestamps at some places. Those that are not known are left out.
+func (l *Look) Stamps(ctx context.Context, places []Place) map[Place]Stamp {
+	led, seen := map[kafka.BrokerID][]Place{}, map[Place]bool{}
+	for _, place := range places {
+		p, found := l.Image.Partition(kafka.TopicPartition{Topic: place.Topic, Partition: place.Partition})
+		if found && p.Leader != kafka.NoBroker && !seen[place] && len(led[p.Leader]) < maxPlaces {
+			led[p.Leader], seen[place] = append(led[p.Leader], place), true
+		}
+	}
+	questions := map[kafka.BrokerID][]byte{}
+	for leader, asked := range led {
+		questions[leader] = encode(asked)
+	}
+	stamps := map[Place]Stamp{}
+	for _, answer := range askEach[map[Place]Stamp](ctx, l, askTimes, questions) {
+		for place, stamp := range answer {
+			stamps[place] = stamp
+		}
+	}
+	return stamps
+}
+
+// Nodes asks each broker about itself.
+func (l *Look) Nodes(ctx context.Context) []Node { return askAll[Node](ctx, l, askNode, true) }
+
+// QuotaUses asks how much clients have taken of their quotas in the last step, a second.
+func (l *Look) QuotaUses(ctx context.Context) (uses []quota.Use) {
+	for _, answer := range askAll[quotasAnswer](ctx, l, askQuotas, true) {
+		uses = append(uses, answer.Uses...)
+	}
+	return uses
+}
+
+// Denials asks for the latest refusals.
+func (l *Look) Denials(ctx context.Context) []Denials {
+	return askAll[Denials](ctx, l, askDenials, true)
+}
+
+// Seal has the leaders of a topic close their active segments, and tells how many had records. Partitions without a
+// leader are left out.
+func (l *Look) Seal(ctx context.Context, topic *image.Topic) (sealed int, err error) {
+	questions := map[kafka.BrokerID][]byte{}
+	for _, p := range topic.Partitions {
+		if p.Leader != kafka.NoBroker && questions[p.Leader] == nil {
+			questions[p.Leader] = encode(topic.ID)
+		}
+	}
+	for _, answer := range l.brokers.AskEach(ctx, askSeal, questions) {
+		count, failed := decode[int](answer.Bytes, answer.Err)
+		if sealed += count; failed != nil {
+			err = errors.Join(err, fmt.Errorf("broker %d: %w", answer.Broker, failed))
+		}
+	}
+	return sealed, err
+}
+
+func askAll[A any](ctx context.Context, l *Look, kind byte, question any) []A {
+	questions, text := map[kafka.BrokerID][]byte{}, encode(question)
+	for _, broker := range l.Image.Brokers {
+		questions[broker.ID] = text
+	}
+	return askEach[A](ctx, l, kind, questions)
+}
+
+func askEach[A any](ctx context.Context, l *Look, kind byte, questions map[kafka.BrokerID][]byte) (answers []A) {
+	for _, broker := range l.silent {
+		delete(questions, kafka.BrokerID(broker))
+	}
+	ctx, cancel := context.WithTimeout(ctx, ask.Patience)
+	defer cancel()
+	for _, answer := range l.brokers.AskEach(ctx, kind, questions) {
+		switch document, err := decode[A](answer.Bytes, answer.Err); {
+		case err == nil:
+			answers = append(answers, document)
+		case !errors.Is(err, ask.ErrFenced) || l.Image.Counts().Leaderless > 0: // else others have taken over its part
+			l.silent = append(l.silent, int32(answer.Broker))
+		}
+	}
+	return answers
+}
+
+func encode(document any) []byte {
+	var text bytes.Buffer
+	_ = gob.NewEncoder(&text).Encode(document) // the types of this package always can be
+	return text.Bytes()
+}
+
+func decode[T any](text []byte, failed error) (document T, err error) {
+	if failed != nil {
+		return document, failed
+	}
+	err = gob.NewDecoder(bytes.NewReader(text)).Decode(&document)
+	return document, err
+}

@@ -1,0 +1,80 @@
+package survey
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// Step is the time between two samples of the traffic.
+	Step = 10 * time.Second
+	// Span is how long samples are kept.
+	Span = time.Hour
+)
+
+// traffic is what a node has measured.
+type traffic struct {
+	published atomic.Pointer[measured]
+
+	// The counters at the last step. They belong to Run.
+	at      time.Time
+	total   replica.Counts
+	byTopic map[kafka.TopicID]int64
+}
+
+// measured does not change.
+type measured struct {
+	samples []Sample                  // the oldest first
+	rates   map[kafka.TopicID]float64 // of the last step, as are the uses
+	uses    []quota.Use
+}
+
+func (t *traffic) last() *measured {
+	if m := t.published.Load(); m != nil {
+		return m
+	}
+	return &measured{}
+}
+
+// Run measures the traffic until ctx ends. Steps end at multiples of Step, so that those of all nodes can be added.
+func (b *Broker) Run(ctx context.Context) error {
+	b.traffic.at = time.Now()
+	for {
+		select {
+		case <-time.After(time.Until(time.Now().Add(Step / 10).Truncate(Step).Add(Step))): // none is too short for a rate
+			b.measure(time.Now())
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// measure ends a step. It looks at the topics only if anything was produced.
+func (b *Broker) measure(now time.Time) {
+	t, total := &b.traffic, b.options.Replicas.Counts()
+	seconds, samples := now.Sub(t.at).Seconds(), t.last().samples
+	next := &measured{uses: b.options.Quotas.Measure(seconds)}
+	// Readers of the last slice never look beyond its length, where this one is written.
+	next.samples = append(samples[max(len(samples)+1-int(Span/Step), 0):], Sample{
+		At: now.Round(Step).UnixMilli(), RecordsIn: float64(total.RecordsIn-t.total.RecordsIn) / seconds,
+		BytesIn:  float64(total.BytesIn-t.total.BytesIn) / seconds,
+		BytesOut: float64(total.BytesOut-t.total.BytesOut) / seconds,
+	})
+	if total.RecordsIn != t.total.RecordsIn {
+		byTopic := b.options.Replicas.RecordsIn()
+		next.rates = map[kafka.TopicID]float64{}
+		for topic, count := range byTopic {
+			if count > t.byTopic[topic] {
+				next.rates[topic] = float64(count-t.byTopic[topic]) / seconds
+			}
+		}
+		t.byTopic = byTopic
+	}
+	t.at, t.total = now, total
+	t.published.Store(next)
+}

@@ -1,0 +1,126 @@
+package topics
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/admin/call"
+	"github.com/firnlog/firn/broker/admin/survey"
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// groupsShown fit into a row of a table.
+const groupsShown = 3
+
+// row is a topic with what lists are sorted by.
+type row struct {
+	view.TopicRow
+	topic      *image.Topic
+	lags       map[string]int64 // by group
+	highestLag int64
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
+	look, fits, internal := a.Cluster.Look(), call.Search(r), r.URL.Query().Get("internal")
+	if internal != "" && internal != "true" && internal != "false" {
+		return view.Topics{}, call.Refuse(http.StatusBadRequest, "internal=%q is neither true nor false", internal)
+	}
+	shown := view.Topics{Topics: []view.TopicRow{}, Create: c.ChangeSome(access.Create, access.Topic)}
+	var topics []*image.Topic
+	for topic := range look.Image.Topics() {
+		if !fits(topic.Name) || !c.SeesTopic(topic.Name) {
+			continue
+		}
+		if topic.Internal {
+			shown.Internal++
+		}
+		if !topic.Internal || internal == "true" {
+			topics = append(topics, topic)
+		}
+	}
+	slices.SortFunc(topics, func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
+	groups := look.Groups(r.Context(), "")
+	rows, page, err := call.List(r, rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders)), call.Orders[*row]{
+		"name":         call.ByText(func(t *row) string { return t.Name }),
+		"partitions":   call.ByNumber(func(t *row) int { return t.Partitions }),
+		"rate":         call.ByNumber(func(t *row) float64 { return t.Rate }),
+		"local_bytes":  call.ByNumber(func(t *row) int64 { return t.LocalBytes }),
+		"remote_bytes": call.ByNumber(func(t *row) int64 { return t.RemoteBytes }),
+		"lag":          call.ByNumber(func(t *row) int64 { return t.highestLag }),
+	}, "name")
+	layers := a.Layers(look.Image)
+	for _, one := range rows {
+		shown.Topics = append(shown.Topics, one.complete(layers))
+	}
+	shown.Page, shown.Silent = page, look.Silent()
+	return shown, err
+}
+
+// rowsOf adds up the partitions of topics, and the lags of the groups that the caller may see.
+func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *survey.Logs) []*row {
+	all, rows, byName := make([]row, len(topics)), make([]*row, len(topics)), make(map[string]*row, len(topics))
+	for i, topic := range topics {
+		all[i] = row{TopicRow: sums(topic, logs), topic: topic}
+		rows[i], byName[topic.Name] = &all[i], &all[i]
+	}
+	for _, group := range groups {
+		if !c.SeesGroup(group.Name) {
+			continue
+		}
+		for _, at := range group.Offsets {
+			one := byName[at.Topic]
+			if one == nil {
+				continue
+			}
+			if one.lags == nil {
+				one.lags = map[string]int64{}
+			}
+			one.lags[group.Name] += max(logs.Of(one.topic.ID, at.Partition).Lag(at.Offset), 0)
+			one.highestLag = max(one.highestLag, one.lags[group.Name])
+		}
+	}
+	return rows
+}
+
+func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
+	sum := view.TopicRow{
+		Name: topic.Name, Internal: topic.Internal, Partitions: len(topic.Partitions), Rate: logs.Rate(topic.ID),
+	}
+	for i, p := range topic.Partitions {
+		if i == 0 {
+			sum.Replicas = len(p.Replicas)
+		}
+		if p.Leader == kafka.NoBroker {
+			sum.Offline++
+		}
+		if p.Tier != nil {
+			sum.RemoteBytes += p.Tier.Bytes
+		}
+		log := logs.Of(topic.ID, int32(i))
+		sum.Offsets, sum.LocalBytes = sum.Offsets+max(log.Lag(0), 0), sum.LocalBytes+max(log.Bytes, 0)
+	}
+	return sum
+}
+
+// complete adds what only rows need that are shown.
+func (t *row) complete(layers settings.BrokerLayers) view.TopicRow {
+	shown := t.TopicRow
+	if config, err := settings.ResolveTopic(t.topic.Configs, layers.Lookup); err == nil {
+		shown.Tiered, shown.Compacted = config.RemoteStorageEnable, config.CleanupCompact
+	}
+	names := slices.SortedFunc(maps.Keys(t.lags), func(a, b string) int {
+		return cmp.Or(cmp.Compare(t.lags[b], t.lags[a]), strings.Compare(a, b))
+	})
+	shown.GroupCount, shown.Groups = len(names), []view.GroupLag{}
+	for _, name := range names[:min(len(names), groupsShown)] {
+		shown.Groups = append(shown.Groups, view.GroupLag{Group: name, Lag: t.lags[name]})
+	}
+	return shown
+}

@@ -1,0 +1,44 @@
+package settings
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Prices are what an object store charges (firn.console.prices).
+type Prices struct {
+	Currency string
+	GBMonth  float64 // for 2³⁰ bytes and a month
+	Writes   float64 // for 1000 requests that write or list
+	Reads    float64 // for 1000 that read
+}
+
+// ParsePrices reads firn.console.prices; nil if it is empty. A price that is not named is 0.
+func ParsePrices(text string) (*Prices, error) {
+	if strings.TrimSpace(text) == "" {
+		return nil, nil
+	}
+	prices := &Prices{Currency: "USD"}
+	numbers := map[string]*float64{"gb_month": &prices.GBMonth, "writes": &prices.Writes, "reads": &prices.Reads}
+	for _, part := range ParseList(text) {
+		name, value, _ := strings.Cut(part, "=")
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if name == "currency" && value != "" {
+			prices.Currency = value
+			continue
+		}
+		price, err := strconv.ParseFloat(value, 64)
+		if numbers[name] == nil || err != nil || math.IsNaN(price) || price < 0 || price > math.MaxInt32 {
+			return nil, fmt.Errorf("%q is no price: write gb_month=0.023,writes=0.005,reads=0.0004,currency=USD", part)
+		}
+		*numbers[name] = price
+	}
+	return prices, nil
+}
+
+func checkPrices(text string) error {
+	_, err := ParsePrices(text)
+	return err
+}
