@@ -14,8 +14,7 @@ import (
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
 	l := m.logs[tp]
-	delete(m.logs, tp)
-	delete(m.offline, tp)
+	m.takeOut(tp)
 	done := m.reserve(tp)
 	m.mu.Unlock()
 	defer done()
@@ -24,7 +23,7 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 		defer l.holdSegments()()
 		l.flushing <- struct{}{}
 		defer func() { <-l.flushing }()
-		l.retire()
+		l.leave()
 		last := l.stateToSave()
 		last.HighWatermark = l.endOffset.Load() // what was never flushed may have been acknowledged
 		if err := m.env.store.Set(keys.kind(checkpointKind), last.append(nil)); err != nil {
@@ -39,8 +38,10 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 
 func (e *environment) setHome(keys logKeys, directory kafka.UUID) error {
 	e.unsynced.Store(true)
-	return e.store.Set(keys.kind(homeKind), append([]byte{storeVersion}, directory[:]...))
+	return e.store.Set(keys.kind(homeKind), appendHome(directory))
 }
+
+func appendHome(directory kafka.UUID) []byte { return append([]byte{storeVersion}, directory[:]...) }
 
 func parseHome(data []byte) (directory kafka.UUID, err error) {
 	if len(data) != 1+len(directory) || data[0] != storeVersion {
@@ -52,12 +53,12 @@ func parseHome(data []byte) (directory kafka.UUID, err error) {
 
 // belongsHere tells whether the controller has given the log the directory in which it is.
 func (l *Log) belongsHere() bool {
-	return l.env.assigned != nil && !l.dir.id.IsZero() &&
-		l.env.assigned(kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}) == l.dir.id
+	return l.env.assigned != nil && !l.dir().id.IsZero() &&
+		l.env.assigned(kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}) == l.dir().id
 }
 
 // moveIn notes where a new log belongs. If that was another directory, nothing is expected of what was there.
-func (l *Log) moveIn(wanted *NewLog) error {
+func (m *Manager) moveIn(l *Log, wanted *NewLog) error {
 	if !l.belongsHere() {
 		return nil
 	}
@@ -67,8 +68,13 @@ func (l *Log) moveIn(wanted *NewLog) error {
 	}
 	if data != nil {
 		home, err := parseHome(data)
-		if err != nil || home == l.dir.id {
+		if err != nil || home == l.dir().id {
 			return err
+		}
+		if folder := l.folder().path(); m.isFolder(folder) { // of a move that the log's directory has not outlived
+			if _, err := m.putAside(l.dir(), folder, l.topicPartition, l.id, "an earlier copy of a log"); err != nil {
+				return err
+			}
 		}
 		if wanted.Copied {
 			err = deleteKeys(l.env.store, l.keys, homeKind)
@@ -79,7 +85,7 @@ func (l *Log) moveIn(wanted *NewLog) error {
 			return err
 		}
 	}
-	return l.env.setHome(l.keys, l.dir.id)
+	return l.env.setHome(l.keys, l.dir().id)
 }
 
 // beginAnew forgets a log that was in another directory. What has not gone to the bucket goes on at an offset that was
@@ -94,7 +100,7 @@ func (l *Log) beginAnew() error {
 		start = max(start, end)
 	}
 	l.env.logger.Warn("a partition begins anew in another log directory: what only the old one had is given up",
-		"partition", l.topicPartition.String(), "folder", l.folder.path(), "end", end)
+		"partition", l.topicPartition.String(), "folder", l.folder().path(), "end", end)
 	next := savedState{LogStartOffset: start, HighWatermark: start}
 	if err := l.env.store.Set(l.keys.kind(checkpointKind), next.append(nil)); err != nil {
 		return err

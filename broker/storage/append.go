@@ -45,7 +45,7 @@ func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOpti
 		info, flushNow, err = l.tryAppend(batch, summary, opts)
 	}
 	if err != nil {
-		return info, l.dir.judge(err)
+		return info, l.dir().judge(err)
 	}
 	if flushNow {
 		err = l.Flush() // as in Kafka, flush.messages makes the producer wait
@@ -76,7 +76,7 @@ func (l *Log) append(batch record.Batch, summary record.Summary, opts AppendOpti
 	if verdict.duplicate {
 		return l.duplicate(verdict.known), nil
 	}
-	if err := l.dir.checkReserve(len(batch), opts.AppendedAt); err != nil {
+	if err := l.dir().checkReserve(len(batch), opts.AppendedAt); err != nil {
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.topicPartition, err)
 	}
 	batch.SetBaseOffset(l.endOffset.Load())

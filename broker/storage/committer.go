@@ -20,8 +20,8 @@ type committer struct {
 	work  chan struct{} // a token while ready is not empty
 	alarm chan struct{} // a token when the earliest deadline has changed
 
-	mu    sync.Mutex // guards the fields below and the queuePlace of all logs of the directory
-	ready []*Log     // asked for first comes first
+	mu    sync.Mutex   // guards the fields below and the queuePlace of all logs of the directory
+	ready []*residence // asked for first comes first
 	due   deadlines
 }
 
@@ -40,41 +40,41 @@ func newCommitter() *committer {
 }
 
 // request has a log flushed as soon as possible.
-func (c *committer) request(l *Log) {
+func (c *committer) request(r *residence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.enqueue(l)
+	c.enqueue(r)
 }
 
 // enqueue needs mu.
-func (c *committer) enqueue(l *Log) {
-	if l.queue.flushing {
-		l.queue.again = true
+func (c *committer) enqueue(r *residence) {
+	if r.queue.flushing {
+		r.queue.again = true
 		return
 	}
-	if l.queue.ready {
+	if r.queue.ready {
 		return
 	}
-	l.queue.ready = true
-	c.ready = append(c.ready, l)
+	r.queue.ready = true
+	c.ready = append(c.ready, r)
 	signal(c.work)
 }
 
 // schedule has a log flushed at a deadline, unless that happens earlier anyway.
-func (c *committer) schedule(l *Log, deadline time.Time) {
+func (c *committer) schedule(r *residence, deadline time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case l.queue.ready || l.queue.waiting && !deadline.Before(l.queue.deadline):
+	case r.queue.ready || r.queue.waiting && !deadline.Before(r.queue.deadline):
 		return
-	case l.queue.waiting:
-		l.queue.deadline = deadline
-		heap.Fix(&c.due, l.queue.index)
+	case r.queue.waiting:
+		r.queue.deadline = deadline
+		heap.Fix(&c.due, r.queue.index)
 	default:
-		l.queue.deadline, l.queue.waiting = deadline, true
-		heap.Push(&c.due, l)
+		r.queue.deadline, r.queue.waiting = deadline, true
+		heap.Push(&c.due, r)
 	}
-	if c.due[0] == l {
+	if c.due[0] == r {
 		signal(c.alarm)
 	}
 }
@@ -110,13 +110,13 @@ func (c *committer) expireDeadlines(now time.Time) (next time.Time, found bool) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.due) > 0 {
-		l := c.due[0]
-		if l.queue.deadline.After(now) {
-			return l.queue.deadline, true
+		r := c.due[0]
+		if r.queue.deadline.After(now) {
+			return r.queue.deadline, true
 		}
 		heap.Pop(&c.due)
-		l.queue.waiting = false
-		c.enqueue(l)
+		r.queue.waiting = false
+		c.enqueue(r)
 	}
 	return time.Time{}, false
 }
@@ -130,38 +130,38 @@ func (c *committer) flushReady(ctx context.Context) error {
 			return nil
 		case <-c.work:
 		}
-		for l := c.take(); l != nil && ctx.Err() == nil; l = c.take() {
-			_ = l.Flush() // reported by directory.fail, and to every caller by Log.Err
-			c.done(l)
+		for r := c.take(); r != nil && ctx.Err() == nil; r = c.take() {
+			_ = r.log.Flush() // reported by directory.fail, and to every caller by Log.Err
+			c.done(r)
 		}
 	}
 }
 
 // take removes the first ready log and lets another worker look for the next one.
-func (c *committer) take() *Log {
+func (c *committer) take() *residence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.ready) == 0 {
 		return nil
 	}
-	l := c.ready[0]
+	r := c.ready[0]
 	copy(c.ready, c.ready[1:]) // short: one entry for each log at most, and workers keep up with them
 	c.ready[len(c.ready)-1] = nil
 	c.ready = c.ready[:len(c.ready)-1]
-	l.queue.ready, l.queue.flushing = false, true
+	r.queue.ready, r.queue.flushing = false, true
 	if len(c.ready) > 0 {
 		signal(c.work)
 	}
-	return l
+	return r
 }
 
-func (c *committer) done(l *Log) {
+func (c *committer) done(r *residence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l.queue.flushing = false
-	if l.queue.again {
-		l.queue.again = false
-		c.enqueue(l)
+	r.queue.flushing = false
+	if r.queue.again {
+		r.queue.again = false
+		c.enqueue(r)
 	}
 }
 
@@ -173,7 +173,7 @@ func signal(c chan struct{}) {
 }
 
 // deadlines is a heap of the logs that wait for their time, earliest first.
-type deadlines []*Log
+type deadlines []*residence
 
 func (d deadlines) Len() int           { return len(d) }
 func (d deadlines) Less(i, j int) bool { return d[i].queue.deadline.Before(d[j].queue.deadline) }
@@ -184,15 +184,15 @@ func (d deadlines) Swap(i, j int) {
 }
 
 func (d *deadlines) Push(x any) {
-	l := x.(*Log)
-	l.queue.index = len(*d)
-	*d = append(*d, l)
+	r := x.(*residence)
+	r.queue.index = len(*d)
+	*d = append(*d, r)
 }
 
 func (d *deadlines) Pop() any {
 	last := len(*d) - 1
-	l := (*d)[last]
+	r := (*d)[last]
 	(*d)[last] = nil
 	*d = (*d)[:last]
-	return l
+	return r
 }

@@ -102,5 +102,6 @@ type Events struct {
 	IndexRebuilt    func(segment string, reason error)
 	Flushed         func(tp kafka.TopicPartition, flushedOffset int64)
 	LogOffline      func(tp kafka.TopicPartition, err error)
+	LogDamaged      func(tp kafka.TopicPartition) // it serves, but for a segment
 	DirectoryFailed func(dir string, err error)
 }

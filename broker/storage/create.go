@@ -64,7 +64,7 @@ func (m *Manager) syncParents(created []CreatedLog) {
 	fresh := map[*directory][]*CreatedLog{}
 	for i := range created {
 		if l := created[i].Log; l != nil && l.takeParentUnsynced() {
-			fresh[l.dir] = append(fresh[l.dir], &created[i])
+			fresh[l.dir()] = append(fresh[l.dir()], &created[i])
 		}
 	}
 	for dir, logs := range fresh {
@@ -102,13 +102,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 			return nil, err
 		}
 	}
-	m.mu.Lock()
-	for m.busy[tp] != nil { // somebody else is making the log, or an earlier one is giving up the folder's name
-		busy := m.busy[tp]
-		m.mu.Unlock()
-		<-busy
-		m.mu.Lock()
-	}
+	m.lockIdle(tp)
 	l, err := m.existing(tp, id, wanted.Directory)
 	if l != nil || err != nil {
 		m.mu.Unlock()
@@ -119,12 +113,17 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 		m.mu.Unlock()
 		return nil, err
 	}
+	preferred := m.preferred[tp]
+	delete(m.preferred, tp)
 	done := m.reserve(tp)
 	m.mu.Unlock()
 	defer done()
 
+	if dir, err = m.prefer(&wanted, dir, preferred); err != nil {
+		return nil, err
+	}
 	l = m.newLog(dir, tp, id, wanted.Config)
-	if err = l.moveIn(&wanted); err == nil {
+	if err = m.moveIn(l, &wanted); err == nil {
 		err = l.create(wanted.Restored)
 	}
 	if err != nil {
@@ -133,10 +132,10 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
-		err = storageError(fmt.Sprintf("create log %s", l.folder.path()), err)
+		err = storageError(fmt.Sprintf("create log %s", l.folder().path()), err)
 		var missing *MissingError
 		if errors.As(err, &missing) {
-			m.offline[tp] = OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, Err: err}
+			m.noteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, Err: err})
 		}
 		return nil, err
 	}
@@ -147,21 +146,36 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 	return l, nil
 }
 
+// lockIdle takes mu once nobody is making the log of a partition, and no earlier one is giving up the folder's name.
+func (m *Manager) lockIdle(tp kafka.TopicPartition) {
+	m.mu.Lock()
+	for m.busy[tp] != nil {
+		busy := m.busy[tp]
+		m.mu.Unlock()
+		<-busy
+		m.mu.Lock()
+	}
+}
+
 // existing needs mu. No log and no error means that there is none.
 func (m *Manager) existing(tp kafka.TopicPartition, id kafka.TopicID, directory kafka.UUID) (*Log, error) {
 	if offline, found := m.offline[tp]; found {
 		return nil, offline.Err
 	}
-	l := m.logs[tp]
+	l, unsettled := m.logs[tp], m.unsettled(kafka.TopicIDPartition{ID: id, Partition: tp.Partition})
+	if l == nil && unsettled {
+		return nil, fmt.Errorf("%s was being moved, and the metadata may name a directory that never had it: %w",
+			tp, kafka.KafkaStorageError)
+	}
 	if l == nil {
 		return nil, nil
 	}
 	if l.id != id {
 		return nil, fmt.Errorf("the log of %s is that of topic id %s, not %s: %w", tp, l.id, id, kafka.InconsistentTopicID)
 	}
-	if !directory.IsZero() && l.DirectoryID() != directory {
+	if !directory.IsZero() && l.DirectoryID() != directory && !unsettled {
 		return nil, fmt.Errorf("the log of %s lies in %s, and not in the directory with id %s where it should be: %w",
-			tp, l.dir.path, directory, kafka.KafkaStorageError)
+			tp, l.dir().path, directory, kafka.KafkaStorageError)
 	}
 	return l, l.Err()
 }
@@ -195,7 +209,7 @@ func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 func (m *Manager) emptiestDirectory() (*directory, error) {
 	counts := map[*directory]int{}
 	for _, l := range m.logs {
-		counts[l.dir]++
+		counts[l.dir()]++
 	}
 	var best *directory
 	for _, dir := range m.dirs {
@@ -222,12 +236,12 @@ func (l *Log) create(restored *RestoredLog) error {
 	logStart := max(saved.LogStartOffset, remote.StartOffset)
 	start := max(logStart, remote.EndOffset)
 	if saved.FlushedOffset > start {
-		return &MissingError{Folder: l.folder.path(), Start: start, EndOffset: saved.FlushedOffset}
+		return &MissingError{Folder: l.folder().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}
-	if err := l.env.fs.MkdirAll(l.folder.path()); err != nil {
+	if err := l.env.fs.MkdirAll(l.folder().path()); err != nil {
 		return err
 	}
-	if err := writePartitionMetadata(l.env.fs, l.folder.path(), l.id); err != nil {
+	if err := writePartitionMetadata(l.env.fs, l.folder().path(), l.id); err != nil {
 		return err
 	}
 	l.producers = newProducerState(start, &l.env.expireMs)

@@ -28,13 +28,13 @@ func TestFaultInAMapTakesTheDirectoryOffline(t *testing.T) {
 		t.Fatal(err)
 	}
 	result.Region.Release()
-	if err := os.Truncate(segmentPath(l.folder.path(), 0, offsetIndexSuffix), 0); err != nil {
+	if err := os.Truncate(segmentPath(l.folder().path(), 0, offsetIndexSuffix), 0); err != nil {
 		t.Fatal(err)
 	}
 	_, err = l.Read(req)
 	var fault *faultError
-	if !errors.As(err, &fault) || kafka.CodeOf(err) != kafka.KafkaStorageError || l.dir.err() == nil {
-		t.Fatalf("%v; directory: %v", err, l.dir.err())
+	if !errors.As(err, &fault) || kafka.CodeOf(err) != kafka.KafkaStorageError || l.dir().err() == nil {
+		t.Fatalf("%v; directory: %v", err, l.dir().err())
 	}
 }
 

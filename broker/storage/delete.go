@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,6 +13,20 @@ import (
 
 // Delete takes a log out of service at once and moves its folder aside; Run removes it after file.delete.delay.ms.
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
+	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, delay time.Duration) error {
+		m.Repaired(tp, id)
+		if !m.isGone(from.path()) {
+			return m.moveToDeleted(dir, from, tp, delay)
+		}
+		return nil
+	})
+}
+
+// disposal says what becomes of the folder of a log that is out of service and forgotten. There may be no folder.
+type disposal func(dir string, from *folder, id kafka.TopicID, delay time.Duration) error
+
+// remove forgets a log before its folder gets its new name: a crash in between leaves a folder that no topic knows.
+func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	m.mu.Lock()
 	l, isOpen := m.logs[tp]
 	offline, isOffline := m.offline[tp]
@@ -21,15 +34,38 @@ func (m *Manager) Delete(tp kafka.TopicPartition) error {
 		m.mu.Unlock()
 		return fmt.Errorf("this broker has no log of %s: %w", tp, kafka.UnknownTopicOrPartition)
 	}
-	delete(m.logs, tp)
-	delete(m.offline, tp)
+	m.takeOut(tp)
 	done := m.reserve(tp)
 	m.mu.Unlock()
 	defer done()
 	if isOpen {
-		return l.dir.judge(m.deleteLog(l))
+		err := m.deleteLog(l, dispose)
+		return l.dir().judge(err)
 	}
-	return m.deleteOffline(offline)
+	if err := deleteKeys(m.env.store, keysOf(offline.TopicID, tp.Partition)); err != nil {
+		return fmt.Errorf("delete log %s: %w", tp, err)
+	}
+	return dispose(offline.Dir, newFolder(offline.Dir, tp.String()), offline.TopicID, 0)
+}
+
+// takeOut lets go of a partition's log, be it open or offline, and ends its move; it needs mu.
+func (m *Manager) takeOut(tp kafka.TopicPartition) {
+	if l := m.logs[tp]; l != nil && m.moves[l.partition()] != nil {
+		m.moves[l.partition()].redirect(nil)
+	}
+	if _, isOffline := m.offline[tp]; isOffline {
+		m.env.metrics.offlineLogs.Dec()
+	}
+	delete(m.logs, tp)
+	delete(m.offline, tp)
+}
+
+// leave is retire for a log that the broker has no longer.
+func (l *Log) leave() time.Duration {
+	if l.offline.Load() != nil {
+		l.env.metrics.offlineLogs.Dec()
+	}
+	return l.retire()
 }
 
 // DeleteAll is Delete for many logs, side by side. The errors, or nil, are in the order of the partitions.
@@ -47,32 +83,15 @@ func (m *Manager) DeleteAll(partitions []kafka.TopicPartition) []error {
 	return errs
 }
 
-// deleteLog forgets a log before its folder gets its new name: a crash in between leaves a folder that no topic knows.
-func (m *Manager) deleteLog(l *Log) error {
+func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 	defer l.holdSegments()()
 	l.flushing <- struct{}{} // a flush would find its files renamed
-	delay := l.retire()
+	delay := l.leave()
 	defer func() { <-l.flushing }()
 	if err := deleteKeys(m.env.store, l.keys); err != nil {
 		return fmt.Errorf("delete log %s: %w", l.topicPartition, err)
 	}
-	return m.moveToDeleted(l.dir.path, l.folder, l.topicPartition, delay)
-}
-
-// dropDamaged deletes a log that could not be opened as something in it is damaged or missing. A log whose disk has
-// failed, or is full, stays.
-func (m *Manager) dropDamaged(tp kafka.TopicPartition) error {
-	m.mu.Lock()
-	offline := m.offline[tp]
-	m.mu.Unlock()
-	var corrupt *CorruptError
-	var missing *MissingError
-	if !errors.As(offline.Err, &corrupt) && !errors.As(offline.Err, &missing) {
-		return nil
-	}
-	m.env.logger.Warn("a damaged log is given up, and copied anew from another replica", "partition", tp.String(),
-		"err", offline.Err)
-	return m.Delete(tp)
+	return dispose(l.dir().path, l.folder(), l.id, delay)
 }
 
 // deleteOffline deletes a log that was never opened, and whose folder may be missing.
@@ -96,11 +115,16 @@ func (m *Manager) moveToDeleted(dir string, from *folder, tp kafka.TopicPartitio
 	if err := m.env.fs.SyncDir(dir); err != nil {
 		return storageError(fmt.Sprintf("delete log %s", from.path()), err)
 	}
+	m.removeLater(from.path(), delay)
+	return nil
+}
+
+// removeLater has Run delete a folder that the next start would delete, too.
+func (m *Manager) removeLater(folder string, delay time.Duration) {
 	m.mu.Lock()
-	m.removal = append(m.removal, removal{folder: from.path(), at: time.Now().Add(delay)})
+	m.removal = append(m.removal, removal{folder: folder, at: time.Now().Add(delay)})
 	m.mu.Unlock()
 	signal(m.changed)
-	return nil
 }
 
 // deleteKeys forgets a log, except for some kinds of keys.

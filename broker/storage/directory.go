@@ -29,6 +29,7 @@ type directory struct {
 	env       *environment
 	lock      io.Closer
 	committer *committer
+	arriving  chan struct{} // holds one token while a log is copied here from another directory
 	failure   atomic.Pointer[offlineError]
 	wasClean  bool  // the last stop was a clean one; set by Load
 	leftIn    int64 // the broker epoch of that stop, −1 if it is not known; set by Load
@@ -157,7 +158,7 @@ func (m *Manager) RoomForLogs() error {
 func openDirectory(env *environment, wanted Directory, owner Owner) (*directory, error) {
 	dir := &directory{
 		path: wanted.Path, id: wanted.ID, env: env, lock: noLock{}, committer: newCommitter(),
-		space: spaceWatch{path: wanted.Path},
+		space: spaceWatch{path: wanted.Path}, arriving: make(chan struct{}, 1),
 	}
 	if err := vfs.MkdirAllDurable(env.fs, wanted.Path); err != nil {
 		_ = dir.fail(err) // remembered there

@@ -5,6 +5,7 @@ import (
 	"path"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/heavy"
@@ -67,6 +68,22 @@ func (e *environment) put(scan *batchScan) {
 	}
 	e.bigScans.Put(scan)
 }
+
+// residence is the place of a log in one log directory. A log that moves gets another one.
+type residence struct {
+	log    *Log
+	dir    *directory
+	folder *folder
+	queue  queuePlace // guarded by the lock of the directory's committer
+}
+
+func (l *Log) dir() *directory { return l.at.Load().dir }
+
+func (l *Log) folder() *folder { return l.at.Load().folder }
+
+func (r *residence) request() { r.dir.committer.request(r) }
+
+func (r *residence) schedule(deadline time.Time) { r.dir.committer.schedule(r, deadline) }
 
 // folder is where a log's files lie. It moves when the log is deleted.
 type folder struct {

@@ -25,7 +25,7 @@ const minIndexWrite = 4 << 10
 // way share the next one.
 func (l *Log) RequestFlush() {
 	if l.flushedOffset.Load() < l.endOffset.Load() {
-		l.dir.committer.request(l)
+		l.at.Load().request()
 	}
 }
 
@@ -34,7 +34,7 @@ func (l *Log) scheduleFlush() {
 	l.unsaved.Store(true)
 	policy := l.Policy()
 	if policy == FlushGroup && l.unflushedBytes >= maxUnflushedBytes {
-		l.dir.committer.request(l)
+		l.at.Load().request()
 		return
 	}
 	if l.flushScheduled || policy == FlushOS && l.config.FlushMs == math.MaxInt64 {
@@ -48,7 +48,7 @@ func (l *Log) scheduleFlush() {
 		delay = min(delay, soonFlushDelay)
 	}
 	l.flushScheduled = true
-	l.dir.committer.schedule(l, time.Now().Add(delay))
+	l.at.Load().schedule(time.Now().Add(delay))
 }
 
 // Flush makes everything that had been appended when it was called durable. A failure takes the whole log directory
@@ -71,7 +71,10 @@ func (l *Log) flush() error {
 		if vfs.Shortage(err) || vfs.Full(err) {
 			return l.postpone(work, err)
 		}
-		return l.dir.fail(err)
+		if errors.Is(err, fs.ErrNotExist) && l.dir().isThere() { // somebody has removed this folder, and no other
+			return l.fail(err)
+		}
+		return l.dir().fail(err)
 	}
 	l.env.metrics.flushSeconds.Observe(time.Since(start).Seconds())
 	return l.finishFlush(work)
@@ -95,7 +98,7 @@ func (l *Log) postpone(work flushWork, reason error) error {
 		l.epochsStale = min(l.epochsStale, work.epochStale)
 	}
 	l.flushScheduled = true
-	l.dir.committer.schedule(l, time.Now().Add(flushAgain))
+	l.at.Load().schedule(time.Now().Add(flushAgain))
 	return storageError("flush later", fmt.Errorf("%w: %w", errPostponed, reason))
 }
 
@@ -180,17 +183,17 @@ func (w *flushWork) run(l *Log) error {
 		w.syncFolder = w.syncFolder || part.sealed
 	}
 	if w.epochFile != nil {
-		if err := vfs.WriteFileAtomic(l.env.fs, l.folder.file(epochFileName), w.epochFile); err != nil {
+		if err := vfs.WriteFileAtomic(l.env.fs, l.folder().file(epochFileName), w.epochFile); err != nil {
 			return err
 		}
 	}
 	if w.syncFolder && w.epochFile == nil { // writing the epoch file has synced it
-		if err := l.env.fs.SyncDir(l.folder.path()); err != nil {
+		if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
 			return err
 		}
 	}
 	if w.syncParent {
-		return l.env.fs.SyncDir(l.folder.parent)
+		return l.env.fs.SyncDir(l.folder().parent)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (l *Log) AppendFetched(epoch kafka.LeaderEpoch, records []byte) (end int64,
 	}
 	flushNow, err := l.appendFetched(epoch, records)
 	if err != nil {
-		return l.EndOffset(), l.dir.judge(err)
+		return l.EndOffset(), l.dir().judge(err)
 	}
 	if flushNow {
 		err = l.Flush()
@@ -58,7 +58,7 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 	sound, refused := checkFetched(records, l.EndOffset(), latest, epoch)
 	now := time.Now().UnixMilli()
 	if len(sound) > 0 {
-		err = l.dir.checkReserve(len(sound), now)
+		err = l.dir().checkReserve(len(sound), now)
 	}
 	for len(sound) > 0 && err == nil {
 		var n int

@@ -13,7 +13,7 @@ func onRealFiles(tb testing.TB, config Config) *Log {
 	d := &disk{fs: vfs.OS(), store: newMemoryStore()}
 	m, l := d.open(tb, config, func(o *ManagerOptions) { o.Dirs = []Directory{{Path: tb.TempDir()}} })
 	tb.Cleanup(func() {
-		if err := m.Close(); err != nil && l.dir.err() == nil {
+		if err := m.Close(); err != nil && l.dir().err() == nil {
 			tb.Error(err)
 		}
 	})

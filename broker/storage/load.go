@@ -38,6 +38,9 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 	if err != nil {
 		return result, err
 	}
+	if err := m.takeUpNotes(saved); err != nil {
+		return result, err
+	}
 	loader := &loader{Manager: m, known: known, saved: saved}
 	for _, dir := range m.dirs {
 		strays, err := loader.loadDirectory(ctx, dir)
@@ -93,6 +96,12 @@ func (m *loader) loadDirectory(ctx context.Context, dir *directory) (strays []st
 		case strings.HasSuffix(name, deletedFolderSuffix):
 			group.Go(func() error { return m.env.fs.RemoveAll(folder) })
 			continue
+		case strings.HasSuffix(name, futureFolderSuffix): // a move that goes on begins its copy again
+			m.removeLater(folder, 0)
+			continue
+		case strings.HasSuffix(name, damagedFolderSuffix):
+			m.takeUpDamaged(dir, name)
+			continue
 		}
 		tp, ok := parseFolderName(name)
 		if !ok {
@@ -140,7 +149,7 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 	if !found {
 		return m.putAside(dir, folder, tp, id, "a log of an unknown topic, or of a partition of other brokers,")
 	}
-	if m.beganAnew(dir, tp, id) {
+	if m.beganAnew(dir, tp, id) && !m.Unsettled(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
 		return m.putAside(dir, folder, tp, id, "what was given up of a partition that has begun anew in another directory")
 	}
 	l := m.newLog(dir, tp, id, config)
@@ -150,12 +159,11 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 			return "", err
 		}
 	}
-	if err := l.open(dir.wasClean, saved); err != nil {
+	if err := l.open(dir.wasClean && (saved == nil || saved.note == nil), saved); err != nil {
 		if dirErr := dir.err(); dirErr != nil {
 			err = dirErr
 		}
 		m.env.logger.Error("a log cannot be opened", "partition", tp.String(), "error", err)
-		m.env.metrics.offlineLogs.Inc()
 		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder), err))
 		return "", nil
 	}
@@ -163,13 +171,14 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 	other := m.logs[tp]
 	if other == nil {
 		m.logs[tp] = l
+		m.takeUpWish(l, saved)
 	} else {
 		delete(m.logs, tp)
 	}
 	m.mu.Unlock()
 	if other != nil { // which of them is the right one a person must say
 		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder),
-			fmt.Errorf("the partition lies in %s, too", other.dir.path)))
+			fmt.Errorf("the partition lies in %s, too", other.dir().path)))
 		other.retire()
 		l.retire()
 	}
@@ -207,7 +216,15 @@ func hasRecords(fsys vfs.FS, folder string) bool {
 func (m *Manager) putOffline(dir *directory, tp kafka.TopicPartition, id kafka.TopicID, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.offline[tp] = OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, Err: err}
+	m.noteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, Err: err})
+}
+
+// noteOffline needs mu.
+func (m *Manager) noteOffline(offline OfflineLog) {
+	if _, known := m.offline[offline.TopicPartition]; !known {
+		m.env.metrics.offlineLogs.Inc()
+	}
+	m.offline[offline.TopicPartition] = offline
 }
 
 // putAside renames a folder that nobody uses. It is never deleted: a person must judge it.
@@ -229,8 +246,6 @@ func (m *Manager) newLog(dir *directory, tp kafka.TopicPartition, id kafka.Topic
 		id:             id,
 		keys:           keysOf(id, tp.Partition),
 		env:            m.env,
-		dir:            dir,
-		folder:         newFolder(dir.path, tp.String()),
 		flushing:       make(chan struct{}, 1),
 		swapping:       make(chan struct{}, 1),
 		ruling:         make(chan struct{}, 1),
@@ -239,6 +254,7 @@ func (m *Manager) newLog(dir *directory, tp kafka.TopicPartition, id kafka.Topic
 		rolled:         nothingRolled,
 		epochsStale:    epochsCurrent,
 	}
+	l.at.Store(&residence{log: l, dir: dir, folder: newFolder(dir.path, tp.String())})
 	l.policy.Store(int32(m.policy))
 	l.stableBound.Store(noUnstable)
 	l.cleaned.Store(&[copies]Cleaned{})

@@ -21,13 +21,13 @@ type Log struct {
 	id             kafka.TopicID
 	keys           logKeys
 	env            *environment
-	dir            *directory
-	folder         *folder
-	policy         atomic.Int32 // FlushPolicy
+	at             atomic.Pointer[residence] // changes with all of swapping, flushing and mu
+	policy         atomic.Int32              // FlushPolicy
 	onFlush        atomic.Pointer[func(flushedOffset int64)]
 	offline        atomic.Pointer[offlineError]
 	unsaved        atomic.Bool // something may have changed since the last saveCheckpoint
 	retired        atomic.Bool // a copy of closed
+	suspect        atomic.Bool // a segment was found damaged or missing: see damage.go
 	forgetful      atomic.Bool // it does not know what came before it: see recall.go
 
 	// Copies of what the lock guards, for those who only look.
@@ -73,8 +73,6 @@ type Log struct {
 	pendingStates     []pendingState
 	saved             savedState // what the state database has
 	savedActive       segmentState
-
-	queue queuePlace // guarded by the committer's lock
 }
 
 // noUnstable is larger than any offset.
@@ -97,10 +95,10 @@ func (l *Log) TopicPartition() kafka.TopicPartition { return l.topicPartition }
 func (l *Log) TopicID() kafka.TopicID { return l.id }
 
 // Dir is the log directory that holds the log.
-func (l *Log) Dir() string { return l.dir.path }
+func (l *Log) Dir() string { return l.dir().path }
 
 // DirectoryID is the id of the log directory that holds the log.
-func (l *Log) DirectoryID() kafka.UUID { return l.dir.id }
+func (l *Log) DirectoryID() kafka.UUID { return l.dir().id }
 
 // LogStartOffset is the first offset of the partition, be it local or remote.
 func (l *Log) LogStartOffset() int64 { return l.logStart.Load() }
@@ -153,7 +151,7 @@ func (l *Log) Err() error {
 	if offline := l.offline.Load(); offline != nil {
 		return offline.err
 	}
-	return l.dir.err()
+	return l.dir().err()
 }
 
 // fail takes the log offline. The first reason stays.

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -71,11 +72,16 @@ const (
 
 // Manager owns the log directories of a broker and all logs in them.
 type Manager struct {
-	env     *environment
-	policy  FlushPolicy
-	dirs    []*directory
-	deleted func(kafka.TopicIDPartition) bool // may be nil
-	changed chan struct{}                     // a token when removal has grown
+	env      *environment
+	policy   FlushPolicy
+	dirs     []*directory
+	deleted  func(kafka.TopicIDPartition) bool // may be nil
+	changed  chan struct{}                     // a token when removal has grown
+	moveRate *budget.Bytes
+	toMove   chan struct{} // a token when there is a move that nobody works on
+	// wishing holds one token while it is changed, here and in the state database, where a log is to move. It is taken
+	// before mu.
+	wishing chan struct{}
 	// brokerEpoch is that of the broker's registration, which a clean stop leaves in the directories; −1: none.
 	brokerEpoch atomic.Int64
 
@@ -83,10 +89,13 @@ type Manager struct {
 	logs    map[kafka.TopicPartition]*Log
 	offline map[kafka.TopicPartition]OfflineLog
 	// busy has a channel for each partition whose folder is being made or moved aside; it is closed when that is done.
-	busy    map[kafka.TopicPartition]chan struct{}
-	removal []removal
-	loaded  bool
-	closed  bool
+	busy      map[kafka.TopicPartition]chan struct{}
+	removal   []removal
+	moves     map[kafka.TopicIDPartition]*move
+	preferred map[kafka.TopicPartition]*directory // of partitions that are not here
+	damaged   map[string]*directory               // folders of replaced logs, by name
+	loaded    bool
+	closed    bool
 }
 
 // OfflineLog is a log that could not be opened.
@@ -120,6 +129,13 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		offline: map[kafka.TopicPartition]OfflineLog{},
 		busy:    map[kafka.TopicPartition]chan struct{}{},
 		changed: make(chan struct{}, 1),
+
+		moveRate:  budget.New(0),
+		toMove:    make(chan struct{}, 1),
+		wishing:   make(chan struct{}, 1),
+		moves:     map[kafka.TopicIDPartition]*move{},
+		preferred: map[kafka.TopicPartition]*directory{},
+		damaged:   map[string]*directory{},
 	}
 	m.brokerEpoch.Store(-1)
 	for _, wanted := range opts.Dirs {
@@ -252,6 +268,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	group.Go(func() error { return m.checkpointRegularly(ctx) })
 	group.Go(func() error { return m.removeFolders(ctx) })
+	group.Go(func() error { return m.watchFolders(ctx) })
 	return group.Wait()
 }
 
@@ -390,7 +407,7 @@ func (m *Manager) closeLogs(damaged map[string]bool) (errs []error) {
 			if err := l.close(); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				damaged[l.dir.path] = true
+				damaged[l.dir().path] = true
 				errs = append(errs, err)
 			}
 			return nil

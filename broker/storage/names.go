@@ -20,6 +20,8 @@ const (
 	cleanedSuffix       = ".cleaned" // behind the suffix of a file that a cleaning has not put in place yet
 	deletedFolderSuffix = "-delete"
 	strayFolderSuffix   = "-stray"
+	futureFolderSuffix  = "-future"
+	damagedFolderSuffix = "-damaged" // firn's own
 
 	epochFileName      = "leader-epoch-checkpoint"
 	metadataFileName   = "partition.metadata"
@@ -66,7 +68,7 @@ func parseFolderName(name string) (kafka.TopicPartition, bool) {
 	return kafka.TopicPartition{Topic: name[:dash], Partition: int32(partition)}, true
 }
 
-// asideName is the name of a folder that is deleted or stray: topic-partition.uuid-suffix, where the topic is
+// asideName is the name of a folder that is not in service: topic-partition.uuid-suffix, where the topic is
 // shortened, as Kafka does, when the file system would not take the whole.
 func asideName(tp kafka.TopicPartition, unique kafka.UUID, suffix string) string {
 	rest := fmt.Sprintf("-%d.%s%s", tp.Partition, unique.Hex(), suffix)

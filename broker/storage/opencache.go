@@ -44,6 +44,9 @@ func (c *openCache[T]) acquire(r *resource[T], from opener[T]) (T, error) {
 	}
 	value, err = from.open() // may read the disk, so without the lock; two readers may both do it
 	if err != nil {
+		if value, found, meanwhile := c.tryAcquire(r); found || meanwhile != nil { // a file goes once it is removed here
+			return value, meanwhile
+		}
 		return value, err
 	}
 	return c.install(r, value)

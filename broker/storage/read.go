@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -381,11 +382,16 @@ func (l *Log) readError(segment *segment, err error) error {
 	var corrupt *CorruptError
 	var fault *faultError
 	switch {
+	case segment.folder != l.folder(): // the log has left that disk
 	case errors.As(err, &fault):
-		return l.dir.fail(err)
+		return l.dir().fail(err)
 	case errors.As(err, &corrupt) && segment.damage.CompareAndSwap(nil, corrupt):
 		l.env.logger.Error("a segment is corrupt; its records are not served",
 			"partition", l.topicPartition.String(), "error", err)
+		l.reportDamage()
+	case errors.Is(err, fs.ErrNotExist) && segment.missing.CompareAndSwap(false, true):
+		l.env.logger.Error("a segment is missing", "partition", l.topicPartition.String(), "error", err)
+		l.reportDamage()
 	}
 	return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
 }

@@ -46,7 +46,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	epochs.cutEnd(start)
 	epochs.cutStart(l.logStart.Load())
 	epochFile := appendEpochFile(nil, epochs.entries)
-	if err := vfs.WriteFileAtomic(l.env.fs, l.folder.file(epochFileName), epochFile); err != nil {
+	if err := vfs.WriteFileAtomic(l.env.fs, l.folder().file(epochFileName), epochFile); err != nil {
 		return err
 	}
 	saved := producerCheckpoint{Offset: start, Epoch: epochs.at(start - 1), Snapshot: producers}

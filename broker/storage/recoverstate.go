@@ -164,7 +164,7 @@ func (r *recovery) readEpochs() ([]EpochEntry, error) {
 		l.epochsStale = r.last().baseOffset
 		return r.savedEpochs, nil
 	}
-	entries, err := readEpochFile(l.env.fs, l.folder)
+	entries, err := readEpochFile(l.env.fs, l.folder())
 	if err != nil {
 		l.epochsStale = r.opened[0].baseOffset
 		return r.rebuildEpochs(err)

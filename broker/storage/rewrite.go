@@ -24,6 +24,7 @@ var ErrSegmentsChanged = errors.New("the segments are not those of the log any m
 // finishes what was noted and removes what was not.
 type Rewrite struct {
 	log      *Log
+	dir      *directory // of its files; the log may move meanwhile
 	replaced []*segment
 	into     *segment
 	file     vfs.File
@@ -44,7 +45,7 @@ func (l *Log) Rewrite(firstBase, endBase int64) (*Rewrite, error) {
 	}
 	l.mu.Lock()
 	replaced, err := l.rewritable(firstBase, endBase)
-	w := &Rewrite{log: l, replaced: replaced, into: l.newSegment(firstBase), endBase: endBase}
+	w := &Rewrite{log: l, dir: l.dir(), replaced: replaced, into: l.newSegment(firstBase), endBase: endBase}
 	l.mu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("rewrite the segments [%d, %d) of %s: %w", firstBase, endBase, l.topicPartition, err)
@@ -55,7 +56,10 @@ func (l *Log) Rewrite(firstBase, endBase int64) (*Rewrite, error) {
 		return nil, fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 	}
 	if w.file, err = l.env.fs.Create(w.path(logSuffix)); err != nil {
-		return nil, l.dir.judge(storageError(fmt.Sprintf("rewrite %s", l.topicPartition), err))
+		if err := w.check(); err != nil { // the log may have moved
+			return nil, err
+		}
+		return nil, w.dir.judge(storageError(fmt.Sprintf("rewrite %s", l.topicPartition), err))
 	}
 	return w, nil
 }
@@ -89,7 +93,7 @@ func (w *Rewrite) Size() int64 { return w.into.state.Size }
 // full the error is ErrNoSpace.
 func (w *Rewrite) Append(batches []byte) error {
 	l := w.log
-	if err := l.dir.checkReserve(len(batches), time.Now().UnixMilli()); err != nil {
+	if err := w.dir.checkReserve(len(batches), time.Now().UnixMilli()); err != nil {
 		return fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 	}
 	n, err := l.env.heavy.File(w.file).WriteAt(batches, w.into.state.Size)
@@ -97,7 +101,7 @@ func (w *Rewrite) Append(batches []byte) error {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
-		return l.dir.judge(storageError(fmt.Sprintf("rewrite %s", l.topicPartition), err))
+		return w.dir.judge(storageError(fmt.Sprintf("rewrite %s", l.topicPartition), err))
 	}
 	for len(batches) > 0 {
 		batch, rest, err := record.Next(batches)
@@ -144,7 +148,10 @@ func (w *Rewrite) Commit() error {
 	w.into.findMaxTimestampOffset(w.file)
 	w.into.seal(w.endBase)
 	if err := w.writeFiles(); err != nil { // nothing is lost with what was not written
-		return l.dir.judge(storageError(fmt.Sprintf("flush a rewritten segment of %s", l.topicPartition), err))
+		if err := w.check(); err != nil { // the log may have moved
+			return err
+		}
+		return w.dir.judge(storageError(fmt.Sprintf("flush a rewritten segment of %s", l.topicPartition), err))
 	}
 	l.evict(w.replaced...)
 	release := l.holdSegments()
@@ -194,7 +201,7 @@ func (w *Rewrite) writeFiles() error {
 	if err != nil {
 		return err
 	}
-	return fsys.SyncDir(w.log.folder.path())
+	return fsys.SyncDir(w.into.folder.path())
 }
 
 // check looks whether the segments are still the log's.
@@ -267,7 +274,7 @@ func (l *Log) holdSegments() (release func()) {
 // What an earlier attempt has done is not done again. In service it needs the right to swap segments.
 func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 	for _, suffix := range rewrittenSuffixes {
-		name := segmentPath(l.folder.path(), baseOffset, suffix)
+		name := segmentPath(l.folder().path(), baseOffset, suffix)
 		err := l.env.fs.Rename(name+cleanedSuffix, name)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
@@ -279,8 +286,8 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 			return fmt.Errorf("put a rewritten segment of %s in place: %w", l.topicPartition, err)
 		}
 	}
-	if err := l.env.fs.SyncDir(l.folder.path()); err != nil {
-		return l.dir.fail(err)
+	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
+		return l.dir().fail(err)
 	}
 	err := l.env.store.Set(l.keys.at(segmentKind, baseOffset), noted.state.append(nil))
 	for _, base := range noted.replaced {
@@ -289,7 +296,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 		}
 		// The note stays until its files are gone: the next start would take them for segments of the log.
 		for _, suffix := range segmentSuffixes {
-			err = errors.Join(err, l.removeFile(segmentPath(l.folder.path(), base, suffix)))
+			err = errors.Join(err, l.removeFile(segmentPath(l.folder().path(), base, suffix)))
 		}
 		if err == nil {
 			err = l.forget(base)
@@ -299,8 +306,8 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 		return fmt.Errorf("note that %s was rewritten: %w", l.topicPartition, err)
 	}
 	// Without the note a start would take files that a power cut brings back for segments of the log.
-	if err := l.env.fs.SyncDir(l.folder.path()); err != nil {
-		return l.dir.fail(err)
+	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
+		return l.dir().fail(err)
 	}
 	if err := l.env.store.Delete(l.keys.at(rewriteKind, baseOffset)); err != nil {
 		return fmt.Errorf("note that %s was rewritten: %w", l.topicPartition, err)
@@ -319,7 +326,7 @@ func (l *Log) removeFile(name string) error {
 // rewriteFits tells whether a noted rewrite is one of the files there are: a note may outlive its rewrite if the state
 // database forgets in a crash that it was removed.
 func (l *Log) rewriteFits(baseOffset int64, noted rewriteNote) (bool, error) {
-	name := segmentPath(l.folder.path(), baseOffset, logSuffix)
+	name := segmentPath(l.folder().path(), baseOffset, logSuffix)
 	for _, candidate := range []string{name + cleanedSuffix, name} {
 		info, err := l.env.fs.Stat(candidate)
 		if err == nil {

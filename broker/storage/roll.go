@@ -104,7 +104,7 @@ func (l *Log) roll(baseOffset, now int64) error {
 	l.producers.expire(now)
 	l.pendingStates = append(l.pendingStates, l.pendingStateOf(sealed, l.producers, next.baseOffset))
 	l.env.metrics.rolls.Inc()
-	l.dir.committer.request(l) // under every policy: what is sealed is flushed, so that start-up need not read it
+	l.at.Load().request() // under every policy: what is sealed is flushed, so that start-up need not read it
 	return nil
 }
 

@@ -18,7 +18,9 @@ type savedLog struct {
 	oldCleaned int64
 	rewrites   map[int64]rewriteNote // by base offset
 	home       kafka.UUID            // of the directory to which it belongs; zero: nobody has noted that
-	err        error                 // the first thing that could not be understood
+	wish       kafka.UUID            // of the directory to which it is to move; zero: it stays
+	note       *moveNote
+	err        error // the first thing that could not be understood
 }
 
 // savedProducers says where a producer checkpoint is.
@@ -71,6 +73,10 @@ func (s *savedLog) add(key, value []byte) {
 		s.cleaned, err = parseCleaned(value)
 	case homeKind:
 		s.home, err = parseHome(value)
+	case wishKind:
+		s.wish, err = parseHome(value)
+	case moveKind:
+		s.note, err = parseMoveNote(value)
 	case oldCleanedKind:
 		s.oldCleaned, err = parseOldCleaned(value)
 	case rewriteKind:

@@ -26,6 +26,7 @@ type segment struct {
 	// producersAt is the log's: where a transaction that ends in the segment began, its own batches need not tell.
 	producersAt func(offset int64) (*producerState, error)
 	damage      atomic.Pointer[CorruptError]
+	missing     atomic.Bool // its file was not found; somebody may put it back
 	// What lies between them was found at the start and may be in memory only: see writeAgain. Who flushes the log, or
 	// cuts it, may use them.
 	doubtfulFrom, doubtfulTo int64
@@ -74,7 +75,7 @@ type memoryIndexes struct {
 // newSegment is an empty segment of the log.
 func (l *Log) newSegment(baseOffset int64) *segment {
 	s := &segment{
-		baseOffset: baseOffset, folder: l.folder, env: l.env, indexInterval: l.config.IndexIntervalBytes,
+		baseOffset: baseOffset, folder: l.folder(), env: l.env, indexInterval: l.config.IndexIntervalBytes,
 		producersAt: l.producersAt, state: emptyState(baseOffset),
 	}
 	s.maps.Store(&resource[*indexMaps]{})

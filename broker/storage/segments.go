@@ -70,6 +70,9 @@ func (l *Log) SegmentFiles(baseOffset int64) (SegmentFiles, error) {
 		return SegmentFiles{}, err
 	}
 	if err := view.acquire(); err != nil {
+		if err == errSegmentRemoved { // another one may have taken its place
+			return l.SegmentFiles(baseOffset)
+		}
 		return SegmentFiles{}, l.readError(view.segment, err)
 	}
 	files, err := view.copyIndexes()

@@ -17,6 +17,8 @@ import (
 //	'k'          how far the log cleaner has come with each copy of the log
 //	'd'          the first offset that it has not looked at in the one copy that older releases clean
 //	'h'          the id of the log directory to which the log belongs
+//	'f'          the id of the log directory to which the log is to move
+//	'm'          in which of two log directories the log is, while the metadata may name the other one
 //	'w' + base   segments that were written anew and are about to take the place of others
 //
 // Each value begins with a version byte. All of it is a lower bound or a copy: what does not fit the log is dropped.
@@ -28,6 +30,8 @@ const (
 	cleanedKind    = 'k'
 	oldCleanedKind = 'd'
 	homeKind       = 'h'
+	wishKind       = 'f'
+	moveKind       = 'm'
 	rewriteKind    = 'w'
 
 	storeVersion = 1
@@ -204,4 +208,8 @@ func parseProducerCheckpoint(offset int64, data []byte) (producerCheckpoint, err
 		Epoch:    epoch,
 		Snapshot: append([]byte(nil), data[producerCheckpointHeader:]...),
 	}, nil
+}
+
+func partitionOfKey(key [logKeySize]byte) kafka.TopicIDPartition {
+	return kafka.TopicIDPartition{ID: kafka.TopicID(key[:]), Partition: int32(binary.BigEndian.Uint32(key[16:]))}
 }

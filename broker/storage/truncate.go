@@ -170,8 +170,8 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 	if err := l.removeTransactionIndex(t.last); err != nil {
 		return l.fail(err)
 	}
-	if err := l.env.fs.SyncDir(l.folder.path()); err != nil { // no file goes before what replaces it is there
-		return l.dir.fail(err)
+	if err := l.env.fs.SyncDir(l.folder().path()); err != nil { // no file goes before what replaces it is there
+		return l.dir().fail(err)
 	}
 	for _, s := range slices.Backward(dropped) {
 		if err := l.forget(s.baseOffset); err != nil {

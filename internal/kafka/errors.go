@@ -21,6 +21,7 @@ const (
 	LeaderNotAvailable                 Errno = 5
 	NotLeaderOrFollower                Errno = 6
 	RequestTimedOut                    Errno = 7
+	ReplicaNotAvailable                Errno = 9
 	MessageTooLarge                    Errno = 10
 	OffsetMetadataTooLarge             Errno = 12
 	CoordinatorLoadInProgress          Errno = 14

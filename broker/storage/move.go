@@ -1,0 +1,338 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// A log moves to another directory of its broker while it serves (KIP-113). It is copied until little is left
+// (future.go); then the metadata is made to name the new directory; then the log goes over to its copy (switch.go).
+// A note in the state database covers the time in which the metadata may be ahead (movenote.go).
+
+// Naming has the metadata name a directory as that of this broker's replica of a partition. When it has succeeded the
+// broker knows of that, and no earlier call can take effect any more. REPLICA_NOT_AVAILABLE says that the broker has no
+// such replica; after other errors the outcome is not known.
+type Naming func(ctx context.Context, id kafka.TopicIDPartition, directory kafka.UUID) error
+
+// move is what is left to do about the directory of a log.
+type move struct {
+	id             kafka.TopicIDPartition
+	topicPartition kafka.TopicPartition
+	// How many bytes the copy has, and up to which offset.
+	size, endOffset atomic.Int64
+
+	// The fields below are guarded by Manager.mu.
+
+	to        *directory // where the log is to be; nil if nobody has asked, or that is over
+	note      *moveNote  // nil while the metadata is known to name the directory in which the log is
+	attended  bool       // by a goroutine of RunMoves
+	interrupt func()     // ends the copy; nil without one
+}
+
+const (
+	// maxPreferred bounds the memory for partitions that are not here. The tool that asks for these asks again once they
+	// are, so one that is forgotten is moved then.
+	maxPreferred = 1 << 15
+	// moveRest is the pause after what may succeed later: the metadata had no leader, or there were no descriptors.
+	moveRest = time.Second
+)
+
+// SetMoveRate changes how many bytes a second all moves together may copy.
+func (m *Manager) SetMoveRate(perSecond int64) { m.moveRate.SetRate(float64(max(perSecond, 1))) }
+
+// Move has RunMoves bring the log of a partition to a directory, also after a restart; naming the one where it is ends
+// a move. If there is no log the error is UNKNOWN_TOPIC_OR_PARTITION, and one that is made later is made there.
+func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
+	m.wishing <- struct{}{}
+	defer func() { <-m.wishing }()
+	l, to, err := m.planMove(tp, directory)
+	if l == nil {
+		return err
+	}
+	if to != l.dir() {
+		if err := to.room(l.Size()); err != nil {
+			m.env.logger.Warn("a log is not moved", "partition", tp.String(), "err", err)
+			return err
+		}
+	}
+	if err = m.env.store.Set(l.keys.kind(wishKind), appendHome(to.id)); err == nil {
+		err = m.env.syncStore()
+	}
+	if err != nil {
+		return storageError(fmt.Sprintf("note the move of %s", tp), err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.moveOf(l.partition(), tp).redirect(to)
+	return nil
+}
+
+// planMove finds log and directory. There is no log if nothing is to be done.
+func (m *Manager) planMove(tp kafka.TopicPartition, directory kafka.UUID) (*Log, *directory, error) {
+	m.lockIdle(tp)
+	defer m.mu.Unlock()
+	to, err := m.chooseDirectory(directory)
+	if err != nil {
+		return nil, nil, err
+	}
+	if offline, found := m.offline[tp]; found {
+		return nil, nil, offline.Err
+	}
+	l := m.logs[tp]
+	if l == nil {
+		if _, known := m.preferred[tp]; !known && len(m.preferred) == maxPreferred {
+			clear(m.preferred)
+		}
+		m.preferred[tp] = to
+		return nil, nil, fmt.Errorf("this broker has no log of %s: %w", tp, kafka.UnknownTopicOrPartition)
+	}
+	bound := l.dir()
+	if mv := m.moves[l.partition()]; mv != nil && mv.to != nil {
+		bound = mv.to
+	}
+	if err := l.Err(); err != nil || to == bound {
+		return nil, nil, err
+	}
+	return l, to, nil
+}
+
+// room says why the directory cannot take so many bytes more.
+func (d *directory) room(size int64) error {
+	space, err := d.env.fs.Space(d.path)
+	if err != nil {
+		return storageError(fmt.Sprintf("ask for the free space of %s", d.path), err)
+	}
+	if space.FreeBytes-size < d.env.reserve {
+		return fmt.Errorf("%s has %d bytes free, of which %d are reserved, and %d are needed: %w",
+			d.path, space.FreeBytes, d.env.reserve, size, ErrNoSpace)
+	}
+	return nil
+}
+
+func (l *Log) partition() kafka.TopicIDPartition {
+	return kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}
+}
+
+// moveOf finds the move of a partition, or makes one; it needs mu.
+func (m *Manager) moveOf(id kafka.TopicIDPartition, tp kafka.TopicPartition) *move {
+	mv := m.moves[id]
+	if mv == nil {
+		mv = &move{id: id, topicPartition: tp}
+		m.moves[id] = mv
+		signal(m.toMove)
+	}
+	return mv
+}
+
+// redirect needs Manager.mu.
+func (mv *move) redirect(to *directory) {
+	mv.to = to
+	if mv.interrupt != nil {
+		mv.interrupt()
+	}
+}
+
+// takeUpWish goes on with the move of a log that has just been opened; it needs mu.
+func (m *Manager) takeUpWish(l *Log, saved *savedLog) {
+	if saved == nil || saved.wish.IsZero() {
+		return
+	}
+	to := m.directoryOf(saved.wish)
+	if to == nil {
+		m.env.logger.Warn("a log stays where it is: the directory to which it was to move is not among log.dirs",
+			"partition", l.topicPartition.String())
+	}
+	m.moveOf(l.partition(), l.topicPartition).to = to
+}
+
+// directoryOf finds a directory by its id; nil if it is not among log.dirs, or never served.
+func (m *Manager) directoryOf(id kafka.UUID) *directory {
+	for _, dir := range m.dirs {
+		if dir.id == id {
+			return dir
+		}
+	}
+	return nil
+}
+
+// Future is the copy of a log that is on its way to another directory.
+type Future struct {
+	TopicPartition kafka.TopicPartition
+	Directory      kafka.UUID
+	Size           int64
+	Lag            int64 // offsets that it lacks; within a segment they are reckoned from the bytes
+}
+
+// Futures lists the moves that are under way or wait for their turn, in no order.
+func (m *Manager) Futures() (futures []Future) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, mv := range m.moves {
+		if l := m.logOf(mv); l != nil && mv.to != nil && mv.to != l.dir() {
+			futures = append(futures, Future{
+				TopicPartition: mv.topicPartition, Directory: mv.to.id, Size: mv.size.Load(),
+				Lag: max(0, l.EndOffset()-max(mv.endOffset.Load(), l.LocalLogStartOffset())),
+			})
+		}
+	}
+	return futures
+}
+
+// logOf is the log that moves, nil if there is none; it needs mu.
+func (m *Manager) logOf(mv *move) *Log {
+	if l := m.logs[mv.topicPartition]; l != nil && l.id == mv.id.ID {
+		return l
+	}
+	return nil
+}
+
+// RunMoves carries moves out until ctx ends, one at a time for each directory to which they go. It begins after Load.
+func (m *Manager) RunMoves(ctx context.Context, name Naming) error {
+	var working sync.WaitGroup
+	defer working.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.toMove:
+		}
+		m.mu.Lock()
+		for _, mv := range m.moves {
+			if !mv.attended {
+				mv.attended = true
+				working.Go(func() { m.attend(ctx, mv, name) })
+			}
+		}
+		m.mu.Unlock()
+	}
+}
+
+// attend works on a move until nothing is left to do.
+func (m *Manager) attend(ctx context.Context, mv *move, name Naming) {
+	for m.settle(ctx, mv, name) == nil {
+		turn, interrupt := context.WithCancel(ctx)
+		l, to, over := m.nextTurn(mv, interrupt)
+		var err error
+		if l != nil && to != nil && to != l.dir() {
+			err = m.carry(turn, mv, &future{log: l, dir: to, progress: mv}, name)
+		}
+		m.endTurn(turn, mv, err)
+		interrupt()
+		if over {
+			return
+		}
+	}
+}
+
+// nextTurn tells where the log is to go. A move that is over is forgotten.
+func (m *Manager) nextTurn(mv *move, interrupt func()) (l *Log, to *directory, over bool) {
+	m.wishing <- struct{}{}
+	defer func() { <-m.wishing }()
+	m.mu.Lock()
+	l, to, mv.interrupt = m.logOf(mv), mv.to, interrupt
+	if over = to == nil && mv.note == nil; over {
+		delete(m.moves, mv.id)
+	}
+	m.mu.Unlock()
+	if over {
+		m.forgetKey(mv, wishKind)
+	}
+	return l, to, over
+}
+
+// endTurn ends the wish that a turn was about, unless there is another one or the broker stops.
+func (m *Manager) endTurn(turn context.Context, mv *move, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	mv.interrupt = nil
+	mv.size.Store(0)
+	mv.endOffset.Store(0)
+	if turn.Err() != nil {
+		return
+	}
+	if err != nil {
+		m.env.logger.Error("a move to another log directory is given up: the log stays where it is",
+			"partition", mv.topicPartition.String(), "directory", mv.to.path, "err", err)
+	}
+	mv.to = nil
+}
+
+func (m *Manager) forgetKey(mv *move, kind byte) {
+	if err := m.env.store.Delete(keysOf(mv.id.ID, mv.id.Partition).kind(kind)); err != nil {
+		m.env.logger.Warn("the end of a move is not noted; the next start looks at it again",
+			"partition", mv.topicPartition.String(), "err", err)
+	}
+	m.env.unsynced.Store(true)
+}
+
+// carry brings a log to the directory of its future.
+func (m *Manager) carry(ctx context.Context, mv *move, f *future, name Naming) error {
+	select {
+	case f.dir.arriving <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-f.dir.arriving }()
+	from, begun := f.log.dir(), time.Now()
+	defer m.discard(f)
+	for err := m.attempt(ctx, mv, f, name); err != nil; err = m.attempt(ctx, mv, f, name) {
+		if !errors.Is(err, errNotNow) && !vfs.Shortage(err) {
+			return err
+		}
+		if err := rest(ctx); err != nil {
+			return err
+		}
+	}
+	m.env.logger.Info("a log has moved to another directory", "partition", mv.topicPartition.String(),
+		"from", from.path, "to", f.dir.path, "bytes", f.log.Size(), "took", time.Since(begun))
+	_, _ = m.moveRate.Spend(ctx, f.unpaid) // the next move waits for it; an error only says that ctx has ended
+	return nil
+}
+
+// errNotNow says that a move goes on after a rest.
+var errNotNow = errors.New("the move has to wait")
+
+// attempt goes through the steps of a move. It may be repeated, and leaves out what is done.
+func (m *Manager) attempt(ctx context.Context, mv *move, f *future, name Naming) error {
+	pay := func(bytes int64) error {
+		_, err := m.moveRate.Spend(ctx, bytes)
+		return errors.Join(err, ctx.Err())
+	}
+	if err := f.catchUp(pay); err != nil {
+		return err
+	}
+	if !f.named {
+		if err := f.sync(); err != nil {
+			return err
+		}
+		if err := m.announce(mv, f); err != nil {
+			return err
+		}
+		if err := name(ctx, mv.id, f.dir.id); errors.Is(err, kafka.ReplicaNotAvailable) {
+			return err
+		} else if err != nil {
+			return fmt.Errorf("%w: %w", errNotNow, err)
+		}
+		f.named = true
+		if err := f.catchUp(pay); err != nil {
+			return err
+		}
+	}
+	return m.switchOver(mv, f)
+}
+
+func rest(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(moveRest):
+		return nil
+	}
+}

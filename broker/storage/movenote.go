@@ -1,0 +1,202 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// moveNote says where a log is while the metadata may name another directory. As long as there is one, the log serves
+// from where it is and never begins anew. If its move does not come to an end, the metadata is made to name that
+// directory again: so a directory that is lost takes those replicas with it that were in it, and no others.
+type moveNote struct {
+	topic     string
+	in, other kafka.UUID
+	// leaving says that the log is in the other directory as soon as a folder has its name there. Else such a folder is
+	// what it has left behind.
+	leaving bool
+}
+
+const moveNoteHeader = 1 + 16 + 16 + 1
+
+func (n *moveNote) append(dst []byte) []byte {
+	leaving := byte(0)
+	if n.leaving {
+		leaving = 1
+	}
+	dst = append(append(append(dst, storeVersion), n.in[:]...), n.other[:]...)
+	return append(append(dst, leaving), n.topic...)
+}
+
+func parseMoveNote(data []byte) (*moveNote, error) {
+	if len(data) <= moveNoteHeader || data[0] != storeVersion {
+		return nil, fmt.Errorf("the note of a move, of %d bytes and version % x, is not known",
+			len(data), data[:min(1, len(data))])
+	}
+	return &moveNote{
+		in: kafka.UUID(data[1:]), other: kafka.UUID(data[17:]), leaving: data[33] == 1, topic: string(data[moveNoteHeader:]),
+	}, nil
+}
+
+// Unsettled tells whether the metadata may name another directory than the one that has the log of a partition, because
+// of a move. The manager sees to that.
+func (m *Manager) Unsettled(id kafka.TopicIDPartition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.unsettled(id)
+}
+
+// unsettled needs mu.
+func (m *Manager) unsettled(id kafka.TopicIDPartition) bool {
+	return m.moves[id] != nil && m.moves[id].note != nil
+}
+
+// takeNote makes a note durable. It counts from before: nobody knows what has become of a write that fails.
+func (m *Manager) takeNote(id kafka.TopicIDPartition, note moveNote) error {
+	tp := kafka.TopicPartition{Topic: note.topic, Partition: id.Partition}
+	m.mu.Lock()
+	m.moveOf(id, tp).note = &note
+	m.mu.Unlock()
+	keys := keysOf(id.ID, id.Partition)
+	err := m.env.store.Set(keys.kind(moveKind), note.append(nil))
+	if err == nil {
+		err = errors.Join(m.env.setHome(keys, note.in), m.env.syncStore())
+	}
+	if err != nil {
+		return storageError(fmt.Sprintf("note the move of %s", tp), err)
+	}
+	return nil
+}
+
+// announce notes that a log is about to go over to its copy.
+func (m *Manager) announce(mv *move, f *future) error {
+	l := f.log
+	defer l.holdSegments()() // it is not deleted meanwhile
+	if err := f.check(); err != nil {
+		return err
+	}
+	if taken := path.Join(f.dir.path, l.topicPartition.String()); !m.isGone(taken) {
+		return fmt.Errorf("%s is in the way: move or remove it", taken)
+	}
+	return m.takeNote(mv.id, moveNote{topic: l.topicPartition.Topic, in: l.dir().id, other: f.dir.id, leaving: true})
+}
+
+// settle has the metadata name the directory in which the log is, if it may name another one. It fails when ctx ends.
+func (m *Manager) settle(ctx context.Context, mv *move, name Naming) error {
+	m.mu.Lock()
+	note, l := mv.note, m.logOf(mv)
+	m.mu.Unlock()
+	if note == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	in := note.in
+	if l != nil && l.DirectoryID() == note.other { // it has gone over, and that could not be made durable
+		in = note.other
+	}
+	for said := false; ; said = true {
+		err := name(ctx, mv.id, in)
+		if err == nil || errors.Is(err, kafka.ReplicaNotAvailable) {
+			m.dropNote(mv)
+			return nil
+		}
+		if !said && ctx.Err() == nil {
+			m.env.logger.Warn("the metadata does not know in which directory a log has stayed; it is told again",
+				"partition", mv.topicPartition.String(), "err", err)
+		}
+		if err := rest(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// dropNote says that the metadata names the directory in which the log is. The next start finds the note all the same
+// if one of the two directories does not serve: there may be a folder in each.
+func (m *Manager) dropNote(mv *move) {
+	m.mu.Lock()
+	note := mv.note
+	m.mu.Unlock()
+	if m.serving(note.in) != nil && m.serving(note.other) != nil {
+		m.forgetKey(mv, moveKind)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	mv.note = nil
+}
+
+// serving finds a directory that serves by its id.
+func (m *Manager) serving(id kafka.UUID) *directory {
+	if dir := m.directoryOf(id); dir != nil && dir.err() == nil {
+		return dir
+	}
+	return nil
+}
+
+// takeUpNotes leaves one folder of each log that was going over to another directory, before any log is opened.
+func (m *Manager) takeUpNotes(saved map[[logKeySize]byte]*savedLog) error {
+	for key, log := range saved {
+		if log.note == nil {
+			continue
+		}
+		note, id := *log.note, partitionOfKey(key)
+		tp := kafka.TopicPartition{Topic: note.topic, Partition: id.Partition}
+		if other := m.holding(note.other, tp, id.ID); other != nil && note.leaving {
+			if err := m.env.fs.SyncDir(other.path); err != nil { // a process that was killed may not have got to that
+				_ = other.fail(err) // remembered there; the log goes on where it was
+			} else {
+				note.in, note.other = note.other, note.in
+			}
+		}
+		note.leaving, log.home = false, note.in
+		if err := m.takeNote(id, note); err != nil {
+			return err
+		}
+		other := m.holding(note.other, tp, id.ID)
+		if other == nil {
+			continue
+		}
+		var err error
+		if left := newFolder(other.path, tp.String()); m.holding(note.in, tp, id.ID) != nil {
+			err = m.moveToDeleted(other.path, left, tp, 0)
+		} else {
+			_, err = m.putAside(other, left.path(), tp, id.ID, "what a log has left behind, whose new directory is lost,")
+		}
+		if err != nil {
+			_ = other.fail(err) // remembered there
+		}
+	}
+	return nil
+}
+
+// holding is a directory if it serves and has the folder of a partition.
+func (m *Manager) holding(directory kafka.UUID, tp kafka.TopicPartition, id kafka.TopicID) *directory {
+	dir := m.serving(directory)
+	if dir == nil {
+		return nil
+	}
+	found, err := readPartitionMetadata(m.env.fs, path.Join(dir.path, tp.String()))
+	if err != nil || found != id {
+		_ = dir.judge(err) // remembered there
+		return nil
+	}
+	return dir
+}
+
+// prefer chooses the directory of a new log for which somebody has asked, if the partition never was on this broker.
+func (m *Manager) prefer(wanted *NewLog, assigned, preferred *directory) (*directory, error) {
+	if preferred == nil || preferred == assigned || preferred.err() != nil {
+		return assigned, nil
+	}
+	id := kafka.TopicIDPartition{ID: wanted.TopicID, Partition: wanted.TopicPartition.Partition}
+	known := false
+	err := m.env.store.Scan(keysOf(id.ID, id.Partition).prefix, func(_, _ []byte) error {
+		known = true
+		return nil
+	})
+	if err != nil || known {
+		return assigned, err
+	}
+	return preferred, m.takeNote(id, moveNote{topic: wanted.TopicPartition.Topic, in: preferred.id, other: assigned.id})
+}
