@@ -55,6 +55,8 @@ type (
 	VoterState = restore.VoterState
 	// MovedPartition is a partition that was on lost nodes only, and goes on elsewhere.
 	MovedPartition = restore.MovedPartition
+	// BehindPartition is a partition whose replicas in sync were all on lost nodes.
+	BehindPartition = restore.BehindPartition
 	// FoundHistory is a partition of which the bucket has other segments than the metadata log says.
 	FoundHistory = restore.FoundHistory
 )

@@ -106,10 +106,14 @@ func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*ima
 	return moved
 }
 
-// keepOthers takes replicas out of a partition. If all that may have what was committed are gone, the others have what
-// is left of it.
+// keepOthers takes replicas out of a partition. A move that cannot end any more is over, with all replicas that are
+// left. If the leader is lost, so may be what it has told the controller: of several that may have what was committed
+// the longest log leads. If all of those are gone, the others have what is left of it.
 func keepOthers(p *image.Partition, isLost func(kafka.BrokerID) bool) {
 	without := func(ids []kafka.BrokerID) []kafka.BrokerID { return slices.DeleteFunc(slices.Clone(ids), isLost) }
+	if slices.ContainsFunc(p.Target(), isLost) || len(without(p.Original())) == 0 {
+		p.Adding, p.Removing = nil, nil
+	}
 	replicas := without(p.Replicas)
 	directories := make([]kafka.UUID, len(replicas))
 	for i, id := range replicas {
@@ -118,10 +122,42 @@ func keepOthers(p *image.Partition, isLost func(kafka.BrokerID) bool) {
 	p.Replicas, p.Directories, p.Adding, p.Removing = replicas, directories, without(p.Adding), without(p.Removing)
 	p.ISR, p.Eligible, p.Witnesses = without(p.ISR), without(p.Eligible), without(p.Witnesses)
 	p.MinISR = 0 // the controller says it anew
-	if len(p.ISR)+len(p.Eligible)+len(p.Witnesses) == 0 {
+	best := slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.ISR, p.Eligible, p.Witnesses))))
+	switch {
+	case len(best) == 0 && len(replicas) > 1:
+		p.Witnesses = replicas
+	case len(best) == 0:
 		p.ISR, p.Unheard = replicas, 0
+	case len(best) > 1 && isLost(p.Leader):
+		p.ISR, p.Eligible, p.Witnesses = nil, nil, best
 	}
 	if isLost(p.Leader) {
 		p.Leader = kafka.NoBroker
 	}
+}
+
+// BehindPartition is one that goes on with replicas that may lack committed records.
+type BehindPartition struct {
+	Topic     string
+	Partition int32
+	Brokers   []kafka.BrokerID // that are left
+	Tiered    bool
+}
+
+// Behind lists, before Lose, the partitions that have replicas on other brokers than the lost ones, of which none is
+// known to have all that was committed.
+func (r *Recovery) Behind(lost []kafka.BrokerID) (behind []BehindPartition) {
+	isLost := func(id kafka.BrokerID) bool { return slices.Contains(lost, id) }
+	for topic := range r.image.Topics() {
+		for i, p := range topic.Partitions {
+			left := slices.DeleteFunc(slices.Clone(p.Replicas), isLost)
+			witnessed := len(p.Witnesses) > 0 && !slices.ContainsFunc(p.Witnesses, isLost)
+			if len(left) > 0 && len(left) < len(p.Replicas) && !slices.ContainsFunc(left, p.CountsOn) && !witnessed {
+				behind = append(behind, BehindPartition{
+					Topic: topic.Name, Partition: int32(i), Brokers: left, Tiered: p.Tier != nil,
+				})
+			}
+		}
+	}
+	return behind
 }

@@ -295,7 +295,7 @@ func TestTheReplicasThatAreLeftOfAPartition(t *testing.T) {
 		},
 		"others": {
 			image.Partition{Witnesses: []kafka.BrokerID{1, 2}, Unheard: 7},
-			image.Partition{ISR: []kafka.BrokerID{3, 4}},
+			image.Partition{Witnesses: []kafka.BrokerID{3, 4}, Unheard: 7},
 		},
 	} {
 		p := test.before

@@ -43,6 +43,17 @@ type RecoverReport struct {
 	Found []FoundHistory `json:"found"`
 	// Moved are the partitions that were on lost nodes only.
 	Moved []MovedPartition `json:"moved"`
+	// Behind are the partitions whose replicas in sync were all on lost nodes.
+	Behind []BehindPartition `json:"behind"`
+}
+
+// BehindPartition is a partition that goes on with the longest log of some brokers, and with what the bucket has if it
+// is tiered. Records that were acknowledged may be missing there.
+type BehindPartition struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Brokers   []int32 `json:"brokers"`
+	Tiered    bool    `json:"tiered"`
 }
 
 // VoterState is a node that votes by the log of the stopped one.
@@ -96,7 +107,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	report = &RecoverReport{
 		Node: int32(cfg.NodeID), Cluster: left.Image().ClusterID.String(), Position: left.End().String(),
-		Voters: []VoterState{}, Found: []FoundHistory{}, Moved: []MovedPartition{},
+		Voters: []VoterState{}, Found: []FoundHistory{}, Moved: []MovedPartition{}, Behind: []BehindPartition{},
 	}
 	refusal := errors.Join(report.judgeVoters(left, left.Voters(ctx), options), judgeOthers(left.End(), others))
 	if refusal != nil {
@@ -126,6 +137,13 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 
 // lose takes out what is lost for good, and adds topics of which only lost nodes knew.
 func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, added []plan.Topic) error {
+	for _, partition := range left.Behind(lost) {
+		behind := BehindPartition{Topic: partition.Topic, Partition: partition.Partition, Tiered: partition.Tiered}
+		for _, id := range partition.Brokers {
+			behind.Brokers = append(behind.Brokers, int32(id))
+		}
+		r.Behind = append(r.Behind, behind)
+	}
 	moved, err := left.Lose(lost)
 	for i := 0; i < len(added) && err == nil; i++ {
 		if _, taken := left.Image().Topic(added[i].Name); taken {

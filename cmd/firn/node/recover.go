@@ -105,8 +105,36 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 			return err
 		}
 	}
+	if err := r.writeBehind(w); err != nil {
+		return err
+	}
 	_, err := fmt.Fprintf(w, "\n%s\n", r.advice())
 	return err
+}
+
+// writeBehind says what else may be lost.
+func (r *recoverResult) writeBehind(w io.Writer) error {
+	if len(r.Behind) > 0 {
+		fmt.Fprintf(w, "\nThese partitions may lack acknowledged records, as no replica that is left was in sync:\n")
+		var rows [][]string
+		for _, behind := range r.Behind {
+			with := "what is there"
+			if behind.Tiered {
+				with += " or in the object store"
+			}
+			brokers := strings.ReplaceAll(strings.Trim(fmt.Sprint(behind.Brokers), "[]"), " ", ",")
+			rows = append(rows, []string{behind.Topic, fmt.Sprint(behind.Partition), brokers, with})
+		}
+		if err := cli.Table(w, []string{"TOPIC", "PARTITION", "GOES ON AT", "WITH"}, rows); err != nil {
+			return err
+		}
+	}
+	if r.Refused == "" {
+		fmt.Fprintf(w, "\nWhat the lost nodes have done after %s is not known: changes of topics, settings and rights,\n"+
+			"and records that they have acknowledged without the nodes that are left, unless the object store has them.\n",
+			r.Position)
+	}
+	return nil
 }
 
 // advice says what to do next.

@@ -24,17 +24,22 @@ VOTER  ADDRESS  STATE
 2      -        nothing says where node 2 listens
 3      n3:9093  it is this node, which is stopped
 `
+	const unknown = `
+What the lost nodes have done after 7:1042 is not known: changes of topics, settings and rights,
+and records that they have acknowledged without the nodes that are left, unless the object store has them.
+`
 	refused, executed := standing, standing
 	refused.Refused = "the log of another node goes up to 8:1"
 	executed.Executed, executed.Found = true, []firn.FoundHistory{{Topic: "events", Partition: 4, Before: 900, End: 990}}
 	executed.Moved = []firn.MovedPartition{
 		{Topic: "events", Partition: 1, Broker: 3, Tiered: true}, {Topic: "local", Partition: 12, Broker: 4},
 	}
+	executed.Behind = []firn.BehindPartition{{Topic: "events", Partition: 2, Brokers: []int32{3, 4}, Tiered: true}}
 	for _, test := range []struct {
 		report firn.RecoverReport
 		want   string
 	}{
-		{standing, voters + `
+		{standing, voters + unknown + `
 Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
 If they are lost for good, compare 7:1042 with all other nodes that are left, brokers too: the
 higher term (the first number) is further, and of the same term the higher index. If no node is further
@@ -53,6 +58,10 @@ TOPIC   PARTITION  GOES ON AT  WITH
 events  1          3           what is in the object store
 local   12         4           nothing
 
+These partitions may lack acknowledged records, as no replica that is left was in sync:
+TOPIC   PARTITION  GOES ON AT  WITH
+events  2          3,4         what is there or in the object store
+` + unknown + `
 Node 3 is the only voter. Start it, then the other nodes that are left, then new ones.
 `},
 	} {
