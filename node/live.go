@@ -19,6 +19,7 @@ func (n *Node) applySettings(img *image.Image, delta image.Delta) {
 	}
 	live := n.base.Live()
 	n.base.Logs.SetProducerExpiration(live.Log.ProducerIDExpiration)
+	n.base.Logs.SetMoveRate(live.Log.MoveBytesPerSecond)
 	n.history.tier.SetUploadLimits(uploadLimits(live.Tier))
 	n.history.tier.SetConcurrency(live.Tier.FetchConcurrency)
 	n.front.server.SetConnectionLimits(live.Server.ConnectionLimits)

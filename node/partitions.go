@@ -44,12 +44,14 @@ type partitions struct {
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 
-	membership *membership
+	membership  *membership
+	directories *directories
 }
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.
 func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Dependencies) *partitions {
 	p := &partitions{membership: newMembership(b)}
+	p.directories = newDirectories(b, p.membership.member)
 	p.peers = newPeers(b, deps)
 	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)
 	parts.OnStop(p.questions.Stop)
@@ -156,9 +158,11 @@ func (p *partitions) logEvents(tier *tiering.Manager) storage.Events {
 	return storage.Events{
 		SegmentRolled: tier.SegmentRolled,
 		LogOffline:    func(tp kafka.TopicPartition, _ error) { p.replicas.Wake(tp) },
+		LogDamaged:    p.replicas.Wake,
 		DirectoryFailed: func(string, error) {
 			p.replicas.WakeAll()
 			p.membership.member.Changed()
+			p.directories.failed()
 		},
 	}
 }

@@ -17,6 +17,7 @@ func (n *Node) run() {
 	n.follow()
 	recall := restore.Recall(h.bucket, h.tier.Manifests())
 	parts.Run("recalls", func(ctx context.Context) error { return b.Logs.RunRecalls(ctx, recall) })
+	p.directories.run(parts)
 	parts.Run("cold reads", p.replicas.Run)
 	parts.Run("connections to brokers", p.peers.Run)
 	parts.Run("replication", p.fetcher.Run)

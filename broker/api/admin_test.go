@@ -84,7 +84,7 @@ func TestDescribeLogDirs(t *testing.T) {
 	}
 }
 
-// TestAlterReplicaLogDirs: a log is where it was made, and nowhere else can it go.
+// TestAlterReplicaLogDirs: the answers of a broker whose log manager has one directory.
 func TestAlterReplicaLogDirs(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.createTopic("a", 2)

@@ -17,8 +17,8 @@ import (
 // of which must fit into the 255 bytes of a file's name (KAFKA-4893).
 const longestMovedName = 255 - len(".0123456789abcdef0123456789abcdef-future")
 
-// alterReplicaLogDirs serves AlterReplicaLogDirs v1–v2 (KIP-113). A log stays in the directory in which it was made: to
-// be there already is all that can be asked of it. A partition that is named twice is to go where it is named last.
+// alterReplicaLogDirs serves AlterReplicaLogDirs v1–v2 (KIP-113). The answer says that a move has begun, and
+// DescribeLogDirs how far it is. A partition that is named twice is to go where it is named last.
 func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterReplicaLogDirsRequest())
 	if err != nil {
@@ -49,7 +49,7 @@ func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wir
 	return now(req, resp)
 }
 
-// move says what would come of moving a partition to a directory.
+// move has a replica go to a directory.
 func (h *Handlers) move(tp kafka.TopicPartition, path string, directories []LogDirectory) error {
 	if len(tp.String()) > longestMovedName {
 		return fmt.Errorf("the name of %s is too long to be moved: %w", tp, kafka.InvalidTopic)
@@ -61,18 +61,7 @@ func (h *Handlers) move(tp kafka.TopicPartition, path string, directories []LogD
 	if err := directories[at].Err; err != nil {
 		return fmt.Errorf("%s is offline: %w: %w", path, kafka.KafkaStorageError, err)
 	}
-	partition, err := h.options.Replicas.Partition(tp)
-	if err != nil {
-		return err
-	}
-	log, err := partition.Log()
-	if err != nil {
-		return err
-	}
-	if log.DirectoryID() != directories[at].ID {
-		return fmt.Errorf("%s lies in another directory, and logs are not moved: %w", tp, kafka.KafkaStorageError)
-	}
-	return nil
+	return h.options.Replicas.MoveTo(tp, directories[at].ID)
 }
 
 // byName orders partitions by topic and number.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -33,13 +32,13 @@ func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Re
 			wanted[kafka.TopicPartition{Topic: topic.Topic, Partition: partition}] = true
 		}
 	}
-	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	resp, replicas := kmsg.NewPtrDescribeLogDirsResponse(), h.replicasByDirectory()
 	for _, dir := range h.options.LogDirectories() {
 		answer := kmsg.NewDescribeLogDirsResponseDir()
 		answer.Dir, answer.TotalBytes, answer.UsableBytes = dir.Path, dir.TotalBytes, dir.UsableBytes
 		answer.ErrorCode = int16(kafka.CodeOf(dir.Err))
 		if dir.Err == nil {
-			answer.Topics = h.sizes(dir.ID, func(tp kafka.TopicPartition) bool {
+			answer.Topics = sizes(replicas[dir.ID], func(tp kafka.TopicPartition) bool {
 				return request.Topics == nil || wanted[tp]
 			})
 		}
@@ -48,19 +47,46 @@ func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Re
 	return now(req, resp)
 }
 
-// sizes lists the local size of the wanted partitions in a directory, by topic and partition.
-func (h *Handlers) sizes(
-	dir kafka.UUID, wanted func(kafka.TopicPartition) bool,
-) []kmsg.DescribeLogDirsResponseDirTopic {
-	partitions := h.options.Replicas.Partitions()
-	slices.SortFunc(partitions, func(a, b *replica.Partition) int {
-		return byName(a.TopicPartition(), b.TopicPartition())
-	})
-	var topics []kmsg.DescribeLogDirsResponseDirTopic
-	for _, p := range partitions {
-		tp := p.TopicPartition()
+// replicaInDirectory is a replica, or the copy of one that is on its way there.
+type replicaInDirectory struct {
+	topicPartition kafka.TopicPartition
+	size, lag      int64
+	future         bool
+}
+
+// replicasByDirectory lists what the log directories have.
+func (h *Handlers) replicasByDirectory() map[kafka.UUID][]replicaInDirectory {
+	all := map[kafka.UUID][]replicaInDirectory{}
+	arriving := map[kafka.TopicPartition]kafka.UUID{}
+	for _, future := range h.options.Replicas.Futures() {
+		arriving[future.TopicPartition] = future.Directory
+		all[future.Directory] = append(all[future.Directory], replicaInDirectory{
+			topicPartition: future.TopicPartition, size: future.Size, lag: future.Lag, future: true,
+		})
+	}
+	for _, p := range h.options.Replicas.Partitions() {
 		log, err := p.Log()
-		if err != nil || log.DirectoryID() != dir || !wanted(tp) {
+		if err != nil {
+			continue
+		}
+		tp, dir := p.TopicPartition(), log.DirectoryID()
+		if arriving[tp] == dir { // it has arrived a moment ago
+			all[dir] = slices.DeleteFunc(all[dir], func(r replicaInDirectory) bool { return r.topicPartition == tp })
+		}
+		all[dir] = append(all[dir], replicaInDirectory{topicPartition: tp, size: log.Size(), lag: p.OffsetLag()})
+	}
+	return all
+}
+
+// sizes lists the local size of the wanted ones of a directory's replicas, by topic and partition.
+func sizes(
+	replicas []replicaInDirectory, wanted func(kafka.TopicPartition) bool,
+) []kmsg.DescribeLogDirsResponseDirTopic {
+	slices.SortFunc(replicas, func(a, b replicaInDirectory) int { return byName(a.topicPartition, b.topicPartition) })
+	var topics []kmsg.DescribeLogDirsResponseDirTopic
+	for _, r := range replicas {
+		tp := r.topicPartition
+		if !wanted(tp) {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != tp.Topic {
@@ -69,7 +95,7 @@ func (h *Handlers) sizes(
 			topics = append(topics, topic)
 		}
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		size.Partition, size.Size, size.OffsetLag = tp.Partition, log.Size(), p.OffsetLag()
+		size.Partition, size.Size, size.OffsetLag, size.IsFuture = tp.Partition, r.size, r.lag, r.future
 		last := &topics[len(topics)-1]
 		last.Partitions = append(last.Partitions, size)
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -15,8 +16,8 @@ const (
 	openAgainMax = time.Minute
 )
 
-// keepOpening tries again to serve partitions whose logs could not be made, until ctx ends: the disk may have been full
-// when they were. It rests while all are served.
+// keepOpening tries again to serve partitions whose logs could not be made, and replaces damaged ones, until ctx ends:
+// the disk may have been full when they were. It rests while all are served.
 func (m *Manager) keepOpening(ctx context.Context) {
 	for {
 		select {
@@ -28,13 +29,27 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(wait):
+			case <-time.After(openAgainMin):
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(wait - openAgainMin):
+			case <-m.unserved: // it need not wait as long as those that never can be served
 			}
 			var served bool
 			if served, left = m.openAgain(); served && m.options.Served != nil {
 				m.options.Served()
 			}
 		}
+	}
+}
+
+// openSoon has keepOpening look at all partitions.
+func (m *Manager) openSoon() {
+	select {
+	case m.unserved <- struct{}{}:
+	default: // it will be seen together with the one before
 	}
 }
 
@@ -56,35 +71,42 @@ func (m *Manager) isReplaceable(spec *image.Partition) bool {
 	return spec.Leader != kafka.NoBroker && spec.Leader != own && !spec.CountsOn(own)
 }
 
-// openAgain puts partitions in the place of those without a log, where that can be had now, and tells whether there
+// openAgain puts partitions in the place of those without a sound log, where that can be had now, and tells whether there
 // were such and whether some are left.
 func (m *Manager) openAgain() (served, left bool) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
-	m.mu.RLock()
-	img := m.image
-	faulty := map[kafka.TopicIDPartition]*Partition{}
-	for id, p := range m.byID {
-		if p.log == nil {
-			faulty[id] = p
-		}
-	}
-	m.mu.RUnlock()
+	img := m.newest()
+	faulty := slices.DeleteFunc(m.Partitions(), func(p *Partition) bool {
+		log, err := p.usableLog()
+		return err == nil && log.Damage() == nil
+	})
 	var fresh []opening
-	for id := range faulty {
-		if topic, found := img.TopicByID(id.ID); found {
-			fresh = append(fresh, m.prepare(topic, id.Partition, m.resolve(img, topic)))
+	for _, p := range faulty {
+		id := p.id
+		topic, found := img.TopicByID(id.ID)
+		if !found {
+			continue
 		}
+		switch spec := topic.Partitions[id.Partition]; {
+		case p.log == nil:
+		case p.moved(spec):
+			m.giveUp(p)
+		case !p.mayBeReplaced(spec):
+			continue
+		}
+		fresh = append(fresh, m.prepare(topic, id.Partition, m.resolve(img, topic)))
 	}
-	made := fresh[:0]
+	var made, unmade []opening
 	for i, created := range m.makeLogs(fresh) {
 		if created.Err == nil {
 			made = append(made, fresh[i])
+			m.options.Logger.Info("a partition is served that could not be", "partition",
+				fresh[i].partition.topicPartition.String())
+		} else if before, _ := m.PartitionByID(fresh[i].partition.id); before.log != nil {
+			unmade = append(unmade, fresh[i]) // the log that it had is gone
 		}
 	}
-	m.open(made)
-	for _, one := range made {
-		m.options.Logger.Info("a partition is served that could not be", "partition", one.partition.topicPartition.String())
-	}
+	m.open(slices.Concat(made, unmade))
 	return len(made) > 0, len(made) < len(faulty)
 }

@@ -117,19 +117,6 @@ func (m *Manager) applyPartition(
 	return m.prepare(topic, index, cfg), true
 }
 
-// moved tells whether a partition begins anew in another directory: the one that it was in is lost.
-func (p *Partition) moved(spec *image.Partition) bool {
-	directory := spec.Directory(p.manager.options.BrokerID)
-	return directory != p.directory && !directory.IsZero()
-}
-
-// giveUp leaves the log of a partition behind, which is about to begin anew.
-func (m *Manager) giveUp(p *Partition) {
-	if err := m.options.Logs.GiveUp(p.topicPartition, p.id.ID, p.directory); err != nil {
-		m.options.Logger.Error("a log that was given up is not forgotten", "partition", p.topicPartition.String(), "err", err)
-	}
-}
-
 // prepare makes a partition that has no log yet.
 func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicConfig) opening {
 	spec := topic.Partitions[index]
@@ -164,10 +151,7 @@ func (m *Manager) open(fresh []opening) {
 		if created.Err != nil {
 			p.fault = fmt.Errorf("%s is not served: %w", p.topicPartition, created.Err)
 			m.reportUnserved(one, created.Err)
-			select {
-			case m.unserved <- struct{}{}:
-			default: // it will be seen together with the one before
-			}
+			m.openSoon()
 		} else {
 			p.log = created.Log
 			p.log.OnFlush(func(int64) { p.advance() })
@@ -219,6 +203,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.beginLeadership(previous, next, spec)
 	p.state.Store(next)
 	p.noteLeader(previous, next)
+	p.noteRepaired(previous, next)
 	behind := next.leader != p.manager.options.BrokerID && next.tier != nil && next.tier.Start > p.log.HighWatermark()
 	if next.tier != nil && next.tier.Start > p.log.LogStartOffset() && !behind {
 		// The metastore owns the start of a tiered log; local files below it go by the next retention run. It also moves the

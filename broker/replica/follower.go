@@ -45,7 +45,7 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 		return NextFetch{Leader: kafka.NoBroker}, nil
 	}
 	next := NextFetch{Leader: state.leader, Epoch: state.epoch}
-	if err := p.log.Err(); err != nil {
+	if err := p.mayProve(state); err != nil {
 		return next, err
 	}
 	if p.groupCommit() && p.log.FlushedOffset() < p.log.EndOffset() {

@@ -29,7 +29,7 @@ type Partition struct {
 	// log is nil when the partition's directory is missing or failed; fault then says why, as a storage error.
 	log       *storage.Log
 	fault     error
-	directory kafka.UUID // in which the log ought to be
+	directory kafka.UUID // in which the log ought to be, if there is none; the manager's applying guards it
 
 	// config and state are replaced as a whole when the metadata changes, and read without a lock.
 	config atomic.Pointer[settings.TopicConfig]
@@ -40,6 +40,7 @@ type Partition struct {
 	throttled   throttled
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
+	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes
 	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
 	// manager's applying guards it.
 	narrowsBy int32

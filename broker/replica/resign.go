@@ -1,19 +1,71 @@
 package replica
 
+import (
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A damaged log is replaced in three steps: the replica resigns; it begins empty once nobody counts on it, and no leader
+// remembers how far it had come; the damaged files go when it is in sync again.
+
 // resigns tells whether the controller has to hear that this replica cannot use its log. As long as it counts on the
 // replica, it leaves it the leadership, or elects it, although others could serve.
 func (p *Partition) resigns() bool {
-	if _, err := p.usableLog(); err == nil || p.state.Load().deleted {
+	log, err := p.usableLog()
+	if err == nil && log.Damage() == nil || p.state.Load().deleted {
 		return false
 	}
-	img := p.manager.newest()
+	img, own := p.manager.newest(), p.manager.options.BrokerID
 	spec, found := img.PartitionByID(p.id)
-	return found && spec.CanSpare(p.manager.options.BrokerID) && p.manager.registered(img)
+	switch {
+	case !found || !p.manager.registered(img):
+		return false
+	case !spec.CountsOn(own):
+		return log != nil && log.Damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
+	case err != nil:
+		return spec.CanSpare(own)
+	}
+	// It serves but for a segment, which is no reason to stop the writes while another replica is on its way back.
+	spare := len(spec.ISR) > spec.Minimum() || len(spec.ISR) == len(spec.Replicas) || !p.state.Load().inSync
+	return spare && spec.Leader != kafka.NoBroker && spec.CanSpare(own)
 }
 
-// offerResignation has the controller told so, with the wishes for other in-sync replicas.
+// offerResignation has the controller told so, with the wishes for other in-sync replicas, and a damaged log replaced
+// once it knows.
 func (p *Partition) offerResignation() {
 	if p.manager.options.ChangeISR != nil && p.resigns() {
 		p.manager.wishes.add(p)
+	} else if p.log != nil && (p.log.Err() != nil || p.log.Damage() != nil) && !p.state.Load().inSync {
+		p.manager.openSoon()
+	}
+}
+
+// mayBeReplaced tells whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch up
+// could else take it for one in sync afterwards.
+func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
+	return p.log.Damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
+}
+
+// mayProve tells whether the leader may learn how far the log goes. A damaged one that is out of sync stays so.
+func (p *Partition) mayProve(state *leadership) error {
+	unfit := func() error {
+		if err := p.log.Err(); err != nil || state.inSync {
+			return err
+		}
+		return p.log.Damage()
+	}
+	if err := unfit(); err != nil {
+		return err
+	}
+	for from, next := p.unprovedFrom.Load(), int32(state.epoch)+1; from < next; from = p.unprovedFrom.Load() {
+		p.unprovedFrom.CompareAndSwap(from, next)
+	}
+	return unfit() // who finds the damage from here on finds the epoch, too
+}
+
+// noteRepaired lets go of what was kept of a damaged log, when the replica has caught up with another one.
+func (p *Partition) noteRepaired(previous, next *leadership) {
+	if next.inSync && next.isr > 1 && (previous == nil || !previous.inSync) {
+		p.manager.options.Logs.Repaired(p.topicPartition, p.id.ID)
 	}
 }

@@ -7,7 +7,7 @@ func brokerReplicationRows() []row {
 			"Bytes a second of the throttled replicas that this broker follows; Kafka has it at run time only."},
 		{"leader.replication.throttled.rate", Long, "9223372036854775807", ClusterWide, atLeast(0), Acts,
 			"Bytes a second of the throttled replicas that this broker leads; Kafka has it at run time only."},
-		{"replica.alter.log.dirs.io.max.bytes.per.second", Long, "9223372036854775807", ClusterWide, atLeast(0), Later,
+		{"replica.alter.log.dirs.io.max.bytes.per.second", Long, "9223372036854775807", ClusterWide, atLeast(0), Acts,
 			"Bytes a second of the replicas that move between log directories; Kafka has it at run time only."},
 		{"alter.log.dirs.replication.quota.window.num", Int, "11", ReadOnly, atLeast(1), NoEffect, ""},
 		{"alter.log.dirs.replication.quota.window.size.seconds", Int, "1", ReadOnly, atLeast(1), NoEffect, ""},

@@ -44,9 +44,15 @@ func replaceable(img *image.Image, p *image.Partition) kafka.BrokerID {
 }
 
 // resign takes out a replica whose broker cannot use its log. Another leader epoch begins whoever leads, so that the
-// leader forgets what the replica has proved. The last one that has everything stays: somebody may repair it.
+// leader forgets what the replica has proved; so, too, for one that is not in sync and may be about to be. The last one
+// that has everything stays: somebody may repair it.
 func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
 	p, found := img.PartitionByID(tp)
+	if found && p.Leader != kafka.NoBroker && !p.CountsOn(broker) && slices.Contains(p.Replicas, broker) {
+		change := keep(p)
+		change.Partition, change.LeaderEpoch, change.Witnesses = tp, p.Epoch+1, besides(p.Witnesses, broker)
+		return change, nil
+	}
 	if !found || !p.CanSpare(broker) {
 		return command.PartitionChange{}, fmt.Errorf("broker %d is not one of several that have all of %s: %w",
 			broker, tp, kafka.InvalidRequest)

@@ -157,6 +157,9 @@ type LogConfig struct {
 	// ProducerIDExpiration is how long an idempotent producer is remembered after its last write
 	// (producer.id.expiration.ms, 1 day).
 	ProducerIDExpiration time.Duration
+	// MoveBytesPerSecond bounds what is copied between log directories (replica.alter.log.dirs.io.max.bytes.per.second,
+	// no limit).
+	MoveBytesPerSecond int64
 }
 
 // TopicsConfig holds the defaults of new topics.

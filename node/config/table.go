@@ -68,6 +68,7 @@ func logRows(c *Config) []row {
 		})},
 		{"log.retention.check.interval.ms", into(&c.Log.RetentionCheckInterval, milliseconds)},
 		{"producer.id.expiration.ms", into(&c.Log.ProducerIDExpiration, milliseconds)},
+		{"replica.alter.log.dirs.io.max.bytes.per.second", into(&c.Log.MoveBytesPerSecond, settings.ParseLong)},
 		{"log.cleaner.enable", into(&c.Cleaner.Enable, settings.ParseBool)},
 		{"log.cleaner.threads", into(&c.Cleaner.Threads, integer)},
 		{"log.cleaner.dedupe.buffer.size", into(&c.Cleaner.DedupeBufferBytes, settings.ParseLong)},

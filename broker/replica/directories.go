@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// MoveTo has a replica go to another log directory of this broker; the one in which it is cancels that. For a partition
+// that is on other brokers only the error is REPLICA_NOT_AVAILABLE, and it begins in that directory if it comes here.
+func (m *Manager) MoveTo(tp kafka.TopicPartition, directory kafka.UUID) error {
+	err := m.options.Logs.Move(tp, directory)
+	if errors.Is(err, kafka.UnknownTopicOrPartition) {
+		if _, exists := m.newest().Partition(tp); exists {
+			return fmt.Errorf("this broker has no replica of %s: %w", tp, kafka.ReplicaNotAvailable)
+		}
+	}
+	return err
+}
+
+// Futures lists the replicas that are on their way to another log directory.
+func (m *Manager) Futures() []storage.Future { return m.options.Logs.Futures() }
+
+// moved tells whether a partition begins anew in another directory: the one that it was in is lost. One that is being
+// moved takes its records with it.
+func (p *Partition) moved(spec *image.Partition) bool {
+	own := p.manager.options.BrokerID
+	directory := spec.Directory(own)
+	if directory == p.place() || directory.IsZero() {
+		return false
+	}
+	if p.manager.options.Logs.Unsettled(p.id) {
+		p.directory = directory
+		return false
+	}
+	_, err := p.usableLog()
+	return err != nil || !spec.CountsOn(own)
+}
+
+// place is the directory in which the log is, or ought to be.
+func (p *Partition) place() kafka.UUID {
+	if p.log != nil {
+		return p.log.DirectoryID()
+	}
+	return p.directory
+}
+
+// giveUp leaves the log of a partition behind, which is about to begin anew.
+func (m *Manager) giveUp(p *Partition) {
+	if err := m.options.Logs.GiveUp(p.topicPartition, p.id.ID, p.place()); err != nil {
+		m.options.Logger.Error("a log that was given up is not forgotten", "partition", p.topicPartition.String(), "err", err)
+	}
+}

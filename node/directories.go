@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/node/registration"
+)
+
+// directories tells the cluster what this broker alone knows of its log directories: that a replica moves to another
+// one, or that none is left. It proposes changes itself, which hold only for the partition epoch that it has seen. So
+// the controller may be of any release.
+type directories struct {
+	base    *base.Base
+	member  *registration.Member
+	failure chan struct{} // a token when a directory has failed
+}
+
+func newDirectories(b *base.Base, member *registration.Member) *directories {
+	return &directories{base: b, member: member, failure: make(chan struct{}, 1)}
+}
+
+func (d *directories) run(parts *lifecycle.Parts) {
+	d.base.Logs.SetMoveRate(d.base.Live().Log.MoveBytesPerSecond)
+	parts.Run("moves between log directories", func(ctx context.Context) error {
+		return d.base.Logs.RunMoves(ctx, d.assign)
+	})
+	parts.Run("evacuation", d.evacuate)
+}
+
+// assignTries is how often a partition may change between a look at it and the commit before the caller takes a rest.
+const assignTries = 3
+
+// assign is a storage.Naming.
+func (d *directories) assign(ctx context.Context, tp kafka.TopicIDPartition, directory kafka.UUID) error {
+	b := d.base
+	for range assignTries {
+		img := b.Meta.Image()
+		if !d.member.RegisteredIn(img) {
+			return errors.New("the broker is not registered")
+		}
+		change, err := controller.AssignDirectory(img, b.Config.NodeID, tp, directory)
+		if err != nil {
+			return err
+		}
+		result, err := b.Meta.Propose(ctx, command.ChangePartitions{Changes: []command.PartitionChange{change}})
+		if err != nil {
+			return err
+		}
+		if result.(command.PartitionsChanged).Changed == 0 {
+			continue
+		}
+		own, _ := img.Broker(b.Config.NodeID)
+		if img.FeatureLevel(command.Feature) == 0 && (change.Leader == kafka.NoBroker || !own.Serves(directory)) {
+			d.member.Changed() // the leaders of a node that is alone follow from its registration
+		}
+		return nil
+	}
+	return fmt.Errorf("%s keeps changing: %w", tp, kafka.InvalidUpdateVersion)
+}
+
+// failed says that a log directory has failed.
+func (d *directories) failed() {
+	select {
+	case d.failure <- struct{}{}:
+	default: // it will be seen together with the one before
+	}
+}
+
+// evacuationInterval is how often a broker without log directories looks for replicas that others can take by now.
+const evacuationInterval = 5 * time.Second
+
+// evacuate waits until no log directory is left. From then on it has the broker fenced, and its replicas moved to other
+// brokers.
+func (d *directories) evacuate(ctx context.Context) error {
+	for len(d.base.ServingDirectories()) > 0 {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-d.failure:
+		}
+	}
+	for {
+		if err := d.handOver(ctx); err != nil && ctx.Err() == nil {
+			d.base.Logger.Warn("no log directory is left, and replicas could not be given to other brokers; this is "+
+				"tried again", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(evacuationInterval):
+		}
+	}
+}
+
+func (d *directories) handOver(ctx context.Context) error {
+	b := d.base
+	if _, serves := b.Meta.Image().Alive(b.Config.NodeID); serves {
+		if err := d.member.Left(ctx); err != nil {
+			return err
+		}
+	}
+	img := b.Meta.Image()
+	decision := controller.Placement{}.Move(img, controller.Evacuate(img, b.Config.NodeID))
+	for _, cmd := range decision.Commands() {
+		if _, err := b.Meta.Propose(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	if len(decision.Changes) > 0 {
+		b.Logger.Warn("no log directory is left: replicas move to other brokers", "partitions", len(decision.Changes))
+	}
+	return errors.Join(decision.Refusals...)
+}
