@@ -63,7 +63,9 @@ func changed() map[string]string {
 		"remote.log.manager.copy.max.bytes.per.second": "5", "remote.log.manager.task.interval.ms": "5",
 		"remote.log.reader.max.pending.tasks": "5", "remote.log.reader.threads": "5",
 		"remote.log.storage.system.enable": "false", "socket.receive.buffer.bytes": "5",
-		"leader.replication.throttled.rate":   "5",
+		"leader.replication.throttled.rate":              "5",
+		"replica.alter.log.dirs.io.max.bytes.per.second": "5",
+
 		"follower.replication.throttled.rate": "5", "remote.log.manager.fetch.max.bytes.per.second": "5",
 		"quota.window.num": "5", "quota.window.size.seconds": "5",
 		"controller.quota.window.num": "5", "controller.quota.window.size.seconds": "5",
