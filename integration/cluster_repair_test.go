@@ -1,8 +1,11 @@
 package integration
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,6 +54,33 @@ func TestARecoveryWithReplicasAndMovesUnderWay(t *testing.T) {
 		})
 		if moves := try(c.admin().ListPartitionReassignments(c.context(), nil)).orFail(t); len(moves) > 0 {
 			t.Errorf("moves are left: %+v", moves)
+		}
+	})
+}
+
+// removals counts how often nodes say that they take a server out of the metadata quorum.
+type removals struct{ atomic.Int32 }
+
+func (r *removals) Write(line []byte) (int, error) {
+	r.Add(int32(bytes.Count(line, []byte("change=remove"))))
+	return len(line), nil
+}
+
+// A voter is back with an empty disk before the leader has missed it.
+func TestAWipedVoterIsReplacedOnce(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		var removed removals
+		c.says = io.MultiWriter(c.says, &removed)
+		c.begin(1, 2, 3)
+		c.voting(1, 2, 3)
+		wiped := c.others(c.controller())[0]
+		c.crash(loseNothing, wiped)
+		c.wipe(wiped)
+		c.begin(wiped)
+		c.sleep(10 * time.Second)
+		c.voting(1, 2, 3)
+		if removed.Load() != 1 {
+			t.Errorf("it is taken out %d times", removed.Load())
 		}
 	})
 }

@@ -155,6 +155,11 @@ func (m *members) change(ctx context.Context) {
 			m.store.options.Logger.Warn("the metadata quorum was not changed", "change", next.Kind.String(), "error", err)
 			return
 		}
+		if next.Kind == quorum.Remove { // its last report would make it the successor of the one that takes its place
+			m.mu.Lock()
+			delete(m.reports, next.Directory)
+			m.mu.Unlock()
+		}
 	}
 }
 
