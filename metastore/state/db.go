@@ -80,7 +80,8 @@ func exists(options Options) (bool, error) {
 func openPebble(options Options) (*DB, error) {
 	fatal := &fatalError{dir: options.Dir, notify: options.OnFatal}
 	trouble := &trouble{dir: options.Dir, logger: options.Logger, fatal: fatal}
-	cache := pebble.NewCache(blockCacheBytes)
+	// Pebble takes the room of its memtables, the one in use and one to use again, from the cache.
+	cache := pebble.NewCache(blockCacheBytes + 2*memTableBytes)
 	defer cache.Unref()
 	db, err := pebble.Open(options.Dir, &pebble.Options{
 		FS:                          &patientFS{FS: options.FS, trouble: trouble},
