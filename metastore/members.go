@@ -50,6 +50,7 @@ type report struct {
 	goal     uint64    // what was committed when it reported
 	caughtUp bool      // it has the goal of the report before
 	current  time.Time // when it was last caught up; zero: not in this leadership
+	features []command.FeatureRange
 }
 
 func newMembers(s *Store) *members {
@@ -76,7 +77,10 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 	committed := m.store.raft.Load().CommitIndex()
 	m.mu.Lock()
 	before, known := m.reports[from.Directory]
-	next := report{node: from.Node, at: time.Now(), last: last, goal: committed, current: before.current}
+	next := report{
+		node: from.Node, at: time.Now(), last: last, goal: committed, current: before.current,
+		features: message.features,
+	}
 	if next.caughtUp = known && last >= before.goal; next.caughtUp {
 		next.current = next.at
 	}

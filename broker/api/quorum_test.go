@@ -34,6 +34,8 @@ func (q *fakeQuorum) RemoveVoter(_ context.Context, id kafka.BrokerID, directory
 	return q.err
 }
 
+func (q *fakeQuorum) CheckLevel(string, int16) error { return q.err }
+
 func TestDescribeQuorumOfSeveralNodes(t *testing.T) {
 	n := newTestNode(t, nil)
 	quorum := &fakeQuorum{state: image.Quorum{Leader: 1, Term: 4, Index: 99, Nodes: []image.QuorumNode{

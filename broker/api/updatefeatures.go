@@ -101,6 +101,8 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 		return invalid("what is stored since level %d could not be read any more", current)
 	case level > current && update.UpgradeType != featureUpgrade:
 		return invalid("this is an upgrade from %d, and the request is for a downgrade", current)
+	case level > current:
+		return current, h.options.Quorum.CheckLevel(name, level)
 	}
 	return current, nil
 }
