@@ -32,6 +32,8 @@ BENCH_RESULTS = $(CACHE)/bench/$(if $(BASE),$(BASE),quick)
 SCRATCH ?= $(CACHE)/bench
 # The release that what is here is held against: its commit.
 RELEASE ?= 69aaeac
+# The release whose nodes run in one cluster with those of this tree.
+CLUSTER_RELEASE ?= 765d2a5
 # Seeds of `make simulate`: how many, from which on.
 SEEDS ?= 1
 FIRST ?= 0
@@ -81,8 +83,8 @@ integration: build versitygw gopeers ## the built binary, an S3 server and other
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
 .PHONY: integration-long
-integration-long: build versitygw python kafka-lib spark $(CACHE)/release/$(RELEASE)/firn ## what takes too long for CI, to be run before an issue is done
-	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args -release $(CACHE)/release/$(RELEASE)/firn
+integration-long: build versitygw python kafka-lib spark ## what takes too long for CI, to be run before an issue is done
+	$(MAKE) upgrades
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
@@ -90,9 +92,14 @@ integration-long: build versitygw python kafka-lib spark $(CACHE)/release/$(RELE
 	$(MAKE) race RACE="$(RACE_LONG)"
 	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
 
+.PHONY: upgrades
+upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## earlier releases are upgraded under load, and go back
+	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args \
+	  -release $(CACHE)/release/$(RELEASE)/firn -cluster-release $(CACHE)/release/$(CLUSTER_RELEASE)/firn
+
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
-	$(GO) test -tags release -count=1 ./integration/upgrade -run ^TestMakeTheArchivesOfARelease$$ \
+	$(GO) test -tags release -count=1 ./integration/upgrade -run ^TestMakeTheArchivesOf \
 	  -args -release $< -make $(RELEASE)
 
 # The firn of any commit.

@@ -86,7 +86,7 @@ func fill(ctx context.Context, broker string) error {
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-		if _, err := admin.CreateTopic(ctx, 1, 1, settingsOf(topic), topic); err != nil {
+		if _, err := admin.CreateTopic(ctx, 1, -1, settingsOf(topic), topic); err != nil {
 			return fmt.Errorf("create %s: %w", topic, err)
 		}
 	}
@@ -184,7 +184,11 @@ func sendRetried(ctx context.Context, broker string) (int64, error) {
 	topic.Topic, partition.Records = plainTopic, builder.Build()
 	topic.Partitions = append(topic.Partitions, partition)
 	request.Topics = append(request.Topics, topic)
-	answer, err := request.RequestWith(ctx, client)
+	topics, err := kadm.NewClient(client).ListTopics(ctx, plainTopic)
+	if err != nil {
+		return 0, err
+	}
+	answer, err := request.RequestWith(ctx, client.Broker(int(topics[plainTopic].Partitions[0].Leader)))
 	if err != nil {
 		return 0, err
 	}

@@ -44,6 +44,24 @@ func TestWhatAReleaseHasStoredGrowsIntoACluster(t *testing.T) {
 	}
 }
 
+// testClusterUpgrade starts the nodes of a cluster at other addresses. Each answers for all that it has stored.
+func testClusterUpgrade(t *testing.T, dir string) {
+	dirs := []string{filepath.Join(dir, "1", "data"), filepath.Join(dir, "2", "data"), filepath.Join(dir, "3", "data")}
+	nodes := startAll(t, dirs, clusterSettings(t, len(dirs), filepath.Join(dir, "bucket")))
+	topics := []string{plainTopic, historyTopic, latestTopic, ledgerTopic}
+	for _, topic := range topics {
+		nodes[0].expect(topic, recordsOf(topic))
+	}
+	if offset, err := sendRetried(t.Context(), nodes[0].broker); err != nil || offset != int64(2*len(codecs)) {
+		t.Errorf("a batch that is sent again is stored at %d, %v, not where it was", offset, err)
+	}
+	for _, topic := range topics {
+		nodes[1].send(topic, "of today")
+		nodes[2].expect(topic, append(recordsOf(topic), "of today"))
+	}
+	nodes[2].expectState()
+}
+
 // clusterSettings are those of nodes that keep the metadata together and share a folder as their bucket.
 func clusterSettings(t *testing.T, count int, bucket string) [][]string {
 	t.Helper()

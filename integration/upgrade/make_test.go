@@ -44,6 +44,43 @@ func TestMakeTheArchivesOfARelease(t *testing.T) {
 	}
 }
 
+// TestMakeTheArchivesOfACluster does the same for a release that forms clusters.
+func TestMakeTheArchivesOfACluster(t *testing.T) {
+	if *releaseCommit == "" {
+		t.Skip("`make released-data` makes archives")
+	}
+	archive := archiveOf(*releaseCommit, ofThree)
+	if _, err := os.Stat(archive); err == nil {
+		t.Fatalf("%s is there: what a release has stored does not change", archive)
+	}
+	f := newFleet(t)
+	for i := range f.settings {
+		f.settings[i] = append(f.settings[i], "default.replication.factor=3")
+	}
+	f.start(*releaseBinary, 1, 2, 3)
+	u := connect(t, f.address(1))
+	defer u.client.Close()
+	u.awaitVoters(len(f.nodes))
+	if err := fill(t.Context(), u.broker); err != nil {
+		t.Fatal(err)
+	}
+	u.await("the history is in the bucket", func(ctx context.Context) bool {
+		starts, _ := u.admin.ListLocalLogStartOffsets(ctx, historyTopic)
+		first, _ := starts.Lookup(historyTopic, 0)
+		return first.Offset >= historyRecords-1
+	})
+	u.awaitReplicas()
+	for _, node := range f.nodes {
+		node.Kill()
+		if err := os.Remove(filepath.Join(node.Dir, "firn.out")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := pack(archive, f.root); err != nil {
+		t.Fatal(errors.Join(err, os.Remove(archive)))
+	}
+}
+
 // store fills a node of the release, waits until its history is in the bucket, and ends it.
 func store(ctx context.Context, dir, end string) error {
 	broker, err := launch.Firn{Binary: *releaseBinary, Dir: dir, CPU: launch.AnyCPU, Settings: smallNode}.Start(ctx)

@@ -24,6 +24,8 @@ import (
 const (
 	stopped = "stopped"
 	killed  = "killed"
+	// ofThree were the nodes of a cluster, which were all killed. Each has a folder named after its id.
+	ofThree = "cluster"
 )
 
 func archiveOf(commit, end string) string {
@@ -45,12 +47,17 @@ func TestWhatReleasesHaveStoredOpens(t *testing.T) {
 		t.Fatalf("archives %v, %v", archives, err)
 	}
 	for _, archive := range archives {
-		t.Run(strings.TrimSuffix(filepath.Base(archive), ".tar.gz"), func(t *testing.T) {
+		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
+		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if err := unpack(archive, dir); err != nil {
 				t.Fatal(err)
 			}
-			testUpgrade(t, dir)
+			if strings.HasSuffix(name, ofThree) {
+				testClusterUpgrade(t, dir)
+			} else {
+				testUpgrade(t, dir)
+			}
 		})
 	}
 }

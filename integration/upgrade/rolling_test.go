@@ -1,0 +1,219 @@
+//go:build release
+
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/integration/launch"
+)
+
+var clusterBinary = flag.String("cluster-release", "", "the firn of a release that forms clusters")
+
+// fleet is three places for nodes, each a process of some release. Ids are 1 to 3.
+type fleet struct {
+	t        *testing.T
+	today    string // the firn of this tree
+	root     string // has the bucket, and a folder for each node
+	settings [][]string
+	nodes    []*launch.Broker
+}
+
+func newFleet(t *testing.T) *fleet {
+	const count = 3
+	f := &fleet{t: t, today: os.Getenv("FIRN_BIN"), root: t.TempDir(), nodes: make([]*launch.Broker, count)}
+	f.settings = clusterSettings(t, count, filepath.Join(f.root, "bucket"))
+	t.Cleanup(func() {
+		for i, node := range f.nodes {
+			if node == nil {
+				continue
+			}
+			if node.Kill(); t.Failed() {
+				t.Logf("node %d:\n%s", i+1, node.Tail())
+			}
+		}
+	})
+	return f
+}
+
+// setting is the value of one of a node's settings.
+func (f *fleet) setting(id int, name string) string {
+	at := slices.IndexFunc(f.settings[id-1], func(s string) bool { return strings.HasPrefix(s, name+"=") })
+	return strings.TrimPrefix(f.settings[id-1][at], name+"=")
+}
+
+func (f *fleet) address(id int) string {
+	listener, _, _ := strings.Cut(f.setting(id, "listeners"), ",")
+	return strings.TrimPrefix(listener, "PLAINTEXT://")
+}
+
+func (f *fleet) tryStart(id int, binary string) error {
+	if binary == "" {
+		return errors.New("a binary is missing: `make upgrades` builds and names them")
+	}
+	dir := filepath.Join(f.root, strconv.Itoa(id))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	node, err := launch.Firn{
+		Binary: binary, Dir: dir, CPU: launch.AnyCPU,
+		Settings: slices.Concat(smallNode, f.settings[id-1], []string{
+			"remote.log.manager.task.interval.ms=200", "group.initial.rebalance.delay.ms=0",
+		}),
+	}.Start(f.t.Context())
+	if err == nil {
+		f.nodes[id-1] = node
+	}
+	return err
+}
+
+// start starts nodes, which may wait for each other.
+func (f *fleet) start(binary string, ids ...int) {
+	f.t.Helper()
+	var starts errgroup.Group
+	for _, id := range ids {
+		starts.Go(func() error { return f.tryStart(id, binary) })
+	}
+	if err := starts.Wait(); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fleet) stop(id int) {
+	f.t.Helper()
+	if err := f.nodes[id-1].Stop(); err != nil {
+		f.t.Fatalf("stop node %d: %v", id, err)
+	}
+}
+
+// replace does with one node after the other what docs/upgrade.md says.
+func (f *fleet) replace(l *load, binary string, ids ...int) {
+	f.t.Helper()
+	for _, id := range ids {
+		f.t.Logf("node %d gets %s", id, binary)
+		f.stop(id)
+		f.start(binary, id)
+		l.awaitReplicas()
+		l.goesOn()
+	}
+}
+
+// health gives what `firn cluster health` says, whether that is good or not.
+func (f *fleet) health(id int) string {
+	f.t.Helper()
+	said, err := exec.CommandContext(f.t.Context(), f.today, "cluster", "health", "-b", f.address(id)).CombinedOutput()
+	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
+		f.t.Fatal(err)
+	}
+	return string(said)
+}
+
+// describe asks for topics, all if none is named, past the client's cache.
+func (u *user) describe(ctx context.Context, topics ...string) *kmsg.MetadataResponse {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	answer, err := request.RequestWith(ctx, u.client)
+	if err != nil {
+		return &kmsg.MetadataResponse{ControllerID: -1}
+	}
+	return answer
+}
+
+// awaitReplicas waits until all replicas are in sync.
+func (u *user) awaitReplicas() {
+	u.t.Helper()
+	u.await("all replicas are in sync", func(ctx context.Context) bool {
+		topics := u.describe(ctx).Topics
+		return len(topics) > 0 && !slices.ContainsFunc(topics, func(topic kmsg.MetadataResponseTopic) bool {
+			return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+				return p.Leader < 0 || len(p.ISR) < len(p.Replicas)
+			})
+		})
+	})
+}
+
+// move gives the first partition of each topic of a load other replicas, and waits until it has them.
+func (l *load) move(replicas ...int32) {
+	l.t.Helper()
+	l.t.Logf("move to %v", replicas)
+	answers, err := l.admin.AlterPartitionAssignments(l.t.Context(),
+		kadm.AlterPartitionAssignmentsReq{localTopic: {0: replicas}, tieredTopic: {0: replicas}})
+	if err = errors.Join(err, answers.Error()); err != nil {
+		l.t.Fatal(err)
+	}
+	for _, topic := range []string{localTopic, tieredTopic} {
+		l.await(topic+" has moved", func(ctx context.Context) bool {
+			topics := l.describe(ctx, topic).Topics
+			return len(topics) == 1 && len(topics[0].Partitions) > 0 && slices.Equal(topics[0].Partitions[0].Replicas, replicas)
+		})
+	}
+	l.awaitReplicas()
+	l.goesOn()
+}
+
+// The first release, alone, is upgraded, goes back, is upgraded again and grows into a cluster. From then on the first
+// release refuses the data, and leaves it as it is.
+func TestUnderLoadASingleNodeIsUpgradedAndGrows(t *testing.T) {
+	f := newFleet(t)
+	ofCluster := f.settings[0]
+	alone := []string{"listeners=PLAINTEXT://" + f.address(1), "firn.object.store=" + f.setting(1, "firn.object.store")}
+	f.settings[0] = alone
+	f.start(*releaseBinary, 1)
+	l := startLoad(t, 1, f.address(1))
+	f.replace(l, f.today, 1)
+	f.replace(l, *releaseBinary, 1)
+	f.replace(l, f.today, 1)
+
+	f.settings[0] = ofCluster
+	f.replace(l, f.today, 1)
+	f.start(f.today, 2, 3)
+	l.awaitVoters(len(f.nodes))
+	l.move(2, 3, 1)
+
+	f.stop(1)
+	f.settings[0] = alone
+	if err := f.tryStart(1, *releaseBinary); err == nil || !strings.Contains(err.Error(), "not known to this program") {
+		t.Errorf("the first release on the data of a cluster: %v", err)
+	}
+	f.settings[0] = ofCluster
+	f.start(f.today, 1)
+	l.awaitReplicas()
+	l.goesOn()
+	l.end()
+}
+
+// History 21. While one node is of the release before, partitions leave it and come back.
+func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
+	f := newFleet(t)
+	f.start(*clusterBinary, 1, 2, 3)
+	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
+	l.awaitVoters(len(f.nodes))
+	f.replace(l, f.today, 1, 2)
+	if l.describe(t.Context(), localTopic).ControllerID == 3 { // which moves nothing
+		f.replace(l, *clusterBinary, 3)
+	}
+	t.Log(f.health(1), f.health(3))
+	l.move(1, 2)
+	l.move(3, 1)
+	l.move(2, 1)
+	f.replace(l, f.today, 3)
+	l.move(3, 2, 1)
+	t.Log(f.health(3))
+	f.replace(l, *clusterBinary, 3, 1, 2)
+	l.end()
+}
