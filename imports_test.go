@@ -182,7 +182,10 @@ var imports = []importRow{
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "node/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	// What puts a node together knows every part.
-	{packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...", never: modulePath + "/tiering/export"},
+	{
+		packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...",
+		testsMay: "integration/crowd", never: modulePath + "/tiering/export",
+	},
 	{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
@@ -250,6 +253,10 @@ var imports = []importRow{
 		// Its tests give whole command lines and judge what these leave on the disk and in the bucket.
 		testsMay: ". broker/admin/view broker/record metastore/command tiering/manifest tiering/segment",
 		never:    pebbleAndRaft + " " + buckets,
+	},
+	{
+		packages: "integration/bench", // which writes metadata that no request makes
+		may:      ". node node/base node/lifecycle broker/... metastore/... tiering/... integration/... cmd/firn/httpapi",
 	},
 	{
 		packages: "integration/...",

@@ -102,6 +102,7 @@ func (r *running) createReplicated(ctx context.Context, name string, partitions 
 	}
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics = append(request.Topics, topic)
+	request.TimeoutMillis = int32((5 * time.Minute).Milliseconds()) // for ten thousand logs on each node
 	answer, err := request.RequestWith(ctx, r.client)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.Topics[0].ErrorCode)

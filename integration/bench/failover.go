@@ -23,8 +23,12 @@ const (
 	heartbeatInterval = 250 * time.Millisecond
 )
 
+func frequentHeartbeats() string {
+	return fmt.Sprint("broker.heartbeat.interval.ms=", heartbeatInterval.Milliseconds())
+}
+
 func failoverRows() []entry {
-	heartbeats := fmt.Sprint("broker.heartbeat.interval.ms=", heartbeatInterval.Milliseconds())
+	heartbeats := frequentHeartbeats()
 	const allowed = 2 * time.Second
 	row := func(name, who string, on sideOn) entry {
 		return entry{

@@ -25,7 +25,7 @@ func table() []entry {
 		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
 		tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
-		replicatedRows(), failoverRows(), brokerRows(), exportRows(), tableRows(),
+		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)
 	}

@@ -21,6 +21,7 @@ type beginning struct {
 	killed     bool  // before, instead of stopped
 	bytes      int64 // in the log
 	everywhere bool  // until all partitions take a record, not only one
+	settings   []string
 }
 
 func startRows() []entry {
@@ -137,7 +138,7 @@ func (c beginning) end(r *running) error {
 
 // prepare makes topics with what is to be in them, and ends the broker.
 func (b *bench) prepare(ctx context.Context, kind brokerKind, dir string, c beginning) ([]string, error) {
-	r, err := b.start(ctx, kind, dir)
+	r, err := b.start(ctx, kind, dir, c.settings...)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +192,7 @@ func (b *bench) oneStart(
 		return nil, err
 	}
 	began := time.Now()
-	r, err := b.start(ctx, kind, dir)
+	r, err := b.start(ctx, kind, dir, c.settings...)
 	if err != nil {
 		return nil, err
 	}

@@ -63,6 +63,10 @@ const (
 	NewLeaders    Metric = "new leaders after the session, s"
 	ProduceGoesOn Metric = "produce goes on after the kill, s"
 
+	MoveTime     Metric = "move, s"
+	Copied       Metric = "copied, MB"
+	TerabyteMove Metric = "move of 1 TB, s"
+
 	Joined           Metric = "all serve after, s"
 	Created          Metric = "all know all topics after, s"
 	CreateCPU        Metric = "… which takes, CPU-s"

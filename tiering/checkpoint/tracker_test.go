@@ -1,0 +1,30 @@
+package checkpoint
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+func TestOnlyWhatACheckpointSaysMakesAShardDirty(t *testing.T) {
+	two := []kafka.BrokerID{1, 2}
+	topic := &image.Topic{ID: kafka.TopicID{1}, Name: "t", Partitions: []*image.Partition{{Replicas: two, ISR: two}}}
+	for name, test := range map[string]struct {
+		next  image.Partition
+		dirty bool
+	}{
+		"another ISR":          {image.Partition{Replicas: two, ISR: two[:1]}, false},
+		"another leader epoch": {image.Partition{Replicas: two, ISR: two, Epoch: 1}, true},
+		"fewer replicas":       {image.Partition{Replicas: two[:1], ISR: two[:1]}, true},
+	} {
+		tracker, img := newTracker(), image.Empty().WithTopic(topic)
+		tracker.apply(img, image.Delta{Reset: true})
+		tracker.take()
+		tracker.apply(img.WithChanged(topic.ID, map[int32]*image.Partition{0: &test.next}),
+			image.Delta{PartitionsChanged: []kafka.TopicIDPartition{{ID: topic.ID}}})
+		if _, dirty, _ := tracker.take(); (len(dirty) > 0) != test.dirty {
+			t.Errorf("%s: %d shards are to be written", name, len(dirty))
+		}
+	}
+}
