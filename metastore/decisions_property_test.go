@@ -79,7 +79,7 @@ func (c *court) decide() command.Command {
 	}
 	c.now += int64(c.draw("time", 0, 4000))
 	id := kafka.BrokerID(c.draw("broker", 1, 4))
-	switch c.draw("kind", 0, 13) {
+	switch c.draw("kind", 0, 17) {
 	case 0, 1:
 		cmd, err := controller.Admit(img, c.sessions, c.now, c.registration(id))
 		if err != nil {
@@ -106,6 +106,8 @@ func (c *court) decide() command.Command {
 		return command.ChangePartitions{Changes: controller.Reassign(img, nil)}
 	case 10:
 		return command.ChangePartitions{Changes: controller.Balance(img, c.sessions)}
+	case 11, 12, 13, 14:
+		return c.move(img)
 	default:
 		return c.create(img)
 	}
@@ -173,6 +175,32 @@ func (c *court) wish(img *image.Image, id kafka.BrokerID) command.Command {
 	return command.ChangePartitions{Changes: decision.Changes}
 }
 
+// move gives the first partition of each topic another target, or cancels its move.
+func (c *court) move(img *image.Image) command.Command {
+	var moves []command.Move
+	for topic := range img.Topics() {
+		move := command.Move{Partition: kafka.TopicPartition{Topic: topic.Name}}
+		if !c.chance("cancel", 3) {
+			var brokers []kafka.BrokerID
+			for _, broker := range img.Brokers {
+				brokers = append(brokers, broker.ID)
+			}
+			move.Replicas = rapid.Permutation(brokers).Draw(c.rt, "target")[:min(len(brokers), c.draw("count", 1, 3))]
+		}
+		moves = append(moves, move)
+	}
+	return command.ChangePartitions{Changes: controller.Placement{}.Move(img, moves).Changes}
+}
+
+// checkReplicas checks that a partition counts on nobody but its replicas, whichever way its move ends.
+func (c *court) checkReplicas(tp kafka.TopicIDPartition, p *image.Partition) {
+	stranger := func(id kafka.BrokerID) bool { return !slices.Contains(p.Replicas, id) }
+	if slices.ContainsFunc(slices.Concat(p.ISR, p.Eligible, p.Witnesses, p.Adding, p.Removing), stranger) ||
+		len(p.Target()) == 0 || p.Minimum() > len(p.Original()) || len(p.Directories) != len(p.Replicas) {
+		c.rt.Fatalf("%s is %+v", tp, *p)
+	}
+}
+
 // create makes a topic, or adds partitions to the one of that name.
 func (c *court) create(img *image.Image) command.Command {
 	name := string(rune('a' + c.draw("topic", 0, 3)))
@@ -209,6 +237,7 @@ func (c *court) commit(cmd command.Command) {
 		for i := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
 			p := topic.Partitions[i]
+			c.checkReplicas(tp, p)
 			if p.Leader != kafka.NoBroker && !slices.Contains(p.ISR, p.Leader) ||
 				len(p.ISR) == 0 && len(p.Witnesses) == 0 {
 				c.rt.Fatalf("%s: broker %d leads, and %v are in sync", tp, p.Leader, p.ISR)
@@ -219,7 +248,7 @@ func (c *court) commit(cmd command.Command) {
 			}
 			was, existed := before.PartitionByID(tp)
 			if existed && (p.Epoch < was.Epoch || p.PartitionEpoch < was.PartitionEpoch ||
-				p.Leader != was.Leader && p.Epoch == was.Epoch) {
+				(p.Leader != was.Leader || len(p.Replicas) < len(was.Replicas)) && p.Epoch == was.Epoch) {
 				c.rt.Fatalf("%s goes from %+v to %+v", tp, *was, *p)
 			}
 		}
