@@ -159,6 +159,7 @@ func TestAMoveIsWatchedRedirectedAndCancelled(t *testing.T) {
 		c.moveReplicas("t", 0, 1, 4)
 		c.sleep(2 * time.Second)
 		c.expectUnderWay("t-0 [1 4 2] +[4] -[2]")
+		c.expectTotals("in a move", map[string]float64{"reassigningpartitions": 1, "underreplicatedpartitions": 0})
 		dirs := try(c.admin().DescribeBrokerLogDirs(c.context(), 4, nil)).orFail(t)
 		copied, _ := dirs.LookupPartition("t", 0)
 		if has := copied.Size / 10_000; has < 20 || has > 30 || has+copied.OffsetLag != 60 {

@@ -180,6 +180,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	next := &leadership{
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
+		adding: len(spec.Adding), moving: spec.Moving(),
 	}
 	if next.leader == p.manager.options.BrokerID && next.replicas > 1 && !p.manager.registered(p.manager.newest()) {
 		next.leader = kafka.NoBroker

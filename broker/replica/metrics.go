@@ -18,7 +18,8 @@ import (
 //	kafka_server_brokertopicmetrics_{totalproducerequests,failedproducerequests}_total{topic}
 //	kafka_server_brokertopicmetrics_{totalfetchrequests,failedfetchrequests}_total{topic}
 //	kafka_server_replicamanager_{partitioncount,leadercount,offlinereplicacount,underreplicatedpartitions,
-//	    underminisrpartitioncount,atminisrpartitioncount,isrshrinks_total,isrexpands_total,failedisrupdates_total}
+//	    underminisrpartitioncount,atminisrpartitioncount,reassigningpartitions,isrshrinks_total,isrexpands_total,
+//	    failedisrupdates_total}
 //	kafka_cluster_partition_{replicascount,insyncreplicascount,underreplicated,underminisr,atminisr,
 //	    laststableoffsetlag}
 //	    {topic,partition}
@@ -54,7 +55,7 @@ type collector struct {
 
 	topics []topicSeries
 
-	partitions, leaders, offline, underReplicated, underMinISR, atMinISR *prometheus.Desc
+	partitions, leaders, offline, underReplicated, underMinISR, atMinISR, moving *prometheus.Desc
 
 	isrShrinks, isrExpands, isrFailures *prometheus.Desc
 
@@ -98,6 +99,7 @@ func newCollector(m *Manager, maxPartitions int) *collector {
 		underReplicated: broker("underreplicatedpartitions", "Led partitions with replicas that are not in sync."),
 		underMinISR:     broker("underminisrpartitioncount", "Led partitions with too few replicas in sync for acks=all."),
 		atMinISR:        broker("atminisrpartitioncount", "Led partitions that may lose no replica in sync."),
+		moving:          broker("reassigningpartitions", "Led partitions that are moving to other replicas."),
 
 		isrShrinks:  broker("isrshrinks_total", "How often a led partition had fewer replicas in sync."),
 		isrExpands:  broker("isrexpands_total", "How often a led partition had more replicas in sync."),
@@ -124,7 +126,7 @@ func (c *collector) Describe(descriptions chan<- *prometheus.Desc) {
 		descriptions <- series.description
 	}
 	for _, description := range []*prometheus.Desc{
-		c.partitions, c.leaders, c.offline, c.underReplicated, c.underMinISR, c.atMinISR,
+		c.partitions, c.leaders, c.offline, c.underReplicated, c.underMinISR, c.atMinISR, c.moving,
 		c.isrShrinks, c.isrExpands, c.isrFailures,
 		c.replicas, c.inSync, c.isUnderReplicated, c.isUnderMinISR, c.isAtMinISR, c.lastStableLag,
 		c.logSize, c.logStart, c.logEnd, c.logSegments,
@@ -165,7 +167,7 @@ func gauge(metrics chan<- prometheus.Metric, description *prometheus.Desc, value
 
 // collectTotals exports what is counted over all partitions.
 func (c *collector) collectTotals(partitions []*Partition, metrics chan<- prometheus.Metric) {
-	var leaders, offline, underReplicated, underMinISR, atMinISR int64
+	var leaders, offline, underReplicated, underMinISR, atMinISR, moving int64
 	for _, p := range partitions {
 		if log, err := p.Log(); err != nil || log.Err() != nil {
 			offline++
@@ -178,6 +180,9 @@ func (c *collector) collectTotals(partitions []*Partition, metrics chan<- promet
 		underReplicated += health.underReplicated
 		underMinISR += health.underMinISR
 		atMinISR += health.atMinISR
+		if health.moving {
+			moving++
+		}
 	}
 	gauge(metrics, c.partitions, int64(len(partitions)))
 	gauge(metrics, c.leaders, leaders)
@@ -185,6 +190,7 @@ func (c *collector) collectTotals(partitions []*Partition, metrics chan<- promet
 	gauge(metrics, c.underReplicated, underReplicated)
 	gauge(metrics, c.underMinISR, underMinISR)
 	gauge(metrics, c.atMinISR, atMinISR)
+	gauge(metrics, c.moving, moving)
 	changes := &c.manager.isrChanges
 	for description, count := range map[*prometheus.Desc]*atomic.Int64{
 		c.isrShrinks: &changes.shrinks, c.isrExpands: &changes.expands, c.isrFailures: &changes.failed,
@@ -231,7 +237,7 @@ func (c *collector) collectPartition(p *Partition, metrics chan<- prometheus.Met
 
 // partitionHealth is the state of a partition's replicas; conditions are 1 or 0, as they are exported.
 type partitionHealth struct {
-	leads                                  bool
+	leads, moving                          bool
 	replicas, inSync                       int64
 	underReplicated, underMinISR, atMinISR int64
 }
@@ -239,7 +245,7 @@ type partitionHealth struct {
 func (p *Partition) health() partitionHealth {
 	state := p.state.Load()
 	h := partitionHealth{
-		leads:    state.leader == p.manager.options.BrokerID,
+		leads: state.leader == p.manager.options.BrokerID, moving: state.moving,
 		replicas: int64(state.replicas), inSync: int64(state.isr),
 	}
 	switch {
@@ -248,7 +254,7 @@ func (p *Partition) health() partitionHealth {
 	case state.isr == state.minimum:
 		h.atMinISR = 1
 	}
-	if state.isr < state.replicas {
+	if state.isr < state.replicas-state.adding { // a move is no cause for alarm
 		h.underReplicated = 1
 	}
 	return h

@@ -51,6 +51,8 @@ type leadership struct {
 	leader   kafka.BrokerID
 	epoch    kafka.LeaderEpoch
 	replicas int
+	adding   int // of replicas, by a move
+	moving   bool
 	isr      int
 	minimum  int // of isr, for acks=all
 	tier     *image.TierState
