@@ -71,14 +71,22 @@ func (c *cluster) partitionsBy(id int, topic string) []kadm.PartitionDetail {
 // logOf is what a node has on its disk of a partition: all batches, wherever its segments begin.
 func (c *cluster) logOf(id int, topic string, partition int32) []byte {
 	c.t.Helper()
-	return c.logIn(id, fmt.Sprint(topic, "-", partition))
+	return c.logIn(id, c.folderOf(id, topic, partition))
 }
 
-// logIn is logOf by the name of a folder.
-func (c *cluster) logIn(id int, name string) []byte {
+// folderOf is where a node has a partition: in its first log directory, unless it is in the second.
+func (c *cluster) folderOf(id int, topic string, partition int32) string {
+	name := fmt.Sprint("/", topic, "-", partition)
+	if _, err := c.members[id].disks.files.Stat(secondDirectory + name); err == nil {
+		return secondDirectory + name
+	}
+	return firstDirectory + name
+}
+
+// logIn is logOf by the path of a folder.
+func (c *cluster) logIn(id int, folder string) []byte {
 	c.t.Helper()
 	files := c.members[id].disks.files
-	folder := path.Join(dataDir, "log", name)
 	entries := try(files.List(folder)).orFail(c.t)
 	var log []byte
 	for _, name := range entries { // in the order of their offsets

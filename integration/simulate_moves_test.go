@@ -28,6 +28,8 @@ type operations struct {
 	moves, cancelled int
 	forgotten        map[int]bool // brokers that were unregistered, and may have put folders aside
 	upgraded         bool
+
+	betweenDirectories int // moves that brokers have accepted
 }
 
 // moveAround moves partitions, calls moves back, and takes all replicas off a broker. The topics of the pair stay where
@@ -126,7 +128,7 @@ func (s *simulation) checkMoves() {
 	s.within(time.Minute, "the disks have what is assigned to them", func() bool {
 		wrong = nil
 		for _, id := range s.running() {
-			if there, want := s.foldersOf(id), slices.Sorted(slices.Values(assigned[int32(id)])); !slices.Equal(there, want) {
+			if there, want := s.logFolders(id), slices.Sorted(slices.Values(assigned[int32(id)])); !slices.Equal(there, want) {
 				wrong = append(wrong, fmt.Sprintf("%s has %v, want %v", host(id), there, want))
 			}
 		}
@@ -134,22 +136,50 @@ func (s *simulation) checkMoves() {
 	})
 }
 
-// foldersOf are those of logs on a node, without what it had a reason to put aside.
-func (s *simulation) foldersOf(id int) (folders []string) {
+// logFolders are the names of the folders in a node's log directories, without what it had a reason to put aside.
+func (s *simulation) logFolders(id int) (folders []string) {
 	files := s.members[id].disks.files
-	for _, name := range try(files.List(dataDir + "/log")).orFail(s.t) {
-		info, err := files.Stat(path.Join(dataDir, "log", name))
-		excused := strings.HasSuffix(name, "-stray") && (strings.HasPrefix(name, temporary) || s.operations.forgotten[id] ||
-			len(s.logIn(id, name)) == 0) // a power cut has interrupted its making
-		if err == nil && info.IsDir() && !excused {
-			folders = append(folders, name)
+	for _, dir := range directoriesOf(s.seed) {
+		for _, name := range try(files.List(dir)).orFail(s.t) {
+			info, err := files.Stat(path.Join(dir, name))
+			excused := strings.HasSuffix(name, "-stray") && (strings.HasPrefix(name, temporary) || s.operations.forgotten[id] ||
+				len(s.logIn(id, path.Join(dir, name))) == 0) // a power cut has interrupted its making
+			if err == nil && info.IsDir() && !excused {
+				folders = append(folders, name)
+			}
 		}
 	}
 	return slices.Sorted(slices.Values(folders))
 }
 
+// directoriesOf are the log directories of each node in a seed.
+func directoriesOf(seed uint64) []string {
+	return []string{firstDirectory, secondDirectory}[:1+seed%7%2]
+}
+
+// moveBetweenDirectories asks brokers for replicas that they may not have, or have there already.
+func (s *simulation) moveBetweenDirectories(random *rand.Rand, brokers int) {
+	dirs := directoriesOf(s.seed)
+	topics := []string{plainTopic, tieredTopic, compactedTopic, paidTopic, hastyTopic, eitherTopic, "__consumer_offsets"}
+	for ; len(dirs) > 1 && !s.over.Load(); time.Sleep(upTo(random, time.Second)) {
+		if s.moveTo(1+random.IntN(brokers), dirs[random.IntN(len(dirs))], topics[random.IntN(len(topics))], 0) == nil {
+			s.operations.betweenDirectories++
+		}
+	}
+}
+
 // upkeepFaults are what a node goes through in years of use.
 func (s *simulation) upkeepFaults(id int, pause func()) []fault {
+	repaired := func(harm func()) func() {
+		return func() {
+			s.copied() // the loss of one copy is made good before the next
+			s.crash(loseAllUnsynced, id)
+			harm()
+			pause()
+			s.begin(id)
+			s.copied()
+		}
+	}
 	faults := []fault{
 		{"is stopped, unregistered and started", func() {
 			s.stop(id)
@@ -160,14 +190,12 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 			pause()
 			s.begin(id)
 		}},
-		{"loses power, and the logs on its disk are damaged", func() {
-			s.copied()
-			s.crash(loseAllUnsynced, id)
-			s.damage(id)
-			pause()
-			s.begin(id)
-			s.copied()
-		}},
+		{"loses power, and the logs on its disk are damaged", repaired(func() { s.damage(id) })},
+	}
+	if len(directoriesOf(s.seed)) > 1 {
+		faults = append(faults, fault{"loses one of its disks", repaired(func() {
+			must(s.t, s.members[id].disks.files.RemoveAll(secondDirectory))
+		})})
 	}
 	if s.operations.upgraded {
 		return faults
@@ -178,8 +206,8 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 // damage spoils the first batch of the newest segment of each log of plainTopic on a node that does not run.
 func (s *simulation) damage(id int) {
 	files := s.members[id].disks.files
-	for partition := range partitionsEach {
-		folder := path.Join(dataDir, "log", fmt.Sprint(plainTopic, "-", partition))
+	for partition := range int32(partitionsEach) {
+		folder := s.folderOf(id, plainTopic, partition)
 		names, _ := files.List(folder) // the node need not have the partition
 		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 		if len(names) == 0 {

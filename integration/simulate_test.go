@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -26,6 +27,7 @@ func TestSimulate(t *testing.T) {
 				fmt.Sprint("replica.lag.time.max.ms=", simulatedSession.Milliseconds()),
 				"leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
 				"group.initial.rebalance.delay.ms=0", sinking(seed).roll,
+				"log.dirs="+strings.Join(directoriesOf(seed), ","),
 			), func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond
 				for id := range 3 + int(seed%3) {
@@ -163,6 +165,7 @@ func (s *simulation) run() {
 	brokers := len(s.members)
 	s.work(func(random *rand.Rand) { s.changeGrants(random, brokers) })
 	s.work(func(random *rand.Rand) { s.moveAround(random, brokers) })
+	s.work(func(random *rand.Rand) { s.moveBetweenDirectories(random, brokers) })
 	for range simulatedStrikes {
 		s.strike()
 	}
@@ -207,5 +210,6 @@ func (s *simulation) tell() {
 	}
 	s.t.Logf("%d records; %d transactions committed, %d perhaps; %d offsets committed of %d, and %v by readers; %d grants",
 		sent, committed, unknown, s.offsets.answered, s.offsets.sent, s.readings.committed, len(s.grants))
-	s.t.Logf("%d moves, and %d cancelled", s.operations.moves, s.operations.cancelled)
+	s.t.Logf("%d moves, and %d cancelled; %d between directories",
+		s.operations.moves, s.operations.cancelled, s.operations.betweenDirectories)
 }
