@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
 	"github.com/firnlog/firn/metastore/quorum"
 )
@@ -38,8 +39,8 @@ type members struct {
 	since   time.Time  // when this node began to lead
 	reason  string     // why somebody cannot follow the log
 	reports map[kafka.UUID]report
-	// registered has the nodes that were registered as brokers in this leadership, for as long as they follow the log.
-	registered map[kafka.BrokerID]bool
+	// unregistered are nodes that have been brokers, for as long as they may follow the log.
+	unregistered map[kafka.BrokerID]bool
 }
 
 // report is the last one of a metadata directory.
@@ -55,7 +56,8 @@ type report struct {
 
 func newMembers(s *Store) *members {
 	return &members{
-		store: s, reported: make(chan struct{}, 1), reports: map[kafka.UUID]report{}, registered: map[kafka.BrokerID]bool{},
+		store: s, reported: make(chan struct{}, 1), reports: map[kafka.UUID]report{},
+		unregistered: map[kafka.BrokerID]bool{},
 	}
 }
 
@@ -65,7 +67,6 @@ func (m *members) begin() {
 	defer m.mu.Unlock()
 	m.since = time.Now()
 	clear(m.reports)
-	clear(m.registered)
 }
 
 // report takes in what a node says.
@@ -123,6 +124,7 @@ func (m *members) run() {
 	if m.store.options.Cluster == nil {
 		return
 	}
+	m.store.watchers.add(m.noteUnregistered)
 	for {
 		select {
 		case <-m.reported:
@@ -265,23 +267,29 @@ func (m *members) state(ctx context.Context, configuration raft.Configuration) q
 	return state
 }
 
+// noteUnregistered watches the metadata.
+func (m *members) noteUnregistered(img *image.Image, delta image.Delta) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range delta.BrokersChanged {
+		if _, registered := img.Broker(id); registered {
+			delete(m.unregistered, id)
+		} else {
+			m.unregistered[id] = true
+		}
+	}
+}
+
 // forgetUnregistered has a broker count as gone that was unregistered and is silent: somebody has said that it will not
 // come back, so that forgottenAfter need not pass.
 func (m *members) forgetUnregistered(state *quorum.State) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, id := range state.Registered {
-		m.registered[id] = true
-	}
-	for id := range m.registered {
-		if slices.Contains(state.Registered, id) {
-			continue
-		}
+	for id := range m.unregistered {
 		if peer, follows := state.Peers[id]; !follows {
-			delete(m.registered, id)
-		} else if id != state.Leader && time.Since(m.reports[peer.Directory].at) >= silentAfter {
+			delete(m.unregistered, id)
+		} else if min(time.Since(m.since), time.Since(m.reports[peer.Directory].at)) >= silentAfter {
 			delete(state.Peers, id)
-			delete(m.reports, peer.Directory)
 		}
 	}
 }
