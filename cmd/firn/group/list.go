@@ -1,7 +1,6 @@
 package group
 
 import (
-	"fmt"
 	"io"
 	"strconv"
 
@@ -41,16 +40,16 @@ func listCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		listed, err := client.Admin.ListGroupsByType(client.Ctx, *types, *states...)
-		if err != nil {
-			return nil, fmt.Errorf("list groups: %w", cli.BrokerFailure(err))
+		listed, err := listAll(client, *types, *states)
+		if listed == nil && err != nil {
+			return nil, err
 		}
 		list := &groupList{Groups: []listedGroup{}}
 		for _, group := range listed.Sorted() {
 			list.Groups = append(list.Groups, listedGroup{Group: group.Group, Type: group.GroupType,
 				Protocol: group.ProtocolType, State: group.State, Coordinator: group.Coordinator})
 		}
-		return list, nil
+		return list, err
 	})
 }
 
