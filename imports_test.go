@@ -150,6 +150,7 @@ var imports = []importRow{
 		may:      "broker/auth/... broker/fetcher broker/quota broker/group/... broker/record broker/server broker/txn compaction",
 		never:    pebbleAndRaft + " " + buckets,
 	},
+	{packages: "node/health", may: "broker/admin/view metastore/command metastore/image", never: pebbleAndRaft + " net os sync"},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},
 	{
 		packages: "node/coordination",
@@ -160,7 +161,8 @@ var imports = []importRow{
 	{
 		packages: "node/report",
 		may: "broker/admin broker/admin/view broker/replica broker/storage compaction metastore metastore/command " +
-			"metastore/image tiering tiering/segment tiering/verify broker/lag",
+			"metastore/image tiering tiering/segment tiering/verify broker/lag broker/group node/base node/health " +
+			"tiering/checkpoint tiering/marker",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
@@ -227,7 +229,7 @@ var imports = []importRow{
 		testsMay: "firntest cmd/firn/consume",
 	},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
-	{packages: "cmd/firn/cluster", may: "cmd/firn/cli"},
+	{packages: "cmd/firn/cluster", may: "cmd/firn/cli broker/admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli broker/admin/view"},
 	{
 		packages: "cmd/firn/logfiles",

@@ -43,6 +43,19 @@ func (c *Cleaner) Status(tp kafka.TopicPartition) (Status, error) {
 	return status, nil
 }
 
+// SetAside says which logs cannot be compacted, and why. It does not look at them.
+func (c *Cleaner) SetAside() map[kafka.TopicPartition]error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	reasons := map[kafka.TopicPartition]error{}
+	for at, job := range c.jobs {
+		if job.failure != nil {
+			reasons[at.tp] = job.failure
+		}
+	}
+	return reasons
+}
+
 // Cleans tells whether a pass over the remote copy of a log is under way. It does not look at the log.
 func (c *Cleaner) Cleans(tp kafka.TopicPartition) bool {
 	c.mu.Lock()

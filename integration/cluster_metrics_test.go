@@ -2,7 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,24 +134,6 @@ func TestWhatThreeReplicasHaveIsCountedOnce(t *testing.T) {
 		if all := c.total(`totaltimems_count{request="Fetch"}`); copies == 0 || all < copies {
 			t.Errorf("%v of %v fetches are those of followers", copies, all)
 		}
-	})
-}
-
-func TestAFollowerCompactsItsReplicaWhenItIsAskedFor(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.createOn([]int{1, 2}, "t", map[string]string{"cleanup.policy": "compact", "remote.storage.enable": "false"})
-		c.batches("t", 0, 0, 20)
-		c.batches("t", 0, 0, 20)
-		c.sleep(time.Second)
-		path := view.PathCompaction + "/t?partition=0"
-		for id, want := range map[int]int{2: http.StatusOK, 3: http.StatusConflict} {
-			if status, body := c.send(id, http.MethodPost, path, ""); status != want {
-				t.Fatalf("node %d answers %d: %s", id, status, body)
-			}
-		}
-		c.within(time.Minute, "the follower has one record of each key", func() bool {
-			return shown[view.TopicCompaction](c, 2, path).Partitions[0].RecordsKept == 20
-		})
 	})
 }
 

@@ -58,8 +58,8 @@ func TestEachNodeShowsTheWholeTier(t *testing.T) {
 				if p.HighWatermark != end || p.LogStart != 0 || p.LocalStart <= 0 || p.LocalStart > p.End || p.LocalBytes < 0 {
 					t.Errorf("node %d shows %+v", id, p)
 				}
-				if mine := int(p.Leader) == id; mine != (p.LogEnd == end) || mine != (p.UploadLagBytes >= 0) {
-					t.Errorf("node %d shows what only the leader knows: %+v", id, p)
+				if p.LogEnd != end || p.UploadLagBytes < 0 {
+					t.Errorf("node %d does not show what only the leader knows: %+v", id, p)
 				}
 			}
 			var pin view.Pin

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/admin/survey"
 	"github.com/firnlog/firn/broker/admin/topics"
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -56,7 +57,9 @@ func screenRoutes(b *base.Base, h *history, p *partitions, tier admin.Tier, pins
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices, Pins: pins.List,
-			Verification: func(context.Context) (view.Verification, error) { return tier.Verification(), nil },
+			Verification: func(ctx context.Context) (view.Verification, error) {
+				return tier.Verification(ctx, kafka.NoBroker)
+			},
 		}).Routes(),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),

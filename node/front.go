@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -16,6 +17,7 @@ import (
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/metastore"
@@ -53,7 +55,9 @@ type condition interface {
 // newFront makes the servers. Clients reach them once open has returned.
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network}
-	handlers := api.New(apiOptions(b, p))
+	options := apiOptions(b, p)
+	options.HTTP = f.httpListener
+	handlers := api.New(options)
 	b.Meta.Serve(askRequest, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		return handlers.Carry(ctx, request)
 	})
@@ -65,14 +69,13 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		state = nil
 	}
 	f.metrics = report.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
-	leaders := &report.Leaders{Logger: b.Logger, NodeID: b.Config.NodeID, Image: b.Meta.Image, Peers: p.peers}
+	leaders := p.reports.leaders
 	deps.Registry.MustRegister(f.metrics,
 		lag.NewCollector(p.coordinators.Groups, p.replicas, leaders, b.Config.Metrics.MaxPartitions),
 		report.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	tier := &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta}
-	b.Meta.Serve(report.GarbageQuestion, tier.AnswerGarbage)
+	tier := p.reports.tier
 	pins := &report.Pins{Logger: b.Logger, Metadata: b.Meta, Logs: b.Logs, Tier: h.tier, Leaders: leaders}
 	if deps.Bucket == nil {
 		pins.Store = b.Config.ObjectStore
@@ -81,7 +84,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	f.admin = admin.New(admin.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta, Logs: b.Logs.Log,
 		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
-		Compaction: report.Compaction{Cleaner: p.cleaner}, Tier: tier,
+		Compaction: p.reports.compaction, Tier: tier, Health: p.reports.health,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b),
 		Routes: append(screenRoutes(b, h, p, tier, pins), messageRoutes(b, deps.Network)...),
@@ -120,6 +123,17 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	return nil
 }
 
+// httpListener describes the HTTP listener, which is open before a client is served.
+func (f *front) httpListener() httpaddr.Listener {
+	cfg := &f.base.Config
+	host, _, _ := net.SplitHostPort(cfg.HTTPListener)
+	_, open, _ := net.SplitHostPort(f.httpAddress)
+	port, _ := strconv.Atoi(open)
+	return httpaddr.Listener{
+		Host: host, Port: port, TLS: f.base.Channels.Store(cfg.HTTPAccess.Listener) != nil, Advertised: cfg.HTTPAdvertised,
+	}
+}
+
 // httpHosts are the names under which HTTP clients may ask this node.
 func httpHosts(cfg config.Config) []string {
 	hosts := append([]string{cfg.HTTPListener}, cfg.HTTPHosts...)
@@ -127,6 +141,9 @@ func httpHosts(cfg config.Config) []string {
 		if listener.Advertised != nil {
 			hosts = append(hosts, listener.Advertised.Host)
 		}
+	}
+	if _, host, _, err := httpaddr.Parse(cfg.HTTPAdvertised); err == nil {
+		hosts = append(hosts, host)
 	}
 	if machine, err := os.Hostname(); err == nil {
 		hosts = append(hosts, machine)

@@ -30,6 +30,7 @@ import (
 type history struct {
 	bucket      objectstore.Bucket
 	checkpoints *checkpoint.Writer
+	claim       *checkpoint.Claim
 	tier        *tiering.Manager
 	verifier    *verify.Verifier
 	rewriter    *rewrite.Rewriter // shows the log cleaner the bucket
@@ -44,6 +45,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	}
 	h, cluster, tier := &history{bucket: bucket, proof: newProof(b, bucket)}, b.Meta.Image().ClusterID, &b.Config.Tier
 	claim := checkpoint.NewClaim(bucket, cluster, b.Meta.Predecessors)
+	h.claim = claim
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta, Claim: claim, Uncollected: b.Meta.Uncollected,

@@ -154,6 +154,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		return err
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, deps)
+	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
 	if err := n.history.proof.Give(ctx); err != nil {

@@ -46,6 +46,7 @@ type partitions struct {
 
 	membership  *membership
 	directories *directories
+	reports     reports
 }
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.

@@ -33,6 +33,7 @@ func (n *Node) run() {
 	parts.Run("retention", p.retention.Run)
 	parts.Run("compaction", p.cleaner.Run)
 	parts.Run("merges", p.merger.Run)
+	parts.Run("health", p.reports.watch.Run)
 }
 
 // follow has every part that follows the metadata told of each change, one after the other in this order.

@@ -39,15 +39,22 @@ type upkeep struct {
 }
 
 func (u *upkeep) act() error                                              { u.acts++; return nil }
-func (u *upkeep) Compact(kafka.TopicPartition) error                      { return u.act() }
-func (u *upkeep) Verify([]string, string) error                           { return u.act() }
-func (u *upkeep) StopVerifying()                                          { u.acts++ }
+func (u *upkeep) Compact(context.Context, *image.Topic, []int32) error    { return u.act() }
+func (u *upkeep) Verify(context.Context, []string, string) error          { return u.act() }
+func (u *upkeep) StopVerifying(context.Context)                           { u.acts++ }
 func (u *upkeep) Extend(context.Context, kafka.UUID, time.Duration) error { return u.act() }
 func (u *upkeep) Unpin(context.Context, kafka.UUID) error                 { return u.act() }
 func (u *upkeep) Garbage(context.Context, bool) (view.Garbage, error)     { return view.Garbage{}, u.act() }
 
-func (u *upkeep) Verification() view.Verification {
-	return view.Verification{Topics: []string{"cold"}, Findings: []view.Finding{{Topic: "cold"}}}
+func (u *upkeep) Verification(context.Context, kafka.BrokerID) (view.Verification, error) {
+	return view.Verification{Topics: []string{"cold"}, Findings: []view.Finding{{Topic: "cold"}}}, nil
+}
+
+func (u *upkeep) Health(_ context.Context, seesTopic, seesGroup func(string) bool) (health view.Health) {
+	if seesTopic("cold") || seesGroup("cold") {
+		health.Summary = "cold"
+	}
+	return health
 }
 
 func (u *upkeep) Pin(context.Context, *image.Topic, []command.PartitionRange, time.Duration) (view.Pin, error) {
@@ -61,6 +68,7 @@ func (u *upkeep) List() ([]view.PinStatus, error) {
 func serverWith(a Access) (*Server, *upkeep) {
 	s, parts := newServer(&fakeMetadata{}, nil, true), &upkeep{fakeCleaner: fakeCleaner{missing: -1}}
 	s.options.Access, s.options.Compaction, s.options.Tier, s.options.Pins = a, parts, parts, parts
+	s.options.Health = parts
 	return s, parts
 }
 
@@ -132,7 +140,7 @@ func TestS28NoCallIsServedWithoutALogin(t *testing.T) {
 func TestEachRouteNeedsItsRight(t *testing.T) {
 	served := map[string]string{ // any other route serves the operator alone
 		"GET /metrics": "viewer operator", "GET /api/v1/tier": "viewer operator", "GET /api/v1/verify": "viewer operator",
-		"GET /api/v1/garbage": "viewer operator", "GET /api/v1/pins": "viewer operator",
+		"GET /api/v1/garbage": "viewer operator", "GET /api/v1/pins": "viewer operator", "GET /api/v1/health": "viewer operator",
 		"GET /api/v1/tier/{topic}": "reader", "GET /api/v1/compaction/{topic}": "reader", "POST /api/v1/pins": "reader",
 		"POST /api/v1/pins/{id}": "reader operator", "DELETE /api/v1/pins/{id}": "reader operator",
 	}
@@ -156,7 +164,7 @@ func TestEachRouteNeedsItsRight(t *testing.T) {
 
 func TestAnswersNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 	s, _ := serverWith(withRights())
-	for _, pattern := range []string{"GET /api/v1/tier", "GET /api/v1/pins", "GET /api/v1/verify", "POST /api/v1/pins/{id}"} {
+	for _, pattern := range []string{"GET /api/v1/tier", "GET /api/v1/pins", "GET /api/v1/verify", "GET /api/v1/health", "POST /api/v1/pins/{id}"} {
 		for user, sees := range map[string]bool{"root": true, "viewer": false} {
 			if got := callAs(s, pattern, user, "").Body.String(); strings.Contains(got, "cold") != sees {
 				t.Errorf("%s as %s: %s", pattern, user, got)

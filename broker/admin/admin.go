@@ -47,6 +47,8 @@ type Options struct {
 	Compaction Compaction
 	// Tier is the upkeep of the bucket.
 	Tier Tier
+	// Health judges the cluster.
+	Health Health
 	// Pins keep objects for bulk reads.
 	Pins Pins
 	// Ready says why the broker cannot serve, or nil.

@@ -1,9 +1,10 @@
 package admin
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/firnlog/firn/broker/admin/view"
@@ -11,44 +12,39 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Compaction is the log cleaner as the JSON API needs it.
+// Compaction is the log cleaners of the cluster as the JSON API needs them. An error that is kafka.LeaderNotAvailable
+// passes; any other says that the request does not fit.
 type Compaction interface {
-	// Compact asks for a pass over a log and returns at once.
-	Compact(tp kafka.TopicPartition) error
-	Status(tp kafka.TopicPartition) (view.PartitionCompaction, error)
+	// Compact asks for a pass over all replicas of some partitions, and does not wait for it.
+	Compact(ctx context.Context, topic *image.Topic, partitions []int32) error
+	Status(ctx context.Context, topic *image.Topic, partitions []int32) ([]view.PartitionCompaction, error)
 }
 
-// compactionStatus answers where the compaction of a topic stands.
-func (s *Server) compactionStatus(w http.ResponseWriter, r *http.Request) {
-	if topic, partitions, ok := s.compacted(w, r); ok {
-		s.writeCompaction(w, topic, partitions)
-	}
-}
-
-// compact asks for a pass first.
-func (s *Server) compact(w http.ResponseWriter, r *http.Request) {
+// compaction answers where the compaction of a topic stands. A POST asks for a pass first.
+func (s *Server) compaction(w http.ResponseWriter, r *http.Request) {
 	topic, partitions, ok := s.compacted(w, r)
 	if !ok {
 		return
 	}
-	for _, partition := range partitions { // none is begun if one cannot be
-		if _, err := s.options.Compaction.Status(kafka.TopicPartition{Topic: topic.Name, Partition: partition}); err != nil {
-			s.fail(w, http.StatusConflict, err)
-			return
-		}
+	answer := view.TopicCompaction{Topic: topic.Name, TopicID: topic.ID.String()}
+	var err error
+	if r.Method == http.MethodPost {
+		err = s.options.Compaction.Compact(r.Context(), topic, partitions)
 	}
-	for _, partition := range partitions {
-		tp := kafka.TopicPartition{Topic: topic.Name, Partition: partition}
-		if err := s.options.Compaction.Compact(tp); err != nil {
-			s.fail(w, http.StatusConflict, err)
-			return
-		}
+	if err == nil {
+		answer.Partitions, err = s.options.Compaction.Status(r.Context(), topic, partitions)
 	}
-	s.writeCompaction(w, topic, partitions)
+	switch {
+	case errors.Is(err, kafka.LeaderNotAvailable):
+		s.fail(w, http.StatusServiceUnavailable, err)
+	case err != nil:
+		s.fail(w, http.StatusConflict, err)
+	default:
+		s.write(w, http.StatusOK, answer)
+	}
 }
 
-// compacted finds the topic and the partitions that a request names, or all; a look at all is one at those that this
-// broker leads. Those that it follows must be named. If it cannot, it has answered.
+// compacted finds the topic and the partitions that a request names, or all. If it cannot, it has answered.
 func (s *Server) compacted(w http.ResponseWriter, r *http.Request) (topic *image.Topic, partitions []int32, ok bool) {
 	name := r.PathValue("topic")
 	topic, found := s.options.Metadata.Image().Topic(name)
@@ -65,41 +61,10 @@ func (s *Server) compacted(w http.ResponseWriter, r *http.Request) (topic *image
 		}
 		partitions = append(partitions, int32(partition))
 	}
-	all := len(wanted) == 0
-	if all {
+	if len(wanted) == 0 {
 		for i := range topic.Partitions {
 			partitions = append(partitions, int32(i))
 		}
 	}
-	elsewhere := func(partition int32) bool {
-		p := topic.Partitions[partition]
-		return p.Leader != s.options.NodeID && p.Leader != kafka.NoBroker &&
-			(all || !slices.Contains(p.Replicas, s.options.NodeID))
-	}
-	if all && r.Method == http.MethodGet {
-		return topic, slices.DeleteFunc(partitions, elsewhere), true
-	}
-	if i := slices.IndexFunc(partitions, elsewhere); i >= 0 {
-		err := fmt.Errorf("broker %d leads partition %d of topic %s, and this is broker %d: ask each leader for its own "+
-			"partitions, with --http HOST:PORT and -p", topic.Partitions[partitions[i]].Leader, partitions[i], name,
-			s.options.NodeID)
-		s.fail(w, http.StatusConflict, err)
-		return nil, nil, false
-	}
 	return topic, partitions, true
-}
-
-func (s *Server) writeCompaction(w http.ResponseWriter, topic *image.Topic, partitions []int32) {
-	answer := view.TopicCompaction{
-		Topic: topic.Name, TopicID: topic.ID.String(), Partitions: []view.PartitionCompaction{},
-	}
-	for _, partition := range partitions {
-		status, err := s.options.Compaction.Status(kafka.TopicPartition{Topic: topic.Name, Partition: partition})
-		if err != nil {
-			s.fail(w, http.StatusConflict, err)
-			return
-		}
-		answer.Partitions = append(answer.Partitions, status)
-	}
-	s.write(w, http.StatusOK, answer)
 }

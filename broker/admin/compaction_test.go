@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // fakeCleaner looks after the partitions of topic cold; what it is asked for it notes.
@@ -20,16 +23,22 @@ type fakeCleaner struct {
 	refuses error // of Compact
 }
 
-func (f *fakeCleaner) Compact(tp kafka.TopicPartition) error {
-	f.asked = append(f.asked, tp.Partition)
-	return f.refuses
+func (f *fakeCleaner) Compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
+	if _, err := f.Status(ctx, topic, partitions); err != nil || f.refuses != nil {
+		return cmp.Or(err, f.refuses)
+	}
+	f.asked = append(f.asked, partitions...)
+	return nil
 }
 
-func (f *fakeCleaner) Status(tp kafka.TopicPartition) (view.PartitionCompaction, error) {
-	if tp.Topic != "cold" || tp.Partition == f.missing {
-		return view.PartitionCompaction{}, errors.New("set cleanup.policy=compact")
+func (f *fakeCleaner) Status(_ context.Context, topic *image.Topic, partitions []int32) (all []view.PartitionCompaction, err error) {
+	if topic.Name != "cold" || slices.Contains(partitions, f.missing) {
+		return nil, errors.New("set cleanup.policy=compact")
 	}
-	return view.PartitionCompaction{Partition: tp.Partition, Waiting: slices.Contains(f.asked, tp.Partition), Passes: 7}, nil
+	for _, partition := range partitions {
+		all = append(all, view.PartitionCompaction{Partition: partition, Waiting: slices.Contains(f.asked, partition), Passes: 7})
+	}
+	return all, nil
 }
 
 func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
@@ -53,7 +62,8 @@ func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
 		"not compacted":          {http.MethodPost, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"status of the same":     {http.MethodGet, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"one is not here":        {http.MethodPost, "/cold", fakeCleaner{missing: 1}, 409, "cleanup.policy", nil, nil},
-		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: switchedOff}, 409, "switched off", []int32{0}, nil},
+		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: switchedOff}, 409, "switched off", nil, nil},
+		"a leader is silent":     {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: kafka.LeaderNotAvailable}, 503, "", nil, nil},
 		"another method":         {http.MethodDelete, "/cold", fakeCleaner{missing: -1}, 404, "", nil, nil},
 		"without a topic's name": {http.MethodPost, "/", fakeCleaner{missing: -1}, 404, "", nil, nil},
 	} {
@@ -90,36 +100,4 @@ func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Only its leader cleans a partition. Nobody must take a part of a topic for all of it.
-func TestCompactionNamesTheLeaderToAsk(t *testing.T) {
-	for name, c := range map[string]struct {
-		method, path string
-		status       int
-		says         string
-	}{
-		"a look at all":              {http.MethodGet, "/split", 200, `"partitions":[{"partition":0,`},
-		"a pass over all":            {http.MethodPost, "/split", 409, "broker 2 leads partition 1 of topic split"},
-		"a pass over what is here":   {http.MethodPost, "/split?partition=0", 200, `"partitions":[{"partition":0,`},
-		"a look at another's":        {http.MethodGet, "/split?partition=1", 409, "this is broker 0"},
-		"one here and one elsewhere": {http.MethodPost, "/split?partition=0&partition=1", 409, "--http HOST:PORT"},
-	} {
-		s := newServer(&fakeMetadata{}, nil, false)
-		s.options.Compaction = everyCleaner{}
-		recorder := httptest.NewRecorder()
-		s.routes().ServeHTTP(recorder, httptest.NewRequest(c.method, view.PathCompaction+c.path, http.NoBody))
-		body := recorder.Body.String()
-		if recorder.Code != c.status || !strings.Contains(body, c.says) || strings.Contains(body, `"partition":1`) {
-			t.Errorf("%s: status %d: %s", name, recorder.Code, body)
-		}
-	}
-}
-
-// everyCleaner looks after all partitions.
-type everyCleaner struct{}
-
-func (everyCleaner) Compact(kafka.TopicPartition) error { return nil }
-func (everyCleaner) Status(tp kafka.TopicPartition) (view.PartitionCompaction, error) {
-	return view.PartitionCompaction{Partition: tp.Partition}, nil
 }

@@ -49,10 +49,11 @@ func (s *Server) table() []route {
 	}
 	routes = append(routes, []route{
 		metrics,
+		{"GET " + view.PathHealth, describeCluster, s.health},
 		{"GET " + view.PathTier, describeCluster, s.tierStatus},
 		{"GET " + view.PathTier + "/{topic}", readTopic, s.tierObjects},
-		{"GET " + view.PathCompaction + "/{topic}", readTopic, s.compactionStatus},
-		{"POST " + view.PathCompaction + "/{topic}", changeCluster, s.compact},
+		{"GET " + view.PathCompaction + "/{topic}", readTopic, s.compaction},
+		{"POST " + view.PathCompaction + "/{topic}", changeCluster, s.compaction},
 		{"GET " + view.PathVerify, describeCluster, s.verification},
 		{"POST " + view.PathVerify, changeCluster, s.verify},
 		{"DELETE " + view.PathVerify, changeCluster, s.stopVerifying},
@@ -81,7 +82,7 @@ func (s *Server) routes() http.Handler {
 	for _, route := range s.table() {
 		mux.Handle(route.pattern, s.admit(route))
 	}
-	return mux
+	return s.ownCluster(mux)
 }
 
 func (s *Server) notYet(w http.ResponseWriter, _ *http.Request) {

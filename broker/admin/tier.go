@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -13,12 +14,39 @@ import (
 // Log is what another broker tells of a log that it leads; −1 is unknown.
 type Log struct {
 	Start, LocalStart, HighWatermark, LastStableOffset int64
+	End                                                int64
 	Bytes                                              int64 // on its disks
+	UploadLagBytes                                     int64
 }
 
 // UnknownLog is a log of which nothing is known.
 func UnknownLog() Log {
-	return Log{Start: -1, LocalStart: -1, HighWatermark: -1, LastStableOffset: -1, Bytes: -1}
+	return Log{
+		Start: -1, LocalStart: -1, HighWatermark: -1, LastStableOffset: -1, End: -1, Bytes: -1, UploadLagBytes: -1,
+	}
+}
+
+// LogOf describes a log of this broker, of which the bucket has what a tier state says, if there is one.
+func LogOf(log *storage.Log, tier *image.TierState) Log {
+	told := Log{
+		Start: log.LogStartOffset(), LocalStart: log.LocalLogStartOffset(), LastStableOffset: log.LastStableOffset(),
+		HighWatermark: log.HighWatermark(), End: log.EndOffset(), Bytes: log.Size(),
+	}
+	if tier == nil {
+		return told
+	}
+	for _, segment := range log.Segments() {
+		if segment.Sealed && segment.EndOffset > tier.End {
+			told.UploadLagBytes += segment.Size
+		}
+	}
+	return told
+}
+
+// showIn completes a partition with what its log has.
+func (l Log) showIn(p *view.TierPartition) {
+	p.LogStart, p.LocalStart, p.HighWatermark, p.LogEnd = l.Start, l.LocalStart, l.HighWatermark, l.End
+	p.LocalBytes, p.UploadLagBytes = l.Bytes, l.UploadLagBytes
 }
 
 // tierStatus answers how far each tiered partition has sunk into the bucket.
@@ -47,8 +75,7 @@ func (s *Server) askLeaders(ctx context.Context, partitions []view.TierPartition
 	logs := s.options.Led(ctx, asked)
 	for i := range partitions {
 		if log, led := logs[asked[i]]; led {
-			p := &partitions[i]
-			p.LogStart, p.LocalStart, p.HighWatermark, p.LocalBytes = log.Start, log.LocalStart, log.HighWatermark, log.Bytes
+			log.showIn(&partitions[i])
 		}
 	}
 }
@@ -67,14 +94,7 @@ func (s *Server) tierPartition(topic *image.Topic, partition int32) view.TierPar
 	if err != nil || spec.Leader != s.options.NodeID && len(spec.Replicas) > 1 { // a follower may be far behind
 		return answer
 	}
-	answer.LogStart, answer.LocalStart = log.LogStartOffset(), log.LocalLogStartOffset()
-	answer.HighWatermark, answer.LogEnd, answer.LocalBytes = log.HighWatermark(), log.EndOffset(), log.Size()
-	answer.UploadLagBytes = 0
-	for _, segment := range log.Segments() {
-		if segment.Sealed && segment.EndOffset > spec.Tier.End {
-			answer.UploadLagBytes += segment.Size
-		}
-	}
+	LogOf(log, spec.Tier).showIn(&answer)
 	return answer
 }
 

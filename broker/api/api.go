@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -68,6 +69,8 @@ type Options struct {
 	// LogDirectories lists the log directories, those that have failed included.
 	LogDirectories func() []LogDirectory
 	Quorum         Quorum
+	// HTTP is the HTTP listener of this node; nil: no client is told of it.
+	HTTP func() httpaddr.Listener
 	// Features are those of ours that this program knows, beside Kafka's.
 	Features []command.FeatureRange
 	// Layers are the broker's settings with their origin, those altered at run time from the image included.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -57,6 +59,10 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
 			NodeID: broker.NodeID, Host: broker.Host, Port: broker.Port, Rack: broker.Rack, IsFenced: described[i].Fenced,
 		})
+	}
+	if own, known := img.Broker(h.options.BrokerID); known && h.options.HTTP != nil && httpaddr.Asks(request) {
+		host, _ := h.address(own, req.Conn)
+		h.options.HTTP().For(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).Tell(resp)
 	}
 	return now(req, resp)
 }

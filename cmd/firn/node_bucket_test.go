@@ -417,7 +417,7 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 		{cli.ExitUsage, "history --from-bucket --group g", "exclude each other"},
 		{cli.ExitUsage, "history --from-bucket --rack r", "exclude each other"},
 		{cli.ExitUsage, "history --from-bucket -r", "exclude each other"},
-		{cli.ExitUsage, "history --from-bucket -b x", "asked over --http"},
+		{cli.ExitUsage, "history --from-bucket file:///x --no-broker -b x", "asks nobody"},
 		{cli.ExitUsage, "history --from-bucket --lease 0s", "must be positive"},
 	} {
 		args := append([]string{"consume"}, strings.Fields(test.line)...)

@@ -14,15 +14,15 @@ import (
 )
 
 // startMember runs a node of a cluster of three, until stop is called or the test ends.
-func startMember(t *testing.T, id, port int, dir string) (stop func() error, err error) {
-	cfg, err := node.LoadConfig(node.Sources{DataDir: filepath.Join(dir, fmt.Sprint(id)), Set: []string{
+func startMember(t *testing.T, id, port int, dir string, settings ...string) (stop func() error, err error) {
+	cfg, err := node.LoadConfig(node.Sources{DataDir: filepath.Join(dir, fmt.Sprint(id)), Set: append([]string{
 		fmt.Sprint("node.id=", id), "process.roles=broker,controller", "controller.listener.names=CONTROLLER",
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", port+id-1, port+id+99),
 		fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", port+100, port+101, port+102),
 		"firn.http.listener=127.0.0.1:0",
 		// A stop looks like a death.
 		"controlled.shutdown.enable=false", "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500",
-	}})
+	}, settings...)})
 	if err != nil {
 		return nil, err
 	}
@@ -39,6 +39,24 @@ func startMember(t *testing.T, id, port int, dir string) (stop func() error, err
 	return stop, nil
 }
 
+// startThree runs a cluster of three. The shell talks to the first node; again starts one that was stopped.
+func startThree(t *testing.T, settings ...string) (s shell, stops [3]func() error, again func(id int) error) {
+	t.Helper()
+	port, dir := freeRange(t, 3), t.TempDir()
+	again = func(id int) (err error) {
+		stops[id-1], err = startMember(t, id, port, dir, settings...)
+		return err
+	}
+	var starts errgroup.Group
+	for i := range stops {
+		starts.Go(func() error { return again(i + 1) })
+	}
+	if err := starts.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	return shell{broker: fmt.Sprint("127.0.0.1:", port)}, stops, again
+}
+
 func TestCommandsWhileAReplicaIsAway(t *testing.T) {
 	expect := func(got string, words ...string) {
 		t.Helper()
@@ -48,19 +66,7 @@ func TestCommandsWhileAReplicaIsAway(t *testing.T) {
 			}
 		}
 	}
-	port, dir := freeRange(t, 3), t.TempDir()
-	var stops [3]func() error
-	var starts errgroup.Group
-	for i := range stops {
-		starts.Go(func() (err error) {
-			stops[i], err = startMember(t, i+1, port, dir)
-			return err
-		})
-	}
-	if err := starts.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	s := shell{broker: fmt.Sprint("127.0.0.1:", port)}
+	s, stops, again := startThree(t)
 	expect(s.ok(t, "", "topic create one"), "note: with one replica", "-r 3")
 	s.ok(t, "", "topic create loose -p 3 -r 3")
 	s.ok(t, "", "topic create strict -r 3 -c min.insync.replicas=3")
@@ -77,7 +83,7 @@ func TestCommandsWhileAReplicaIsAway(t *testing.T) {
 	expect(firn(t, "given up\n", s.args("produce strict --timeout 4s")...).err,
 		"acknowledged nothing for 4s", "NOT_ENOUGH_REPLICAS", "start the brokers")
 
-	if _, err := startMember(t, 2, port, dir); err != nil {
+	if err := again(2); err != nil {
 		t.Fatal(err)
 	}
 	expect(<-patient, "produced 1 record")

@@ -157,6 +157,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 	expect(t, 0, "export run plan.json --split 0")
 	expect(t, 0, "export commit plan.json --command-config admin")
 	expect(t, 0, "healthcheck"+wrong, "ready")
+	expect(t, 0, "cluster health"+s.properties("found", "http.url="), "All is well")
 	expect(t, 0, "healthcheck --http "+s.http+" --command-config "+os.DevNull, "ready")
 	t.Setenv("FIRN_COMMAND_CONFIG", "wrong")
 	expect(t, 0, "__complete topic describe --command-config admin c", "completed")

@@ -11,6 +11,9 @@ func ownRows() []row {
 			"The directory under which everything of the node lies: log, metadata, bucket, cache."},
 		{"firn.http.listener", String, "127.0.0.1:9644", ReadOnly, notEmpty, Acts,
 			"HOST:PORT of /metrics, /healthz, /readyz and the JSON API."},
+		{"firn.http.advertised.listener", String, "", ReadOnly, nil, Acts,
+			"Where commands that know a broker find its HTTP listener: HOST:PORT, :PORT or a URL. By default at the port " +
+				"of firn.http.listener."},
 		{"firn.http.hosts", List, "", ReadOnly, hostNames, Acts,
 			"More hosts under whose names the HTTP listener may be asked, such as a proxy, and whose pages may use it. " +
 				"Addresses, localhost, the name of the machine and hosts of advertised.listeners are always taken; /metrics, " +

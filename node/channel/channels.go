@@ -102,6 +102,20 @@ func (c *Channels) Store(listener string) *keystore.Store {
 	return nil
 }
 
+// CertificateEnds says when the certificates end that are in use, by listener.
+func (c *Channels) CertificateEnds() map[string]time.Time {
+	if c == nil {
+		return nil
+	}
+	ends := map[string]time.Time{}
+	for listener, t := range c.tls {
+		if certificate := t.store.Certificate(); certificate != nil {
+			ends[listener] = certificate.NotAfter
+		}
+	}
+	return ends
+}
+
 // Run reads the files again until ctx ends: at intervals, and at once on a signal.
 func (c *Channels) Run(ctx context.Context, signals <-chan os.Signal) error {
 	look := time.NewTicker(lookInterval)

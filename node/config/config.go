@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/compaction"
+	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -49,6 +50,8 @@ type Config struct {
 	Messages Messages
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
+	// HTTPAdvertised is where commands find it: HOST:PORT, :PORT or a URL (firn.http.advertised.listener, none).
+	HTTPAdvertised string
 	// HTTPHosts are more hosts under whose names HTTP clients may ask the node, and whose pages may use the listener
 	// (firn.http.hosts, none). The node's addresses, localhost, the name of the machine and the hosts of HTTPListener and
 	// Listeners are always taken.
@@ -316,6 +319,8 @@ func (c Config) Validate() error {
 	check(noLender == nil, "%v", noLender)
 	check(splits(c.HTTPListener), "firn.http.listener: %q is not HOST:PORT%s", c.HTTPListener,
 		settings.WithoutQuotes(c.HTTPListener))
+	_, _, _, unreachable := httpaddr.Parse(c.HTTPAdvertised)
+	check(c.HTTPAdvertised == "" || unreachable == nil, "firn.http.advertised.listener: %v", unreachable)
 	switch c.Log.FlushPolicy {
 	case FlushAuto, FlushOS, FlushGroup:
 	default:

@@ -25,6 +25,7 @@ func nodeRows(c *Config) []row {
 		{"broker.rack", into(&c.Rack, text)},
 		{"firn.data.dir", into(&c.DataDir, text)},
 		{"firn.http.listener", into(&c.HTTPListener, text)},
+		{"firn.http.advertised.listener", into(&c.HTTPAdvertised, text)},
 		{"firn.http.hosts", into(&c.HTTPHosts, list)},
 		{httpSecuritySetting, into(&c.HTTPAccess.Listener, text)},
 		{"firn.http.write", into(&c.HTTPAccess.Write, settings.ParseBool)},

@@ -2,6 +2,7 @@ package report
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/firnlog/firn/broker/admin"
 	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -36,6 +39,9 @@ type Leaders struct {
 	NodeID kafka.BrokerID
 	Image  func() *image.Image
 	Peers  Peers
+	// Brokers asks those that know LogsQuestion, and Local finds the logs by which this broker answers it.
+	Brokers ask.Brokers
+	Local   func(tp kafka.TopicPartition) (*storage.Log, error)
 }
 
 // Logs tells of those of some partitions that other brokers lead. Partitions whose leader does not answer are left out.
@@ -104,10 +110,15 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 	return all
 }
 
-// ask asks one broker.
+// ask asks one broker. One of an older release tells less, by Kafka's own requests.
 func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, detail bool) (
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
+	if detail {
+		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, ask.ErrNotKnown) {
+			return logs, err
+		}
+	}
 	logs := map[kafka.TopicPartition]admin.Log{}
 	for _, tp := range partitions {
 		logs[tp] = admin.UnknownLog()
@@ -144,6 +155,38 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 		return logs, nil
 	}
 	return logs, l.sizes(ctx, leader, partitions, logs)
+}
+
+// LogsQuestion asks a broker for partitions, by topic. AnswerLogs tells of those that it leads, by topic and number.
+const LogsQuestion byte = 'L'
+
+func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
+	map[kafka.TopicPartition]admin.Log, error,
+) {
+	told, err := ask.JSON[map[string]map[int32]admin.Log](ctx, l.Brokers, leader, LogsQuestion, byTopic(partitions))
+	logs := map[kafka.TopicPartition]admin.Log{}
+	for _, tp := range partitions {
+		if log, led := told[tp.Topic][tp.Partition]; led {
+			logs[tp] = log
+		}
+	}
+	return logs, err
+}
+
+// AnswerLogs answers LogsQuestion.
+func (l *Leaders) AnswerLogs(_ context.Context, asked map[string][]int32) (map[string]map[int32]admin.Log, error) {
+	img, told := l.Image(), map[string]map[int32]admin.Log{}
+	for topic, numbers := range asked {
+		told[topic] = map[int32]admin.Log{}
+		for _, number := range numbers {
+			tp := kafka.TopicPartition{Topic: topic, Partition: number}
+			partition, found := img.Partition(tp)
+			if log, err := l.Local(tp); err == nil && found && partition.Leader == l.NodeID {
+				told[topic][number] = admin.LogOf(log, partition.Tier)
+			}
+		}
+	}
+	return told, nil
 }
 
 func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolation replica.Isolation,

@@ -24,6 +24,7 @@ type Tier struct {
 	Manager  *tiering.Manager
 	Verifier *verify.Verifier
 	Quorum   Quorum
+	Nodes    *Nodes
 }
 
 // Quorum reaches the controller; metastore.Store does.
@@ -50,35 +51,6 @@ func (t *Tier) Segments(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq
 		return func(yield func(command.SegmentEntry, error) bool) { yield(command.SegmentEntry{}, err) }
 	}
 	return tree.Segments(ctx, tree.Start, math.MaxInt64)
-}
-
-// Verify implements admin.Tier.
-func (t *Tier) Verify(topics []string, depth string) error {
-	return t.Verifier.Start(verify.Request{Topics: topics, Depth: verify.Depth(depth)})
-}
-
-// StopVerifying implements admin.Tier.
-func (t *Tier) StopVerifying() { t.Verifier.Stop() }
-
-// Verification implements admin.Tier.
-func (t *Tier) Verification() view.Verification {
-	progress := t.Verifier.Progress()
-	shown := view.Verification{
-		Topics: progress.Topics, Depth: string(progress.Depth), Scrub: progress.Scrub, Running: progress.Running,
-		Partitions: progress.Partitions, Verified: progress.Verified, Objects: progress.Objects, Bytes: progress.Bytes,
-		StartedAt: progress.StartedAt, EndedAt: progress.EndedAt, Error: progress.Err,
-		Found: map[string]int64{}, Findings: []view.Finding{},
-	}
-	for kind, count := range progress.Found {
-		shown.Found[string(kind)] = count
-	}
-	for _, f := range progress.Findings {
-		shown.Findings = append(shown.Findings, view.Finding{
-			Kind: string(f.Kind), Topic: f.Topic, Partition: f.Partition, BaseOffset: f.BaseOffset, EndOffset: f.EndOffset,
-			Key: f.Key, Detail: f.Detail,
-		})
-	}
-	return shown
 }
 
 // GarbageQuestion is the kind of question that Garbage asks the controller, which alone deletes objects; AnswerGarbage

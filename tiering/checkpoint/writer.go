@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -23,6 +24,8 @@ type Writer struct {
 	options Options
 	metrics metrics
 	tracker *tracker
+	// succeeded is when a round last came to its end, or the writer was made.
+	succeeded atomic.Pointer[time.Time]
 
 	// The fields below are Run's alone.
 
@@ -49,9 +52,14 @@ func NewWriter(options Options) *Writer {
 	if options.Now == nil {
 		options.Now = time.Now
 	}
-	return &Writer{options: options, metrics: newMetrics(options.Registerer), tracker: newTracker(),
+	w := &Writer{options: options, metrics: newMetrics(options.Registerer), tracker: newTracker(),
 		reported: map[shardID]report{}}
+	w.succeeded.Store(new(time.Now()))
+	return w
 }
+
+// SinceSuccess is how long ago this broker last had done all its part of the checkpoints.
+func (w *Writer) SinceSuccess() time.Duration { return time.Since(*w.succeeded.Load()) }
 
 // Apply takes over a change of the cluster's metadata; Store.Watch calls it. It returns at once.
 func (w *Writer) Apply(img *image.Image, delta image.Delta) {
@@ -100,6 +108,7 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 			retry = min(2*retry, w.options.Interval)
 		default:
 			w.metrics.superseded.Set(0)
+			w.succeeded.Store(new(time.Now()))
 			retry = retryMin
 		}
 		timer := time.NewTimer(wait)

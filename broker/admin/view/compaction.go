@@ -4,17 +4,22 @@ package view
 // first, or over the one that ?partition= names.
 const PathCompaction = "/api/v1/compaction"
 
-// TopicCompaction says where the compaction of a topic's partitions stands, as far as this broker leads them.
+// TopicCompaction says where the compaction of a topic's partitions stands.
 type TopicCompaction struct {
 	Topic      string                `json:"topic"`
 	TopicID    string                `json:"topic_id"`
 	Partitions []PartitionCompaction `json:"partitions"`
 }
 
-// PartitionCompaction is one partition. A pass maps the keys of [StartOffset, EndOffset) and writes everything below
+// PartitionCompaction is one partition: Waiting, Running, SetAside and BrokenOff are of any of its replicas, the rest
+// is the leader's.
+//
+// A pass maps the keys of [StartOffset, EndOffset) and writes everything below
 // EndOffset anew; where the keys did not all fit, EndOffset is below TargetOffset, and another pass goes on from there.
 type PartitionCompaction struct {
 	Partition int32 `json:"partition"`
+	// Unknown is why the leader has not told; empty if it has.
+	Unknown string `json:"unknown,omitempty"`
 	// Waiting is true while a pass that was asked for is still to come, Running while one is under way.
 	Waiting bool `json:"waiting"`
 	Running bool `json:"running"`

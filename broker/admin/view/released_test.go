@@ -21,7 +21,7 @@ func documents() map[string]string {
 		"GET /api/v1/compaction/{topic}": TopicCompaction{}, "POST /api/v1/pins takes": PinRequest{},
 		"POST /api/v1/pins": Pin{}, "GET /api/v1/pins": Pins{}, "GET /api/v1/tier": TierStatus{},
 		"GET /api/v1/tier/{topic}": TierObjects{}, "GET /api/v1/verify": Verification{}, "GET /api/v1/garbage": Garbage{},
-		"an error": Error{},
+		"an error": Error{}, "GET /api/v1/health": Health{},
 	} {
 		released.JSONFields(name+" ", reflect.TypeOf(document), fields)
 	}

@@ -20,7 +20,7 @@ type TierPartition struct {
 	End   int64 `json:"end"`
 	// LogStart is the first offset a consumer can read, from wherever it lies.
 	LogStart int64 `json:"log_start"`
-	// LocalStart is the first offset on the leader's disk. LogEnd and UploadLagBytes are −1 if another broker leads.
+	// LocalStart is the first offset on the leader's disk. What only the leader knows is −1 if it is silent.
 	LocalStart    int64 `json:"local_start"`
 	HighWatermark int64 `json:"high_watermark"`
 	LogEnd        int64 `json:"log_end"`

@@ -6,6 +6,11 @@ const PathVerify = "/api/v1/verify"
 
 // Verification is how far a comparison of the bucket with the manifests is, or how the last one went.
 type Verification struct {
+	// Broker is the node that does it, or did; ?broker= asks for that of one node. Unanswered are the brokers that have
+	// not said whether they have a later one.
+	Broker     int32   `json:"broker"`
+	Unanswered []int32 `json:"unanswered"`
+
 	Topics []string `json:"topics"` // none: all
 	Depth  string   `json:"depth"`
 	// Scrub is set if nobody has asked for it.

@@ -54,9 +54,14 @@ type BrokerFlag struct {
 	Patience  time.Duration // how long the cluster may be out of reach; 0 waits for ever
 }
 
-// AddBrokerFlag adds -b and --command-config to a command that talks to a cluster.
+// AddBrokerFlag adds -b and --command-config to a command that talks to a cluster, or finds those that it has.
 func AddBrokerFlag(cmd *cobra.Command) *BrokerFlag {
-	flag := &BrokerFlag{command: cmd, config: addConfigFlag(cmd), Patience: unreachablePatience}
+	config := addConfigFlag(cmd)
+	if config.brokers != nil {
+		return config.brokers
+	}
+	flag := &BrokerFlag{command: cmd, config: config, Patience: unreachablePatience}
+	config.brokers = flag
 	cmd.Flags().StringSliceVarP(&flag.Addresses, "brokers", "b", nil,
 		"addresses of the cluster, HOST:PORT,… (default $FIRN_BROKERS, $KAFKA_BROKERS or "+defaultBroker+")")
 	return flag
@@ -70,8 +75,7 @@ func (f *BrokerFlag) Seeds() ([]string, error) {
 	}
 	addresses := f.Addresses
 	if len(addresses) == 0 {
-		list := cmp.Or(cfg.Brokers, os.Getenv("FIRN_BROKERS"), os.Getenv("KAFKA_BROKERS"), defaultBroker)
-		addresses = strings.Split(list, ",")
+		addresses = strings.Split(cmp.Or(brokersWithoutFlag(cfg), defaultBroker), ",")
 	}
 	seeds := make([]string, 0, len(addresses))
 	for _, address := range addresses {
@@ -82,6 +86,16 @@ func (f *BrokerFlag) Seeds() ([]string, error) {
 		seeds = append(seeds, seed)
 	}
 	return seeds, nil
+}
+
+func brokersWithoutFlag(cfg *clientconfig.Config) string {
+	return cmp.Or(cfg.Brokers, os.Getenv("FIRN_BROKERS"), os.Getenv("KAFKA_BROKERS"))
+}
+
+// named tells whether anything says where the cluster is.
+func (f *BrokerFlag) named() bool {
+	cfg, err := f.config.load()
+	return len(f.Addresses) > 0 || err == nil && brokersWithoutFlag(cfg) != ""
 }
 
 func withPort(address string) (string, error) {

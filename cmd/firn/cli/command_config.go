@@ -17,6 +17,8 @@ const configFlagName = "command-config"
 type configFlag struct {
 	file string
 	once func() (*clientconfig.Config, error) // the file may be a pipe, and all clients share a token
+
+	brokers *BrokerFlag // of the same command, if it has one
 }
 
 // addConfigFlag gives a command the flag, or finds the one that it has.

@@ -15,15 +15,28 @@ import (
 
 const defaultHTTP = "127.0.0.1:9644"
 
-// HTTPFlag is where firn's own HTTP listener is, for what Kafka's protocol has no request for.
+// HTTPFlag is where firn's own HTTP listener is, for what Kafka's protocol has no request for: --http, or the client
+// properties, or where the brokers say if anything names them, or this machine. The first call of a command comes
+// before all others.
 type HTTPFlag struct {
 	Address string
 	given   bool
 	config  *configFlag
+	brokers *BrokerFlag    // nil: they are not asked
+	found   *foundListener // nil before they were
+	missed  error          // why they named none
 }
 
-// AddHTTPFlag adds --http and --command-config to a command that asks firn itself.
+// AddHTTPFlag adds --http, -b and --command-config to a command that asks firn itself about its cluster.
 func AddHTTPFlag(cmd *cobra.Command) *HTTPFlag {
+	flag := AddNodeFlag(cmd)
+	flag.brokers = AddBrokerFlag(cmd)
+	cmd.Flags().Lookup("http").Usage += "; with -b, the brokers say where it is"
+	return flag
+}
+
+// AddNodeFlag adds --http and --command-config to a command that asks one node about itself.
+func AddNodeFlag(cmd *cobra.Command) *HTTPFlag {
 	flag := &HTTPFlag{Address: defaultHTTP, config: addConfigFlag(cmd)}
 	cmd.Flags().Var(flag, "http", "address of firn's HTTP listener, HOST:PORT, with or without http:// or https://")
 	return flag
@@ -53,19 +66,53 @@ func (f *HTTPFlag) Named() bool {
 	return f.given || err == nil && cfg.HTTP != ""
 }
 
+// Find has the brokers of a session say where the listener is, unless it is named. The default could be another
+// cluster's.
+func (f *HTTPFlag) Find(client *Session) error {
+	cfg, err := f.config.load()
+	if err != nil || f.Named() {
+		return err
+	}
+	if f.found == nil {
+		found, err := findListener(client, cfg)
+		f.found, f.missed = &found, err
+	}
+	return f.missed
+}
+
+// locate asks the brokers, if they are named and the listener is not. Where the properties or the environment name
+// brokers that cannot tell, the default is left: it may be a tunnel to them.
+func (f *HTTPFlag) locate(ctx context.Context) error {
+	if f.brokers == nil || f.Named() {
+		return nil
+	}
+	if f.found == nil && f.brokers.named() {
+		client, err := f.brokers.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		_ = f.Find(client) // which keeps the error
+	}
+	if len(f.brokers.Addresses) > 0 {
+		return f.missed
+	}
+	return nil
+}
+
 // Get reads a document of the HTTP API.
 func (f *HTTPFlag) Get(ctx context.Context, path string, into any) error {
-	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodGet, path, nil, into) })
+	return f.use(ctx, func(c httpapi.Client) error { return c.Ask(ctx, http.MethodGet, path, nil, into) })
 }
 
 // Delete deletes what a path names.
 func (f *HTTPFlag) Delete(ctx context.Context, path string, into any) error {
-	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodDelete, path, nil, into) })
+	return f.use(ctx, func(c httpapi.Client) error { return c.Ask(ctx, http.MethodDelete, path, nil, into) })
 }
 
 // Send posts a document and reads the answer.
 func (f *HTTPFlag) Send(ctx context.Context, path string, document, into any) error {
-	return f.use(func(c httpapi.Client) error { return c.Ask(ctx, http.MethodPost, path, document, into) })
+	return f.use(ctx, func(c httpapi.Client) error { return c.Ask(ctx, http.MethodPost, path, document, into) })
 }
 
 // Post posts without a document and reads the answer.
@@ -75,23 +122,35 @@ func (f *HTTPFlag) Post(ctx context.Context, path string, into any) error {
 
 // Ready asks whether the node serves clients; the error tells why not.
 func (f *HTTPFlag) Ready(ctx context.Context) error {
-	return f.use(func(c httpapi.Client) error { return c.Ready(ctx) })
+	return f.use(ctx, func(c httpapi.Client) error { return c.Ready(ctx) })
 }
 
 // use makes a call with the client that the flags and the client properties describe.
-func (f *HTTPFlag) use(call func(httpapi.Client) error) error {
+func (f *HTTPFlag) use(ctx context.Context, call func(httpapi.Client) error) error {
 	cfg, err := f.config.load()
 	if err != nil {
 		return err
 	}
+	if err := f.locate(ctx); err != nil {
+		return err
+	}
 	client := httpapi.Client{Address: f.Address, TLS: cfg.TLS}
-	if !f.given && cfg.HTTP != "" {
+	switch {
+	case f.given:
+	case cfg.HTTP != "":
 		client.Address = cfg.HTTP
+	case f.missed != nil:
+		client.Cluster = f.found.cluster
+	case f.found != nil:
+		client = f.found.client(cfg)
 	}
 	if cfg.Login != nil {
 		client.Authorization = cfg.Login.Authorization
 	}
 	err = call(client)
+	if f.missed != nil && errors.Is(err, httpapi.ErrNotThere) {
+		return f.missed
+	}
 	if advice := certificateAdvice(err); advice != "" && !errors.Is(err, clientconfig.ErrNoToken) {
 		return fmt.Errorf("%w; %s", err, advice)
 	}

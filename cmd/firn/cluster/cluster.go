@@ -14,9 +14,9 @@ import (
 func Command(more ...*cobra.Command) *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "cluster",
-		Short: "Show and change the nodes that agree on the metadata",
+		Short: "Show how the cluster is, and change the nodes that agree on the metadata",
 	},
-		append([]*cobra.Command{statusCommand(), addVoterCommand(), removeVoterCommand()}, more...)...,
+		append([]*cobra.Command{healthCommand(), statusCommand(), addVoterCommand(), removeVoterCommand()}, more...)...,
 	)
 }
 

@@ -72,7 +72,6 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		{"group", "--resume saves its position"},
 		{"follow", "new records are not in the bucket yet"},
 		{"rack", "it reads no replica"},
-		{"brokers", "a broker is asked over --http"},
 	} {
 		if changed(other.name) {
 			return nil, fmt.Errorf("--from-bucket and --%s exclude each other: %s", other.name, other.why)
@@ -89,8 +88,8 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		return nil, errors.New("--cluster belongs to --no-broker: a broker knows its own")
 	case b.noBroker && b.store == StoreOfBroker:
 		return nil, errors.New("--no-broker needs to be told the store: --from-bucket URL")
-	case b.noBroker && (changed("lease") || changed("http")):
-		return nil, errors.New("--no-broker asks nobody: --lease and --http do not go with it")
+	case b.noBroker && (changed("lease") || changed("http") || changed("brokers")):
+		return nil, errors.New("--no-broker asks nobody: -b, --lease and --http do not go with it")
 	}
 	return args, nil
 }

@@ -153,9 +153,9 @@ func TestEX05HistoryComesFromTheBucketAndTheTailFromTheBroker(t *testing.T) {
 	}
 	c.checkValues("all", "a", "b", "c", "d")
 	c.export("t --to all --http", 0, "no new rows")
-	c.export("t --to out", 0, "through the brokers: no broker says where")
+	c.export("t --to out", 0, "exported")
 	c.checkValues("out", "a", "b", "c", "d")
-	c.export("t --to strict --from-bucket", 1, "give --http")
+	c.export("t --to found --from-bucket", 0, "exported 4 rows")
 	c.export("t --to strict --http --from-bucket file://"+c.store+"/missing", 1, "open the bucket")
 	c.export("--from-bucket file://"+c.store+" t --to late --no-broker -o 1", 0, "exported 2 rows")
 	c.export("t --to late --from-brokers", 0, "exported 1 row ")
@@ -267,11 +267,5 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 	}
 	if _, err := os.Stat("new"); err == nil {
 		t.Error("a refused command has made its folder")
-	}
-}
-
-func TestTheListenerIsOnTheBrokersHost(t *testing.T) {
-	if address, found := listenerOf("::1", []kadm.Config{{Key: "firn.http.listener", Value: new("0.0.0.0:9644")}}); !found || address != "[::1]:9644" {
-		t.Error(address, found)
 	}
 }

@@ -52,8 +52,7 @@ type flags struct {
 
 func newFlags(cmd *cobra.Command) *flags {
 	f := &flags{cmd: cmd, brokers: cli.AddBrokerFlag(cmd), server: cli.AddHTTPFlag(cmd)}
-	http := cmd.Flags().Lookup("http")
-	http.DefValue, http.Usage = "", http.Usage+" (default the one that a broker names)"
+	cmd.Flags().Lookup("http").DefValue = "" // the brokers are always asked
 	return f
 }
 

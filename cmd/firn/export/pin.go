@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -15,8 +12,6 @@ import (
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/export"
 )
-
-var errNoListener = errors.New("no broker says where firn's HTTP listener is: give --http HOST:PORT")
 
 // takePin has the broker keep the objects that a new plan may need, and has them read from the bucket.
 func (s *session) takePin(from map[int32]int64) error {
@@ -128,7 +123,7 @@ func (s *session) unpin() {
 	}
 }
 
-// findListener sets --http from a broker's settings. The flag's default could be another cluster's.
+// findListener has a broker say where the HTTP listener is, unless that is named.
 func (s *session) findListener() (err error) {
 	if s.flags.server.Named() {
 		return nil
@@ -138,29 +133,5 @@ func (s *session) findListener() (err error) {
 			return err
 		}
 	}
-	brokers, err := s.client.Admin.ListBrokers(s.ctx)
-	if err != nil {
-		return err
-	}
-	for _, broker := range brokers {
-		described, err := s.client.Admin.DescribeBrokerConfigs(s.ctx, broker.NodeID)
-		if err != nil || len(described) != 1 {
-			continue
-		}
-		if address, found := listenerOf(broker.Host, described[0].Configs); found {
-			return s.flags.cmd.Flags().Set("http", address)
-		}
-		break
-	}
-	return errNoListener
-}
-
-func listenerOf(host string, settings []kadm.Config) (address string, found bool) {
-	for _, setting := range settings {
-		if setting.Key == "firn.http.listener" {
-			_, port, err := net.SplitHostPort(setting.MaybeValue())
-			return net.JoinHostPort(host, port), err == nil && port != "0"
-		}
-	}
-	return "", false
+	return s.flags.server.Find(s.client)
 }

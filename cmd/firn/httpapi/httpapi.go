@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/httpaddr"
 )
 
 const (
@@ -27,6 +28,9 @@ const (
 )
 
 var (
+	// ErrNotThere says that nothing listens at the address.
+	ErrNotThere = errors.New("connection refused")
+
 	errWantsTLS = errors.New("it speaks TLS")
 	errHasNoTLS = errors.New("it speaks no TLS")
 )
@@ -44,6 +48,10 @@ type Client struct {
 	// Authorization makes the header of that name; nil is no login. SCRAM keeps a password off the network and HTTP does
 	// not, so without TLS the header is sent only if Address says http://.
 	Authorization func(ctx context.Context) (string, error)
+	// Anonymous keeps that header back: nobody vouches for Address.
+	Anonymous bool
+	// Cluster is the id of the one that is meant; a listener of another one refuses. Empty: any.
+	Cluster string
 }
 
 // Get asks the listener at address, HOST:PORT, for the document at path, without a login.
@@ -117,7 +125,7 @@ func (c Client) target() (scheme, address string) {
 }
 
 func (c Client) logsIn() bool {
-	return c.Authorization != nil && (c.TLS != nil || strings.Contains(c.Address, "://"))
+	return c.Authorization != nil && !c.Anonymous && (c.TLS != nil || strings.Contains(c.Address, "://"))
 }
 
 func (c Client) exchange(ctx context.Context, method, path string, sent []byte) (answer, error) {
@@ -127,6 +135,9 @@ func (c Client) exchange(ctx context.Context, method, path string, sent []byte) 
 	request, err := http.NewRequestWithContext(ctx, method, scheme+"://"+address+path, bytes.NewReader(sent))
 	if err != nil {
 		return answer{}, fmt.Errorf("--http %s: %w", address, err)
+	}
+	if c.Cluster != "" {
+		request.Header.Set(httpaddr.ClusterHeader, c.Cluster)
 	}
 	if c.logsIn() {
 		header, err := c.Authorization(ctx)
@@ -141,9 +152,12 @@ func (c Client) exchange(ctx context.Context, method, path string, sent []byte) 
 	}
 	response, err := client.Do(request)
 	switch {
+	case errors.Is(err, syscall.ECONNREFUSED) && c.Cluster != "":
+		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s, which a broker names: %w; give --http "+
+			"HOST:PORT, or set firn.http.advertised.listener on the brokers", address, ErrNotThere)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: connection refused; is `firn serve` running, "+
-			"or give --http HOST:PORT", address)
+		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: %w; is `firn serve` running, "+
+			"or give --http HOST:PORT", address, ErrNotThere)
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w; give --http http://%s to do without, or set "+
 			"firn.http.security.listener on the node", errHasNoTLS, address)
@@ -170,6 +184,9 @@ func (c Client) refusal(a answer) error {
 		return fmt.Errorf("%s answers %s; check that it is firn's HTTP listener (--http HOST:PORT)", a.address, a.status)
 	case a.code == http.StatusUnauthorized && c.Authorization == nil:
 		return DeniedError(said.Error + "; --command-config FILE says who you are")
+	case a.code == http.StatusUnauthorized && c.Anonymous && strings.HasPrefix(c.Address, "https://"):
+		return DeniedError(said.Error + "; a connection without TLS has named this address: to send your password or " +
+			"token there, give --http " + c.Address)
 	case a.code == http.StatusUnauthorized && !c.logsIn():
 		return DeniedError(said.Error + "; to send your password or token without TLS, give --http http://" + a.address)
 	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:

@@ -23,7 +23,7 @@ func HealthcheckCommand() *cobra.Command {
 			"health check of a container that has neither a shell nor curl.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
-	server := cli.AddHTTPFlag(cmd)
+	server := cli.AddNodeFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*health, error) {
 		if err := server.Ready(cmd.Context()); err != nil {
 			return nil, err

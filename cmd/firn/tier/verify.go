@@ -50,15 +50,20 @@ func verifyCommand() *cobra.Command {
 			if err := ask(cmd.Context(), view.PathVerify, &seen); err != nil {
 				return nil, err
 			}
+			if len(seen.Unanswered) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "firn: a check on these brokers would be missing, as they do not tell: %s\n",
+					cli.JoinIDs(seen.Unanswered))
+			}
 			return &seen, nil
 		}
 		query := url.Values{"topic": topics, "depth": {*depth}}
 		if err := server.Post(cmd.Context(), view.PathVerify+"?"+query.Encode(), &seen); err != nil {
 			return nil, err
 		}
+		own := fmt.Sprint(view.PathVerify, "?broker=", seen.Broker)
 		last, err := cli.Follow(cmd.Context(), &seen, func() (*verification, error) {
 			var seen verification
-			return &seen, server.Get(cmd.Context(), view.PathVerify, &seen)
+			return &seen, server.Get(cmd.Context(), own, &seen)
 		}, cmd.ErrOrStderr())
 		if err != nil {
 			return nil, err

@@ -25,8 +25,7 @@ func compactCommand() *cobra.Command {
 		Long: "Compact a topic now: seal the active segment and keep only the last record of each key. This ignores\n" +
 			"min.cleanable.dirty.ratio, but keeps to min.compaction.lag.ms and delete.retention.ms. It also tries partitions\n" +
 			"again that were set aside because they could not be compacted.\n\n" +
-			"In a cluster each broker compacts its own replicas, and this command asks the one at --http. Name its\n" +
-			"partitions with -p, unless it leads all of them.",
+			"In a cluster it compacts all replicas that run. The table shows the figures of the leaders.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -82,6 +81,9 @@ func (t *topicCompaction) Progress() string {
 func (t *topicCompaction) failures() error {
 	var failed []error
 	for _, p := range t.Partitions {
+		if p.Unknown != "" {
+			failed = append(failed, fmt.Errorf("how far partition %d is, is not known: %s", p.Partition, p.Unknown))
+		}
 		if p.SetAside != "" {
 			failed = append(failed, fmt.Errorf("partition %d is set aside: %s", p.Partition, p.SetAside))
 		}
@@ -106,7 +108,12 @@ func (t *topicCompaction) WriteText(w io.Writer) error {
 
 // compactionNotes are the partitions of a topic that cannot be compacted. Only the HTTP listener knows: where there is
 // none, or it is another cluster's, there are no notes.
-func compactionNotes(ctx context.Context, server *cli.HTTPFlag, topic *topicDescription) (notes []string) {
+func compactionNotes(client *cli.Session, server *cli.HTTPFlag, topic *topicDescription) (notes []string) {
+	if server.Find(client) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(client.Ctx, extraPatience)
+	defer cancel()
 	var seen topicCompaction
 	err := server.Get(ctx, view.PathCompaction+"/"+url.PathEscape(topic.Topic), &seen)
 	if err != nil || seen.TopicID != topic.ID {

@@ -55,12 +55,17 @@ type partitionDescription struct {
 	LocalStart  *int64  `json:"local_start_offset"`
 	TieredEnd   *int64  `json:"tiered_end_offset"`
 	Error       string  `json:"error,omitempty"`
+
+	Followers []followerDescription `json:"followers"`
+	// Adding and Removing are the replicas that come and go while the partition moves.
+	Adding   []int32 `json:"adding_replicas"`
+	Removing []int32 `json:"removing_replicas"`
 }
 
 func describeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe NAME…",
-		Short: "Show the settings of topics, the source of each setting, and the partitions with their offsets",
+		Short: "Show the settings of topics, the source of each setting, and the partitions with replicas and offsets",
 		Args:  cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -105,9 +110,11 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		return nil, fmt.Errorf("describe the settings of %s: %w", strings.Join(known, ", "), err)
 	}
 	offsets := cli.ListTopicOffsets(client, known)
+	replicas := askReplicas(client, topics)
 	isFirn := sync.OnceValue(func() bool { return isFirn(client) })
 	for _, name := range known {
 		topic := describeTopic(topics[name], offsets)
+		replicas.complete(&topic)
 		resource, err := configs.On(name, nil)
 		if err == nil {
 			err = resource.Err
@@ -120,7 +127,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		}
 		topic.Configs = describeConfigs(resource.Configs)
 		if topic.compacted() && isFirn() {
-			topic.Notes = append(topic.Notes, compactionNotes(client.Ctx, server, &topic)...)
+			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}
 		topic.Notes = append(topic.Notes, topic.syncNotes()...)
 		if note := cappedNote(client, &topic); note != "" {
@@ -215,9 +222,9 @@ func (t *topicDescription) syncNotes() (notes []string) {
 	for i := range t.Partitions {
 		switch p := &t.Partitions[i]; {
 		case p.Leader < 0: // its row has the error
-		case len(p.ISR) < min(minimum, len(p.Replicas)):
+		case len(p.ISR) < min(minimum, len(p.Replicas)-len(p.Adding)):
 			stopped++
-		case len(p.ISR) < len(p.Replicas):
+		case len(p.ISR) < len(p.Replicas)-len(p.Adding):
 			lacking++
 		}
 	}

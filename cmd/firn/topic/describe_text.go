@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -81,10 +82,6 @@ func (t *topicDescription) writeConfigs(w io.Writer, showDefaults bool) error {
 func (t *topicDescription) writePartitions(w io.Writer) error {
 	header := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "LOCAL START", "TIERED END", "END"}
 	rows := make([][]string, 0, len(t.Partitions))
-	broken := slices.ContainsFunc(t.Partitions, func(p partitionDescription) bool { return p.Error != "" })
-	if broken {
-		header = append(header, "ERROR")
-	}
 	for _, p := range t.Partitions {
 		leader := "none"
 		if p.Leader >= 0 {
@@ -93,10 +90,23 @@ func (t *topicDescription) writePartitions(w io.Writer) error {
 		row := []string{strconv.Itoa(int(p.Partition)), leader, strconv.Itoa(int(p.LeaderEpoch)),
 			cli.JoinIDs(p.Replicas), cli.JoinIDs(p.ISR), cli.OffsetText(p.Start), cli.OffsetText(p.LocalStart),
 			cli.OffsetText(p.TieredEnd), cli.OffsetText(p.End)}
-		if broken {
-			row = append(row, p.Error)
-		}
 		rows = append(rows, row)
+	}
+	for _, column := range []struct { // that are there only if they have something to say
+		name, none string
+		text       func(*partitionDescription) string
+	}{
+		{"LAG", "-", (*partitionDescription).lagText},
+		{"MOVE", "-", (*partitionDescription).moveText},
+		{"ERROR", "", func(p *partitionDescription) string { return p.Error }},
+	} {
+		if !slices.ContainsFunc(t.Partitions, func(p partitionDescription) bool { return column.text(&p) != "" }) {
+			continue
+		}
+		header = append(header, column.name)
+		for i := range rows {
+			rows[i] = append(rows[i], cmp.Or(column.text(&t.Partitions[i]), column.none))
+		}
 	}
 	return cli.Table(w, header, rows)
 }

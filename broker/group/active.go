@@ -1,0 +1,56 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/broker/coordinator"
+)
+
+// Active is a group that has members.
+type Active struct {
+	Group   string
+	Stable  bool        // it does not rebalance
+	Offsets []Committed // in the topics that its members read
+}
+
+// EachActive visits the groups with members of the journals that this broker serves, in no order. A journal without
+// any is not read.
+func (c *Coordinator) EachActive(visit func(Active)) error {
+	return c.eachShard(func(shard *coordinator.Shard) error {
+		offsets := map[string][]Committed{}
+		if len(activeGroups(shard, offsets)) == 0 {
+			return nil
+		}
+		if err := eachCommitted(shard, func(one Committed) {
+			offsets[one.Group] = append(offsets[one.Group], one)
+		}); err != nil {
+			return err
+		}
+		for _, active := range activeGroups(shard, offsets) {
+			visit(active)
+		}
+		return nil
+	})
+}
+
+func activeGroups(shard *coordinator.Shard, offsets map[string][]Committed) (all []Active) {
+	shard.Lock()
+	defer shard.Unlock()
+	if shard.Serving() != nil {
+		return nil
+	}
+	for id, s := range shard.State.(*registry).slots {
+		if s.group == nil {
+			continue
+		}
+		if summary := s.group.Summary(); summary.Members > 0 {
+			all = append(all, Active{
+				Group: id, Stable: summary.State == "Stable",
+				Offsets: slices.DeleteFunc(offsets[id], func(one Committed) bool {
+					return summary.Subscribed == nil || !summary.Subscribed(one.Topic)
+				}),
+			})
+		}
+	}
+	return all
+}

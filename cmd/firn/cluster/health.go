@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+// clusterHealth is what `cluster health` found.
+type clusterHealth view.Health
+
+func healthCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Say what is not well in the cluster, and what to do",
+		Long: "Say what is not well in the cluster and what to do, worst first. Any node answers for all of them.\n\n" +
+			"Exit status:\n" +
+			"  0  all is well, or there are only notices\n" +
+			"  3  there are warnings: clients are served, but somebody should act\n" +
+			"  1  something is critical, or the cluster cannot be asked",
+		Args: cli.Takes(cobra.NoArgs),
+	}
+	server := cli.AddHTTPFlag(cmd)
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*clusterHealth, error) {
+		var health clusterHealth
+		if err := server.Get(cmd.Context(), view.PathHealth, &health); err != nil {
+			return nil, err
+		}
+		switch health.Status {
+		case view.OK:
+			return &health, nil
+		case view.Warning:
+			return &health, cli.Partial(errors.New("the cluster has warnings"))
+		}
+		return &health, errors.New("the cluster is in a critical state")
+	})
+}
+
+func (h *clusterHealth) WriteText(w io.Writer) error {
+	var text strings.Builder
+	fmt.Fprintln(&text, h.Summary)
+	for _, finding := range h.Findings {
+		fmt.Fprintf(&text, "\n%-9s %s\n%-9s %s\n", strings.ToUpper(finding.Severity), finding.What, "", finding.Advice)
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}

@@ -1,0 +1,35 @@
+package topic
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
+	topic := topicDescription{Topic: "t", Replicas: 4, Partitions: []partitionDescription{
+		{Partition: 0, Leader: 1, Replicas: []int32{1, 2, 4, 3}, ISR: []int32{1, 2, 3}, End: new(int64(100))},
+		{Partition: 1, Leader: 2, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, End: new(int64(7))},
+	}}
+	replicaFacts{
+		ends: map[replicaKey]int64{{"t", 0, 2}: 103, {"t", 0, 3}: 100, {"t", 0, 4}: 40, {"t", 1, 1}: 7},
+		moves: kadm.ListPartitionReassignmentsResponses{
+			"t": {0: {AddingReplicas: []int32{4}, RemovingReplicas: []int32{3}}},
+		},
+	}.complete(&topic)
+	topic.Notes = append(topic.Notes, topic.syncNotes()...)
+	var out strings.Builder
+	if err := topic.WriteText(&out, false); err != nil {
+		t.Fatal(err)
+	}
+	got := singleSpaced(out.String())
+	for _, want := range []string{
+		"of 3 replicas each\nnote: 1 partition on the move: `firn reassign status` shows how far\n\n",
+		" END LAG MOVE\n", " 100 2:0,4:60,3:0 +4,-3\n", " 7 1:0,3:? -\n",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}

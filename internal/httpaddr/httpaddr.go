@@ -1,0 +1,115 @@
+// Package httpaddr says where a client that has reached a broker finds that broker's HTTP listener. The client asks by
+// a tagged field of DescribeCluster, which other brokers ignore; a node answers with what Listener.For works out. The
+// command line and broker/api use it. It opens no connection and resolves no name.
+package httpaddr
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ClusterHeader names, in a request to a listener that was found, the cluster that is meant: behind a tunnel or a
+// published port another one may listen at the same address.
+const ClusterHeader = "Firn-Cluster"
+
+// Listener is the HTTP listener of a node.
+type Listener struct {
+	Host       string // as in firn.http.listener
+	Port       int    // that is open
+	TLS        bool
+	Advertised string // firn.http.advertised.listener; Parse has accepted it
+}
+
+// Place is where one client finds a listener, or why it cannot.
+type Place struct {
+	Address string `json:"address,omitempty"` // HOST:PORT
+	TLS     bool   `json:"tls,omitempty"`
+	// ServerName is what the certificate is for, where that is not the host of Address.
+	ServerName string `json:"server_name,omitempty"`
+	Problem    string `json:"problem,omitempty"`
+}
+
+// Parse reads an advertised address: HOST:PORT, :PORT or a URL without a path. What it leaves out is empty.
+func Parse(advertised string) (scheme, host, port string, err error) {
+	text := advertised
+	if !strings.Contains(text, "://") {
+		text = "//" + text
+	}
+	u, err := url.Parse(text)
+	if err == nil {
+		port = cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+		number, _ := strconv.ParseUint(port, 10, 32)
+		address, _ := netip.ParseAddr(u.Hostname())
+		plain := u.User == nil && u.RawQuery == "" && u.Fragment == "" && (u.Path == "" || u.Path == "/")
+		known := u.Scheme == "" || u.Scheme == "http" || u.Scheme == "https"
+		if plain && known && number > 0 && number < 1<<16 && !address.IsUnspecified() {
+			return u.Scheme, u.Hostname(), port, nil
+		}
+	}
+	return "", "", "", fmt.Errorf("%q is no address that a client could connect to: give HOST:PORT, :PORT or "+
+		"https://HOST", advertised)
+}
+
+// For is the place for a client that knows the broker by a host, and has a connection from remote to local.
+func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
+	if scheme, host, port, err := Parse(l.Advertised); err == nil {
+		secured := scheme == "https" || scheme == "" && l.TLS
+		return Place{Address: net.JoinHostPort(cmp.Or(host, brokerHost), port), TLS: secured}
+	}
+	port := strconv.Itoa(l.Port)
+	place := Place{Address: net.JoinHostPort(l.Host, port), TLS: l.TLS}
+	bound, notAnAddress := netip.ParseAddr(l.Host)
+	loopback := l.Host == "localhost" || bound.Unmap().IsLoopback()
+	switch {
+	case l.Host == "" || bound.Unmap().IsUnspecified():
+		place.Address = net.JoinHostPort(brokerHost, port)
+	case loopback && !remote.IsLoopback() && remote != local:
+		return Place{Problem: fmt.Sprintf("its HTTP listener %s is for its own machine only: run the command there, or "+
+			"set firn.http.listener=0.0.0.0:%s on the node", place.Address, port)}
+	case l.TLS && (loopback || notAnAddress == nil):
+		place.ServerName = brokerHost
+	}
+	return place
+}
+
+// tag is that of all fields of firn's own.
+const tag = 10_000
+
+// Request asks a broker to describe its cluster, and for the place.
+func Request() *kmsg.DescribeClusterRequest {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.UnknownTags.Set(tag, []byte{1})
+	return request
+}
+
+// Asks tells whether a request is that of Request.
+func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags) != nil }
+
+// Tell puts a place into an answer.
+func (p Place) Tell(response *kmsg.DescribeClusterResponse) {
+	text, _ := json.Marshal(p) // strings and a boolean can always be encoded
+	response.UnknownTags.Set(tag, text)
+}
+
+// Told finds the place in an answer.
+func Told(response *kmsg.DescribeClusterResponse) (place Place, found bool) {
+	err := json.Unmarshal(field(&response.UnknownTags), &place)
+	return place, err == nil && place.Address+place.Problem != ""
+}
+
+func field(tags *kmsg.Tags) (found []byte) {
+	tags.Each(func(number uint32, value []byte) {
+		if number == tag {
+			found = value
+		}
+	})
+	return found
+}

@@ -1,0 +1,98 @@
+package health
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Facts are what one node has found out about its cluster.
+type Facts struct {
+	Now    time.Time
+	Node   kafka.BrokerID // that has
+	Image  *image.Image
+	Quorum image.Quorum
+	// Reports are those of the nodes that have answered. Older are the brokers that do not know the question, and Silent
+	// says why the others that are not fenced have not answered.
+	Reports []Report
+	Older   []kafka.BrokerID
+	Silent  map[kafka.BrokerID]string
+	// Cordoned brokers are being emptied.
+	Cordoned []kafka.BrokerID
+}
+
+// Report is what a node knows of itself. It goes between nodes as JSON, so its fields keep their names.
+type Report struct {
+	Node    kafka.BrokerID
+	Release string
+	// Unwritable is why it cannot write its metadata; empty if it can.
+	Unwritable   string
+	Disks        []Disk
+	Certificates []Certificate
+	Bytes        int64 // of its logs
+	Bucket       Bucket
+
+	// Troubles of its logs.
+
+	Offline, SetAside, Uploads, StuckMoves []Trouble
+	// Verified is what its last verification of the bucket has found.
+	Verified Verified
+	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
+	StuckGroups, Rebalancing []Trouble
+}
+
+// Disk is a log directory, or that of the metadata if it is on another volume.
+type Disk struct {
+	Path   string
+	Failed bool
+	Reason string // the operating system's, if it has given one
+	// Of the volume; Total is 0 if they are not known. Nothing is appended once only Reserve is free.
+	Total, Free, Reserve int64
+	// Growth is how many bytes a second have been lost for good during Watched.
+	Growth  float64
+	Watched time.Duration
+}
+
+// Certificate is the one of a listener.
+type Certificate struct {
+	Listener string
+	EndsAt   time.Time
+}
+
+// Bucket is how a node gets on with the object store.
+type Bucket struct {
+	Missing    bool   // the cluster has none that all nodes see
+	Superseded bool   // another cluster has taken it over
+	Error      string // why it does not answer
+	// CheckpointsLate is for how long the node has not done its part of the checkpoints, if that is too long.
+	CheckpointsLate time.Duration
+}
+
+// Verified is the outcome of a verification.
+type Verified struct {
+	StartedAt int64 // Unix milliseconds; 0 is never
+	// Whole says that it has come to its end, over all topics; Depth is 0 for a listing, and grows with how closely it
+	// has looked.
+	Whole bool
+	Depth int
+	Bad   []Trouble // objects that are missing or damaged
+	Stray int       // objects that belong to nothing
+}
+
+// Trouble is what is wrong with one topic or group on a node.
+type Trouble struct {
+	Name   string
+	Count  int           // of partitions or objects
+	Amount int64         `json:",omitempty"` // bytes or records that wait
+	For    time.Duration `json:",omitempty"` // the longest
+	Reason string        `json:",omitempty"` // of one of them
+	// Topic is one in which a group is stuck.
+	Topic string `json:",omitempty"`
+}
+
+// Sight says which names a caller may learn. What it may not is counted all the same: a cluster is not well because
+// somebody cannot see what is wrong.
+type Sight struct {
+	Topic, Group func(name string) bool
+}

@@ -1,0 +1,155 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// sentence picks the forms that fit a count, and begins with a capital.
+func sentence(text string, count int) string {
+	var done strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, "{")
+		done.WriteString(before)
+		if !found {
+			break
+		}
+		forms, after, _ := strings.Cut(rest, "}")
+		form, several, _ := strings.Cut(forms, "|")
+		if count != 1 {
+			form = several
+		}
+		done.WriteString(form)
+		text = after
+	}
+	return strings.ToUpper(done.String()[:1]) + done.String()[1:]
+}
+
+// maxQuoted bounds a name or a reason within a sentence.
+const maxQuoted = 300
+
+// foreign makes a text of somebody else's fit for a sentence: one line, nothing that a terminal would obey, and
+// nothing that reads as a form or a command.
+func foreign(text string) string {
+	if len(text) > maxQuoted {
+		text = strings.ToValidUTF8(text[:maxQuoted], "") + "…"
+	}
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == '{':
+			return '('
+		case r == '}':
+			return ')'
+		case r == '`':
+			return '\''
+		case !strconv.IsPrint(r):
+			return ' '
+		}
+		return r
+	}, text)
+}
+
+// isPlain tells whether a name can stand in a command line as it is.
+func isPlain(name string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return name != "" && len(name) <= maxQuoted && name[0] != '-' && strings.Trim(name, letters) == ""
+}
+
+// because is a reason in brackets, if there is one.
+func because(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return " (" + foreign(reason) + ")"
+}
+
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return strconv.Itoa(n) + " " + noun + "s"
+}
+
+// listed is "a", "a and b", "a, b and c", or the first of many with the number of the others.
+func listed(items []string, total int) string {
+	items = slices.Clone(items[:min(len(items), maxSpoken)])
+	if total > len(items) {
+		items = append(items, fmt.Sprint(total-len(items), " more"))
+	}
+	if len(items) < 2 {
+		return strings.Join(items, "")
+	}
+	return strings.Join(items[:len(items)-1], ", ") + " and " + items[len(items)-1]
+}
+
+// named is "topic a" or "topics a, b and 7 more".
+func named(noun string, items []string, total int) string {
+	if total != 1 {
+		noun += "s"
+	}
+	return noun + " " + listed(items, total)
+}
+
+func (n *names) text(noun string) string {
+	if len(n.shown) == 0 {
+		return counted(len(n.all), noun) + " that you may not describe"
+	}
+	texts := make([]string, len(n.shown))
+	for i, name := range n.shown {
+		if texts[i] = name; !isPlain(name) {
+			texts[i] = `"` + foreign(name) + `"`
+		}
+	}
+	return named(noun, texts, len(n.all))
+}
+
+// ids is "broker 1" or "brokers 1 and 2".
+func ids(noun string, list []kafka.BrokerID) string {
+	texts := make([]string, len(list))
+	for i, id := range slices.Sorted(slices.Values(list)) {
+		texts[i] = fmt.Sprint(id)
+	}
+	return named(noun, texts, len(list))
+}
+
+// of is "3 partitions of topics a and b".
+func (s *subject) of(noun string) string {
+	return counted(s.count, noun) + " of " + s.topics.text("topic")
+}
+
+// id is that of the only broker of a subject, or a word in its place.
+func (s *subject) id() string {
+	if len(s.brokers) != 1 {
+		return "ID"
+	}
+	return fmt.Sprint(s.brokers[0])
+}
+
+const day = 24 * time.Hour
+
+// span is a time in the largest unit of which it has two.
+func span(d time.Duration) string {
+	switch {
+	case d >= 2*day:
+		return counted(int(d/day), "day")
+	case d >= 2*time.Hour:
+		return counted(int(d/time.Hour), "hour")
+	case d >= 2*time.Minute:
+		return counted(int(d/time.Minute), "minute")
+	}
+	return counted(int(d/time.Second), "second")
+}
+
+// size is a number of bytes in the largest unit of which it has ten.
+func size(bytes int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
+	for bytes >= 10<<10 && len(units) > 1 {
+		bytes, units = bytes>>10, units[1:]
+	}
+	return fmt.Sprint(bytes, " ", units[0])
+}

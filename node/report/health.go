@@ -1,0 +1,70 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/health"
+)
+
+// HealthQuestion asks a node for its health.Report; Watch.Report answers it.
+const HealthQuestion byte = 'H'
+
+// Health gathers the facts of the whole cluster, and has them judged.
+type Health struct {
+	Nodes    *Nodes
+	Cordoned func(*image.Image) []kafka.BrokerID
+
+	gathering singleflight.Group // callers who come together share the questions
+}
+
+var _ admin.Health = (*Health)(nil)
+
+// Health implements admin.Health. It takes ask.Patience at most, whoever is gone.
+func (h *Health) Health(ctx context.Context, seesTopic, seesGroup func(name string) bool) view.Health {
+	facts, _, _ := h.gathering.Do("", func() (any, error) { return h.gather(context.WithoutCancel(ctx)), nil })
+	return health.Judge(facts.(*health.Facts), health.Sight{Topic: seesTopic, Group: seesGroup})
+}
+
+func (h *Health) gather(ctx context.Context) *health.Facts {
+	ctx, cancel := context.WithTimeout(ctx, ask.Patience)
+	defer cancel()
+	meta := h.Nodes.Metadata
+	facts := &health.Facts{Node: h.Nodes.Self, Silent: map[kafka.BrokerID]string{}}
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		var err error
+		if facts.Quorum, err = meta.Quorum(ctx); err != nil {
+			facts.Quorum.Leader = kafka.NoBroker
+		}
+	})
+	answers := h.Nodes.askAll(ctx, HealthQuestion, nil)
+	asking.Wait()
+	facts.Now, facts.Image = time.Now(), meta.Image()
+	facts.Cordoned = h.Cordoned(facts.Image)
+	for _, answer := range answers {
+		report, err := ask.Decode[health.Report](answer)
+		_, alive := facts.Image.Alive(answer.Broker)
+		switch {
+		case err == nil:
+			facts.Reports = append(facts.Reports, report)
+		case errors.Is(err, ask.ErrNotKnown):
+			facts.Older = append(facts.Older, answer.Broker)
+		case !alive || errors.Is(err, ask.ErrFenced):
+		case errors.Is(err, context.DeadlineExceeded):
+			facts.Silent[answer.Broker] = "nothing came within " + ask.Patience.String()
+		default:
+			facts.Silent[answer.Broker] = err.Error()
+		}
+	}
+	return facts
+}

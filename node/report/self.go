@@ -1,0 +1,143 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/health"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/verify"
+)
+
+const (
+	// bucketPatience leaves time to answer within ask.Patience.
+	bucketPatience = 2 * time.Second
+	// bucketTrust is how long a store that has answered is not asked again: each request costs money.
+	bucketTrust = 30 * time.Second
+	// checkpointsPatience is beyond the interval of checkpoints, for some rounds that fail.
+	checkpointsPatience = 5 * time.Minute
+)
+
+// Report answers HealthQuestion.
+func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
+	b, disks := w.Base, w.disks()
+	w.mu.Lock()
+	report := w.seen
+	for i := range disks {
+		disks[i].Growth, disks[i].Watched = w.free[disks[i].Path].Growth()
+	}
+	w.mu.Unlock()
+	report.Node, report.Release, report.Disks = b.Config.NodeID, release(), disks
+	if err := b.Trouble(); err != nil {
+		report.Unwritable = err.Error()
+	}
+	ends := b.Channels.CertificateEnds()
+	for _, listener := range slices.Sorted(maps.Keys(ends)) {
+		report.Certificates = append(report.Certificates, health.Certificate{Listener: listener, EndsAt: ends[listener]})
+	}
+	offline, setAside := troubles{}, troubles{}
+	for _, partition := range w.Replicas.Partitions() {
+		log, err := partition.Log()
+		if err == nil {
+			report.Bytes, err = report.Bytes+log.Size(), log.Damage()
+		}
+		if err != nil && (log != nil || errors.Is(err, kafka.KafkaStorageError)) {
+			offline.add(health.Trouble{Name: partition.TopicPartition().Topic, Reason: systemReason(err)})
+		}
+	}
+	for tp, reason := range w.Cleaner.SetAside() {
+		if partition, err := w.Replicas.Partition(tp); err == nil && partition.Config().CleanupCompact {
+			setAside.add(health.Trouble{Name: tp.Topic, Reason: reason.Error()})
+		}
+	}
+	report.Offline, report.SetAside = offline.list(), setAside.list()
+	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
+	return report, nil
+}
+
+// release names the build of this program.
+func release() string {
+	build, known := debug.ReadBuildInfo()
+	if !known || build.Main.Version == "" {
+		return "(devel)"
+	}
+	return build.Main.Version
+}
+
+func (w *Watch) disks() (disks []health.Disk) {
+	b := w.Base
+	measure := func(path string) health.Disk {
+		space, _ := b.FS.Space(path) // zero is unknown
+		return health.Disk{Path: path, Total: space.TotalBytes, Free: space.FreeBytes, Reserve: b.Config.Log.ReserveBytes}
+	}
+	for _, dir := range b.Logs.Directories() {
+		if dir.Err != nil {
+			disks = append(disks, health.Disk{Path: dir.Path, Failed: true, Reason: systemReason(dir.Err)})
+		} else {
+			disks = append(disks, measure(dir.Path))
+		}
+	}
+	metadata := measure(b.Config.MetadataDir)
+	if !slices.ContainsFunc(disks, func(disk health.Disk) bool { return disk.Total == metadata.Total }) {
+		disks = append(disks, metadata) // it is another volume
+	}
+	return disks
+}
+
+// systemReason is what the operating system has said, without the path, which may name any topic.
+func systemReason(err error) string {
+	var failure *fs.PathError
+	if errors.As(err, &failure) {
+		return failure.Err.Error()
+	}
+	return ""
+}
+
+// verified leaves out the topics that have been deleted since.
+func (w *Watch) verified() health.Verified {
+	progress, img, bad := w.Verifier.Progress(), w.Base.Meta.Image(), troubles{}
+	for _, finding := range progress.Findings {
+		if _, exists := img.Heading(finding.Topic); exists && finding.Kind != verify.Unknown {
+			bad.add(health.Trouble{Name: finding.Topic})
+		}
+	}
+	return health.Verified{
+		StartedAt: progress.StartedAt, Depth: slices.Index(verify.Depths(), progress.Depth),
+		Whole: !progress.Running && progress.Err == "" && len(progress.Topics) == 0,
+		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]),
+	}
+}
+
+// askBucket asks the object store who owns this cluster's part of it.
+func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
+	if !w.Proof.Shared(w.Base.Meta.Image()) {
+		return health.Bucket{Missing: true}
+	}
+	w.mu.Lock()
+	trusted := time.Since(w.bucketAt) < bucketTrust
+	w.mu.Unlock()
+	if !trusted {
+		ctx, cancel := context.WithTimeout(ctx, bucketPatience)
+		defer cancel()
+		switch err := w.Claim.Check(ctx); {
+		case errors.Is(err, checkpoint.ErrSuperseded):
+			return health.Bucket{Superseded: true}
+		case err != nil:
+			bucket.Error = err.Error()
+		default:
+			w.mu.Lock()
+			w.bucketAt = time.Now()
+			w.mu.Unlock()
+		}
+	}
+	if late := w.Checkpoints.SinceSuccess(); late > w.Base.Config.Tier.CheckpointInterval+checkpointsPatience {
+		bucket.CheckpointsLate = late
+	}
+	return bucket
+}

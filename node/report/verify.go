@@ -1,0 +1,87 @@
+package report
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/verify"
+)
+
+// VerifyQuestion asks a node for its verification. The question is whether to stop that first.
+const VerifyQuestion byte = 'V'
+
+// Verify implements admin.Tier.
+func (t *Tier) Verify(ctx context.Context, topics []string, depth string) error {
+	if other, _ := t.Verification(ctx, kafka.NoBroker); other.Running && !other.Scrub {
+		return verify.ErrBusy
+	}
+	return t.Verifier.Start(verify.Request{Topics: topics, Depth: verify.Depth(depth)})
+}
+
+// StopVerifying implements admin.Tier.
+func (t *Tier) StopVerifying(ctx context.Context) {
+	t.Nodes.askAll(ctx, VerifyQuestion, []byte("true"))
+}
+
+// Verification implements admin.Tier.
+func (t *Tier) Verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
+	if of != kafka.NoBroker {
+		shown, err := ask.JSON[view.Verification](ctx, t.Nodes.Brokers, of, VerifyQuestion, false)
+		if err != nil {
+			return shown, fmt.Errorf("ask broker %d for its verification: %w", of, err)
+		}
+		return shown, nil
+	}
+	shown, unanswered := t.ownVerification(), []int32{}
+	for _, answer := range t.Nodes.askAll(ctx, VerifyQuestion, nil) {
+		told, err := ask.Decode[view.Verification](answer)
+		if err != nil {
+			unanswered = append(unanswered, int32(answer.Broker))
+		} else if urgency(&told) > urgency(&shown) || urgency(&told) == urgency(&shown) && told.StartedAt > shown.StartedAt {
+			shown = told
+		}
+	}
+	shown.Unanswered = unanswered
+	return shown, nil
+}
+
+// urgency puts a verification that somebody waits for before all others. A scrub that says it runs may have been left
+// by a former controller, so it counts by its start.
+func urgency(v *view.Verification) int {
+	if v.Running && !v.Scrub {
+		return 1
+	}
+	return 0
+}
+
+// AnswerVerify answers VerifyQuestion.
+func (t *Tier) AnswerVerify(_ context.Context, stop bool) (view.Verification, error) {
+	if stop {
+		t.Verifier.Stop()
+	}
+	return t.ownVerification(), nil
+}
+
+func (t *Tier) ownVerification() view.Verification {
+	progress := t.Verifier.Progress()
+	shown := view.Verification{
+		Broker: int32(t.Nodes.Self), Unanswered: []int32{},
+		Topics: progress.Topics, Depth: string(progress.Depth), Scrub: progress.Scrub, Running: progress.Running,
+		Partitions: progress.Partitions, Verified: progress.Verified, Objects: progress.Objects, Bytes: progress.Bytes,
+		StartedAt: progress.StartedAt, EndedAt: progress.EndedAt, Error: progress.Err,
+		Found: map[string]int64{}, Findings: []view.Finding{},
+	}
+	for kind, count := range progress.Found {
+		shown.Found[string(kind)] = count
+	}
+	for _, f := range progress.Findings {
+		shown.Findings = append(shown.Findings, view.Finding{
+			Kind: string(f.Kind), Topic: f.Topic, Partition: f.Partition, BaseOffset: f.BaseOffset, EndOffset: f.EndOffset,
+			Key: f.Key, Detail: f.Detail,
+		})
+	}
+	return shown
+}

@@ -1,0 +1,225 @@
+package report
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/broker/lag"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/compaction"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/health"
+	"github.com/firnlog/firn/tiering"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/marker"
+	"github.com/firnlog/firn/tiering/verify"
+)
+
+const (
+	// lookInterval is that of a scrape of metrics, which looks at the same things.
+	lookInterval = time.Minute
+	// stuckAfter is twice what a consumer may take between two polls by default.
+	stuckAfter = 10 * time.Minute
+	// maxTroubles bounds each list of a report at some hundred KiB, and maxReason a text in it.
+	maxTroubles, maxReason = 2000, 300
+)
+
+// Watch knows how this node is. What only time tells, it finds by a look each minute: disks that fill, and uploads,
+// moves and groups that stand still. It forgets that at a restart.
+type Watch struct {
+	Base        *base.Base
+	Replicas    *replica.Manager
+	Groups      *group.Coordinator
+	Leaders     *Leaders
+	Cleaner     *compaction.Cleaner
+	Tier        *tiering.Manager
+	Verifier    *verify.Verifier
+	Checkpoints *checkpoint.Writer
+	Claim       *checkpoint.Claim
+	Proof       *marker.Proof
+
+	// The fields below are Run's alone.
+
+	owed        map[kafka.TopicPartition]owedUpload
+	copied      int64     // the sum of the ends of the replicas that are being added
+	copiedAt    time.Time // since when it is the same
+	committed   map[position]bool
+	waiting     map[position]time.Time // since when there has been something to read
+	rebalancing map[string]time.Time
+
+	mu       sync.Mutex // guards the fields below
+	free     map[string]health.History
+	seen     health.Report // of the last look
+	bucketAt time.Time     // when the object store answered last
+}
+
+// owedUpload is an offset up to which the bucket ought to have had a partition since some time.
+type owedUpload struct {
+	end   int64
+	since time.Time
+}
+
+// position is where a group stands in a partition.
+type position struct {
+	group string
+	kafka.TopicPartition
+	offset int64
+}
+
+// Run looks until ctx ends.
+func (w *Watch) Run(ctx context.Context) error {
+	ticker := time.NewTicker(lookInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+			w.look(time.Now())
+		}
+	}
+}
+
+func (w *Watch) look(now time.Time) {
+	seen := health.Report{Uploads: w.lookAtUploads(now), StuckMoves: w.lookAtMoves(now)}
+	seen.StuckGroups, seen.Rebalancing = w.lookAtGroups(now)
+	disks := w.disks()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen = seen
+	if w.free == nil {
+		w.free = map[string]health.History{}
+	}
+	for _, disk := range disks {
+		if disk.Total > 0 {
+			w.free[disk.Path] = w.free[disk.Path].With(now, disk.Free)
+		}
+	}
+}
+
+func (w *Watch) lookAtUploads(now time.Time) []health.Trouble {
+	owed, late := map[kafka.TopicPartition]owedUpload{}, troubles{}
+	for _, due := range w.Tier.Due() {
+		debt, known := w.owed[due.Partition]
+		if !known || due.From >= debt.end {
+			debt = owedUpload{end: due.To, since: now}
+		}
+		if owed[due.Partition] = debt; now.Sub(debt.since) >= stuckAfter {
+			late.add(health.Trouble{Name: due.Partition.Topic, Amount: due.Bytes, For: now.Sub(debt.since)})
+		}
+	}
+	w.owed = owed
+	return late.list()
+}
+
+// lookAtMoves calls new replicas stuck only while none of them gets on: under a throttle they take turns.
+func (w *Watch) lookAtMoves(now time.Time) []health.Trouble {
+	img, self := w.Base.Meta.Image(), w.Base.Config.NodeID
+	var topics []string
+	var copied int64
+	for _, partition := range w.Replicas.Partitions() {
+		spec, found := img.Partition(partition.TopicPartition())
+		if !found || !slices.Contains(spec.Adding, self) || slices.Contains(spec.ISR, self) {
+			continue
+		}
+		topics = append(topics, partition.TopicPartition().Topic)
+		copied++ // so that another empty replica makes another sum
+		if log, err := partition.Log(); err == nil {
+			copied += log.EndOffset()
+		}
+	}
+	if copied != w.copied {
+		w.copied, w.copiedAt = copied, now
+	}
+	stuck := troubles{}
+	for _, topic := range topics {
+		if still := now.Sub(w.copiedAt); still >= stuckAfter {
+			stuck.add(health.Trouble{Name: topic, For: still})
+		}
+	}
+	return stuck.list()
+}
+
+func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled []health.Trouble) {
+	committed, rebalancing, restless := map[position]bool{}, map[string]time.Time{}, troubles{}
+	var unmoved []position
+	// A journal that cannot be read has just gone to another broker, which begins to watch its groups.
+	_ = w.Groups.EachActive(func(active group.Active) {
+		if !active.Stable {
+			if long := carry(w.rebalancing, rebalancing, active.Group, now); long >= stuckAfter {
+				restless.add(health.Trouble{Name: active.Group, For: long})
+			}
+		}
+		for _, one := range active.Offsets {
+			at := position{active.Group, one.TopicPartition, one.Offset}
+			if committed[at] = true; w.committed[at] {
+				unmoved = append(unmoved, at)
+			}
+		}
+	})
+	borders, waiting, standing := w.borders(unmoved), map[position]time.Time{}, troubles{}
+	for _, at := range unmoved {
+		log := borders[at.TopicPartition]
+		unread := log.HighWatermark - max(at.offset, log.Start)
+		if unread <= 1 { // which may be the marker of a transaction
+			continue
+		}
+		if long := carry(w.waiting, waiting, at, now); long >= stuckAfter {
+			standing.add(health.Trouble{Name: at.group, Topic: at.Topic, Amount: unread, For: long})
+		}
+	}
+	w.committed, w.waiting, w.rebalancing = committed, waiting, rebalancing
+	return standing.list(), restless.list()
+}
+
+// carry notes that something is so at this look, too, and tells for how long it has been.
+func carry[K comparable](last, next map[K]time.Time, key K, now time.Time) time.Duration {
+	since, known := last[key]
+	if !known {
+		since = now
+	}
+	next[key] = since
+	return now.Sub(since)
+}
+
+// borders are those of the partitions of some positions, as far as their leaders tell.
+func (w *Watch) borders(positions []position) map[kafka.TopicPartition]lag.Borders {
+	borders, elsewhere := map[kafka.TopicPartition]lag.Borders{}, map[kafka.TopicPartition]bool{}
+	for _, at := range positions {
+		if w.Leaders.Elsewhere(at.TopicPartition) {
+			elsewhere[at.TopicPartition] = true
+		} else if start, end, here := w.Replicas.Borders(at.TopicPartition); here {
+			borders[at.TopicPartition] = lag.Borders{Start: start, HighWatermark: end}
+		}
+	}
+	maps.Copy(borders, w.Leaders.Borders(slices.Collect(maps.Keys(elsewhere))))
+	return borders
+}
+
+// troubles sums up those of partitions by topic or group.
+type troubles map[string]health.Trouble
+
+func (t troubles) add(one health.Trouble) {
+	sum, known := t[one.Name]
+	if !known && len(t) == maxTroubles {
+		return
+	}
+	if !known {
+		sum = health.Trouble{Name: one.Name, Topic: one.Topic, Reason: one.Reason[:min(len(one.Reason), maxReason)]}
+	}
+	sum.Count, sum.Amount, sum.For = sum.Count+1, sum.Amount+one.Amount, max(sum.For, one.For)
+	t[one.Name] = sum
+}
+
+func (t troubles) list() []health.Trouble {
+	list := make([]health.Trouble, 0, len(t))
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		list = append(list, t[name])
+	}
+	return list
+}

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/report"
+)
+
+// reports answer for the whole cluster, and tell other nodes what only this one knows.
+type reports struct {
+	leaders    *report.Leaders
+	tier       *report.Tier
+	compaction report.Compaction
+	health     *report.Health
+	watch      *report.Watch
+}
+
+func newReports(b *base.Base, h *history, p *partitions) reports {
+	nodes := &report.Nodes{Self: b.Config.NodeID, Brokers: p.questions, Metadata: b.Meta}
+	r := reports{
+		leaders: &report.Leaders{
+			Logger: b.Logger, NodeID: b.Config.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions,
+			Local: b.Logs.Log,
+		},
+		tier:       &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta, Nodes: nodes},
+		compaction: report.Compaction{Cleaner: p.cleaner, Brokers: p.questions},
+		health:     &report.Health{Nodes: nodes, Cordoned: func(*image.Image) []kafka.BrokerID { return nil }},
+	}
+	r.watch = &report.Watch{
+		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,
+		Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
+	}
+	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
+	p.questions.Serve(report.LogsQuestion, ask.JSONDuty(r.leaders.AnswerLogs))
+	p.questions.Serve(report.CompactionQuestion, ask.JSONDuty(r.compaction.Answer))
+	nodes.Serve(report.VerifyQuestion, ask.JSONDuty(r.tier.AnswerVerify))
+	nodes.Serve(report.HealthQuestion, ask.JSONDuty(r.watch.Report))
+	return r
+}
