@@ -41,6 +41,7 @@ func rootCommand() *cobra.Command {
 	},
 		node.ServeCommand(),
 		node.HealthcheckCommand(),
+		node.KubernetesRackCommand(),
 		node.ConfigCommand(),
 		node.DevCommand(),
 		node.DemoCommand(),

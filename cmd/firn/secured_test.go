@@ -125,7 +125,7 @@ func TestASecuredNodeIsRunWithFirnAlone(t *testing.T) {
 func (s secured) everyCommandLogsIn(t *testing.T) {
 	connectToNoCluster := []string{
 		"serve", "config", "dev", "demo", "restore", "version", "cluster recover", "tier copy", "log dump", "log verify",
-		"security principal",
+		"security principal", "kubernetes-rack",
 	}
 	arguments := map[string]string{ // where none, or one name, will not do
 		"topic alter": "x -c a=b", "group seek": "g --to start", "group offset-delete": "g x",

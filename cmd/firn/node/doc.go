@@ -1,3 +1,4 @@
-// Package node holds the commands that run a broker or prepare one: serve, config, restore, healthcheck and demo. It is
-// the only part of the command line that imports package firn; the other commands are clients.
+// Package node holds the commands that run a broker or prepare one: serve, config, restore, healthcheck,
+// kubernetes-rack and demo. It is the only part of the command line that imports package firn; the other commands are
+// clients.
 package node

@@ -1,0 +1,143 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+const (
+	// kubernetesPatience bounds the one request. There is no second one: Kubernetes runs a failed init container again.
+	kubernetesPatience = 30 * time.Second
+	// maxKubernetesAnswer is more than Kubernetes stores of one object.
+	maxKubernetesAnswer = 4 << 20
+)
+
+// kubernetesName fits names of nodes and values of labels. None of its characters means anything in a URL or in a
+// properties file.
+var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,252}$`)
+
+// foundRack is what `kubernetes-rack` found.
+type foundRack struct {
+	Rack     string `json:"rack"`
+	Label    string `json:"label"`
+	HasLabel bool   `json:"has_label"`
+}
+
+// KubernetesRackCommand is `firn kubernetes-rack`.
+func KubernetesRackCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "kubernetes-rack NODE",
+		Short: "Find broker.rack in a label of a Kubernetes node",
+		Long: "Ask Kubernetes for the zone of a node, from inside a pod whose service account may get nodes. The rack\n" +
+			"of a node without the label is its name, since brokers on one machine lose power together. The Helm chart\n" +
+			"runs this in an init container.",
+		Example: "  firn kubernetes-rack worker-1 --output rack.properties\n  firn serve --config rack.properties",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	label := cmd.Flags().String("label", "topology.kubernetes.io/zone", "the `LABEL` whose value is the rack")
+	output := cmd.Flags().String("output", "", "write broker.rack=RACK to this `FILE`, in place of what it has")
+	account := cmd.Flags().String("service-account", "/var/run/secrets/kubernetes.io/serviceaccount",
+		"the `DIR` with the files token and ca.crt")
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*foundRack, error) {
+		node := args[0]
+		if !kubernetesName.MatchString(node) {
+			return nil, cli.UsageError(cmd, fmt.Errorf("%q is no name of a node: give the pod's spec.nodeName", node))
+		}
+		labels, err := labelsOfNode(cmd.Context(), *account, node)
+		if err != nil {
+			return nil, fmt.Errorf("ask Kubernetes for node %s: %w", node, err)
+		}
+		found := &foundRack{Rack: cmp.Or(labels[*label], node), Label: *label, HasLabel: labels[*label] != ""}
+		if !kubernetesName.MatchString(found.Rack) {
+			return nil, fmt.Errorf("%s of node %s is %q, which no label can be", *label, node, found.Rack)
+		}
+		if *output != "" {
+			if err := os.WriteFile(*output, []byte("broker.rack="+found.Rack+"\n"), 0o644); err != nil {
+				return nil, fmt.Errorf("--output: %w", err)
+			}
+		}
+		return found, nil
+	})
+}
+
+func (r *foundRack) WriteText(w io.Writer) error {
+	if !r.HasLabel {
+		fmt.Fprintf(w, "# the node has no label %q, so its name is the rack\n", r.Label)
+	}
+	_, err := fmt.Fprintf(w, "broker.rack=%s\n", r.Rack)
+	return err
+}
+
+// labelsOfNode asks the API server of the pod that this runs in.
+func labelsOfNode(ctx context.Context, account, node string) (map[string]string, error) {
+	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
+	if host == "" || port == "" {
+		return nil, errors.New("KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set: run this in a pod")
+	}
+	token, roots, err := readServiceAccount(account)
+	if err != nil {
+		return nil, fmt.Errorf("%w: mount the service account's token and ca.crt, or set --service-account", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubernetesPatience)
+	defer cancel()
+	url := "https://" + net.JoinHostPort(host, port) + "/api/v1/nodes/" + node
+	//nolint:gosec // Kubernetes names its own address in the pod's environment
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization", "Bearer "+token)
+	request.Header.Set("Accept", "application/json")
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	answer, err := transport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	switch answer.StatusCode {
+	case http.StatusOK:
+	case http.StatusForbidden:
+		return nil, errors.New("it is not allowed: bind the pod's service account to a ClusterRole that may get nodes")
+	default:
+		return nil, fmt.Errorf("the answer is %s", answer.Status)
+	}
+	var read struct {
+		Metadata struct{ Labels map[string]string }
+	}
+	err = json.NewDecoder(io.LimitReader(answer.Body, maxKubernetesAnswer)).Decode(&read)
+	return read.Metadata.Labels, err
+}
+
+// readServiceAccount reads what a pod logs in with, and whom it trusts.
+func readServiceAccount(dir string) (token string, roots *x509.CertPool, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, "token"))
+	if err != nil {
+		return "", nil, err
+	}
+	file := filepath.Join(dir, "ca.crt")
+	certificates, err := os.ReadFile(file)
+	if err != nil {
+		return "", nil, err
+	}
+	if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(certificates) {
+		return "", nil, fmt.Errorf("%s has no certificate", file)
+	}
+	return strings.TrimSpace(string(text)), roots, nil
+}
