@@ -4,7 +4,11 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /image/firn ./cmd/firn \
+# What `firn version` says: --build-arg VERSION=1.2.3
+ARG VERSION=
+RUN CGO_ENABLED=0 go build -trimpath \
+ -ldflags "-s -w -X github.com/firnlog/firn/cmd/firn/cli.releaseVersion=${VERSION:+v$VERSION}" \
+ -o /image/firn ./cmd/firn \
  && mkdir -p /image/var/lib/firn
 
 FROM scratch

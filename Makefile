@@ -34,6 +34,8 @@ SCRATCH ?= $(CACHE)/bench
 RELEASE ?= 69aaeac
 # The release whose nodes run in one cluster with those of this tree.
 CLUSTER_RELEASE ?= 765d2a5
+# What `make release` builds for.
+TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # Seeds of `make simulate`: how many, from which on.
 SEEDS ?= 1
 FIRST ?= 0
@@ -59,6 +61,7 @@ TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integrati
 export FIRN_BIN ?= $(BIN)/firn
 export FIRN_VERSITYGW ?= $(BIN)/tools/versitygw
 export FIRN_GOPEERS ?= $(BIN)/tools/gopeers
+export FIRN_HELM ?= $(BIN)/tools/helm
 export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
@@ -88,6 +91,7 @@ integration-long: build versitygw python kafka-lib spark ## what takes too long 
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
+	$(MAKE) test-chart test-packages
 	$(MAKE) breakages simulate SEEDS=1000
 	$(MAKE) race RACE="$(RACE_LONG)"
 	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
@@ -96,6 +100,23 @@ integration-long: build versitygw python kafka-lib spark ## what takes too long 
 upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## earlier releases are upgraded under load, and go back
 	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args \
 	  -release $(CACHE)/release/$(RELEASE)/firn -cluster-release $(CACHE)/release/$(CLUSTER_RELEASE)/firn
+
+RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(BIN)/tools/nfpm
+
+.PHONY: release
+release: $(BIN)/tools/helm $(BIN)/tools/nfpm ## archives, .deb, .rpm, the chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
+	rm -rf $(BIN)/release
+	$(RELEASE_TOOLS) packaging/release.sh $(BIN)/release $(TARGETS)
+
+.PHONY: test-chart
+test-chart: build versitygw $(BIN)/tools/helm ## the chart under Helm and Kubernetes' types; its pods as processes
+	CGO_ENABLED=0 $(GO) -C integration/tools/helm test -count=1 ./...
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 ./integration/packaging -run ^TestLongThePods
+
+.PHONY: test-packages
+test-packages: release versitygw ## the release, and its packages in clean root file systems; needs root on Debian, debootstrap, rpm, systemd
+	$(RELEASE_TOOLS) FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/packaging \
+	  -run ^TestLong -skip ^TestLongThePods -args -targets '$(TARGETS)'
 
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
@@ -251,6 +272,14 @@ $(BIN)/tools/gopeers: $(GOPEERS)/go.mod $(GOPEERS)/go.sum $(wildcard $(GOPEERS)/
 
 $(BIN)/tools/golangci-lint: integration/tools/lint/go.mod integration/tools/lint/go.sum
 	$(GO) -C integration/tools/lint build -o $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	@touch $@
+
+$(BIN)/tools/helm: integration/tools/helm/go.mod integration/tools/helm/go.sum
+	CGO_ENABLED=0 $(GO) -C integration/tools/helm build -o $@ helm.sh/helm/v4/cmd/helm
+	@touch $@
+
+$(BIN)/tools/nfpm: integration/tools/nfpm/go.mod integration/tools/nfpm/go.sum
+	CGO_ENABLED=0 $(GO) -C integration/tools/nfpm build -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 	@touch $@
 
 $(BIN)/tools/benchstat: integration/tools/benchstat/go.mod integration/tools/benchstat/go.sum

@@ -12,15 +12,55 @@
 #   COMPOSE_PROFILES=versitygw docker compose up
 #   COMPOSE_PROFILES=seaweedfs docker compose up
 #
+# In place of the one node there can be three brokers, with MinIO. They are at 127.0.0.1:9092, 9093 and 9094 on this
+# machine and at firn-1:9092, firn-2:9092 and firn-3:9092 in containers, with HTTP on the ports 9644, 9645 and 9646:
+#
+#   COMPOSE_PROFILES=cluster docker compose up
+#
 # podman-compose reads this as docker compose does, from its version 1.6 on. Its --profile would add a second store.
 #
 # Whoever reaches a port may do everything, so all of them are published on this machine only.
 name: firn
 
+# What the three brokers have in common. Each names its image after itself, as builds of one name would collide.
+x-broker: &broker
+  build: .
+  profiles: [cluster]
+  restart: unless-stopped
+  stop_grace_period: 75s
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  networks: [firn]
+  environment: &cluster
+    FIRN_PROCESS_ROLES: broker,controller
+    FIRN_CONTROLLER_QUORUM_VOTERS: 1@firn-1:9093,2@firn-2:9093,3@firn-3:9093
+    FIRN_CONTROLLER_LISTENER_NAMES: CONTROLLER
+    FIRN_INTER_BROKER_LISTENER_NAME: INSIDE
+    FIRN_LISTENERS: INSIDE://:9092,HOST://:19092,CONTROLLER://:9093
+    FIRN_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
+    # One machine has one power supply. In one rack, acks=all waits for the disk.
+    FIRN_BROKER_RACK: this-machine
+    FIRN_DEFAULT_REPLICATION_FACTOR: "3"
+    FIRN_MIN_INSYNC_REPLICAS: "2"
+    FIRN_HTTP_WRITE: "true"
+    # The folder firn belongs to the single node, which is another cluster.
+    FIRN_OBJECT_STORE: s3://history/cluster?endpoint=http://store:9000&region=us-east-1&path_style=true
+    AWS_ACCESS_KEY_ID: firn
+    AWS_SECRET_ACCESS_KEY: firn-store-key
+    AWS_EC2_METADATA_DISABLED: "true"
+    FIRN_LOG_ROLL_MS: "600000"
+  healthcheck: &patience
+    interval: 5s
+    timeout: 5s
+    retries: 3
+    start_period: 1m
+
 services:
   firn:
     build: .
     image: firn:local
+    profiles: [minio, versitygw, seaweedfs]
     restart: unless-stopped
     stop_grace_period: 1m
     read_only: true
@@ -55,9 +95,57 @@ services:
       start_period: 1m
     networks: [firn]
 
+  firn-1:
+    <<: *broker
+    environment:
+      <<: *cluster
+      FIRN_NODE_ID: "1"
+      FIRN_ADVERTISED_LISTENERS: INSIDE://firn-1:9092,HOST://127.0.0.1:9092
+      FIRN_HTTP_LISTENER: ":9644"
+    ports:
+      - "127.0.0.1:9092:19092"
+      - "127.0.0.1:9644:9644"
+    volumes:
+      - firn-1-data:/var/lib/firn
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "/firn", "healthcheck", "--http", "127.0.0.1:9644"]
+
+  firn-2:
+    <<: *broker
+    environment:
+      <<: *cluster
+      FIRN_NODE_ID: "2"
+      FIRN_ADVERTISED_LISTENERS: INSIDE://firn-2:9092,HOST://127.0.0.1:9093
+      FIRN_HTTP_LISTENER: ":9645"
+    ports:
+      - "127.0.0.1:9093:19092"
+      - "127.0.0.1:9645:9645"
+    volumes:
+      - firn-2-data:/var/lib/firn
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "/firn", "healthcheck", "--http", "127.0.0.1:9645"]
+
+  firn-3:
+    <<: *broker
+    environment:
+      <<: *cluster
+      FIRN_NODE_ID: "3"
+      FIRN_ADVERTISED_LISTENERS: INSIDE://firn-3:9092,HOST://127.0.0.1:9094
+      FIRN_HTTP_LISTENER: ":9646"
+    ports:
+      - "127.0.0.1:9094:19092"
+      - "127.0.0.1:9646:9646"
+    volumes:
+      - firn-3-data:/var/lib/firn
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "/firn", "healthcheck", "--http", "127.0.0.1:9646"]
+
   minio:
     image: quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z
-    profiles: [minio]
+    profiles: [minio, cluster]
     restart: unless-stopped
     command: ["server", "/data", "--address", ":9000", "--console-address", ":9001"]
     environment:
@@ -123,8 +211,9 @@ services:
       firn:
         aliases: [store]
 
-  prometheus:
+  prometheus: &prometheus
     image: docker.io/prom/prometheus:v3.5.0
+    profiles: [minio, versitygw, seaweedfs]
     restart: unless-stopped
     command: ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
     ports:
@@ -138,6 +227,18 @@ services:
       timeout: 5s
       retries: 5
     networks: [firn]
+
+  # With one list of targets for both, the nodes that are not chosen would count as down.
+  prometheus-cluster:
+    <<: *prometheus
+    profiles: [cluster]
+    command: ["--config.file=/etc/prometheus/cluster.yml", "--storage.tsdb.path=/prometheus"]
+    volumes:
+      - ./integration/compose/prometheus:/etc/prometheus:ro
+      - prometheus-cluster-data:/prometheus
+    networks:
+      firn:
+        aliases: [prometheus]
 
   grafana:
     image: docker.io/grafana/grafana:12.1.1
@@ -167,8 +268,12 @@ networks:
 
 volumes:
   firn-data: {}
+  firn-1-data: {}
+  firn-2-data: {}
+  firn-3-data: {}
   minio-data: {}
   versitygw-data: {}
   seaweedfs-data: {}
   prometheus-data: {}
+  prometheus-cluster-data: {}
   grafana-data: {}

@@ -63,7 +63,7 @@ func TestContainersRunCommandsThatExist(t *testing.T) {
 		}
 		commands = append(commands, found.Name())
 	}
-	if got := strings.Join(commands, " "); got != "healthcheck serve healthcheck" {
+	if got := strings.Join(commands, " "); got != "healthcheck serve"+strings.Repeat(" healthcheck", 4) {
 		t.Errorf("containers run %s", got)
 	}
 }

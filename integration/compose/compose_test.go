@@ -2,6 +2,7 @@ package compose
 
 import (
 	"encoding/json"
+	"maps"
 	"net"
 	"net/url"
 	"os"
@@ -26,7 +27,7 @@ var pinned = regexp.MustCompile(`^[a-z.]+/[a-z0-9/-]+:(v?\d+\.\d+[\w.-]*|RELEASE
 func TestImagesArePinned(t *testing.T) {
 	for name, service := range readProject(t).Services {
 		if service.Build != "" {
-			if service.Image != "firn:local" {
+			if service.Image != "firn:local" && service.Image != "" {
 				t.Errorf("%s is built here and called %s, as if it came from somewhere", name, service.Image)
 			}
 			continue
@@ -85,22 +86,33 @@ func TestOneStoreIsOnAtATime(t *testing.T) {
 	if !strings.Contains(env, "\nCOMPOSE_PROFILES=minio\n") {
 		t.Errorf(".env does not choose the store: %q", env)
 	}
-	var stores []string
-	for name, service := range read.Services {
-		if len(service.Profiles) == 0 {
-			if slices.Contains(service.Networks["firn"], "store") {
-				t.Errorf("%s is a store whatever is chosen", name)
+	for profile, want := range map[string]string{
+		"minio":     "firn grafana minio prometheus",
+		"versitygw": "firn grafana prometheus versitygw",
+		"seaweedfs": "firn grafana prometheus seaweedfs",
+		"cluster":   "firn-1 firn-2 firn-3 grafana minio prometheus-cluster",
+	} {
+		var started, stores, published []string
+		for name, service := range read.Services {
+			if len(service.Profiles) > 0 && !slices.Contains(service.Profiles, profile) {
+				continue
 			}
-			continue
+			started = append(started, name)
+			if service.isStore() {
+				stores = append(stores, name)
+			}
+			for _, port := range service.Ports {
+				outside := port[:strings.LastIndex(port, ":")]
+				if slices.Contains(published, outside) {
+					t.Errorf("%s publishes %s twice", profile, outside)
+				}
+				published = append(published, outside)
+			}
 		}
-		stores = append(stores, name)
-		if !slices.Equal(service.Profiles, []string{name}) || !slices.Equal(service.Networks["firn"], []string{"store"}) {
-			t.Errorf("store %s has the profiles %v and the names %v", name, service.Profiles, service.Networks["firn"])
+		slices.Sort(started)
+		if strings.Join(started, " ") != want || len(stores) != 1 {
+			t.Errorf("%s starts %v, with the stores %v; want %s", profile, started, stores, want)
 		}
-	}
-	slices.Sort(stores)
-	if !slices.Equal(stores, []string{"minio", "seaweedfs", "versitygw"}) {
-		t.Errorf("stores: %v", stores)
 	}
 }
 
@@ -112,12 +124,15 @@ func TestTheFileTellsHowToChooseOneStore(t *testing.T) {
 	chosen := map[string]bool{}
 	for _, command := range commands {
 		name, set := strings.CutPrefix(strings.TrimSpace(command[1]), "COMPOSE_PROFILES=")
-		if _, known := readProject(t).Services[name]; !set || !known || command[2] != "" {
+		known := slices.ContainsFunc(slices.Collect(maps.Values(readProject(t).Services)), func(s service) bool {
+			return s.isStore() && slices.Contains(s.Profiles, name)
+		})
+		if !set || !known || command[2] != "" {
 			t.Errorf("%s: not every tool starts one store", command[0])
 		}
 		chosen[name] = true
 	}
-	if !chosen["versitygw"] || !chosen["seaweedfs"] {
+	if !chosen["versitygw"] || !chosen["seaweedfs"] || !chosen["cluster"] {
 		t.Errorf("the file tells how to have %v", chosen)
 	}
 }
@@ -126,7 +141,7 @@ func TestEveryStoreListensAndKnowsTheNode(t *testing.T) {
 	read := readProject(t)
 	node := read.service(t, "firn").Environment
 	for name, service := range read.Services {
-		if len(service.Profiles) == 0 {
+		if !service.isStore() {
 			continue
 		}
 		told := strings.Join(service.Command, " ")
@@ -150,11 +165,11 @@ func TestEveryStoreListensAndKnowsTheNode(t *testing.T) {
 	}
 }
 
-// nodeConfig is what firn makes of its environment in the compose file.
-func nodeConfig(t *testing.T) firn.Config {
+// environment is that of a node's container: the compose file's and the image's.
+func environment(t *testing.T, node string) []string {
 	t.Helper()
 	var environ []string
-	for name, value := range readProject(t).service(t, "firn").Environment {
+	for name, value := range readProject(t).service(t, node).Environment {
 		environ = append(environ, name+"="+value)
 	}
 	for _, stage := range readDockerfile(t) {
@@ -164,7 +179,19 @@ func nodeConfig(t *testing.T) firn.Config {
 			}
 		}
 	}
-	cfg, err := firn.LoadConfig(firn.Sources{Environ: environ})
+	return environ
+}
+
+// nodeConfig is the configuration of the single node.
+func nodeConfig(t *testing.T) firn.Config {
+	t.Helper()
+	return configOf(t, "firn")
+}
+
+// configOf is what a node makes of its environment.
+func configOf(t *testing.T, node string) firn.Config {
+	t.Helper()
+	cfg, err := firn.LoadConfig(firn.Sources{Environ: environment(t, node)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,13 +199,19 @@ func nodeConfig(t *testing.T) firn.Config {
 }
 
 func TestTheNodesSettingsAreKnownAndAct(t *testing.T) {
-	cfg := nodeConfig(t)
+	for _, node := range append([]string{"firn"}, brokers...) {
+		t.Run(node, func(t *testing.T) { settingsAreKnownAndAct(t, node) })
+	}
+}
+
+func settingsAreKnownAndAct(t *testing.T, node string) {
+	cfg := configOf(t, node)
 	for _, notice := range cfg.Settings.Notices() {
 		if !strings.Contains(notice.Text, "is open to other machines") { // the engine publishes them on this one only
 			t.Errorf("a start says %q", notice.Text)
 		}
 	}
-	for name := range readProject(t).service(t, "firn").Environment {
+	for name := range readProject(t).service(t, node).Environment {
 		if !strings.HasPrefix(name, "FIRN_") && !strings.HasPrefix(name, "AWS_") {
 			t.Errorf("%s is nothing that firn reads", name)
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ var root = filepath.Join("..", "..")
 // project is docker-compose.yml; what is not in here may not be in there.
 type project struct {
 	Name     string             `yaml:"name"`
+	Broker   service            `yaml:"x-broker"`
 	Services map[string]service `yaml:"services"`
 	Networks map[string]struct {
 		Name string `yaml:"name"`
@@ -90,6 +92,9 @@ func (p project) service(t *testing.T, name string) service {
 	}
 	return found
 }
+
+// isStore tells whether nodes find the service under the name of their store.
+func (s service) isStore() bool { return slices.Contains(s.Networks["firn"], "store") }
 
 // decode reads a YAML file in which everything must be known, and nothing may stand twice.
 func decode(t *testing.T, file string, into any) {

@@ -234,6 +234,11 @@ func TestAlertsAreAboutWhatFirnMeasures(t *testing.T) {
 }
 
 func TestPrometheusAsksTheNode(t *testing.T) {
+	prometheusAsks(t, "prometheus", "prometheus.yml", "firn")
+}
+
+// prometheusAsks: a service reads a file of the folder prometheus, which has it ask these nodes and no others.
+func prometheusAsks(t *testing.T, name, file string, nodes ...string) {
 	var read struct {
 		Global struct {
 			Scrape   string `yaml:"scrape_interval"`
@@ -247,7 +252,7 @@ func TestPrometheusAsksTheNode(t *testing.T) {
 			} `yaml:"static_configs"`
 		} `yaml:"scrape_configs"`
 	}
-	decode(t, filepath.Join("prometheus", "prometheus.yml"), &read)
+	decode(t, filepath.Join("prometheus", file), &read)
 	for _, file := range read.RuleFiles {
 		if _, err := os.Stat(filepath.Join("prometheus", file)); err != nil {
 			t.Error(err)
@@ -256,12 +261,16 @@ func TestPrometheusAsksTheNode(t *testing.T) {
 	if len(read.RuleFiles) != 1 || len(read.Jobs) != 1 || read.Jobs[0].Name != "firn" || len(read.Jobs[0].Static) != 1 {
 		t.Fatalf("Prometheus has %+v to do", read)
 	}
-	_, port, err := net.SplitHostPort(nodeConfig(t).HTTPListener)
-	if want := []string{"firn:" + port}; err != nil || !slices.Equal(read.Jobs[0].Static[0].Targets, want) {
+	var want []string
+	for _, node := range nodes {
+		_, port, _ := net.SplitHostPort(configOf(t, node).HTTPListener)
+		want = append(want, node+":"+port)
+	}
+	if !slices.Equal(read.Jobs[0].Static[0].Targets, want) {
 		t.Errorf("Prometheus asks %v, want %v", read.Jobs[0].Static[0].Targets, want)
 	}
-	service := readProject(t).service(t, "prometheus")
-	if !slices.Contains(service.Command, "--config.file="+mounted(t, "prometheus", "prometheus")+"/prometheus.yml") {
+	service := readProject(t).service(t, name)
+	if !slices.Contains(service.Command, "--config.file="+mounted(t, name, "prometheus")+"/"+file) {
 		t.Errorf("Prometheus is started with %v", service.Command)
 	}
 }

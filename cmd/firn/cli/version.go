@@ -5,6 +5,7 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
 
 // VersionInfo says which build this is.
@@ -30,9 +31,17 @@ func (v *VersionInfo) WriteText(w io.Writer) error {
 	return err
 }
 
+// The linker sets these for packaging/release.sh. The revision ends in -dirty if files differed from the commit.
+var releaseVersion, releaseRevision string
+
 // CurrentVersion reads what the Go linker noted about the build.
 func CurrentVersion() VersionInfo {
 	info := VersionInfo{Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	if releaseVersion != "" {
+		info.Version = releaseVersion
+		info.Revision, info.Modified = strings.CutSuffix(releaseRevision, "-dirty")
+		return info
+	}
 	build, ok := debug.ReadBuildInfo()
 	if !ok {
 		return info

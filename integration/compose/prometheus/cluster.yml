@@ -1,0 +1,11 @@
+global:
+  scrape_interval: 5s
+  evaluation_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: firn
+    static_configs:
+      - targets: ["firn-1:9644", "firn-2:9645", "firn-3:9646"]

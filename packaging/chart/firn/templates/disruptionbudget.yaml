@@ -1,0 +1,11 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "firn.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "firn.labels" . | nindent 4 }}
+spec:
+  # One, also of many: any two pods may have two of a partition's three replicas.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "firn.selector" . | nindent 6 }}

@@ -1,0 +1,39 @@
+# The .deb and the .rpm. release.sh runs nfpm in this folder and sets the variables; FILES is what the archive has.
+name: firn
+version: ${VERSION}
+arch: ${ARCH}
+platform: linux
+section: database
+priority: optional
+maintainer: The firn project
+license: Apache-2.0
+description: |-
+  Log service that speaks Kafka and keeps its history in a bucket
+  The broker with its systemd unit, and the client for the command line.
+recommends: [ca-certificates]
+contents:
+  - {src: "${FILES}/firn", dst: /usr/bin/firn, expand: true, file_info: {mode: 0755}}
+  - {src: firn.service, dst: /usr/lib/systemd/system/firn.service, file_info: {mode: 0644}}
+  - {dst: /etc/firn, type: dir, file_info: {mode: 0750, group: firn}}
+  - src: server.properties
+    dst: /etc/firn/server.properties
+    type: config|noreplace
+    file_info: {mode: 0640, group: firn}
+  - {src: environment, dst: /etc/firn/environment, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: "${FILES}/completions/firn.bash", dst: /usr/share/bash-completion/completions/firn, expand: true}
+  - {dst: /usr/share/doc/firn, type: dir}
+  - {src: "${FILES}/LICENSE", dst: /usr/share/doc/firn/copyright, expand: true}
+  - {src: "${FILES}/THIRD-PARTY-LICENSES", dst: /usr/share/doc/firn/THIRD-PARTY-LICENSES, expand: true}
+scripts:
+  preinstall: preinstall.sh
+  postinstall: postinstall.sh
+  preremove: preremove.sh
+  postremove: postremove.sh
+deb:
+  predepends: [passwd]
+rpm:
+  # Else it is the name of the machine, and no other makes the same bytes.
+  buildhost: localhost
+overrides:
+  rpm:
+    depends: [/bin/sh, /usr/sbin/useradd]
