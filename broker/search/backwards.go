@@ -34,6 +34,7 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 	for unread := w.span; unread.Start < unread.End; {
 		if w.bytes > maxWindowBytes && unread.End-unread.Start > 1 {
 			p.release(w.matches...)
+			l.crowded = unread.Start
 			unread.Start += (unread.End - unread.Start) / 2
 			w = window{span: unread}
 		}
@@ -57,8 +58,11 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 	slices.Reverse(w.matches)
 	l.waiting = w.matches
 	l.window = min(w.span.End-w.span.Start, l.left.End/windowGrowth+1) * windowGrowth
-	if w.records > 0 {
+	switch {
+	case w.records > 0:
 		l.window = min(l.window, int64(l.bytes)/l.offsetBytes+1)
+	case l.crowded > 0 && l.crowded < l.left.End: // the hole begins between the two
+		l.window = min(l.window, (l.left.End-l.crowded)/2+1)
 	}
 	return nil
 }
@@ -80,7 +84,7 @@ func (p *Pager) readWindow(ctx context.Context, l *lane, w *window, unread *Span
 	if first, _, err := record.Next(chunk.Batches); err == nil {
 		l.offsetBytes = int64(len(first))/(int64(first.LastOffsetDelta())+1) + 1
 		if w.bytes == 0 { // a batch comes whole, so the window may as well begin with it
-			unread.Start = max(l.left.Start, min(unread.Start, first.BaseOffset()))
+			unread.Start = max(l.left.Start, chunk.Start, min(unread.Start, first.BaseOffset()))
 			w.span.Start = unread.Start
 		}
 	}

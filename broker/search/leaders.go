@@ -174,7 +174,10 @@ func (l *Leaders) Fetch(ctx context.Context, spans []Span, maxBytes int, wait ti
 }
 
 func (l *Leaders) chunkOf(answer *kmsg.FetchResponseTopicPartition) Chunk {
-	chunk := Chunk{Batches: answer.RecordBatches, End: answer.HighWatermark, Err: errorOf(answer.ErrorCode)}
+	chunk := Chunk{
+		Batches: answer.RecordBatches, Start: answer.LogStartOffset, End: answer.HighWatermark,
+		Err: errorOf(answer.ErrorCode),
+	}
 	if l.Committed {
 		chunk.End = answer.LastStableOffset
 	}

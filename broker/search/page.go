@@ -52,6 +52,7 @@ type lane struct {
 	bytes   int     // of the next read
 	// window is how many offsets are read next, backwards, and offsetBytes how large one was lately.
 	window, offsetBytes int64
+	crowded             int64  // before it are more records than one window takes; 0 if none has been so large
 	first               *Chunk // read beside the first chunks of other lanes
 }
 

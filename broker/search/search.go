@@ -38,8 +38,9 @@ type Listed struct {
 type Chunk struct {
 	Batches []byte
 	Aborted []Aborted // for a reader of committed records
-	End     int64     // of what the caller may read of the partition
-	Err     error
+	// Start and End are the borders of what the caller may read of the partition.
+	Start, End int64
+	Err        error
 }
 
 func (c *Chunk) hasBatch() bool {
@@ -62,7 +63,7 @@ type Search struct {
 	Markers bool
 	// Whole makes it an error that a partition does not answer at the beginning.
 	Whole bool
-	Heavy   *heavy.Budget
+	Heavy *heavy.Budget
 	// Pause is called before each read, with the bytes of the one before. It may wait, and its error ends the search.
 	Pause func(ctx context.Context, bytes int) error
 
