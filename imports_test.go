@@ -94,7 +94,6 @@ var imports = []importRow{
 	{
 		packages: "broker/admin/messages",
 		may:      "broker/admin/call broker/admin/view broker/auth/acl broker/record broker/search metastore/image",
-		testsMay: "firntest .", // they ask a node
 		never:    pebbleAndRaft + " os",
 	},
 	{packages: "broker/admin/session", never: "net os"},

@@ -1,0 +1,252 @@
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/api/apitest"
+)
+
+func linesOf[T any](t *testing.T, body string) (lines []T) {
+	t.Helper()
+	for text := range strings.Lines(body) {
+		var line T
+		must(t, json.Unmarshal([]byte(text), &line))
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// messages asks node 1 for one page of a search.
+func (c *cluster) messages(search string) (found []view.Message, last view.MessagesUpdate) {
+	c.t.Helper()
+	status, body := c.get(1, view.PathMessages+"/"+search)
+	if status != http.StatusOK {
+		c.t.Fatalf("%s: %d %s", search, status, body)
+	}
+	for _, last = range linesOf[view.MessagesUpdate](c.t, body) {
+		found = append(found, last.Messages...)
+	}
+	if last.Error != "" {
+		c.t.Fatalf("%s: %s", search, last.Error)
+	}
+	return found, last
+}
+
+func (c *cluster) findsValues(search string, want ...string) view.MessagesUpdate {
+	c.t.Helper()
+	found, last := c.messages(search)
+	var got []string
+	for _, message := range found {
+		if message.Marker != "" {
+			message.Value.Text = message.Marker
+		}
+		got = append(got, strings.TrimRight(message.Value.Text, "."))
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("%s: %q, want %q", search, got, want)
+	}
+	return last
+}
+
+// writeNumbered writes v0, v1, … to three partitions in turn, a second apart, and tells the time of the first.
+func (c *cluster) writeNumbered(topic string, count, padding int) time.Time {
+	client := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchMaxBytes(64<<10), kgo.DisableIdempotentWrite())
+	first := time.Now().Add(-time.Hour)
+	var all []*kgo.Record
+	for i := range count {
+		all = append(all, &kgo.Record{
+			Topic: topic, Partition: int32(i % 3), Key: fmt.Append(nil, "k", i%10), Timestamp: first.Add(time.Duration(i) * time.Second),
+			Value: fmt.Append(nil, "v", i, strings.Repeat(".", padding)), Headers: []kgo.RecordHeader{{Key: "odd", Value: fmt.Append(nil, i%2)}},
+		})
+	}
+	must(c.t, client.ProduceSync(c.context(), all...).FirstErr())
+	return first
+}
+
+// browse begins a GET at node 1, whose answer is read as it comes.
+func (c *cluster) browse(user, path string) *http.Response {
+	from := c.network.Host(c.clientHost)
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
+	}}
+	request := try(http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+host(1)+":9644"+path, nil)).orFail(c.t)
+	if user != "" {
+		request.SetBasicAuth(user, "of-a-test")
+	}
+	return try(client.Do(request)).orFail(c.t)
+}
+
+func TestCN07AnyNodeSearchesAllPartitionsOnDiskAndInTheBucket(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createTopic("events", 3, tiered(map[string]string{"internal.segment.bytes": "300000"}))
+		first := c.writeNumbered("events", 1200, 4000)
+		c.within(20*time.Minute, "the oldest records are in the bucket only", func() bool {
+			_, body := c.get(1, view.PathTier)
+			tier := linesOf[view.TierStatus](c.t, body)[0].Partitions
+			return len(tier) == 3 && tier[0].LocalStart > 0 && tier[1].LocalStart > 0 && tier[2].LocalStart > 0
+		})
+		at := func(i int) int64 { return first.Add(time.Duration(i) * time.Second).UnixMilli() }
+		last := c.findsValues("events?limit=4", "v1199", "v1198", "v1197", "v1196")
+		c.findsValues("events?limit=2&cursor="+last.Cursor, "v1195", "v1194")
+		c.findsValues("events?start=oldest&limit=2", "v0", "v1")
+		c.findsValues("events?start=offset&offset=100&limit=4", "v300", "v301", "v302", "v303")
+		c.findsValues("events?start=offset&offset=100&limit=2&partition=2", "v302", "v305")
+		c.findsValues(fmt.Sprintf("events?start=time&time=%d&until=%d", at(500), at(503)), "v500", "v501", "v502")
+		c.findsValues(fmt.Sprintf("events?until=%d", at(2)), "v1", "v0")
+		c.findsValues("events?key=K7&ignore_case=true&header=odd=1&limit=2", "v1197", "v1187")
+		last = c.findsValues(`events?value=^v1?11\.&regex=true`, "v111", "v11")
+		if last.End != view.EndDone || last.Cursor != "" || last.Progress.Offsets != 1200 || last.Progress.TotalOffsets != 1200 {
+			c.t.Errorf("the last line: %+v", last)
+		}
+		if last := c.findsValues("events?start=offset&offset=9999&partition=0"); len(last.Notes) != 1 {
+			c.t.Errorf("no word on an offset that is not there: %+v", last)
+		}
+
+		_, body := c.get(1, view.PathMessages+"/events/1/0")
+		if one := linesOf[view.Message](c.t, body)[0]; len(one.Value.Text) != 4002 || one.Value.Cut || one.Headers[0].Value.Text != "1" {
+			c.t.Errorf("one message: %.300s", body)
+		}
+		if _, body := c.get(1, view.PathMessages+"/events/2/1/key"); body != "k5" {
+			c.t.Errorf("one key: %q", body)
+		}
+		if _, body := c.get(1, view.PathMessages+"/events/download?key=k3"); strings.Count(body, `"key":"k3"`) != 120 {
+			c.t.Errorf("a download of %d lines", strings.Count(body, "\n"))
+		}
+		for path, want := range map[string]int{
+			"nothing": 404, "events/0/400": 404, "events/0/9999": 404, "events/3/0": 400, "events?cursor=x": 400, "events/download?start=live": 400,
+		} {
+			if status, body := c.get(1, view.PathMessages+"/"+path); status != want {
+				c.t.Errorf("%s: %d %s", path, status, body)
+			}
+		}
+	})
+}
+
+func TestCN02CN04TransactionsAndInternalTopicsAreShown(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.begin(1)
+		c.createTopic("events", 1, nil)
+		client := c.client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("events"))
+		for i, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+			must(c.t, client.BeginTransaction())
+			must(c.t, client.ProduceSync(c.context(), kgo.StringRecord(fmt.Sprint("v", i))).FirstErr())
+			must(c.t, client.EndTransaction(c.context(), end))
+		}
+		c.sleep(time.Second)
+		c.findsValues("events?limit=3", "v2", "v1", "v0")
+		c.findsValues("events?limit=2&isolation=read_committed", "v2", "v0")
+		c.findsValues("events?start=oldest&markers=true", "v0", "commit", "v1", "abort", "v2", "commit")
+		if found, _ := c.messages("__transaction_state?key=payer"); len(found) == 0 || found[0].Key.Format != view.FormatHex || found[0].Key.Note != "" {
+			c.t.Errorf("the coordinator's records: %+v", found)
+		}
+	})
+}
+
+func TestAReplayCopiesWhatItsPreviewHasCountedAtItsRate(t *testing.T) {
+	inCluster(t, 1, 3, []string{"firn.http.write=true"}, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createTopic("events", 3, nil)
+		c.createTopic("again", 3, nil)
+		c.createTopic("narrow", 1, map[string]string{"max.message.bytes": "100"})
+		c.writeNumbered("events", 1000, 0)
+		replay := func(document string) (last view.ReplayUpdate) {
+			status, body := c.send(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3", document)
+			if lines := linesOf[view.ReplayUpdate](c.t, body); status == http.StatusOK {
+				return lines[len(lines)-1]
+			}
+			return view.ReplayUpdate{Error: fmt.Sprint(status, body)}
+		}
+		preview := replay(`{"to":"again","preview":true}`)
+		c.findsValues("again")
+		status, body := c.send(1, http.MethodPost, view.PathMessages+"/events", `{"key":"6b 33","key_encoding":"hex","value":null}`)
+		if found, _ := c.messages("events?limit=1"); status != http.StatusOK || found[0].Key.Text != "k3" || found[0].Value.Format != view.FormatNull {
+			c.t.Fatalf("produce: %d %s, and then %+v", status, body, found)
+		}
+		began := time.Now()
+		done := replay(`{"to":"again","records_per_second":20,"keep_partitions":true,"keep_timestamps":true,"range":"` + preview.Range + `"}`)
+		if took := time.Since(began); preview.Records != 100 || done.Records != 100 || done.End != view.EndDone || done.Range != "" || took < 4*time.Second || took > 6*time.Second {
+			c.t.Errorf("after %s: %+v of %+v", took, done, preview)
+		}
+		c.findsValues("again?limit=2&partition=0&header=odd", "v993", "v963")
+		c.findsValues("again?start=oldest&limit=3", "v3", "v13", "v23")
+		if refused := replay(`{"to":"narrow"}`); refused.Records > 0 || refused.Range == "" || !strings.Contains(refused.Error, "MESSAGE_TOO_LARGE") {
+			c.t.Errorf("to a topic that refuses: %+v", refused)
+		}
+		for document, want := range map[string]string{`{"to":"events"}`: "400", `{"to":"x"}`: "404", `{"to":"narrow","keep_partitions":true}`: "409"} {
+			if refused := replay(document); !strings.HasPrefix(refused.Error, want) {
+				c.t.Errorf("%s: %+v", document, refused)
+			}
+		}
+	})
+}
+
+func TestALiveSearchFollowsAllBrokersAndEndsWithItsNode(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createTopic("events", 3, nil)
+		c.writeNumbered("events", 30, 0)
+		answer := c.browse("", view.PathMessages+"/events?start=live&key=k1&limit=5")
+		defer answer.Body.Close()
+		c.writeNumbered("events", 300, 0)
+		c.sleep(2 * time.Second)
+		began := time.Now()
+		c.stop(1)
+		lines := linesOf[view.MessagesUpdate](c.t, string(try(io.ReadAll(answer.Body)).orFail(c.t)))
+		last, rows := lines[len(lines)-1], 0
+		for _, line := range lines {
+			rows += len(line.Messages)
+		}
+		if rows < 5 || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node stops") || time.Since(began) > 5*time.Second {
+			c.t.Errorf("%d rows in %d lines, and after %s: %+v", rows, len(lines), time.Since(began), last)
+		}
+	})
+}
+
+func TestASearchHasTheRightsOfItsCallerAsLongAsItRuns(t *testing.T) {
+	underACLs(t, func(c *cluster) {
+		c.member(1).settings = append(c.member(1).settings, "firn.http.security.listener=USERS")
+		c.restart(1)
+		c.createTopic("events", 3, nil)
+		c.writeNumbered("events", 30, 0)
+		c.changeACLs(apitest.CreateACLs("ALLOW alice DESCRIBE TOPIC events"))
+		answers := func(user, path string, want int) string {
+			c.t.Helper()
+			answer := c.browse(user, view.PathMessages+path)
+			defer answer.Body.Close()
+			if answer.StatusCode != want {
+				c.t.Errorf("%s for %q: %d", path, user, answer.StatusCode)
+			}
+			return string(try(io.ReadAll(answer.Body)).orFail(c.t))
+		}
+		for _, path := range []string{"/events", "/events/download", "/events/0/0", "/events/0/0/value", "/nothing"} {
+			answers("", path, http.StatusUnauthorized)
+			answers("alice", path, http.StatusForbidden)
+		}
+		c.changeACLs(apitest.CreateACLs("ALLOW alice READ TOPIC events"))
+		if body := answers("alice", "/events/download", http.StatusOK); strings.Count(body, "\n") != 30 {
+			c.t.Errorf("with the right: %s", body)
+		}
+		live := c.browse("alice", view.PathMessages+"/events?start=live")
+		defer live.Body.Close()
+		c.changeACLs(apitest.DeleteACLs("ALLOW alice READ TOPIC events"))
+		c.writeNumbered("events", 30, 0)
+		if body := string(try(io.ReadAll(live.Body)).orFail(c.t)); strings.Contains(body, "v1") || !strings.Contains(body, "TOPIC_AUTHORIZATION_FAILED") {
+			c.t.Errorf("once it is taken away: %s", body)
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package schema
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/firnlog/firn/internal/network"
+)
+
+var stored = map[string]sr.Schema{
+	"/schemas/ids/1": {
+		Schema: `{"type":"record","name":"Flight","fields":[{"name":"z","type":"long"},
+			{"name":"note","type":["null","string"]},{"name":"to","type":"Airport"}]}`,
+		References: []sr.SchemaReference{{Name: "Airport", Subject: "airport", Version: 2}},
+	},
+	"/subjects/airport/versions/2": {Schema: `{"type":"record","name":"Airport","fields":[{"name":"code","type":"string"}]}`},
+	"/schemas/ids/2": {
+		Type: sr.TypeProtobuf, References: []sr.SchemaReference{{Name: "gate.proto", Subject: "gate", Version: 1}},
+		Schema: `syntax = "proto3"; import "gate.proto"; import "google/protobuf/timestamp.proto"; import "confluent/meta.proto";
+			message Flight { uint64 id = 1; google.protobuf.Timestamp left_at = 2; }
+			message Outer { message Inner { Gate gate = 1; int32 delay = 2 [(confluent.field_meta) = {doc: "minutes"}]; } }`,
+	},
+	"/subjects/gate/versions/1": {Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message Gate { string name = 1; }`},
+	"/schemas/ids/3":            {Type: sr.TypeJSON, Schema: `{"type":"object"}`},
+	"/schemas/ids/4":            {Schema: `{"type":"array","items":"null"}`},
+	"/schemas/ids/5":            {Type: sr.TypeProtobuf, Schema: `message {`},
+	"/schemas/ids/6":            {Schema: `"bytes"`},
+}
+
+// fakeRegistry serves the schemas above in a bubble, to the user firn.
+type fakeRegistry struct {
+	requests atomic.Int64
+	down     atomic.Bool
+}
+
+func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f.requests.Add(1)
+	found, known := stored[r.URL.Path]
+	switch name, password, _ := r.BasicAuth(); {
+	case f.down.Load():
+		<-r.Context().Done()
+	case name != "firn" || password != "of:a-test":
+		w.WriteHeader(http.StatusUnauthorized)
+	case !known:
+		w.WriteHeader(http.StatusNotFound)
+	default:
+		json.NewEncoder(w).Encode(found)
+	}
+}
+
+func withRegistry(t *testing.T, userInfo string, body func(*testing.T, *Registry, *fakeRegistry)) {
+	synctest.Test(t, func(t *testing.T) {
+		memory, fake := network.NewMemory(), &fakeRegistry{}
+		listener, err := memory.Host("127.0.0.2").Listen(t.Context(), "127.0.0.2:8081")
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: fake}
+		go server.Serve(listener)
+		defer server.Close()
+		body(t, New(memory.Host("node"), Config{URLs: []string{"http://127.0.0.2:8081"}, UserInfo: userInfo}), fake)
+	})
+}
+
+func framed(id uint32, data string) []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{0}, id), data...)
+}
+
+func TestDecode(t *testing.T) {
+	const largestLong = "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"
+	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, _ *fakeRegistry) {
+		for _, c := range []struct {
+			data []byte
+			want string
+		}{
+			{framed(1, largestLong+"\x02\x04hi\x06JFK"), `avro {"z":9223372036854775807,"note":"hi","to":{"code":"JFK"}}`},
+			{framed(1, "\x01\x00\x00"), `avro {"z":-1,"note":null,"to":{"code":""}}`},
+			{framed(1, "\x01\x00\x00!"), "1 bytes are left over"},
+			{framed(1, "\x01\x02\x7e"), "it does not fit schema 1"},
+			{framed(4, largestLong), "it does not fit schema 4"},
+			{framed(6, "raw"), `avro "raw"`},
+			{framed(2, "\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x12\x02\x08\x3c"), `protobuf {"id":"18446744073709551615","left_at":"1970-01-01T00:01:00Z"}`},
+			{framed(2, "\x04\x02\x00\x0a\x04\x0a\x02B7"), `protobuf {"gate":{"name":"B7"},"delay":0}`},
+			{framed(2, "\x02\x0a"), "there is no message [5]"},
+			{framed(2, "\x00\x48\x01"), "it has fields that Flight has not"},
+			{framed(2, ""), "it does not say which message it is"},
+			{framed(3, `{"n":12345678901234567890}`), `json_schema {"n":12345678901234567890}`},
+			{framed(3, `{"n":`), "it does not fit schema 3"},
+			{framed(3, strings.Repeat(" ", MaxBytes)), "too much to decode"},
+			{framed(5, "\x00"), "schema 5: read it"},
+			{framed(99, ""), "schema 99: the registry does not know it"},
+			{framed(0, "x"), "does not begin with the id"},
+		} {
+			decoded, err := r.Decode(t.Context(), c.data)
+			if got := string(decoded.Kind) + " " + string(decoded.JSON); got != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
+				t.Errorf("%.40q: %s, %v; want %s", c.data, got, err, c.want)
+			}
+		}
+	})
+}
+
+func TestARegistryThatHangsCostsOneWaitAndKnownSchemasGoOn(t *testing.T) {
+	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, fake *fakeRegistry) {
+		decodes := func(data []byte) bool { _, err := r.Decode(t.Context(), data); return err == nil }
+		decodes(framed(3, "{}"))
+		fake.down.Store(true)
+		began := time.Now()
+		if decodes(framed(6, "")) || decodes(framed(4, "\x00")) || !decodes(framed(3, "{}")) || time.Since(began) != lookupTimeout {
+			t.Errorf("after %s and %d requests", time.Since(began), fake.requests.Load())
+		}
+		fake.down.Store(false)
+		if time.Sleep(rest + time.Second); !decodes(framed(6, "")) {
+			t.Error("the registry is not asked again")
+		}
+	})
+}
+
+func TestDataThatOnlyLooksFramedDoesNotFloodTheRegistry(t *testing.T) {
+	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, fake *fakeRegistry) {
+		for id := range uint32(5000) {
+			r.Decode(t.Context(), framed(100+id/2, ""))
+		}
+		if asked := fake.requests.Load(); asked != maxMisses {
+			t.Errorf("%d requests", asked)
+		}
+	})
+}
+
+func TestAWrongLoginNamesTheSettingAndNotThePassword(t *testing.T) {
+	withRegistry(t, "firn:mistyped", func(t *testing.T, r *Registry, _ *fakeRegistry) {
+		_, err := r.Decode(t.Context(), framed(3, "{}"))
+		if err == nil || !strings.Contains(err.Error(), "registry.user.info") || strings.Contains(err.Error(), "mistyped") {
+			t.Error(err)
+		}
+	})
+}
