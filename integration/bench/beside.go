@@ -47,6 +47,10 @@ func besideRows() []entry {
 			1.1, false, (*bench).cleaningScene,
 		},
 		{
+			"hot-beside-search", "the console searches the values of a whole topic, which is in the page cache, for a word",
+			1.1, true, (*bench).searchScene,
+		},
+		{
 			"hot-beside-upload", "a backlog of four partitions, in segments of 16 MiB, is copied to an S3 server",
 			1.2, true, (*bench).uploadScene,
 		},
