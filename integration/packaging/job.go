@@ -64,6 +64,10 @@ func (j Job) Write(t testing.TB) {
 				func(p view.TierPartition) bool { return p.Topic == jobTopic && p.End > 0 && p.LocalStart > 0 })
 		})
 	})
+	// The command has only -b to find the HTTP listener by.
+	if status := j.run(t, "", "tier", "status"); !strings.Contains(status, jobTopic) {
+		t.Errorf("firn tier status says:\n%s", status)
+	}
 }
 
 // Read consumes the topic, which must have all that Write has produced.
