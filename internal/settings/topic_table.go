@@ -74,7 +74,7 @@ func topicRetentionRows() []row {
 	return []row{
 		{"cleanup.policy", List, "delete", ClusterWide, listOf("compact", "delete"), Acts,
 			"What becomes of old data: delete removes segments past retention, compact keeps the last record of a key " +
-				"(records without a key are refused; cleaning itself is not built yet). Empty keeps everything."},
+				"(records without a key are refused). Empty keeps everything."},
 		{"retention.ms", Long, "604800000", ClusterWide, atLeast(-1), Acts,
 			"Milliseconds after which a record may be removed, by record time; -1 keeps it for ever."},
 		{"retention.bytes", Long, "-1", ClusterWide, nil, Acts,
