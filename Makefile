@@ -92,6 +92,7 @@ integration-long: build versitygw python kafka-lib spark ## what takes too long 
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
 	$(MAKE) test-chart test-packages
+	FIRN_CI=1 $(MAKE) console-long
 	$(MAKE) breakages simulate SEEDS=1000
 	$(MAKE) race RACE="$(RACE_LONG)"
 	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
@@ -117,6 +118,34 @@ test-chart: build versitygw $(BIN)/tools/helm ## the chart under Helm and Kubern
 test-packages: release versitygw ## the release, and its packages in clean root file systems; needs root on Debian, debootstrap, rpm, systemd
 	$(RELEASE_TOOLS) FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/packaging \
 	  -run ^TestLong -skip ^TestLongThePods -args -targets '$(TARGETS)'
+
+BUNDLER := integration/tools/console
+TSC := $(CACHE)/console/node_modules/.bin/tsc
+PRETTIER := $(CACHE)/console/node_modules/.bin/prettier --print-width 120 --object-wrap collapse --log-level warn \
+	'broker/console/source/**/*.{ts,tsx,css}' 'integration/console/*.js' '!**/vendor/**' '!**/view.ts'
+# One file after the other: each has a broker and a browser.
+JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=1 --test-reporter=spec
+
+.PHONY: console
+console: build console-tools ## the console: its bundle, its types, and journeys in Chromium (FIRN_CHROMIUM=program)
+	$(GO) -C $(BUNDLER) test -count=1 .
+	$(PRETTIER) --check || { echo "make console-format lays them out"; exit 1; }
+	$(TSC) --noEmit -p broker/console/source
+	$(TSC) --noCheck --module es2022 --outDir $(CACHE)/console/modules broker/console/source/{format,when}.ts
+	$(JOURNEYS) integration/console/*.test.js
+
+.PHONY: console-format
+console-format: console-tools ## lays out the console's sources, and bundles them
+	$(PRETTIER) --write
+	$(GO) generate ./broker/console
+
+.PHONY: console-long
+console-long: build console-tools ## the console's heap after ten minutes of live messages
+	FIRN_TAIL_SECONDS=600 $(JOURNEYS) integration/console/size.test.js
+
+.PHONY: console-picture
+console-picture: build console-tools ## docs/console.png, as the newcomer's journey sees it
+	FIRN_PICTURE=$(CURDIR)/docs/console.png $(JOURNEYS) integration/console/demo.test.js
 
 .PHONY: released-data
 released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
@@ -235,6 +264,7 @@ lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
 	if [[ -n "$$unformatted" ]]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) -C $(GOPEERS) vet ./...
 	$(GO) -C $(PROMQL) vet ./...
+	$(GO) -C $(BUNDLER) vet ./...
 	$(BIN)/tools/golangci-lint run --build-tags integration,release,long ./...
 
 .PHONY: ci
@@ -245,6 +275,7 @@ ci: ## all that CI runs besides `make test`
 	$(MAKE) simulate SEEDS=100
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
+	FIRN_CI=1 $(MAKE) console
 
 .PHONY: clean
 clean: ## remove what was built and downloaded here
@@ -303,16 +334,27 @@ $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration
 	$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CACHE)/spark/jars
 	@touch $@
 
+define NPM_INSTALL
+rm -rf $(@D)
+mkdir -p $(@D)
+cp $^ $(@D)
+$(NPM) ci --loglevel=error --prefix $(@D)
+@touch $@
+endef
+
 .PHONY: node
 node: $(CACHE)/node/.installed ## kafkajs and its codecs
 
 $(CACHE)/node/.installed: integration/clients/js/package.json integration/clients/js/package-lock.json \
 		integration/clients/js/.npmrc
-	rm -rf $(CACHE)/node
-	mkdir -p $(CACHE)/node
-	cp $^ $(CACHE)/node
-	$(NPM) ci --loglevel=error --prefix $(CACHE)/node
-	@touch $@
+	$(NPM_INSTALL)
+
+.PHONY: console-tools
+console-tools: $(CACHE)/console/.installed ## TypeScript, Prettier, Playwright and axe, for `make console`
+
+$(CACHE)/console/.installed: integration/console/package.json integration/console/package-lock.json \
+		integration/console/.npmrc
+	$(NPM_INSTALL)
 
 .PHONY: kafka-lib
 kafka-lib: $(CACHE)/kafka/.installed ## Kafka's own jars

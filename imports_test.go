@@ -89,6 +89,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " net/http",
 	},
 	{packages: "broker/api/apitest", may: "broker/record"},
+	{packages: "broker/console/..."}, // files; the page itself knows nothing but the JSON API
 	{packages: "broker/admin/view", never: "net net/http os"},
 	{packages: "broker/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
 	{
@@ -238,7 +239,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/node",
-		may: ". cmd/firn/cli cmd/firn/demo cmd/firn/httpapi " +
+		may: ". broker/console cmd/firn/cli cmd/firn/demo cmd/firn/httpapi " +
 			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/admin"
 	"github.com/firnlog/firn/broker/admin/survey"
 	"github.com/firnlog/firn/broker/api"
+	"github.com/firnlog/firn/broker/console"
 	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/internal/httpaddr"
@@ -86,7 +87,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
 		Compaction: p.reports.compaction, Tier: tier, Health: p.reports.health,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
-		Access: httpAccess(b),
+		Access: httpAccess(b), Console: console.New(deps.Console),
 		Routes: append(screenRoutes(b, h, p, tier, pins), messageRoutes(b, deps.Network)...),
 		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})

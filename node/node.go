@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
@@ -47,6 +48,8 @@ type Dependencies struct {
 	Boot kafka.UUID
 	// Bucket takes the place of what Config.ObjectStore names.
 	Bucket objectstore.Bucket
+	// Console takes the place of the console's files that are part of the program. It may be nil.
+	Console fs.FS
 	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.
 	Reload <-chan os.Signal
 }
@@ -171,7 +174,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		return nil
 	}
 	n.base.Logger.Info("broker is ready", "node", n.base.Config.NodeID, "kafka", strings.Join(n.front.addresses, ","),
-		"http", n.front.httpAddress, "took", took)
+		"http", n.front.httpAddress, "took", took, "console", n.ConsoleURL())
 	return nil
 }
 

@@ -53,6 +53,8 @@ type Options struct {
 	Pins Pins
 	// Ready says why the broker cannot serve, or nil.
 	Ready func() error
+	// Console serves the files of the web console; nil leaves it out.
+	Console http.Handler
 	// Profiles mounts net/http/pprof (firn.http.pprof).
 	Profiles bool
 	// Hosts are the names, besides localhost, under which clients ask this node; its addresses are always taken.

@@ -66,6 +66,7 @@ func (s *Server) table() []route {
 		{"/", nothing, s.notFound},
 	}...)
 	routes = append(routes, s.consoleRoutes()...)
+	routes = append(routes, s.pageRoutes()...)
 	if s.options.Profiles {
 		routes = append(routes, []route{
 			{"GET /debug/pprof/", profileNode, pprof.Index},

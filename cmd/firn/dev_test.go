@@ -39,6 +39,7 @@ func freeRange(t *testing.T, count int) int {
 // devRun is `firn dev` while it runs.
 type devRun struct {
 	Brokers []struct{ Kafka, HTTP string }
+	Console string
 	stop    context.CancelFunc
 	status  chan int
 	errors  *bytes.Buffer // to be read once there is a status
@@ -86,6 +87,9 @@ func TestDevRunsAClusterThatIsThereAgainInTheNextRun(t *testing.T) {
 		if broker.Kafka != fmt.Sprintf("127.0.0.1:%d", port+i) || broker.HTTP != fmt.Sprintf("127.0.0.1:%d", http+i) {
 			t.Errorf("broker %d is at %v", i+1, broker)
 		}
+	}
+	if want := fmt.Sprintf("http://127.0.0.1:%d/", http); first.Console != want {
+		t.Errorf("the console is at %q", first.Console)
 	}
 	shells := make([]shell, len(first.Brokers))
 	for i, broker := range first.Brokers {

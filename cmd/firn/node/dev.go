@@ -25,7 +25,7 @@ func DevCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a cluster of several brokers in one process, to develop against",
 		Long: "Run a cluster on this machine until Ctrl-C, with all brokers in one process. The command prints a line for\n" +
-			"each broker once the whole cluster serves, and logs errors to stderr.\n\n" +
+			"each broker and the address of the console once the whole cluster serves, and logs errors to stderr.\n\n" +
 			"The ports are the same in every run: 9092, 9093 and 9094 for three brokers, 9644 to 9646 for HTTP, and 9192 to\n" +
 			"9194 for what the brokers tell each other. The cluster keeps its topics, records and settings in DIR, and the\n" +
 			"next run continues with them. Remove DIR to begin anew.\n\n" +

@@ -224,6 +224,7 @@ func stopDev(ctx context.Context, nodes []*firn.Node) error {
 type devResult struct {
 	DataDir string      `json:"data_dir"`
 	Brokers []devBroker `json:"brokers"`
+	Console string      `json:"console"`
 }
 
 // devBroker is where clients find a broker.
@@ -234,18 +235,22 @@ type devBroker struct {
 }
 
 func (c *devCluster) describe(nodes []*firn.Node) *devResult {
-	result := &devResult{DataDir: c.dir}
+	result := &devResult{DataDir: c.dir, Console: nodes[0].ConsoleURL()}
 	for i, node := range nodes {
 		result.Brokers = append(result.Brokers, devBroker{ID: i + 1, Kafka: node.Addr(), HTTP: node.HTTPAddr()})
 	}
 	return result
 }
 
-// WriteText prints a line for each broker.
+// WriteText prints a line for each broker, and where the console is.
 func (r *devResult) WriteText(w io.Writer) error {
 	var rows [][]string
 	for _, broker := range r.Brokers {
 		rows = append(rows, []string{strconv.Itoa(broker.ID), broker.Kafka, "http://" + broker.HTTP})
 	}
-	return cli.Table(w, []string{"BROKER", "KAFKA", "HTTP"}, rows)
+	if err := cli.Table(w, []string{"BROKER", "KAFKA", "HTTP"}, rows); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "\nThe console: %s\n", r.Console)
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/console"
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
@@ -27,8 +29,9 @@ func ServeCommand() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node in the foreground",
 		Long: "Run a node in the foreground until SIGINT or SIGTERM, with its log on stderr.\n\n" +
-			"Without any configuration it serves Kafka on 127.0.0.1:9092 and HTTP on 127.0.0.1:9644. It keeps its data under\n" +
-			"./firn-data, with a directory there in place of a bucket. `firn config` shows every setting.",
+			"Without any configuration it serves Kafka on 127.0.0.1:9092, and HTTP with the console on\n" +
+			"http://127.0.0.1:9644. It keeps its data under ./firn-data, with a directory there in place of a bucket.\n" +
+			"`firn config` shows every setting.",
 		Example: "  firn serve\n" +
 			"  firn serve --data-dir /var/lib/firn --set listeners=PLAINTEXT://0.0.0.0:9092 \\\n" +
 			"    --set 'firn.object.store=s3://bucket/prefix?endpoint=http://127.0.0.1:7070&path_style=true'",
@@ -37,6 +40,8 @@ func ServeCommand() *cobra.Command {
 	flags := addNodeFlags(cmd)
 	cmd.Flags().StringArrayVar(&flags.addScram, "add-scram", nil,
 		"a first `USER`, SCRAM-SHA-512=[name=NAME,password=PASSWORD]; may be repeated")
+	consoleDir := cmd.Flags().String("console-dir", "",
+		"serve the console's files from `DIR`, broker/console/assets of a checkout, to work on them")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText, "format of the log: text or json")
 	level := slog.LevelInfo
 	cmd.Flags().TextVar(&level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
@@ -50,13 +55,22 @@ func ServeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return serve(cmd.Context(), cfg, newLogger(cmd.ErrOrStderr(), *format, level))
+		deps := firn.Dependencies{Logger: newLogger(cmd.ErrOrStderr(), *format, level)}
+		if *consoleDir != "" {
+			deps.Console = os.DirFS(*consoleDir)
+			if _, err := fs.Stat(deps.Console, console.Page); err != nil {
+				return cli.UsageError(cmd, fmt.Errorf("--console-dir %s has no %s: name broker/console/assets of a checkout",
+					*consoleDir, console.Page))
+			}
+		}
+		return serve(cmd.Context(), cfg, deps)
 	}
 	return cmd
 }
 
 // serve runs a node until ctx ends or the node fails.
-func serve(ctx context.Context, cfg firn.Config, logger *slog.Logger) error {
+func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
+	logger := deps.Logger
 	logger.Info("firn", "version", cli.CurrentVersion().Version, "data", cfg.DataDir)
 	boundMemory(logger)
 	for _, notice := range cfg.Settings.Notices() {
@@ -71,7 +85,8 @@ func serve(ctx context.Context, cfg firn.Config, logger *slog.Logger) error {
 		signal.Notify(reload, syscall.SIGHUP)
 		defer signal.Stop(reload)
 	}
-	running, err := firn.Start(ctx, cfg, firn.Dependencies{Logger: logger, Reload: reload})
+	deps.Reload = reload
+	running, err := firn.Start(ctx, cfg, deps)
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}

@@ -1,0 +1,103 @@
+// Calls of the JSON API.
+import { signal } from "@preact/signals";
+import { useEffect, useState } from "preact/hooks";
+import { type Action, HeaderConsole, PathSession, type Session } from "./view";
+
+/** session is who calls; undefined until the broker has said. */
+export const session = signal<Session>();
+
+/** mayChange tells whether this listener changes anything, for what has no right that is known beforehand. */
+export const mayChange = (): Action => ({ allowed: !session.value?.read_only, why: session.value?.read_only });
+
+/** revision counts the changes made on this page: after each, what is shown is asked for again. */
+export const revision = signal(0);
+
+/** refreshMs is the pause between two looks at what changes by itself. */
+export const refreshMs = 5000;
+
+/** typingMs is how long a changed query waits for the next key. */
+const typingMs = 120;
+
+type Options = { body?: unknown; signal?: AbortSignal };
+
+const unreachable = "The broker does not answer. Check that it runs, and that this machine reaches it.";
+
+/** link makes a path of the API relative to the page, which a proxy may serve below a folder. */
+export const link = (path: string) => `.${path}`;
+
+export const reason = (error: unknown) => (error instanceof Error ? error.message : String(error));
+
+async function send(method: string, path: string, { body, signal }: Options): Promise<Response> {
+  const headers = { [HeaderConsole]: "1", ...(body === undefined ? {} : { "Content-Type": "application/json" }) };
+  const answer = await fetch(link(path), {
+    method,
+    headers,
+    signal,
+    body: JSON.stringify(body),
+    cache: "no-store",
+  }).catch(() => Promise.reject(signal?.aborted ? signal.reason : new Error(unreachable)));
+  if (answer.ok) return answer;
+  if (answer.status === 401 && path !== PathSession) await askWhoCalls();
+  const said = await answer.json().catch(() => undefined);
+  throw new Error(said?.error ?? `The answer is ${answer.status} ${answer.statusText}, perhaps from a proxy.`);
+}
+
+export async function call<T>(method: string, path: string, options: Options = {}): Promise<T> {
+  return (await send(method, path, options)).json();
+}
+
+export async function askWhoCalls() {
+  session.value = await call<Session>("GET", PathSession);
+}
+
+/** lines reads an answer that has a document in each line, up to the one that says how it has ended. */
+export async function* lines<T extends { end?: string; error?: string }>(
+  method: string,
+  path: string,
+  options: Options,
+): AsyncGenerator<T> {
+  const reader = (await send(method, path, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = "", ended = false; ;) {
+    const { value } = await reader.read().catch(() => ({ value: undefined }));
+    options.signal?.throwIfAborted();
+    if (value === undefined && ended) return;
+    if (value === undefined) throw new Error("The connection to the broker broke off.");
+    const complete = value.split("\n");
+    complete[0] = rest + complete[0];
+    rest = complete.pop()!;
+    for (const line of complete.filter(Boolean)) {
+      const document: T = JSON.parse(line);
+      yield document;
+      if (document.error) throw new Error(document.error);
+      ended = Boolean(document.end);
+    }
+  }
+}
+
+export type Asked<T> = { data?: T; error?: string };
+
+/**
+ * useDocument asks for a document, and again every so often while the page is in sight. What is there stays while
+ * only the query changes, and when a later look fails.
+ */
+export function useDocument<T>(path: string, everyMs = 0): Asked<T> {
+  const [asked, setAsked] = useState<Asked<T> & { of?: string }>({});
+  const of = path.split("?")[0];
+  useEffect(() => {
+    const left = new AbortController();
+    let timer: number;
+    const ask = async (first: boolean) => {
+      try {
+        if (first || !document.hidden) setAsked({ of, data: await call<T>("GET", path, { signal: left.signal }) });
+      } catch (error) {
+        if (left.signal.aborted) return;
+        setAsked((before) => ({ of, data: first ? undefined : before.data, error: reason(error) }));
+      }
+      if (everyMs && !left.signal.aborted) timer = setTimeout(ask, everyMs, false);
+    };
+    if (asked.of === of) timer = setTimeout(ask, typingMs, true);
+    else void ask(true);
+    return () => (left.abort(), clearTimeout(timer));
+  }, [path, everyMs, revision.value]);
+  return asked.of === of ? asked : {};
+}

@@ -1,0 +1,189 @@
+// What screens are made of.
+import { signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect, useId } from "preact/hooks";
+import { type Asked, revision } from "../api";
+import { href } from "../route";
+import type { Action } from "../view";
+import { Prose, type Tone } from "./text";
+
+type Children = { children?: ComponentChildren };
+
+type ScreenProps = Children & { title: string; within?: string; actions?: ComponentChildren };
+
+/** Screen has a heading; within is the title of the list that it belongs to. */
+export function Screen({ title, within, actions, children }: ScreenProps) {
+  useEffect(() => void (document.title = `${title} · firn`), [title]);
+  return (
+    <>
+      <div class="heading">
+        {within && (
+          <a class="within" href={href([within.toLowerCase()])}>
+            {within}
+          </a>
+        )}
+        <h1>{title}</h1>
+        <div class="buttons">{actions}</div>
+      </div>
+      {children}
+    </>
+  );
+}
+
+export function Section({ title, actions, children }: Children & { title: string; actions?: ComponentChildren }) {
+  return (
+    <section>
+      <div class="heading">
+        <h2>{title}</h2>
+        <div class="buttons">{actions}</div>
+      </div>
+      {children}
+    </section>
+  );
+}
+
+/** Tabs are links below a path. The first is the path itself. */
+export function Tabs({ path, names, chosen }: { path: string[]; names: string[]; chosen: string }) {
+  return (
+    <nav class="tabs" aria-label="Parts of this screen">
+      {names.map((name, i) => (
+        <a href={href(i ? [...path, name.toLowerCase()] : path)} aria-current={name === chosen ? "page" : undefined}>
+          {name}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+/** tabOf finds the name of a tab by its part of the address; the first stands in for one that there is not. */
+export const tabOf = <T extends string>(names: T[], part?: string) =>
+  names.find((name) => name.toLowerCase() === part) ?? names[0]!;
+
+export function Note({ tone = "plain", children }: Children & { tone?: Tone }) {
+  return (
+    <div class={`note ${tone}`} role={tone === "bad" ? "alert" : undefined}>
+      <div>{children}</div>
+    </div>
+  );
+}
+
+export const Empty = ({ children }: Children) => <div class="empty">{children}</div>;
+
+/** Loaded shows a document once it is there, with what went wrong and who has not answered. */
+export function Loaded<T extends object>({
+  asked,
+  children,
+}: {
+  asked: Asked<T>;
+  children: (data: T) => ComponentChildren;
+}) {
+  const { data, error } = asked;
+  const silent = (data as { silent?: number[] } | undefined)?.silent ?? [];
+  return (
+    <>
+      {error && (
+        <Note tone="bad">
+          <Prose text={error} /> {data && "What follows is from before. "}
+          <button class="link" onClick={() => revision.value++}>
+            Try again
+          </button>
+        </Note>
+      )}
+      {silent.length > 0 && (
+        <Note tone="warning">
+          No answer from broker {silent.join(", ")}, so a part is missing here. The <a href="#/">overview</a> says more.
+        </Note>
+      )}
+      {data
+        ? children(data)
+        : !error && (
+            <p class="loading" role="status">
+              Loading…
+            </p>
+          )}
+    </>
+  );
+}
+
+export function Facts({ facts, plain }: { facts: Record<string, ComponentChildren>; plain?: boolean }) {
+  return (
+    <dl class={plain ? "facts" : "facts tiles"}>
+      {Object.entries(facts).map(
+        ([name, value]) =>
+          value !== undefined && (
+            <div>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  );
+}
+
+type ActProps = Children & { may?: Action; kind?: "primary" | "danger" | "small"; label?: string; onClick: () => void };
+
+/** Act is a button for something that needs a right. Without that it does nothing, and its hint says what is missing. */
+export function Act({ may, kind, label, onClick, children }: ActProps) {
+  const hint = useId();
+  if (!may || may.allowed)
+    return (
+      <button class={kind} aria-label={label} onClick={onClick}>
+        {children}
+      </button>
+    );
+  return (
+    <span class="refused">
+      <button class={kind === "small" ? kind : ""} aria-label={label} aria-disabled="true" aria-describedby={hint}>
+        {children}
+      </button>
+      <span class="why" role="tooltip" id={hint}>
+        <Prose text={may.why ?? "You may not do this."} />
+      </span>
+    </span>
+  );
+}
+
+/** told is the latest word on what was done, at the foot of the page. */
+export const told = signal("");
+let forget: number;
+
+export function tell(sentence: string) {
+  told.value = sentence;
+  clearTimeout(forget);
+  forget = setTimeout(() => (told.value = ""), 8000);
+}
+
+/** Copy puts a text on the clipboard. Over plain HTTP beyond this machine browsers have only the older way. */
+export function Copy({ text, children }: Children & { text: string }) {
+  const copy = async (button: HTMLButtonElement) => {
+    const copied = await (navigator.clipboard?.writeText(text) ?? Promise.reject()).then(
+      () => true,
+      () => {
+        const field = Object.assign(document.createElement("textarea"), { value: text, className: "unseen" });
+        button.after(field);
+        field.select();
+        const done = document.execCommand("copy");
+        field.remove();
+        button.focus();
+        return done;
+      },
+    );
+    button.dataset.said = copied ? "Copied" : "Not allowed by the browser";
+    setTimeout(() => delete button.dataset.said, 2000);
+  };
+  return (
+    <button type="button" class="small copy" onClick={(event) => copy(event.currentTarget)}>
+      {children}
+    </button>
+  );
+}
+
+export function Command({ text }: { text: string }) {
+  return (
+    <div class="command">
+      <code>{text}</code>
+      <Copy text={text}>Copy command</Copy>
+    </div>
+  );
+}

@@ -1,0 +1,58 @@
+// Small things within a line.
+import { effect, signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { count, isTime, type Precision, time, visible } from "../format";
+import { href } from "../route";
+
+/** utc says in which zone times are shown and typed. The browser keeps the choice, where it may. */
+export const utc = signal(false);
+try {
+  utc.value = localStorage.getItem("firn.zone") === "utc";
+  effect(() => localStorage.setItem("firn.zone", utc.value ? "utc" : "local"));
+} catch {
+  // It lasts as long as the page.
+}
+
+export function Time({ at, precision }: { at: number; precision?: Precision }) {
+  const text = time(at, utc.value, precision);
+  return isTime(at) ? <time dateTime={new Date(at).toISOString()}>{text}</time> : <>{text}</>;
+}
+
+export type Tone = "good" | "warning" | "bad" | "plain";
+
+export function Badge({ tone = "plain", children }: { tone?: Tone; children: ComponentChildren }) {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+/** Prose is a sentence of the broker's, in which commands stand in backticks. */
+export function Prose({ text }: { text: string }) {
+  const sentence = text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/[\w`)"]$/, "$&.");
+  return (
+    <>
+      {visible(sentence)
+        .split("`")
+        .map((part, i) => (i % 2 ? <code>{part}</code> : part))}
+    </>
+  );
+}
+
+export const TopicLink = ({ name }: { name: string }) => <a href={href(["topics", name])}>{name}</a>;
+
+export const GroupLink = ({ name }: { name: string }) => <a href={href(["groups", name])}>{visible(name)}</a>;
+
+/** Estimate is a number of offsets that stands for records: compaction and transactions leave some without one. */
+export const Estimate = ({ offsets }: { offsets: string }) => (
+  <>
+    {Number(offsets) > 0 && "≤ "}
+    {count(offsets)}
+  </>
+);
+
+export function Meter({ part, whole }: { part: number; whole: number }) {
+  const share = whole > 0 ? Math.min(1, Math.max(0, part / whole)) : 0;
+  return (
+    <span class="meter" aria-hidden="true">
+      <span style={{ width: `${100 * share}%` }} />
+    </span>
+  );
+}

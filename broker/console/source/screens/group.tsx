@@ -1,0 +1,244 @@
+import { useState } from "preact/hooks";
+import { call, refreshMs, useDocument } from "../api";
+import { count, counted, duration, offset, unknown, visible } from "../format";
+import { DeleteDialog, FormDialog, opens } from "../parts/dialog";
+import { Field, type Values } from "../parts/form";
+import { Act, Facts, Loaded, Note, Screen, Section } from "../parts/screen";
+import { Table } from "../parts/table";
+import { Meter, Prose, TopicLink, utc } from "../parts/text";
+import { address, href, type Query } from "../route";
+import * as view from "../view";
+import { examples, parseWhen } from "../when";
+import { State } from "./groups";
+
+export function Group({ name }: { name: string }) {
+  const asked = useDocument<view.Group>(address(view.PathGroups, [name]), refreshMs);
+  const topics = [...new Set(asked.data?.partitions.map((p) => p.topic))];
+  const may = asked.data?.actions;
+  const remove = (
+    <DeleteDialog noun="group" path={view.PathGroups} name={name} then="#/groups">
+      <p>
+        Its offsets in {counted(topics.length, "topic")} are lost. Consumers that come back begin where their{" "}
+        <code>auto.offset.reset</code> says.
+      </p>
+    </DeleteDialog>
+  );
+  const actions = may && (
+    <>
+      <Act may={may.reset} onClick={opens(<Reset name={name} topics={topics} />)}>
+        Reset offsets
+      </Act>
+      {topics.length > 0 && (
+        <Act may={may.delete_offsets} onClick={opens(<DeleteOffsets name={name} topics={topics} />)}>
+          Delete offsets
+        </Act>
+      )}
+      <Act may={may.delete} kind="danger" onClick={opens(remove)}>
+        Delete
+      </Act>
+    </>
+  );
+  return (
+    <Screen title={visible(name)} within="Groups" actions={actions}>
+      <Loaded asked={asked}>{(group) => <Details group={group} />}</Loaded>
+    </Screen>
+  );
+}
+
+function Details({ group: { summary, partitions, members, coordinator, assignor } }: { group: view.Group }) {
+  const most = partitions.reduce((lag, p) => Math.max(lag, Number(p.lag)), 0);
+  const clients = new Map(members.map((member) => [member.id, `${visible(member.client_id)} at ${member.host}`]));
+  const next = (p: view.GroupPartition) =>
+    href(["topics", p.topic], { start: "offset", offset: p.committed, partition: p.partition });
+  return (
+    <>
+      <Facts
+        facts={{
+          State: <State state={summary.state} />,
+          "Lag in records": count(summary.lag),
+          "Lag in time": duration(1000 * summary.lag_seconds),
+          Members: count(summary.members),
+          Coordinator: `broker ${coordinator}`,
+        }}
+      />
+      <Section title="Partitions">
+        <Table
+          label="Partitions"
+          rows={partitions}
+          empty="The group has committed no offset, and nothing is assigned to it."
+          columns={[
+            { head: "Topic", cell: (p) => <TopicLink name={p.topic} /> },
+            { head: "Partition", kind: "number", cell: (p) => p.partition },
+            {
+              head: "Committed",
+              kind: "number",
+              cell: (p) =>
+                Number(p.committed) < 0 ? (
+                  unknown
+                ) : (
+                  <a href={next(p)} title="The messages that it reads next">
+                    {p.committed}
+                  </a>
+                ),
+            },
+            { head: "End", kind: "number", cell: (p) => offset(p.end) },
+            {
+              head: "Lag in records",
+              kind: "number",
+              cell: (p) => (
+                <>
+                  {count(p.lag)} <Meter part={Number(p.lag)} whole={most} />
+                </>
+              ),
+            },
+            {
+              head: "Lag in time",
+              kind: "number",
+              cell: (p) => `${p.at_least ? "≥ " : ""}${duration(1000 * p.lag_seconds)}`,
+            },
+            { head: "Read by", cell: (p) => clients.get(p.member) ?? <span class="soft">nobody</span> },
+          ]}
+        />
+      </Section>
+      <Section
+        title="Members"
+        actions={
+          <span class="soft">
+            {summary.type} protocol{assignor && `, ${assignor} assignor`}
+          </span>
+        }
+      >
+        <Table
+          label="Members"
+          rows={members}
+          empty="No consumer is in the group at the moment."
+          columns={[
+            { head: "Client", cell: (m) => visible(m.client_id) },
+            { head: "Host", cell: (m) => m.host },
+            { head: "Member id", cell: (m) => visible(m.id) },
+            members.some((m) => m.instance_id) && { head: "Instance id", cell: (m) => visible(m.instance_id) },
+            { head: "Partitions", kind: "number", cell: (m) => count(m.partitions) },
+          ]}
+        />
+      </Section>
+    </>
+  );
+}
+
+/** targets are where a group can go: the words for it, and the field that says more. */
+const targets: Record<string, { words: string; label?: string; hint?: string }> = {
+  start: { words: "The start: read all again" },
+  end: { words: "The end: skip all" },
+  time: { words: "A time", label: "Time", hint: examples },
+  offset: { words: "An offset", label: "Offset" },
+  shift: { words: "Back or on by some records", label: "Records", hint: "-100 goes back, 100 skips." },
+  group: { words: "Where another group stands", label: "Group" },
+};
+
+function resetQuery({ target, detail = "", topic, partitions }: Values): Query {
+  const where = { topic: topic && partitions ? `${topic}:${partitions.replaceAll(" ", "")}` : topic };
+  if (target === "shift" || target === "group") return { ...where, [target]: detail };
+  if (target !== "time") return { ...where, to: target === "offset" ? detail : target };
+  const at = parseWhen(detail, { now: Date.now(), utc: utc.value });
+  if (at === undefined) throw new Error(`“${detail}” is not understood as a time. Write it like ${examples}.`);
+  return { ...where, to: `@${at}` };
+}
+
+/** Reset does nothing but what its preview has shown: a change of a field takes the preview away. */
+function Reset({ name, topics }: { name: string; topics: string[] }) {
+  const [target, setTarget] = useState("start");
+  const [topic, setTopic] = useState("");
+  const [plan, setPlan] = useState<view.ResetPlan>();
+  const path = address(view.PathGroups, [name, "reset"]);
+  const act = async (form: Values) => {
+    if (!plan) return void setPlan(await call<view.ResetPlan>("GET", address(path, [], resetQuery(form))));
+    const body: view.Reset = { partitions: plan.partitions };
+    return call<view.Done>("POST", path, { body }).finally(() => setPlan(undefined));
+  };
+  const { label, hint } = targets[target]!;
+  return (
+    <FormDialog
+      title={`Reset ${visible(name)}`}
+      wide={Boolean(plan)}
+      submit={plan ? `Reset ${counted(plan.partitions.length, "partition")}` : "Preview"}
+      unready={plan && (!plan.reset.allowed || plan.partitions.length === 0)}
+      onInput={() => setPlan(undefined)}
+      act={act}
+    >
+      <div class="row">
+        <Field
+          label="Go to"
+          name="target"
+          value={target}
+          onValue={setTarget}
+          options={Object.entries(targets).map(([key, { words }]) => [key, words])}
+        />
+        {label && <Field key={target} label={label} name="detail" hint={hint} digits={target === "offset"} required />}
+      </div>
+      <div class="row">
+        <Field label="In" name="topic" value={topic} onValue={setTopic} options={[["", "All its topics"], ...topics]} />
+        {topic && <Field label="Partitions" name="partitions" placeholder="all, or 0,1,2" />}
+      </div>
+      {plan && !plan.reset.allowed && (
+        <Note tone="warning">
+          <Prose text={plan.reset.why ?? ""} />
+        </Note>
+      )}
+      {plan && <Plan partitions={plan.partitions} />}
+    </FormDialog>
+  );
+}
+
+function Plan({ partitions }: { partitions: view.PlannedOffset[] }) {
+  const effect = ({ committed, offset }: view.PlannedOffset) => {
+    const moved = BigInt(offset) - BigInt(committed);
+    if (Number(committed) < 0) return "begins there";
+    return moved === 0n
+      ? "stays"
+      : moved < 0n
+        ? `reads ${count(String(-moved))} again`
+        : `skips ${count(String(moved))}`;
+  };
+  return (
+    <Table
+      label="What the reset would do"
+      rows={partitions}
+      empty="There is no partition to reset."
+      columns={[
+        { head: "Topic", cell: (p) => p.topic },
+        { head: "Partition", kind: "number", cell: (p) => p.partition },
+        { head: "From", kind: "number", cell: (p) => offset(p.committed) },
+        { head: "To", kind: "number", cell: (p) => <strong>{p.offset}</strong> },
+        { head: "Lag then", kind: "number", cell: (p) => count(p.lag) },
+        {
+          head: "Effect",
+          kind: "prose",
+          cell: (p) => (
+            <>
+              {effect(p)} <small>{p.note}</small>
+            </>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
+function DeleteOffsets({ name, topics }: { name: string; topics: string[] }) {
+  const [topic, setTopic] = useState(topics[0]!);
+  const [typed, setTyped] = useState("");
+  const act = () => call<view.Done>("DELETE", address(view.PathGroups, [name, "offsets"], { topic }));
+  return (
+    <FormDialog
+      title={`Delete offsets of ${visible(name)}`}
+      submit="Delete offsets"
+      danger
+      unready={typed !== topic}
+      act={act}
+    >
+      <p>The group forgets where it stands in one topic.</p>
+      <Field label="Topic" name="topic" options={topics} value={topic} onValue={setTopic} />
+      <Field label="Type the name of the topic" name="confirm" value={typed} onValue={setTyped} />
+    </FormDialog>
+  );
+}

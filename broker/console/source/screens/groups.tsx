@@ -1,0 +1,48 @@
+import { refreshMs, useDocument } from "../api";
+import { count, duration } from "../format";
+import { Loaded, Screen } from "../parts/screen";
+import { listQuery, Search, Table } from "../parts/table";
+import { Badge, GroupLink, type Tone } from "../parts/text";
+import { address } from "../route";
+import * as view from "../view";
+
+export function Groups() {
+  const asked = useDocument<view.Groups>(address(view.PathGroups, [], listQuery()), refreshMs);
+  return (
+    <Screen title="Groups">
+      <Search label="Find a group" />
+      <Loaded asked={asked}>{(list) => <GroupTable list={list} />}</Loaded>
+    </Screen>
+  );
+}
+
+export function State({ state }: { state: string }) {
+  const tones: Record<string, Tone> = { Stable: "good", Empty: "plain", Dead: "plain" };
+  return <Badge tone={tones[state] ?? "warning"}>{state}</Badge>;
+}
+
+/** GroupTable lists all groups, or those of one topic, which come in one order. */
+export function GroupTable({ list, topic }: { list: view.Groups; topic?: string }) {
+  const sort = (by: string) => (topic ? undefined : by);
+  return (
+    <Table
+      label="Groups"
+      rows={list.groups}
+      page={list.page}
+      empty={
+        <>
+          No group that you may see has read {topic ?? "anything"}. This makes one:{" "}
+          <code>firn consume {topic ?? "TOPIC"} -g NAME</code>
+        </>
+      }
+      columns={[
+        { head: "Name", sort: sort("name"), cell: (g) => <GroupLink name={g.name} /> },
+        { head: "State", sort: sort("state"), cell: (g) => <State state={g.state} /> },
+        { head: "Members", sort: sort("members"), kind: "number", cell: (g) => count(g.members) },
+        !topic && { head: "Topics", kind: "number", cell: (g) => count(g.topics) },
+        { head: "Lag in records", sort: sort("lag"), kind: "number", cell: (g) => count(g.lag) },
+        { head: "Lag in time", kind: "number", cell: (g) => duration(1000 * g.lag_seconds) },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,243 @@
+import { call, reason, refreshMs, revision, useDocument } from "../api";
+import { count, counted, money, size, time } from "../format";
+import { FormDialog, opens } from "../parts/dialog";
+import { Field, type Values } from "../parts/form";
+import { Act, Facts, Loaded, Note, Screen, Section, tell } from "../parts/screen";
+import { listQuery, Search, Table } from "../parts/table";
+import { Badge, Meter, Prose, Time, utc } from "../parts/text";
+import { address, href } from "../route";
+import * as view from "../view";
+
+export function History() {
+  const asked = useDocument<view.History>(address(view.PathHistory, [], listQuery()), 2 * refreshMs);
+  const verify = asked.data && (
+    <Act may={asked.data.actions.verify} onClick={opens(<Verify />)}>
+      Verify the bucket
+    </Act>
+  );
+  return (
+    <Screen title="History" actions={verify}>
+      <Loaded asked={asked}>
+        {(history) => (
+          <>
+            <Use use={history.total} prices={history.prices} />
+            <Search label="Find a tiered topic">
+              <Legend />
+            </Search>
+            <TopicTable history={history} />
+            <Requests history={history} />
+            <Verification may={history.actions.verify} />
+          </>
+        )}
+      </Loaded>
+    </Screen>
+  );
+}
+
+export function Use({ use, prices }: { use: view.HistoryUse; prices: view.Prices | null }) {
+  return (
+    <Facts
+      facts={{
+        "In the bucket": size(use.remote_bytes),
+        Objects: count(use.objects),
+        "On disk": size(use.local_bytes),
+        "Waits for upload": size(use.upload_lag_bytes),
+        "Cost a month": prices ? money(use.cost, prices.currency) : undefined,
+      }}
+    />
+  );
+}
+
+function TopicTable({ history: { topics, page, prices } }: { history: view.History }) {
+  return (
+    <Table
+      label="Tiered topics"
+      rows={topics}
+      page={page}
+      empty={
+        <>
+          No topic has its history in the bucket. The setting <code>remote.storage.enable=true</code> of a{" "}
+          <a href="#/topics">topic</a> sends it there.
+        </>
+      }
+      columns={[
+        { head: "Topic", sort: "name", cell: (t) => <a href={href(["history", t.name])}>{t.name}</a> },
+        { head: "What lies where", kind: "prose", cell: (t) => <Bar topic={t} /> },
+        { head: "In the bucket", sort: "remote_bytes", kind: "number", cell: (t) => size(t.use.remote_bytes) },
+        { head: "On disk", sort: "local_bytes", kind: "number", cell: (t) => size(t.use.local_bytes) },
+        { head: "Waits for upload", sort: "upload_lag", kind: "number", cell: (t) => size(t.use.upload_lag_bytes) },
+        prices !== null && {
+          head: "A month",
+          sort: "cost",
+          kind: "number",
+          cell: (t) => money(t.use.cost, prices.currency),
+        },
+        {
+          head: "Verified",
+          cell: (t) => (
+            <>
+              <Verified topic={t} /> {t.pins > 0 && <Badge>{counted(t.pins, "pin")}</Badge>}
+            </>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
+export function Verified({ topic }: { topic: view.HistoryRow }) {
+  if (topic.findings > 0) return <Badge tone="bad">{counted(topic.findings, "finding")}</Badge>;
+  return topic.verified_at > 0 ? (
+    <Time at={topic.verified_at} precision="minute" />
+  ) : (
+    <span class="soft">not lately</span>
+  );
+}
+
+const places = { bucket: "in the bucket", both: "in both", disk: "on disk" };
+
+export function Legend() {
+  return (
+    <ul class="legend">
+      {Object.entries(places).map(([place, words]) => (
+        <li>
+          <span class={`in-${place}`} />
+          {words}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Bar is a topic from its oldest record to its newest, by where the records lie. */
+export function Bar({ topic: { oldest, newest, local_from, remote_until } }: { topic: view.HistoryRow }) {
+  if (oldest < 0) return <span class="soft">no records</span>;
+  const [uploaded, local] = [remote_until >= 0, local_from >= 0];
+  const parts = [
+    {
+      place: "bucket",
+      there: uploaded && (!local || local_from > oldest),
+      from: oldest,
+      to: local ? local_from : newest,
+    },
+    { place: "both", there: uploaded && local && remote_until >= local_from, from: local_from, to: remote_until },
+    { place: "disk", there: local && newest > remote_until, from: Math.max(local_from, remote_until), to: newest },
+  ].filter((part) => part.there);
+  const said = ({ place, from, to }: (typeof parts)[number]) =>
+    `${places[place as keyof typeof places]} from ${time(from, utc.value, "minute")} to ${time(to, utc.value, "minute")}`;
+  const precision = newest - oldest > 2 * 86_400_000 ? "day" : "minute";
+  return (
+    <div class="bar">
+      <div role="img" aria-label={parts.map(said).join("; ")}>
+        {parts.map((part) => (
+          <span class={`in-${part.place}`} title={said(part)} style={{ flexGrow: Math.max(1, part.to - part.from) }} />
+        ))}
+      </div>
+      <small>
+        <Time at={oldest} precision={precision} /> <Time at={newest} precision={precision} />
+      </small>
+    </div>
+  );
+}
+
+function Requests({ history: { requests, prices, untiered } }: { history: view.History }) {
+  return (
+    <p class="soft">
+      At their rate so far, the brokers write to the object store {counted(requests.writes, "time")} a month and read
+      from it {counted(requests.reads, "time")}
+      {prices && `, for ${money(requests.cost, prices.currency)}`}.{" "}
+      {!prices && (
+        <>
+          Set <code>firn.console.prices</code> to see what history costs.{" "}
+        </>
+      )}
+      {untiered > 0 && `On disks only: ${counted(untiered, "topic")}.`}
+    </p>
+  );
+}
+
+function Verification({ may }: { may: view.Action }) {
+  const asked = useDocument<view.Verification>(view.PathVerify, refreshMs);
+  const stop = () =>
+    call("DELETE", view.PathVerify).then(
+      () => revision.value++,
+      (error) => tell(reason(error)),
+    );
+  return (
+    <Section
+      title="Verification"
+      actions={
+        asked.data?.running && (
+          <Act may={may} kind="small" onClick={stop}>
+            Stop
+          </Act>
+        )
+      }
+    >
+      <Loaded asked={asked}>
+        {(last) => (
+          <>
+            <Outcome last={last} />
+            {last.findings?.length > 0 && (
+              <Table
+                label="Findings"
+                rows={last.findings}
+                columns={[
+                  { head: "Kind", cell: (f) => <Badge tone="bad">{f.kind}</Badge> },
+                  { head: "Partition", cell: (f) => `${f.topic}-${f.partition}` },
+                  { head: "Offsets", cell: (f) => `${f.base_offset}–${f.end_offset - 1}` },
+                  {
+                    head: "What",
+                    kind: "prose",
+                    cell: (f) => (
+                      <>
+                        {f.detail} <code>{f.key}</code>
+                      </>
+                    ),
+                  },
+                ]}
+              />
+            )}
+          </>
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function Outcome({ last }: { last: view.Verification }) {
+  const found = Object.values(last.found ?? {}).reduce((sum, n) => sum + n, 0);
+  if (last.started_at === 0)
+    return <Note>This broker has not compared the bucket with its manifests since its start.</Note>;
+  return (
+    <Note tone={found > 0 || last.error ? "warning" : last.running ? "plain" : "good"}>
+      {last.running ? "Under way since " : "Ended "}
+      <Time at={last.running ? last.started_at : last.ended_at} precision="minute" />: {counted(last.objects, "object")}{" "}
+      in {count(last.verified)} of {counted(last.partitions, "partition")},{" "}
+      {found > 0 ? counted(found, "finding") : "nothing wrong"}. {last.error && <Prose text={last.error} />}
+      {last.running && <Meter part={last.verified} whole={last.partitions} />}
+    </Note>
+  );
+}
+
+/** Verify begins a verification of one topic, or of all. */
+export function Verify({ topic }: { topic?: string }) {
+  const act = async ({ depth }: Values) => {
+    await call("POST", address(view.PathVerify, [], { topic, depth }));
+    return { done: "The verification has begun." };
+  };
+  return (
+    <FormDialog title={`Verify ${topic ?? "the bucket"}`} submit="Verify" act={act}>
+      <p>Compares the objects in the bucket with what the cluster has noted of them. It changes nothing.</p>
+      <Field
+        label="How closely"
+        name="depth"
+        options={[
+          ["listing", "Names and sizes"],
+          ["tails", "Also the end of each object"],
+          ["data", "Every byte: reads the whole bucket"],
+        ]}
+      />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,188 @@
+import { useState } from "preact/hooks";
+import { call, refreshMs, useDocument } from "../api";
+import { count, counted, duration, money, size } from "../format";
+import { FormDialog, opens } from "../parts/dialog";
+import { Field, type Values, valuesOf } from "../parts/form";
+import { Act, Facts, Loaded, Screen, Section } from "../parts/screen";
+import { Table } from "../parts/table";
+import { Meter } from "../parts/text";
+import { address, href } from "../route";
+import * as view from "../view";
+import { Bar, Legend, Use, Verified, Verify } from "./history";
+
+const hourMs = 3_600_000;
+
+export function TopicHistory({ name }: { name: string }) {
+  const [days, setDays] = useState<string>();
+  const path = address(view.PathHistory, [name], { "retention.ms": days && 24 * hourMs * Number(days) });
+  const asked = useDocument<view.TopicHistory>(path, 2 * refreshMs);
+  const actions = asked.data && (
+    <>
+      <a class="button" href={href(["topics", name])}>
+        Messages
+      </a>
+      <Act may={asked.data.actions.seal} onClick={opens(<Seal topic={name} />)}>
+        Seal now
+      </Act>
+      <Act may={asked.data.actions.verify} onClick={opens(<Verify topic={name} />)}>
+        Verify
+      </Act>
+      <Act may={asked.data.pin} onClick={opens(<Pin topic={name} />)}>
+        Pin
+      </Act>
+    </>
+  );
+  return (
+    <Screen title={name} within="History" actions={actions}>
+      <Loaded asked={asked}>
+        {(history) => (
+          <>
+            <Use use={history.summary.use} prices={history.prices} />
+            <div class="card">
+              <Bar topic={history.summary} />
+              <div class="summary">
+                <Facts
+                  plain
+                  facts={{
+                    Kept: Number(history.retention_ms) < 0 ? "for ever" : duration(Number(history.retention_ms)),
+                    Verified: <Verified topic={history.summary} />,
+                  }}
+                />
+                <Legend />
+              </div>
+            </div>
+            <div class="columns">
+              <Months history={history} />
+              <Savings history={history} onDays={setDays} />
+            </div>
+            {history.summary.pins > 0 && <Pins topic={name} may={history.pin} />}
+          </>
+        )}
+      </Loaded>
+    </Screen>
+  );
+}
+
+function Months({ history: { months, prices } }: { history: view.TopicHistory }) {
+  const most = Math.max(...months.map((month) => month.bytes));
+  return (
+    <Section title="By the month of the records">
+      <Table
+        label="Months"
+        rows={months.toReversed()}
+        empty="Nothing is in the bucket. A segment goes there when it is full or old enough, or when it is sealed."
+        columns={[
+          { head: "Month", cell: (m) => m.month },
+          { head: "Objects", kind: "number", cell: (m) => count(m.objects) },
+          {
+            head: "Size",
+            kind: "number",
+            cell: (m) => (
+              <>
+                {size(m.bytes)} <Meter part={m.bytes} whole={most} />
+              </>
+            ),
+          },
+          prices !== null && { head: "Cost a month", kind: "number", cell: (m) => money(m.cost, prices.currency) },
+        ]}
+      />
+    </Section>
+  );
+}
+
+function Savings({ history, onDays }: { history: view.TopicHistory; onDays: (days?: string) => void }) {
+  const { savings, prices, summary } = history;
+  return (
+    <Section title="What a shorter retention would save">
+      <Table
+        label="Savings"
+        rows={savings}
+        empty="None of the usual ones would remove anything."
+        columns={[
+          { head: "Kept for", cell: (s) => duration(Number(s.retention_ms)) },
+          { head: "Objects removed", kind: "number", cell: (s) => count(s.objects) },
+          { head: "Size", kind: "number", cell: (s) => size(s.bytes) },
+          prices !== null && { head: "Saved a month", kind: "number", cell: (s) => money(s.cost, prices.currency) },
+        ]}
+      />
+      <form class="row" onSubmit={(event) => (event.preventDefault(), onDays(valuesOf(event.currentTarget).days))}>
+        <Field label="Another number of days" name="days" digits />
+        <button>Calculate</button>
+        <a class="button" href={href(["topics", summary.name, "settings"], { search: "retention.ms" })}>
+          Go to the setting
+        </a>
+      </form>
+    </Section>
+  );
+}
+
+function Pins({ topic, may }: { topic: string; may: view.Action }) {
+  const asked = useDocument<view.Pins>(view.PathPins);
+  const end = ({ id }: view.PinStatus) => (
+    <FormDialog
+      title="End a pin"
+      submit="End the pin"
+      danger
+      act={() => call("DELETE", address(view.PathPins, [id])).then(() => ({ done: "The pin has ended." }))}
+    >
+      <p>
+        A program that reads by the pin <code>{id}</code> may miss objects from then on.
+      </p>
+    </FormDialog>
+  );
+  return (
+    <Section title="Pins">
+      <Loaded asked={asked}>
+        {({ pins }) => (
+          <Table
+            label="Pins"
+            rows={pins.filter((pin) => pin.topic === topic)}
+            empty="They have ended."
+            columns={[
+              { head: "Id", cell: (pin) => <code>{pin.id}</code> },
+              { head: "Holds", cell: (pin) => counted(pin.partitions.length, "partition") },
+              { head: "Ends in", kind: "number", cell: (pin) => duration(pin.lease_ms) },
+              {
+                head: "End",
+                kind: "buttons",
+                cell: (pin) => (
+                  <Act may={may} kind="small" onClick={opens(end(pin))}>
+                    End
+                  </Act>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function Seal({ topic }: { topic: string }) {
+  return (
+    <FormDialog
+      title={`Seal ${topic}`}
+      submit="Seal"
+      act={() => call<view.Done>("POST", address(view.PathHistory, [topic, "seal"]))}
+    >
+      <p>Closes the segments that are being written, so that all records up to this moment go to the bucket.</p>
+    </FormDialog>
+  );
+}
+
+function Pin({ topic }: { topic: string }) {
+  const act = async ({ hours }: Values) => {
+    const body: view.PinRequest = { topic, lease_ms: Number(hours) * hourMs };
+    const pin = await call<view.Pin>("POST", view.PathPins, { body });
+    return { done: `The objects of ${topic} are kept for ${duration(pin.lease_ms)}.` };
+  };
+  return (
+    <FormDialog title={`Pin ${topic}`} submit="Pin" act={act}>
+      <p>
+        Keeps the objects that are in the bucket at this moment from deletion, while a program reads them from there.
+      </p>
+      <Field label="Hours" name="hours" digits required value="6" hint="Seven days, 168 hours, at most." />
+    </FormDialog>
+  );
+}

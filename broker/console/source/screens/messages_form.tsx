@@ -1,0 +1,124 @@
+// What is searched for. A search is its address: the form only writes that.
+import { useLayoutEffect, useState } from "preact/hooks";
+import { time } from "../format";
+import { Check, Choice, Field, type Values } from "../parts/form";
+import { Note } from "../parts/screen";
+import { utc } from "../parts/text";
+import type { Topic } from "../view";
+import { examples, isRelative, parseWhen, typedForm } from "../when";
+
+const starts = { newest: "Newest", oldest: "Oldest", offset: "Offset", time: "Time", live: "Live" };
+
+const switches = [
+  ["regex", "true", "Regular expressions"],
+  ["ignore_case", "true", "Ignore case"],
+  ["isolation", "read_committed", "Committed only"],
+  ["markers", "true", "Transaction markers"],
+] as const;
+
+type Times = { time?: number; until?: number };
+
+/** timesOf reads the two times of a search. A day as its end counts whole, and a time of day is of its first day. */
+export function timesOf({ time = "", until = "" }: Values, near?: number): Times {
+  const setting = { now: Date.now(), utc: utc.peek(), near };
+  const from = parseWhen(time, setting);
+  return { time: from, until: parseWhen(until, { ...setting, near: from ?? near, day: from, end: true }) };
+}
+
+/** withTimes writes the times of a search in another way. Those that move with the clock stay as they were typed. */
+function withTimes(search: Values, times: Times, write: (ms: number) => string): Values {
+  const written = (name: keyof Times) => {
+    const at = times[name];
+    return at === undefined || isRelative(search[name] ?? "") ? search[name] : write(at);
+  };
+  return { ...search, time: written("time"), until: written("until") };
+}
+
+function problemOf(search: Values, times: Times): string {
+  const unread = (["time", "until"] as const).find((name) => search[name] && times[name] === undefined);
+  if (unread) return `“${search[unread]}” is not understood as a time. Write it like ${examples}.`;
+  return times.time !== undefined && times.until !== undefined && times.until <= times.time
+    ? "Until must be later than From."
+    : "";
+}
+
+type Props = { topic: Topic; search: Values; onSearch: (search: Values) => void };
+
+export function SearchForm({ topic, search, onSearch }: Props) {
+  const near = topic.newest < 0 ? undefined : topic.newest;
+  const typed = () => withTimes(search, timesOf(search), (at) => typedForm(at, utc.value));
+  const [draft, setDraft] = useState(typed);
+  const [problem, setProblem] = useState("");
+  useLayoutEffect(() => (setDraft(typed()), setProblem("")), [JSON.stringify(search), utc.value]);
+  const start = draft.start ?? "newest";
+
+  const submit = (from: Values) => {
+    const wanted = {
+      ...from,
+      offset: from.start === "offset" ? from.offset : undefined,
+      time: from.start === "time" ? from.time : undefined,
+      until: from.start === start && start !== "live" ? from.until : undefined,
+    };
+    const times = timesOf(wanted, near);
+    setProblem(problemOf(wanted, times));
+    // The address has moments, not days, so that it means the same in every zone.
+    if (!problemOf(wanted, times)) onSearch(withTimes(wanted, times, (at) => new Date(at).toISOString()));
+  };
+  const choose = (chosen: string) => {
+    if (chosen === "offset" || chosen === "time") setDraft({ ...draft, start: chosen });
+    else submit({ ...draft, start: chosen });
+  };
+  const bound = (name: string) => ({
+    name,
+    value: draft[name],
+    onValue: (value: string) => setDraft((d) => ({ ...d, [name]: value })),
+  });
+  const times = timesOf(draft, near);
+  const understood = (at: number | undefined, otherwise: string) =>
+    at === undefined ? otherwise : time(at, utc.value, "minute");
+  const contains = draft.regex ? "matches…" : "contains…";
+  return (
+    <form
+      class="card search"
+      role="search"
+      aria-label="Messages"
+      onSubmit={(event) => (event.preventDefault(), submit(draft))}
+    >
+      <div class="row">
+        <div class="field start-field">
+          <span aria-hidden="true">Start</span>
+          <Choice label="Start" options={starts} value={start} onValue={choose} />
+        </div>
+        {start === "offset" && <Field label="From offset" {...bound("offset")} digits required />}
+        {start === "time" && <Field label="From" {...bound("time")} required hint={understood(times.time, examples)} />}
+        {(start === "time" || search.until) && (
+          <Field
+            label="Until"
+            {...bound("until")}
+            placeholder="the end"
+            hint={understood(times.until, "A day counts whole.")}
+          />
+        )}
+      </div>
+      <div class="row">
+        <Field label="Key" {...bound("key")} placeholder={contains} search />
+        <Field label="Value" {...bound("value")} placeholder={contains} />
+        <Field label="Header" {...bound("header")} placeholder="name or name=text" />
+        {(topic.partitions.length > 1 || search.partition) && (
+          <Field label="Partition" {...bound("partition")} placeholder="all" digits />
+        )}
+        <button class="primary">Search</button>
+      </div>
+      <div class="switches">
+        {switches.map(([name, on, label]) => (
+          <Check
+            label={label}
+            checked={draft[name] === on}
+            onChecked={(checked) => setDraft({ ...draft, [name]: checked ? on : undefined })}
+          />
+        ))}
+      </div>
+      {problem && <Note tone="bad">{problem}</Note>}
+    </form>
+  );
+}

@@ -1,0 +1,94 @@
+// A search of messages while it runs.
+import { batch, signal } from "@preact/signals";
+import { lines, reason } from "../api";
+import { address, type Query } from "../route";
+import { EndBudget, EndDone, type Message, type MessagesUpdate, PathMessages, type SearchProgress } from "../view";
+
+/** searchNames are the parts of an address that say what is searched for. The API has the same names. */
+export const searchNames = [
+  "start",
+  "offset",
+  "time",
+  "until",
+  "partition",
+  "key",
+  "value",
+  "header",
+  "regex",
+  "ignore_case",
+  "isolation",
+  "markers",
+];
+
+/** pageRows is how many rows come before "More", and in one line of a live search. */
+const pageRows = 50;
+
+/** A page keeps so many rows and lets go of those that came first, so that it may stay open for days. */
+const keptRows = { live: 200, other: 2000 };
+
+export class Search {
+  readonly rows = signal<Message[]>([]);
+  readonly progress = signal<SearchProgress | undefined>(undefined);
+  /** state is "running", "stopped", or the API's word for how it has ended. */
+  readonly state = signal("running");
+  readonly error = signal("");
+  readonly notes = signal<string[]>([]);
+  readonly command = signal("");
+  /** found counts the rows that came, also those that are let go; skipped those that a live search has left out. */
+  found = 0;
+  skipped = 0;
+  readonly live: boolean;
+  private cursor?: string;
+  private running?: AbortController;
+
+  constructor(
+    readonly topic: string,
+    readonly query: Query,
+  ) {
+    this.live = query.start === "live";
+  }
+
+  /** hasMore tells whether it can go on from where it is. */
+  get hasMore(): boolean {
+    return this.state.value !== EndDone && (this.live || this.cursor !== undefined || this.found === 0);
+  }
+
+  /** run begins, or goes on behind the rows that are there. */
+  async run() {
+    const { signal } = (this.running = new AbortController());
+    batch(() => ((this.state.value = "running"), (this.error.value = "")));
+    try {
+      let end: string | undefined;
+      do {
+        const path = address(PathMessages, [this.topic], { ...this.query, limit: pageRows, cursor: this.cursor });
+        const skippedBefore = this.skipped;
+        for await (const update of lines<MessagesUpdate>("GET", path, { signal })) {
+          this.skipped = skippedBefore + update.progress.skipped;
+          batch(() => this.take(update));
+          end = update.end;
+        }
+      } while (this.live && end === EndBudget);
+      this.state.value = end ?? EndDone;
+    } catch (error) {
+      if (!signal.aborted) batch(() => ((this.state.value = "error"), (this.error.value = reason(error))));
+    }
+  }
+
+  /** stop closes the connection, which ends the broker's reading. */
+  stop() {
+    this.running?.abort();
+    if (this.state.value === "running") this.state.value = "stopped";
+  }
+
+  private take({ messages, progress, notes, command, cursor }: MessagesUpdate) {
+    this.found += messages.length;
+    if (cursor !== undefined || messages.length > 0) this.cursor = cursor;
+    this.progress.value = progress;
+    this.command.value ||= command ?? "";
+    if (notes) this.notes.value = [...new Set([...this.notes.value, ...notes])].slice(-10);
+    if (messages.length === 0) return;
+    this.rows.value = this.live
+      ? [...messages.toReversed(), ...this.rows.value].slice(0, keptRows.live)
+      : [...this.rows.value, ...messages].slice(-keptRows.other);
+  }
+}

@@ -1,0 +1,121 @@
+// Writing to topics: one message, or what a search finds.
+import { signal } from "@preact/signals";
+import { useState } from "preact/hooks";
+import { call, lines } from "../api";
+import { count, counted, size } from "../format";
+import { FormDialog } from "../parts/dialog";
+import { Check, Field, pairs, type Values } from "../parts/form";
+import { Note, tell } from "../parts/screen";
+import { Meter, Prose } from "../parts/text";
+import { address, type Query, route } from "../route";
+import * as view from "../view";
+
+/** produced counts the messages sent from here that the search on the screen would miss unless it began anew. */
+export const produced = signal(0);
+
+const encodings: [string, string][] = [
+  ["text", "Text"],
+  ["hex", "Hexadecimal"],
+  ["base64", "Base64"],
+];
+
+export function Produce({ topic }: { topic: string }) {
+  const [tombstone, setTombstone] = useState(false);
+  const act = async (form: Values) => {
+    const body: view.NewMessage = {
+      partition: form.partition ? Number(form.partition) : undefined,
+      key: form.key || null,
+      value: tombstone ? null : (form.value ?? ""),
+      headers: pairs(form.headers, "header").map(([key, value]) => ({ key, value })),
+      key_encoding: form.key_encoding,
+      value_encoding: form.value_encoding,
+    };
+    const { partition, offset } = await call<view.Produced>("POST", address(view.PathMessages, [topic]), { body });
+    if (route.value.query.start !== "live") produced.value++;
+    return { done: `The message is at offset ${offset} of partition ${partition}.` };
+  };
+  return (
+    <FormDialog title={`Produce to ${topic}`} submit="Send" act={act}>
+      <div class="row">
+        <Field label="Key" name="key" placeholder="null" />
+        <Field label="Key is" name="key_encoding" options={encodings} />
+      </div>
+      {!tombstone && <Field label="Value" name="value" rows={6} />}
+      <Check label="The value is null: a tombstone" checked={tombstone} onChecked={setTombstone} />
+      <div class="row">
+        {!tombstone && <Field label="Value is" name="value_encoding" options={encodings} />}
+        <Field label="Partition" name="partition" digits placeholder="by the key" />
+      </div>
+      <Field label="Headers" name="headers" rows={2} hint="NAME=VALUE, one in each line." />
+    </FormDialog>
+  );
+}
+
+/** Replay first counts, and then copies what it has counted. After a failure it goes on with what is left. */
+export function Replay({ topic, query }: { topic: string; query: Query }) {
+  const [plan, setPlan] = useState<view.ReplayUpdate>();
+  const [step, setStep] = useState<view.ReplayUpdate & { preview: boolean }>();
+  const [notes, setNotes] = useState<string[]>([]);
+  const act = async (form: Values, signal: AbortSignal) => {
+    const body: view.Replay = {
+      to: form.to!.trim(),
+      preview: !plan,
+      range: plan?.range,
+      records_per_second: Number(form.rate),
+      keep_partitions: Boolean(form.partitions),
+      keep_timestamps: Boolean(form.timestamps),
+    };
+    let last: view.ReplayUpdate | undefined;
+    try {
+      for await (last of lines<view.ReplayUpdate>("POST", address(view.PathMessages, [topic, "replay"], query), {
+        body,
+        signal,
+      })) {
+        const said = last.notes ?? [];
+        setStep({ ...last, preview: !plan });
+        setNotes((before) => [...new Set([...before, ...said])]);
+      }
+    } finally {
+      if (plan && signal.aborted) tell(`The replay is stopped. At least ${count(last?.records ?? 0)} were copied.`);
+      // Without a word on what is left, the same range again would copy records twice.
+      if (plan && last) setPlan(last.range ? { ...last, records: plan.records - last.records } : undefined);
+    }
+    if (plan && last?.end === view.EndDone) return { done: `Copied ${counted(last.records, "record")} to ${body.to}.` };
+    if (!plan) setPlan(last);
+    return undefined;
+  };
+  return (
+    <FormDialog
+      title={`Replay from ${topic}`}
+      submit={plan ? `Copy ${counted(plan.records, "record")}` : "Preview"}
+      unready={plan?.records === 0}
+      act={act}
+    >
+      <p>Copies all that this search finds to another topic, not only the rows that are shown. Closing stops it.</p>
+      <div
+        class="row"
+        onInput={(event) =>
+          (event.target as HTMLInputElement).name === "to" && (setPlan(undefined), setStep(undefined))
+        }
+      >
+        <Field label="To topic" name="to" required />
+        <Field label="Records a second, at most" name="rate" digits value="1000" placeholder="no limit" />
+      </div>
+      <div>
+        <Check label="Keep each record in the partition of the same number" name="partitions" />
+        <Check label="Keep timestamps, by which retention may remove old records at once" name="timestamps" />
+      </div>
+      {notes.map((note) => (
+        <Note>
+          <Prose text={note} />
+        </Note>
+      ))}
+      {step && (
+        <Note>
+          {step.preview ? "Counted" : "Copied"} <strong>{count(step.records)}</strong>, with {size(step.bytes)}.{" "}
+          {!step.end && <Meter part={step.progress.offsets} whole={step.progress.total_offsets} />}
+        </Note>
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,147 @@
+import { revision, useDocument } from "../api";
+import { count, counted, offset, size, unknown, visible } from "../format";
+import { Command, Loaded, Note, Screen, Section } from "../parts/screen";
+import { listQuery, Search, Table } from "../parts/table";
+import { Badge, Estimate, Prose, Time, type Tone } from "../parts/text";
+import { address, route } from "../route";
+import * as view from "../view";
+
+const fates: Record<string, [Tone, string]> = {
+  restored: ["good", "comes back"],
+  empty: ["warning", "comes back empty: not tiered"],
+  missing: ["bad", "in no checkpoint"],
+  revived: ["plain", "deleted since, comes back"],
+};
+
+// It reads the bucket, so it is asked for once and on demand.
+export function Restore() {
+  const query = { ...listQuery(), group_page: route.value.query.group_page };
+  const asked = useDocument<view.RestorePreview>(address(view.PathRestore, [], query));
+  return (
+    <Screen title="Restore" actions={<button onClick={() => revision.value++}>Look again</button>}>
+      <p class="soft">
+        What the bucket alone would bring back if all disks were lost at this moment. This screen changes nothing.
+      </p>
+      <Loaded asked={asked}>
+        {(preview) => (
+          <>
+            {preview.impossible ? (
+              <Note tone="warning">
+                <Prose text={preview.impossible} />
+              </Note>
+            ) : (
+              <Outcome preview={preview} />
+            )}
+            {preview.checkpoints.length > 0 && <Checkpoints checkpoints={preview.checkpoints} />}
+          </>
+        )}
+      </Loaded>
+    </Screen>
+  );
+}
+
+function Outcome({ preview }: { preview: view.RestorePreview }) {
+  const lost = Number(preview.lost) > 0;
+  const fate = ({ fate }: view.RestoreTopic) => <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
+  return (
+    <>
+      <div class={`card health ${lost ? "warning" : "good"}`}>
+        <p class="verdict">
+          {lost
+            ? `Up to ${counted(preview.lost, "record")} would be lost: what is on disks only.`
+            : "Every record would come back."}
+        </p>
+        <p>To restore, run this on a machine with an empty data directory, while this cluster is stopped or gone:</p>
+        <Command text={preview.command} />
+      </div>
+      <Section title="Topics">
+        <Search label="Find a topic" />
+        <Table
+          label="Topics after a restore"
+          rows={preview.topics}
+          page={preview.page}
+          empty="There are no topics."
+          columns={[
+            { head: "Topic", cell: (t) => t.name },
+            {
+              head: "Outcome",
+              cell: (t) => (
+                <>
+                  {fate(t)}{" "}
+                  {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "damaged object")}</Badge>}
+                </>
+              ),
+            },
+            { head: "Records back", kind: "number", cell: (t) => <Estimate offsets={t.offsets} /> },
+            { head: "Size", kind: "number", cell: (t) => size(t.bytes) },
+            { head: "Records lost", kind: "number", cell: (t) => <Estimate offsets={t.lost} /> },
+            {
+              head: "Lost from",
+              cell: (t) => (Number(t.lost) > 0 ? <Time at={t.lost_from} precision="minute" /> : unknown),
+            },
+          ]}
+        />
+      </Section>
+      <Section title="Where groups would go on">
+        <Table
+          label="Groups after a restore"
+          rows={preview.groups}
+          page={preview.group_page}
+          pageName="group_page"
+          empty="No group has committed an offset."
+          columns={[
+            { head: "Group", cell: (g) => visible(g.group) },
+            { head: "Topic", cell: (g) => g.topic },
+            { head: "Partition", kind: "number", cell: (g) => g.partition },
+            { head: "At the moment", kind: "number", cell: (g) => offset(g.committed) },
+            {
+              head: "Afterwards",
+              kind: "number",
+              cell: (g) => (
+                <>
+                  {g.moved_back && <Badge tone="warning">moved back</Badge>} {offset(g.restored)}
+                </>
+              ),
+            },
+          ]}
+        />
+      </Section>
+    </>
+  );
+}
+
+function Checkpoints({ checkpoints }: { checkpoints: view.RestoreCheckpoint[] }) {
+  return (
+    <Section title="Checkpoints in the bucket">
+      <Table
+        label="Checkpoints"
+        rows={checkpoints}
+        columns={[
+          {
+            head: "Written",
+            cell: (c) => (
+              <>
+                <Time at={c.written_at} /> {c.used && <Badge tone="good">a restore begins here</Badge>}
+              </>
+            ),
+          },
+          { head: "Topics", kind: "number", cell: (c) => count(c.topics) },
+          {
+            head: "Object",
+            kind: "prose",
+            cell: (c) => (
+              <>
+                <code>{c.key}</code>{" "}
+                {c.damaged && (
+                  <>
+                    <Badge tone="bad">damaged</Badge> {c.damaged}
+                  </>
+                )}
+              </>
+            ),
+          },
+        ]}
+      />
+    </Section>
+  );
+}

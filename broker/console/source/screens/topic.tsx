@@ -1,0 +1,227 @@
+import { call, refreshMs, useDocument } from "../api";
+import { count, counted, offset, rate, size } from "../format";
+import { DeleteDialog, FormDialog, opens } from "../parts/dialog";
+import { Field, type Values } from "../parts/form";
+import { Act, Empty, Facts, Loaded, Note, Screen, tabOf, Tabs } from "../parts/screen";
+import { listQuery, Table } from "../parts/table";
+import { Badge, Estimate, Prose } from "../parts/text";
+import { address, href } from "../route";
+import * as view from "../view";
+import { aclColumns } from "./access_rules";
+import { GroupTable } from "./groups";
+import { Messages } from "./messages";
+import { Produce } from "./messages_write";
+import { Settings } from "./topic_settings";
+import { inBucket, Traits } from "./topics";
+
+const tabs = ["Messages", "Partitions", "Groups", "Settings", "Access"];
+
+export function Topic({ name, tab }: { name: string; tab?: string }) {
+  const asked = useDocument<view.Topic>(address(view.PathTopics, [name]), refreshMs);
+  const chosen = tabOf(tabs, tab);
+  const may = asked.data?.actions;
+  const actions = may && (
+    <>
+      <Act may={may.produce} onClick={opens(<Produce topic={name} />)}>
+        Produce
+      </Act>
+      <Act may={may.delete} kind="danger" onClick={opens(<DeleteTopic name={name} />)}>
+        Delete
+      </Act>
+    </>
+  );
+  return (
+    <Screen title={name} within="Topics" actions={actions}>
+      <Loaded asked={asked}>
+        {(topic) => (
+          <>
+            <Summary topic={topic.summary} />
+            <Tabs path={["topics", name]} names={tabs} chosen={chosen} />
+            <Tab topic={topic} chosen={chosen} />
+          </>
+        )}
+      </Loaded>
+    </Screen>
+  );
+}
+
+function Summary({ topic }: { topic: view.TopicRow }) {
+  return (
+    <div class="summary">
+      <Facts
+        plain
+        facts={{
+          Records: <Estimate offsets={topic.offsets} />,
+          "Records/s": rate(topic.rate),
+          Partitions: count(topic.partitions),
+          "On disk": size(topic.local_bytes),
+          "In the bucket": topic.tiered ? <a href={href(["history", topic.name])}>{inBucket(topic)}</a> : undefined,
+        }}
+      />
+      <Traits topic={topic} />
+    </div>
+  );
+}
+
+function Tab({ topic, chosen }: { topic: view.Topic; chosen: string }) {
+  const {
+    actions,
+    summary: { name },
+  } = topic;
+  const needed = { Messages: actions.read, Settings: actions.see_settings, Access: actions.see_acls }[chosen];
+  if (needed && !needed.allowed)
+    return (
+      <Empty>
+        <Prose text={needed.why ?? "You may not see this."} />
+      </Empty>
+    );
+  switch (chosen) {
+    case "Partitions":
+      return <Partitions topic={topic} />;
+    case "Groups":
+      return <TopicGroups name={name} />;
+    case "Settings":
+      return <Settings topic={name} />;
+    case "Access":
+      return <TopicAccess name={name} />;
+  }
+  return <Messages topic={topic} />;
+}
+
+function Partitions({ topic }: { topic: view.Topic }) {
+  const { name, tiered, compacted } = topic.summary;
+  const messages = (p: view.TopicPartition) => href(["topics", name], { partition: p.partition });
+  const inSync = (p: view.TopicPartition) => (
+    <>
+      {p.isr.join(", ")}{" "}
+      {p.isr.length < p.replicas.length && (
+        <Badge tone="warning">
+          {p.isr.length} of {p.replicas.length}
+        </Badge>
+      )}
+    </>
+  );
+  return (
+    <>
+      <div class="toolbar">
+        <Act may={topic.actions.add_partitions} onClick={opens(<AddPartitions topic={topic.summary} />)}>
+          Add partitions
+        </Act>
+        {compacted && (
+          <Act may={topic.actions.compact} onClick={opens(<Compact name={name} />)}>
+            Compact
+          </Act>
+        )}
+        <span class="soft">
+          Topic id <code>{topic.topic_id}</code>
+        </span>
+      </div>
+      <Table
+        label="Partitions"
+        rows={topic.partitions}
+        columns={[
+          {
+            head: "Partition",
+            cell: (p) => (
+              <a href={messages(p)} aria-label={`Messages of partition ${p.partition}`}>
+                {p.partition}
+              </a>
+            ),
+          },
+          { head: "Leader", cell: (p) => (p.leader < 0 ? <Badge tone="bad">offline</Badge> : p.leader) },
+          { head: "Replicas", cell: (p) => p.replicas.join(", ") },
+          { head: "In sync", cell: inSync },
+          { head: "Start", kind: "number", cell: (p) => offset(p.start) },
+          tiered && { head: "Local start", kind: "number", cell: (p) => offset(p.local_start) },
+          { head: "End", kind: "number", cell: (p) => offset(p.end) },
+          { head: "On disk", kind: "number", cell: (p) => size(p.local_bytes) },
+          tiered && { head: "In the bucket", kind: "number", cell: (p) => size(p.remote_bytes) },
+        ]}
+      />
+    </>
+  );
+}
+
+function TopicGroups({ name }: { name: string }) {
+  const asked = useDocument<view.TopicGroups>(address(view.PathTopics, [name, "groups"], listQuery()), refreshMs);
+  return <Loaded asked={asked}>{(list) => <GroupTable list={list} topic={name} />}</Loaded>;
+}
+
+function TopicAccess({ name }: { name: string }) {
+  const asked = useDocument<view.TopicACLs>(address(view.PathTopics, [name, "acls"]));
+  return (
+    <Loaded asked={asked}>
+      {({ acls, otherwise }) => (
+        <>
+          <Note>
+            <Prose text={otherwise} /> <a href="#/access/acls">All ACLs</a>
+          </Note>
+          <Table
+            label="ACLs that touch this topic"
+            rows={acls.map(({ acl, why }) => ({ ...acl, why }))}
+            empty="No ACL touches this topic."
+            columns={[...aclColumns, { head: "Why it applies", kind: "prose", cell: ({ why }) => why }]}
+          />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function AddPartitions({ topic }: { topic: view.TopicRow }) {
+  const act = ({ total }: Values) => {
+    const body: view.MorePartitions = { total: Number(total) };
+    return call<view.Done>("POST", address(view.PathTopics, [topic.name, "partitions"]), { body });
+  };
+  return (
+    <FormDialog title={`Add partitions to ${topic.name}`} submit="Add" act={act}>
+      <p>
+        It has {counted(topic.partitions, "partition")}. None can be taken away again, and keys go to other partitions
+        than before.
+      </p>
+      <Field label="Partitions afterwards" name="total" digits required value={String(topic.partitions + 1)} />
+    </FormDialog>
+  );
+}
+
+function Compact({ name }: { name: string }) {
+  const act = async () => {
+    const { partitions } = await call<view.TopicCompaction>("POST", address(view.PathCompaction, [name]));
+    return { done: `The cleaner passes over ${counted(partitions.length, "partition")} of ${name}.` };
+  };
+  return (
+    <FormDialog title={`Compact ${name}`} submit="Compact" act={act}>
+      <p>The cleaner does not wait for its turn: of each key, all records but the last are removed.</p>
+    </FormDialog>
+  );
+}
+
+function DeleteTopic({ name }: { name: string }) {
+  const asked = useDocument<view.TopicLoss>(address(view.PathTopics, [name, "loss"]));
+  return (
+    <DeleteDialog noun="topic" path={view.PathTopics} name={name} then="#/topics">
+      <p>This cannot be undone. The topic goes with all that it has:</p>
+      <Loaded asked={asked}>
+        {({ summary, readers }) => (
+          <>
+            <Facts
+              plain
+              facts={{
+                Records: <Estimate offsets={summary.offsets} />,
+                "On disk": size(summary.local_bytes),
+                "In the bucket": inBucket(summary),
+              }}
+            />
+            {readers.length === 0 ? (
+              <p>No group reads it at the moment.</p>
+            ) : (
+              <Note tone="warning">
+                Read at the moment by {counted(readers.length, "group")}: {readers.join(", ")}
+              </Note>
+            )}
+          </>
+        )}
+      </Loaded>
+    </DeleteDialog>
+  );
+}

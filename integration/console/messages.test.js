@@ -1,0 +1,182 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import {
+  button,
+  column,
+  dialog,
+  examineThemes,
+  field,
+  fill,
+  journey,
+  jsonLines,
+  lazily,
+  link,
+  sees,
+  serve,
+  shows,
+} from "./harness.js";
+
+const noon = Date.parse("2026-03-01T17:00:00Z"); // in New York
+const range = (from, count, step = 1) => Array.from({ length: count }, (_, i) => from + i * step);
+const offsets = (page, want) => shows(page, "Messages", "Offset", want);
+const open = (page, offset) => button(page, `Open offset ${offset} of partition 0`).click();
+const whole = (page, name) => dialog(page).getByRole("group", { name, exact: true });
+const downloaded = async (page, name) => {
+  const [download] = await Promise.all([page.waitForEvent("download"), link(page, name).click()]);
+  return readFileSync(await download.path());
+};
+
+const shop = lazily(async () => {
+  const broker = await serve();
+  await broker.firn("topic create orders copies odd large live -c retention.ms=-1 -c max.message.bytes=8000000");
+  const order = (i) => ({
+    key: `customer-${i % 10}`,
+    value: `{"order":${i},"id":12345678901234567890}`,
+    timestamp: noon + i * 60_000,
+  });
+  await broker.firn("produce orders -f json", jsonLines(120, order));
+  return broker;
+});
+
+journey("CN04 the newest messages come first, and more on demand", shop, async (page) => {
+  await page.goto("#/topics/orders");
+  await offsets(page, range(119, 50, -1));
+  await button(page, "More").click();
+  await offsets(page, range(119, 100, -1));
+  await button(page, "More").click();
+  await sees(page, "Done: 120 found");
+  assert.equal(await button(page, "More").count(), 0);
+
+  await open(page, 119);
+  assert.match(await whole(page, "Value").textContent(), /\n +"id": 12345678901234567890\n/);
+  await examineThemes(page, "message");
+  await field(page, "Hex").check();
+  await sees(dialog(page), /^000000 {2}7b 22 6f/);
+  await field(page, "Auto").check();
+  await link(page, "All with this key").click();
+  await offsets(page, range(119, 12, -10));
+});
+
+journey("CN07 a search begins at an offset or a time, and its address means the same in Tokyo", shop, async (page) => {
+  await page.goto("#/topics/orders");
+  await field(page, "Oldest").check();
+  await offsets(page, range(0, 50));
+  await field(page, "Offset").check();
+  await fill(page, { "From offset": "117" }, "Search");
+  await offsets(page, [117, 118, 119]);
+
+  await field(page, "Time").check();
+  await fill(page, { From: "soon" }, "Search");
+  await sees(page.getByRole("alert"), "“soon” is not understood as a time");
+  await fill(page, { From: "2026-03-01 12:30", Until: "12:33" }, "Search");
+  await shows(
+    page,
+    "Messages",
+    "Time",
+    [30, 31, 32].map((minute) => `Mar 1, 2026, 12:${minute}:00.000 EST`),
+  );
+  await field(page, "UTC").check();
+  await sees(page, "Mar 1, 2026, 17:30:00.000 UTC");
+  assert.equal(await field(page, "From").inputValue(), "2026-03-01 17:30");
+
+  const tokyo = await page.context().browser().newPage({ timezoneId: "Asia/Tokyo" });
+  await tokyo.goto(page.url());
+  await offsets(tokyo, [30, 31, 32]);
+  await tokyo.close();
+  await page.goBack();
+  await offsets(page, [117, 118, 119]);
+});
+
+journey(
+  "what a search finds is copied as a command, downloaded and replayed",
+  shop,
+  async (page, broker) => {
+    await page.goto("#/topics/orders?start=oldest");
+    await field(page, "Regular expressions").check();
+    await fill(page, { Value: "(" }, "Search");
+    await page.getByRole("alert").waitFor();
+    await fill(page, { Key: "-[37]$", Value: '"order":1\\d,' }, "Search");
+    await offsets(page, [13, 17]);
+    await button(page, "Copy as command").click();
+    await page.locator("[data-said=Copied]").waitFor();
+    assert.match(await page.evaluate(() => navigator.clipboard.readText()), /^firn consume .*orders.*--filter-key/);
+    assert.equal((await downloaded(page, "Download all")).toString().trim().split("\n").length, 2);
+
+    await button(page, "Replay").click();
+    await fill(dialog(page), { "To topic": "copies" }, "Preview");
+    await button(page, "Copy 2 records").waitFor();
+    assert.equal(await broker.firn("consume copies"), "");
+    await button(page, "Copy 2 records").click();
+    await sees(page, "Copied 2 records to copies.");
+    assert.match(await broker.firn("consume copies"), /^{"order":13,.*\n{"order":17,.*\n$/);
+  },
+  { refusals: /400/ },
+);
+
+// This broker reads so slowly that the search would take minutes.
+const slow = () => serve(["firn.console.search.bytes.per.second=100000"]);
+
+journey("a long search shows its progress, stops and goes on", slow, async (page, broker) => {
+  const record = (i) => ({ value: (i === 3 ? "needle" : "hay").padEnd(1000, ".") });
+  await broker.firn("topic create stack");
+  await broker.firn("produce stack -f json --batch-size 16384", jsonLines(30_000, record));
+  await page.goto("#/topics/stack?start=oldest&value=needle");
+  await offsets(page, [3]);
+  await sees(page, /read .* of about .*iB, .*\/s/);
+  for (const stop of [() => button(page, "Stop").click(), () => page.keyboard.press("Escape")]) {
+    await Promise.all([page.waitForEvent("requestfailed"), stop()]);
+    await sees(page, "Stopped: 1 found");
+    await Promise.all([page.waitForResponse(/cursor=/), button(page, "Go on").click()]);
+  }
+  await offsets(page, [3]);
+});
+
+journey("a live search shows what is produced, here or elsewhere", shop, async (page, broker) => {
+  await broker.firn("produce live", "before\n");
+  await page.goto("#/topics/live");
+  await Promise.all([page.waitForResponse(/start=live/), field(page, "Live").check()]);
+  await sees(page, "Waiting for new messages.");
+  await broker.firn("produce live", "one\ntwo\n");
+  await shows(page, "Messages", "Value", ["two", "one"]);
+  await button(page, "Produce").click();
+  await fill(dialog(page), { Key: "k", Value: "three", Headers: "from=console" });
+  await examineThemes(page, "produce");
+  await button(page, "Send").click();
+  await sees(page, "The message is at offset 3 of partition 0.");
+  await offsets(page, [3, 2, 1]);
+  await open(page, 3);
+  await shows(page, "Headers", "Value", ["console"]);
+});
+
+journey("a message of 5 MB is shown in part and downloaded whole", shop, async (page, broker) => {
+  const value = JSON.stringify({ numbers: range(1_000_000, 625_000) });
+  await broker.firn("produce large -f raw --batch-size 8000000", value);
+  await page.goto("#/topics/large");
+  await sees(page.getByRole("table"), "4.77 MiB");
+  await open(page, 0);
+  await sees(page, "The download has all 4.77 MiB.");
+  assert.ok((await whole(page, "Value").textContent()).length <= 64 << 10);
+  assert.ok((await downloaded(page, "Download value")).equals(Buffer.from(value)));
+});
+
+journey("CN01 markup, invalid UTF-8, null and empty are each shown as what they are", shop, async (page, broker) => {
+  const markup = '<script>alert(1)</script><img src="x" onerror="alert(2)"><a href="javascript:alert(3)">x</a>';
+  const records = [
+    { key: markup, value: markup },
+    { key: null, value: null },
+    { key: "", value: "" },
+    { key: "null", value: "null" },
+  ];
+  await broker.firn(
+    "produce odd -f json",
+    jsonLines(records.length, (i) => records[i]),
+  );
+  await broker.firn("produce odd -K : -D \\n", Buffer.from([0x41, 0xff, 0xed, 0xa0, 0x80, 0x3a, 0xc3, 0x28, 0x0a]));
+  await page.goto("#/topics/odd?start=oldest");
+  await shows(page, "Messages", "Key", [markup, "null", "empty", "null", "hex41 ff ed a0 80"]);
+  assert.deepEqual(await column(page, "Messages", "Value"), [markup, "null", "empty", "null", "hexc3 28"]);
+  assert.deepEqual(await page.locator("td.key em").allTextContents(), ["null", "empty"]);
+  await open(page, 0);
+  assert.equal(await whole(page, "Key").textContent(), markup);
+  assert.equal(await page.locator("main :is(script, img, td a, pre a)").count(), 0);
+});

@@ -1,0 +1,18 @@
+package node
+
+import (
+	"net"
+	"net/url"
+)
+
+// ConsoleURL is where a browser on the node's machine finds the console.
+func (n *Node) ConsoleURL() string {
+	address := url.URL{Scheme: "http", Host: n.front.httpAddress, Path: "/"}
+	if n.base.Channels.Store(n.base.Config.HTTPAccess.Listener) != nil {
+		address.Scheme = "https"
+	}
+	if host, port, err := net.SplitHostPort(address.Host); err == nil && net.ParseIP(host).IsUnspecified() {
+		address.Host = net.JoinHostPort("localhost", port)
+	}
+	return address.String()
+}
