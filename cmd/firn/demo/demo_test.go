@@ -178,8 +178,12 @@ func TestTheSummaryNamesWhatToTryNext(t *testing.T) {
 	summary := Summary{Events: 27004, EventBytes: 5 << 20, RemoteBytes: 6 << 20, Objects: 31, RemoteEnd: 26000,
 		LocalStart: 26000, LocalBytes: 1 << 20, Dir: "/data/kept"}
 	var out bytes.Buffer
-	if err := summary.WriteText(&out); err != nil {
+	if err := errors.Join(summary.WriteText(&out), summary.WriteNext(&out, "s3://b/f?a=1&b='")); err != nil {
 		t.Fatal(err)
+	}
+	if !strings.HasSuffix(out.String(), " http://127.0.0.1:9644/#/topics/flights\n") ||
+		!strings.Contains(out.String(), `--set 'firn.object.store=s3://b/f?a=1&b='\''' `) {
+		t.Errorf("the way to the console is missing in\n%s", &out)
 	}
 	for _, want := range []string{"27004 (5.0 MiB)", "6.0 MiB in 31 objects, offsets 0–25999", "offsets 26000–27003",
 		"firn serve --data-dir /data/kept", "kcat -b", "confluent_kafka"} {

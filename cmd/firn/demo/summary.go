@@ -3,9 +3,19 @@ package demo
 import (
 	"fmt"
 	"io"
+	"strings"
 )
 
-// WriteText prints what was shown and where to go next.
+// Where a broker listens that nobody has configured.
+const (
+	UsualKafka = "127.0.0.1:9092"
+	UsualHTTP  = "127.0.0.1:9644"
+)
+
+// flightsPage is the console's screen with the demo's messages, after the console's address.
+const flightsPage = "#/topics/" + topic
+
+// WriteText prints what was shown.
 func (s *Summary) WriteText(w io.Writer) error {
 	mebibytes := func(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 	_, err := fmt.Fprintf(w, `
@@ -17,14 +27,20 @@ func (s *Summary) WriteText(w io.Writer) error {
 `, s.Events, mebibytes(s.EventBytes), mebibytes(s.RemoteBytes), s.Objects, s.RemoteEnd-1,
 		mebibytes(s.LocalBytes), s.LocalStart, s.Events-1, s.RestoredEnd-1, s.RestoreSeconds,
 		s.Seconds, s.ProduceSeconds, s.TierSeconds, s.ReplaySeconds, s.ReplayRate)
-	if err != nil {
-		return err
-	}
-	serve := "firn serve"
+	return err
+}
+
+// WriteNext prints where to go next when the demo is over. Store is where the bucket is, if it is not in the directory.
+func (s *Summary) WriteNext(w io.Writer, store string) error {
+	serve, console := "firn serve", "Its console is on http://"+UsualHTTP+"/; `firn demo --keep` shows the flights there."
 	if s.Dir != "" {
-		serve += " --data-dir " + s.Dir
+		serve += " --data-dir " + quoted(s.Dir)
+		if store != "" {
+			serve += " --set " + quoted("firn.object.store="+store)
+		}
+		console = "While that broker runs, its console shows the flights:\n  http://" + UsualHTTP + "/" + flightsPage
 	}
-	_, err = fmt.Fprintf(w, `
+	_, err := fmt.Fprintf(w, `
 Where to go next (make build leaves the program in bin/):
   %s        # a broker on 127.0.0.1:9092, for any Kafka client
   firn topic create events -p 4 -c remote.storage.enable=true
@@ -34,6 +50,26 @@ Where to go next (make build leaves the program in bin/):
   p = Producer({"bootstrap.servers": "127.0.0.1:9092"}); p.produce("events", b"hello"); p.flush()'
   firn consume events -f json
   firn tier status
-`, serve)
+
+%s
+`, serve, console)
 	return err
+}
+
+// WriteServing prints where the broker is that goes on serving the flights.
+func WriteServing(w io.Writer, kafka, console string) error {
+	_, err := fmt.Fprintf(w, `
+A broker goes on serving the flights until Ctrl-C, for any Kafka client on %s. Its data stays.
+In its console, try the key N730MQ from the time "14 Jan" until "14 Jan":
+  %s
+`, kafka, console+flightsPage)
+	return err
+}
+
+// quoted is a word as a shell takes it.
+func quoted(word string) string {
+	if !strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}#~!") {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

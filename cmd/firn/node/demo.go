@@ -23,13 +23,17 @@ func DemoCommand() *cobra.Command {
 		Long: "Start a broker in a new directory and on free ports, and produce 27 004 real events. The broker moves them\n" +
 			"to a bucket and deletes them from the local disk. The demo reads them back and compares them. It compares them\n" +
 			"again after a restart, and a third time after it has deleted everything except the bucket and restored the\n" +
-			"cluster from it. The demo takes less than half a minute. It fails if one byte differs.",
+			"cluster from it. The demo takes less than half a minute. It fails if one byte differs.\n\n" +
+			"With --keep on a terminal a broker then goes on serving the flights until Ctrl-C, and the last line is the\n" +
+			"address of its console. With --dir, -f json or redirected output the command ends, unless --serve is given.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&options.Dir, "dir", "", "`DIR` for the data, which stays there (default a temporary one)")
 	cmd.Flags().StringVar(&options.Store, "store", "",
 		"`URL` of a real object store, such as s3://BUCKET/FOLDER; the objects stay there (default a folder in DIR)")
 	cmd.Flags().BoolVar(&options.Keep, "keep", false, "keep the temporary directory")
+	serving := cmd.Flags().Bool("serve", false,
+		"keep the data, and serve it with the console until Ctrl-C (default with --keep on a terminal)")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText,
 		"text, json (a summary; the story goes to stderr), or help for the fields of the JSON")
 	cli.CompleteFormat(cmd, cli.FormatText, cli.FormatJSON, cli.FormatHelp)
@@ -45,6 +49,10 @@ func DemoCommand() *cobra.Command {
 			options.Out = cmd.ErrOrStderr()
 		}
 		options.Terminal = cli.IsTerminal(options.Out)
+		if !cmd.Flags().Changed("serve") { // a script learns the directory from the output, or names it
+			*serving = options.Keep && options.Dir == "" && options.Terminal && *format == cli.FormatText
+		}
+		options.Keep = options.Keep || *serving
 		logger := newLogger(cmd.ErrOrStderr(), *format, slog.LevelWarn)
 		options.Start, options.Restore = startForDemo(logger, options.Store), restoreForDemo(logger, options.Store)
 		summary, err := demo.Run(cmd.Context(), options)
@@ -52,19 +60,29 @@ func DemoCommand() *cobra.Command {
 			return err
 		}
 		if *format == cli.FormatJSON {
-			return errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), summary))
+			err = errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), summary))
+		} else {
+			err = errors.Join(err, summary.WriteText(options.Out))
 		}
-		return errors.Join(err, summary.WriteText(cmd.OutOrStdout()))
+		switch {
+		case err == nil && *serving:
+			return serveDemo(cmd.Context(), options.Out, logger, summary.Dir, options.Store)
+		case err == nil && *format == cli.FormatText:
+			return summary.WriteNext(options.Out, options.Store)
+		}
+		return err
 	}
 	return cmd
 }
 
 // configForDemo is that of a node that nobody has configured: no file, no environment, only what the demo needs.
-func configForDemo(dir, store string) (firn.Config, error) {
-	settings := []string{
-		"listeners=PLAINTEXT://127.0.0.1:0",
-		"firn.http.listener=127.0.0.1:0",
-		"log.retention.check.interval.ms=" + strconv.FormatInt(demo.RetentionCheckInterval.Milliseconds(), 10),
+func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
+	if settings == nil { // nobody but the demo uses the node
+		settings = []string{
+			"listeners=PLAINTEXT://127.0.0.1:0",
+			"firn.http.listener=127.0.0.1:0",
+			"log.retention.check.interval.ms=" + strconv.FormatInt(demo.RetentionCheckInterval.Milliseconds(), 10),
+		}
 	}
 	if store != "" {
 		settings = append(settings, "firn.object.store="+store)

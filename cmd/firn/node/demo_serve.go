@@ -1,0 +1,39 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/demo"
+)
+
+// serveDemo runs a broker on what the demo has left in dir, says where its console is, and stops it when ctx ends.
+func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, store string) error {
+	cfg, err := configForDemo(dir, store,
+		"listeners=PLAINTEXT://"+usualOrFree(ctx, demo.UsualKafka), "firn.http.listener="+usualOrFree(ctx, demo.UsualHTTP))
+	if err != nil {
+		return err
+	}
+	running, err := firn.Start(ctx, cfg, firn.Dependencies{Logger: logger})
+	if err != nil {
+		return fmt.Errorf("start a broker in %s: %w", dir, err)
+	}
+	nodes := []*firn.Node{running}
+	if err = demo.WriteServing(out, running.Addr(), running.ConsoleURL()); err == nil {
+		err = waitForDev(ctx, nodes)
+	}
+	return errors.Join(err, stopDev(context.WithoutCancel(ctx), nodes))
+}
+
+// usualOrFree is an address of this machine if nothing listens there, and else one whose port the system picks.
+func usualOrFree(ctx context.Context, usual string) string {
+	if listener, err := new(net.ListenConfig).Listen(ctx, "tcp", usual); err == nil && listener.Close() == nil {
+		return usual
+	}
+	return devAddress(0)
+}
