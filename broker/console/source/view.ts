@@ -97,6 +97,7 @@ export type TopicCompaction = {
 
 export type PartitionCompaction = {
   partition: number;
+  unknown?: string;
   waiting: boolean;
   running: boolean;
   set_aside?: string;
@@ -706,6 +707,8 @@ export type MorePartitions = {
 export const PathVerify = "/api/v1/verify";
 
 export type Verification = {
+  broker: number;
+  unanswered: number[];
   topics: string[];
   depth: string;
   scrub: boolean;
