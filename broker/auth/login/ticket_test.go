@@ -1,0 +1,44 @@
+package login
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestATicketEndsWithItsPassword(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, first := newDoor(t, nil, byPassword()), credentialsOf(t, "bob", "first")
+		d.has(first...)
+		bob, err := d.PasswordTicket(t.Context(), "", "bob", "first")
+		must(t, err)
+		alice, err := d.PasswordTicket(t.Context(), "", "alice", "plain-secret")
+		must(t, err)
+		if _, err := d.PasswordTicket(t.Context(), "", "bob", "second"); err != ErrRefused {
+			t.Errorf("a wrong password: %v", err)
+		}
+		if d.has(append(first, credentialsOf(t, "carol", "hers")...)...); !bob.Holds() {
+			t.Error("it ends when another user comes")
+		}
+		if d.has(credentialsOf(t, "bob", "second")...); bob.Holds() {
+			t.Error("it outlasts its password")
+		}
+		if d.has(); bob.Holds() || !alice.Holds() {
+			t.Errorf("without SCRAM users bob's holds: %t, that of a PLAIN user: %t", bob.Holds(), alice.Holds())
+		}
+	})
+}
+
+func TestATicketEndsWithItsToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key := newKey("1")
+		ticket, err := newIssuer(t, key).TokenTicket(t.Context(), "", token(t, key, nil))
+		must(t, err)
+		if !ticket.Holds() || time.Until(ticket.Expires).Round(time.Minute) != time.Hour {
+			t.Errorf("%+v", ticket)
+		}
+		if time.Sleep(time.Hour); ticket.Holds() {
+			t.Error("it outlasts its token")
+		}
+	})
+}

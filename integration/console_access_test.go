@@ -1,0 +1,165 @@
+package integration
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// withLogins plays a scenario with three nodes whose consoles ask for a login, over TLS. The visitor is the super user
+// root, at a node that is not the controller. All passwords have "hush" in them.
+func withLogins(t *testing.T, body func(g *guarded, root *visitor)) {
+	dir, ca := t.TempDir(), certtest.NewCA("ca")
+	inCluster(t, 1, 3, []string{
+		"authorizer.class.name=" + settings.StandardAuthorizer, "super.users=User:ANONYMOUS;User:root",
+		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512", "firn.http.security.listener=USERS",
+		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_SSL",
+		`listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_root="hush";`,
+	}, func(c *cluster) {
+		g := &guarded{cluster: c, dir: dir, ca: ca}
+		c.says = io.MultiWriter(c.says, g)
+		for id := 1; id <= 3; id++ {
+			clients := fmt.Sprintf("PLAINTEXT://%s:9092,USERS://%[1]s:9094", host(id))
+			c.member(id).settings = []string{
+				"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://" + host(id) + ":9093",
+				"ssl.keystore.location=" + g.certify(id, "node", ca),
+			}
+		}
+		c.begin(1, 2, 3)
+		body(g, g.logIn(c.others(c.controller())[0], "root", "hush"))
+		if g.logged("hush") {
+			c.t.Error("a password is in the log")
+		}
+	})
+}
+
+func (g *guarded) logIn(node int, name, password string) *visitor {
+	g.t.Helper()
+	v := &visitor{cluster: g.cluster, node: node, tls: &tls.Config{RootCAs: g.ca.Pool()}}
+	v.calls("GET /topics", nil, 401)
+	v.calls("POST /session", view.Login{Name: name, Password: password + "?"}, 401)
+	v.calls("POST /session", view.Login{Name: name, Password: password}, 200, "User:"+name)
+	return v
+}
+
+func allowing(user, operation, kind, name string) view.ACL {
+	return view.ACL{Principal: user, Operation: operation, ResourceType: kind, Resource: name}
+}
+
+func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
+	withLogins(t, func(g *guarded, root *visitor) {
+		t := g.t
+		for _, topic := range []string{"open", "secret"} {
+			g.createTopic(topic, 1, tiered(nil))
+			g.batches(topic, 0, 0, 10)
+			g.standsAt("ours", topic, 1)
+			g.standsAt("theirs", topic, 2)
+		}
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{
+			allowing("alice", "describe", "topic", "open"), allowing("alice", "describe", "group", "ours"),
+		}}, 200)
+		g.sleep(time.Second)
+		alice := g.logIn(g.others(g.coordinatorOf("ours"))[0], "alice", "hush-a")
+		for _, path := range []string{"/topics?internal=true", "/topics/open", "/topics/open/loss", "/topics/open/groups", "/groups", "/groups/ours"} {
+			if body := string(alice.calls("GET "+path, nil, 200, "ours")); strings.Contains(body, "secret") || strings.Contains(body, "theirs") {
+				t.Errorf("%s: %s", path, body)
+			}
+		}
+		expectEqual(t, "what is missing", sees[view.Topic](alice, "/topics/open").Actions.Delete,
+			view.Action{Why: "User:alice may not DELETE TOPIC:open: `firn acl add` gives the right"})
+		plan := sees[view.ResetPlan](alice, "/groups/ours/reset?to=end")
+		reset, rule := view.Reset{Partitions: plan.Partitions}, view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "topic", "open")}}
+		for route, document := range map[string]any{
+			"GET /overview": nil, "GET /topics/secret": nil, "GET /topics/none": nil, "GET /topics/secret/loss": nil,
+			"GET /topics/secret/groups": nil, "GET /topics/open/settings": nil, "GET /topics/open/acls": nil,
+			"POST /topics": view.NewTopic{Name: "new"}, "DELETE /topics/open?confirm=open": nil,
+			"POST /topics/open/partitions": view.MorePartitions{Total: 2},
+			"PATCH /topics/open/settings":  view.SettingsChange{Reset: []string{"retention.ms"}},
+			"GET /groups/theirs":           nil, "GET /groups/ours/reset?group=theirs": nil, "GET /groups/ours/reset?to=0&topic=secret": nil,
+			"POST /groups/ours/reset": reset, "DELETE /groups/ours?confirm=ours": nil, "DELETE /groups/ours/offsets?topic=open": nil,
+			"GET /history": nil, "GET /history/open": nil, "POST /history/open/seal": nil, "GET /restore": nil,
+			"GET /users": nil, "PUT /users/bob": view.UserChange{Password: "hush-b"}, "DELETE /users/alice?confirm=alice": nil,
+			"GET /acls": nil, "POST /acls": rule, "DELETE /acls": rule, "GET /acls/check": nil, "GET /denials": nil,
+			"GET /quotas": nil, "PUT /quotas": view.Quota{User: "alice", Key: "producer_byte_rate", Value: 1},
+		} {
+			alice.calls(route, document, 403)
+		}
+
+		// The coordinator, which is another broker, judges alice and not the broker that asks.
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "read", "topic", "open")}}, 200)
+		g.sleep(time.Second)
+		alice.calls("POST /groups/ours/reset", reset, 403, "GROUP_AUTHORIZATION_FAILED")
+		newest := sees[view.Denials](root, "/denials").Denials[0]
+		if newest.Principal != "User:alice" || newest.API != "OffsetCommit" || int(newest.Broker) != g.coordinatorOf("ours") {
+			t.Errorf("%+v", newest)
+		}
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "read", "group", "ours")}}, 200)
+		g.sleep(time.Second)
+		alice.calls("POST /groups/ours/reset", reset, 200)
+		if !g.logged(`msg="offsets reset"`) || !g.logged("audit.principal=User:alice") || !g.logged(`msg="ACL created"`) {
+			t.Error("the audit log lacks a change")
+		}
+	})
+}
+
+func TestUsersACLsAndQuotasAreKeptByTheAPI(t *testing.T) {
+	withLogins(t, func(g *guarded, root *visitor) {
+		t := g.t
+		root.calls("PUT /users/alice", view.UserChange{}, 400)
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush", Mechanisms: []string{"MD5"}}, 400, "SCRAM-SHA-512")
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush-1"}, 200)
+		expectEqual(t, "users", sees[view.Users](root, "/users").Users, []view.User{
+			{Name: "alice", Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}},
+			{Name: "root", Mechanisms: []string{"PLAIN"}, Super: true},
+		})
+		g.sleep(time.Second)
+		alice := g.logIn(g.controller(), "alice", "hush-1")
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush-2"}, 200)
+		g.sleep(time.Second)
+		alice.calls("GET /topics", nil, 401, "ended")
+		alice = g.logIn(g.controller(), "alice", "hush-2")
+		root.calls("DELETE /users/root?confirm=root", nil, 409, "sasl.jaas.config")
+		root.calls("DELETE /users/alice", nil, 400, "confirm")
+		root.calls("DELETE /users/alice?confirm=alice", nil, 200)
+		g.sleep(time.Second)
+		alice.calls("GET /topics", nil, 401, "ended")
+
+		allow := view.ACL{Principal: "User:bob", Host: "*", Permission: "ALLOW", Operation: "ALL", ResourceType: "TOPIC", Pattern: "PREFIXED", Resource: "or"}
+		deny := view.ACL{Principal: "User:*", Host: "10.0.0.7", Permission: "DENY", Operation: "WRITE", ResourceType: "TOPIC", Pattern: "LITERAL", Resource: "*"}
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allow, deny, allowing("carol", "read", "group", "g")}}, 200)
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("bob", "peek", "topic", "t")}}, 400, "READ")
+		expectEqual(t, "the ACLs of bob", sees[view.ACLs](root, "/acls?principal=bob").ACLs, []view.ACL{deny, allow})
+		root.calls("GET /topics/orders/acls", nil, 200, "the name begins with or", "it is for all topics")
+		const check = "/acls/check?principal=bob&resource_type=topic&resource=orders&operation="
+		for query, want := range map[string]*view.ACL{"write&host=10.0.0.8": &allow, "write&host=10.0.0.7": &deny, "all&host=10.0.0.7": &deny} {
+			if got := sees[view.ACLDecision](root, check+query); got.Allowed != (want == &allow) || *got.Rule != *want {
+				t.Errorf("%s: %+v", query, got)
+			}
+		}
+		root.calls("DELETE /acls", view.ACLChange{ACLs: []view.ACL{allow}}, 200)
+		root.calls("DELETE /acls", view.ACLChange{ACLs: []view.ACL{allow}}, 404)
+		root.calls("GET "+check+"read", nil, 200, `"allowed":false`, `"rule":null`)
+
+		quota := view.Quota{User: "<default>", Key: "producer_byte_rate", Value: 1 << 20}
+		root.calls("PUT /quotas", view.Quota{User: "bob", Key: "speed", Value: 1}, 400)
+		root.calls("PUT /quotas", quota, 200)
+		g.createTopic("orders", 1, nil)
+		g.sleep(time.Until(time.Now().Truncate(10 * time.Second).Add(11 * time.Second)))
+		g.batches("orders", 0, 0, 100)
+		g.sleep(10 * time.Second)
+		if got := sees[view.Quotas](root, "/quotas").Quotas; len(got) != 1 || got[0].Quota != quota || got[0].Use < 1000 || got[0].Use > 2000 {
+			t.Errorf("%+v", got)
+		}
+		quota.Value = 0
+		root.calls("PUT /quotas", quota, 200)
+		root.calls("GET /quotas", nil, 200, `"quotas":[]`)
+	})
+}
