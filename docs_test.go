@@ -209,7 +209,7 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 	}
 	want := map[string]int{
 		"PR": 6, "PD": 11, "FE": 10, "OF": 14, "ME": 11, "AD": 5, "CL": 10, "CR": 9, "GR": 9, "TX": 10, "MX": 7, "RE": 6, "CO": 8,
-		"RP": 6, "CN": 3, "TI": 18, "PF": 4, "EX": 7, "QU": 6, "SE": 10,
+		"RP": 6, "CN": 8, "TI": 18, "PF": 4, "EX": 7, "QU": 6, "SE": 10,
 	}
 	if diff := cmp.Diff(want, count); diff != "" {
 		t.Errorf("rows in docs/cases.md (-want +got):\n%s", diff)

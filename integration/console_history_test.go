@@ -31,6 +31,7 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 		c.sleep(20 * time.Second)
 		between := time.Now().UnixMilli()
 		c.batches("events", 1, 50, 20)
+		expectEqual(t, "verified, by the scrub before the topic", sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
 		v.calls("POST /pins", view.PinRequest{Topic: "events"}, 200)
 		c.send(2, "POST", view.PathVerify, "")
 		c.sleep(2 * time.Second)

@@ -159,7 +159,7 @@ func (o *outcome) note(topic string, partition int32, code int16) {
 // settle audits what was changed, and tells what was not.
 func (o *outcome) settle(c *call.Caller, what, group string) error {
 	if o.changed == 0 {
-		return o.failure
+		return cmp.Or[error](o.failure, kafka.RequestTimedOut) // an answer that has come too late names no partition
 	}
 	c.Audit(what, "group", group, "topics", o.topics, "partitions", o.changed)
 	if o.failure != nil {

@@ -138,7 +138,7 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	if err != nil {
 		return 0, fmt.Errorf("ask for the last verification: %w", err)
 	}
-	if !last.Running && last.Error == "" {
+	if !last.Running && last.Error == "" && last.Objects > 0 {
 		verifiedAt = last.EndedAt
 	}
 	pinned, found := map[string]int{}, map[string]int{}
@@ -150,7 +150,8 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	}
 	for _, one := range rows {
 		one.Pins, one.Findings = pinned[one.topic.ID.String()], found[one.Name]
-		if len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name) {
+		named := len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name)
+		if named && a.hadObjects(ctx, one.topic, last.StartedAt) {
 			one.VerifiedAt = verifiedAt
 		}
 		for i := range one.topic.Partitions {
@@ -163,6 +164,17 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 		return 0, nil
 	}
 	return verifiedAt, nil
+}
+
+// hadObjects tells whether the bucket has records that a topic had at a time: else it was not verified then.
+func (a *API) hadObjects(ctx context.Context, topic *image.Topic, at int64) bool {
+	for i := range topic.Partitions {
+		tree, err := a.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+		if err == nil && len(tree.Items()) > 0 && tree.Items()[0].Summary().FirstAppendedAt <= at {
+			return true
+		}
+	}
+	return false
 }
 
 func actions(c *call.Caller) view.HistoryActions {

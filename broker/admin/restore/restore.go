@@ -115,10 +115,13 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string) (*rea
 	}
 	switch {
 	case errors.Is(err, checkpoint.ErrNone) && len(read.checkpoints) == 0:
-		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes the first one when a " +
-			"topic has remote.storage.enable=true and all nodes have the same firn.object.store."
+		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes one each " +
+			"firn.tier.checkpoint.interval.ms if anything has changed, and all nodes have the same firn.object.store."
 	case errors.Is(err, checkpoint.ErrNone), errors.Is(err, planning.ErrNoTopic):
 		read.impossible = err.Error()
+	case err != nil && ctx.Err() != nil:
+		return nil, call.Refuse(http.StatusServiceUnavailable,
+			"the bucket is not read in time: name some topics, or use `firn restore --dry-run`: %w", err)
 	case err != nil:
 		return nil, call.Refuse(http.StatusServiceUnavailable, "read the bucket: %w", err)
 	}

@@ -9,7 +9,7 @@ const (
 	PathACLs = "/api/v1/acls"
 	// PathACLCheck answers GET ?principal=&operation=&resource_type=&resource=&host= with an ACLDecision.
 	PathACLCheck = "/api/v1/acls/check"
-	// PathQuotas answers GET with Quotas. PUT takes a Quota; one of 0 is removed.
+	// PathQuotas answers GET with Quotas: ?sort= is name or use. PUT takes a Quota; one of 0 is removed.
 	PathQuotas = "/api/v1/quotas"
 	// PathDenials answers GET with Denials.
 	PathDenials = "/api/v1/denials"
@@ -40,7 +40,7 @@ type ACLs struct {
 	Page       Page     `json:"page"`
 	ACLs       []ACL    `json:"acls"`
 	Authorizer bool     `json:"authorizer"`  // ACLs are in force
-	SuperUsers []string `json:"super_users"` // whom no ACL binds
+	SuperUsers []string `json:"super_users"` // whom no ACL binds; empty without DescribeConfigs on the cluster
 	Alter      Action   `json:"alter"`
 }
 
@@ -87,7 +87,7 @@ type Quota struct {
 // QuotaUse is a quota with how much of it is taken.
 type QuotaUse struct {
 	Quota Quota   `json:"quota"`
-	Use   float64 `json:"use"` // in the unit of the value: the most that one client of it takes of one broker lately
+	Use   float64 `json:"use"` // in its unit: the most that one client has taken of one broker, in the last 10 s
 }
 
 // Denials are the latest refusals of all brokers, the newest first.

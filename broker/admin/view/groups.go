@@ -24,7 +24,7 @@ type GroupRow struct {
 	Type       string  `json:"type"`  // `classic` or `consumer`
 	Members    int     `json:"members"`
 	Topics     int     `json:"topics"`      // in which it has committed offsets
-	Lag        int64   `json:"lag,string"`  // in offsets, over the partitions whose leader has answered
+	Lag        int64   `json:"lag,string"`  // in offsets; −1 without Describe on the group
 	LagSeconds float64 `json:"lag_seconds"` // age of the oldest record that it has to read
 }
 

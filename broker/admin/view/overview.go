@@ -23,7 +23,7 @@ type OverviewBroker struct {
 	Fenced     bool     `json:"fenced"`      // it does not serve
 	Leaders    int      `json:"leaders"`     // partitions that it leads
 	Replicas   int      `json:"replicas"`    // partitions of which it has a replica
-	TotalBytes int64    `json:"total_bytes"` // of the disks of its log directories
+	TotalBytes int64    `json:"total_bytes"` // of the disks of its log directories, added up
 	FreeBytes  int64    `json:"free_bytes"`  // of these
 }
 

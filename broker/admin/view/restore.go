@@ -26,10 +26,11 @@ type RestoreCheckpoint struct {
 	Damaged   string `json:"damaged"`    // why it cannot be read; empty if it can
 }
 
-// RestoreTopic is a topic as it would come back.
+// RestoreTopic is a topic as it would come back: empty if it is not tiered, missing if it is newer than the checkpoint,
+// revived if it was deleted since.
 type RestoreTopic struct {
 	Name     string `json:"name"`
-	Fate     string `json:"fate"`            // `restored`, `empty` (not tiered), `missing` or `revived` (deleted since)
+	Fate     string `json:"fate"`            // `restored`, `empty`, `missing` or `revived`
 	Offsets  int64  `json:"offsets,string"`  // that would come back
 	Bytes    int64  `json:"bytes"`           // of these
 	Lost     int64  `json:"lost,string"`     // offsets that are on disks only
