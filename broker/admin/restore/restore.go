@@ -83,7 +83,7 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	counts := func(topic string) bool {
 		return (len(named) == 0 || slices.Contains(named, topic)) && c.SeesTopic(topic)
 	}
-	groups := compareGroups(plan, look.Groups(r.Context(), ""),
+	groups := compareGroups(plan, look.Offsets(r.Context()),
 		func(group, topic string) bool { return counts(topic) && c.SeesGroup(group) })
 	if shown.Groups, shown.GroupPage, err = call.Cut(r, "group_page", groups); err != nil {
 		return shown, err

@@ -87,6 +87,13 @@ func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, er
 	if err != nil {
 		return nil, err
 	}
+	var groups []Group
+	if _, loading := b.options.Groups.Runtime().Shards(); question.Bare && !loading { // else List says so
+		for name, places := range offsets {
+			groups = append(groups, Group{Name: name, Offsets: places})
+		}
+		return groups, nil
+	}
 	members := map[string]int{}
 	if err := b.options.Groups.EachGroup(func(name string, count int) { members[name] = count }); err != nil {
 		return nil, err
@@ -95,7 +102,6 @@ func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, er
 	if listed.ErrorCode != 0 {
 		return nil, kafka.Errno(listed.ErrorCode)
 	}
-	var groups []Group
 	for _, one := range listed.Groups {
 		if question.Topic == "" || offsets[one.Group] != nil {
 			groups = append(groups, Group{

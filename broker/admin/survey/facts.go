@@ -74,6 +74,7 @@ func Earlier(a, b int64) int64 {
 
 type groupsQuestion struct {
 	Topic string // only the groups with offsets there, and only these offsets; empty: all
+	Bare  bool   // names and offsets only, which takes one pass over the journals in place of three
 }
 
 // Group is a group as its coordinator has it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/broker/replica"
@@ -44,6 +45,9 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 		}
 	}
 	for p, log := range b.led(wanted) {
+		if len(answer.Logs) == cap(answer.Logs) { // append would grow ten thousand in many small steps
+			answer.Logs = slices.Grow(answer.Logs, len(answer.Logs))
+		}
 		told := unknownLog()
 		told.ID, told.Start, told.LocalStart = p.ID(), log.LogStartOffset(), log.LocalLogStartOffset()
 		told.End, told.Bytes = log.HighWatermark(), log.Size()

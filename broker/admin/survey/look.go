@@ -92,7 +92,14 @@ func (l *Look) logs(ctx context.Context, question logsQuestion) *Logs {
 // Groups asks for the groups with offsets in a topic, or for all if it is empty. They come by name. Ask for them before
 // the logs, so that no fast group is seen beyond an end.
 func (l *Look) Groups(ctx context.Context, topic string) []Group {
-	all := slices.Concat(askAll[[]Group](ctx, l, askGroups, groupsQuestion{Topic: topic})...)
+	return l.groups(ctx, groupsQuestion{Topic: topic})
+}
+
+// Offsets is Groups for the names and the offsets of all that have any.
+func (l *Look) Offsets(ctx context.Context) []Group { return l.groups(ctx, groupsQuestion{Bare: true}) }
+
+func (l *Look) groups(ctx context.Context, question groupsQuestion) []Group {
+	all := slices.Concat(askAll[[]Group](ctx, l, askGroups, question)...)
 	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name }) // of two coordinators
 }

@@ -2,7 +2,6 @@ package topics
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ const groupsShown = 3
 type row struct {
 	view.TopicRow
 	topic      *image.Topic
-	lags       map[string]int64 // by group
+	lags       []view.GroupLag // by name
 	highestLag int64
 }
 
@@ -46,7 +45,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 		}
 	}
 	slices.SortFunc(topics, func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
-	groups := look.Groups(r.Context(), "")
+	groups := look.Offsets(r.Context())
 	rows, page, err := call.List(r, rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders)), call.Orders[*row]{
 		"name":         call.ByText(func(t *row) string { return t.Name }),
 		"partitions":   call.ByNumber(func(t *row) int { return t.Partitions }),
@@ -79,11 +78,12 @@ func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *
 			if one == nil {
 				continue
 			}
-			if one.lags == nil {
-				one.lags = map[string]int64{}
+			if len(one.lags) == 0 || one.lags[len(one.lags)-1].Group != group.Name {
+				one.lags = append(one.lags, view.GroupLag{Group: group.Name})
 			}
-			one.lags[group.Name] += max(logs.Of(one.topic.ID, at.Partition).Lag(at.Offset), 0)
-			one.highestLag = max(one.highestLag, one.lags[group.Name])
+			last := &one.lags[len(one.lags)-1]
+			last.Lag += max(logs.Of(one.topic.ID, at.Partition).Lag(at.Offset), 0)
+			one.highestLag = max(one.highestLag, last.Lag)
 		}
 	}
 	return rows
@@ -115,12 +115,7 @@ func (t *row) complete(layers settings.BrokerLayers) view.TopicRow {
 	if config, err := settings.ResolveTopic(t.topic.Configs, layers.Lookup); err == nil {
 		shown.Tiered, shown.Compacted = config.RemoteStorageEnable, config.CleanupCompact
 	}
-	names := slices.SortedFunc(maps.Keys(t.lags), func(a, b string) int {
-		return cmp.Or(cmp.Compare(t.lags[b], t.lags[a]), strings.Compare(a, b))
-	})
-	shown.GroupCount, shown.Groups = len(names), []view.GroupLag{}
-	for _, name := range names[:min(len(names), groupsShown)] {
-		shown.Groups = append(shown.Groups, view.GroupLag{Group: name, Lag: t.lags[name]})
-	}
+	slices.SortStableFunc(t.lags, func(a, b view.GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
+	shown.GroupCount, shown.Groups = len(t.lags), append([]view.GroupLag{}, t.lags[:min(len(t.lags), groupsShown)]...)
 	return shown
 }
