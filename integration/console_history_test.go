@@ -100,6 +100,15 @@ func TestTheRestoreThatIsShownIsTheOneThatHappens(t *testing.T) {
 			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", sharedStore, c.clusterID().Hex(), dataDir))
 		v.calls("GET /restore?topic=none", nil, 200, "not in the newest checkpoint")
 
+		newest := preview.Checkpoints[0].Key
+		must(t, c.bucket.Delete(c.context(), newest))
+		try(c.bucket.PutIfAbsent(c.context(), newest, []byte("rot"))).orFail(t)
+		if list := sees[view.RestorePreview](v, "/restore").Checkpoints; list[0].Damaged == "" || list[0].Used || !list[1].Used {
+			t.Errorf("with a damaged checkpoint: %+v", list)
+		}
+		c.standsAt("another", "events", 1) // for a whole checkpoint after it
+		c.sleep(5 * time.Second)
+
 		c.crash(loseAllUnsynced, 1)
 		c.wipe(1)
 		c.restore(1, firn.RestoreOptions{})

@@ -283,3 +283,33 @@ func TestCN10OffsetsOfOneTopicAreDeleted(t *testing.T) {
 		}
 	})
 }
+
+func TestTheOverviewKeepsAnHourOfTraffic(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.begin(1)
+		c.createTopic("orders", 1, nil)
+		c.batches("orders", 0, 0, 100)
+		c.read("orders", 0, 0)
+		c.sleep(59 * time.Minute)
+		if first := sees[view.Overview](c.visitor(1), "/overview").Traffic[0]; first.BytesOut < 1000 || first.BytesIn < 1000 {
+			c.t.Errorf("the first sample: %+v", first)
+		}
+		c.sleep(2 * time.Minute)
+		if samples := sees[view.Overview](c.visitor(1), "/overview").Traffic; len(samples) != 360 || samples[0].BytesIn != 0 {
+			c.t.Errorf("%d samples, from %+v", len(samples), samples[0])
+		}
+	})
+}
+
+func TestAQuotaHoldsForTheConsole(t *testing.T) {
+	inReplicated(t, 1, func(c *cluster) {
+		v := c.visitor(c.others(c.controller())[0])
+		v.calls("PUT /quotas", view.Quota{ClientID: "firn-console", Key: "controller_mutation_rate", Value: 1}, 200)
+		v.calls("POST /topics", view.NewTopic{Name: "large", Partitions: 16}, 200)
+		began := time.Now()
+		v.calls("POST /topics", view.NewTopic{Name: "next"}, 429, "controller_mutation_rate")
+		if waited := time.Since(began); waited < 4*time.Second {
+			c.t.Errorf("the answer comes after %s", waited)
+		}
+	})
+}

@@ -130,7 +130,8 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 			to = math.MaxInt64
 		}
 		if part.From < 0 || to < part.From {
-			return nil, call.Refuse(http.StatusBadRequest, "[%d, %d) of partition %d is no range", part.From, part.To, part.Partition)
+			return nil, call.Refuse(http.StatusBadRequest, "[%d, %d) of partition %d is no range", part.From, part.To,
+				part.Partition)
 		}
 		ranges = append(ranges, command.PartitionRange{Partition: part.Partition, From: part.From, To: to})
 	}

@@ -32,7 +32,8 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 		if topic, found := look.Image.Topic(tp.Topic); found {
 			topics = append(topics, topic.ID)
 		}
-		group.Offsets = append(group.Offsets, survey.Place{Topic: tp.Topic, Partition: tp.Partition, Offset: g.committed.of(tp)})
+		group.Offsets = append(group.Offsets,
+			survey.Place{Topic: tp.Topic, Partition: tp.Partition, Offset: g.committed.of(tp)})
 	}
 	rows := rowsOf(c, look.Image, []survey.Group{group}, look.Logs(r.Context(), survey.Borders, slices.Compact(topics)...))
 	addAges(r.Context(), look, rows)

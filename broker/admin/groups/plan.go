@@ -106,7 +106,8 @@ func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err er
 }
 
 // existing are the partitions of a choice, in order.
-func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) (all []kafka.TopicPartition, err error) {
+func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) ([]kafka.TopicPartition, error) {
+	var all []kafka.TopicPartition
 	for _, name := range slices.Sorted(maps.Keys(choice)) {
 		topic, err := c.Topic(img, name, access.Describe)
 		if err != nil {

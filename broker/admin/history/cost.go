@@ -166,7 +166,8 @@ func (t *tally) count(s *command.Summary) {
 		name = monthOf(s.LastAppendedAt)
 	}
 	month := t.months[name]
-	t.months[name] = view.HistoryMonth{Month: name, Objects: month.Objects + s.Segments, Bytes: month.Bytes + s.ObjectBytes}
+	month.Month, month.Objects, month.Bytes = name, month.Objects+s.Segments, month.Bytes+s.ObjectBytes
+	t.months[name] = month
 	for i := range t.savings {
 		saving := &t.savings[i]
 		if t.stopped[i] = t.stopped[i] || !youngest(s).Expired(saving.RetentionMs, t.now); !t.stopped[i] {

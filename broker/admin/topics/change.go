@@ -25,7 +25,8 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 		Topic: asked.Name, NumPartitions: cmp.Or(asked.Partitions, -1), ReplicationFactor: cmp.Or(asked.Replicas, -1),
 	}
 	for _, name := range slices.Sorted(maps.Keys(asked.Settings)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(asked.Settings[name])})
+		topic.Configs = append(topic.Configs,
+			kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(asked.Settings[name])})
 	}
 	response, err := call.Ask[*kmsg.CreateTopicsResponse](r.Context(), c, c.Here(), 7,
 		&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: changeTimeoutMs})

@@ -46,7 +46,8 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 	}
 	slices.SortFunc(topics, func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
 	groups := look.Offsets(r.Context())
-	rows, page, err := call.List(r, rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders)), call.Orders[*row]{
+	rows := rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders))
+	rows, page, err := call.List(r, rows, call.Orders[*row]{
 		"name":         call.ByText(func(t *row) string { return t.Name }),
 		"partitions":   call.ByNumber(func(t *row) int { return t.Partitions }),
 		"rate":         call.ByNumber(func(t *row) float64 { return t.Rate }),
