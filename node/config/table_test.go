@@ -22,6 +22,7 @@ func changed() map[string]string {
 		"firn.data.dir": "/d", "firn.http.hosts": "h", "firn.http.listener": ":1", "firn.http.pprof": "true",
 		"firn.http.advertised.listener": ":2",
 		"firn.http.security.listener":   "A", "firn.http.write": "true", "firn.http.metrics.auth": "true",
+		"firn.console.prices":         "reads=1",
 		"firn.log.dirs.reserve.bytes": "5", "firn.log.flush.policy": "os", "firn.metrics.partitions.max": "5",
 		"firn.object.store": "s3://b", "firn.record.validation": "header", "firn.remote.storage.default": "true",
 		"firn.socket.max.answer.bytes": "5", "firn.socket.max.requests.in.flight": "5", "firn.tier.cache.bytes": "5",
