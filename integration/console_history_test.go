@@ -33,7 +33,7 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 		c.batches("events", 1, 50, 20)
 		expectEqual(t, "verified, by the scrub before the topic", sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
 		v.calls("POST /pins", view.PinRequest{Topic: "events"}, 200)
-		c.visitor(2).calls("POST /verify?depth=listing", nil, 200)
+		c.send(2, "POST", view.PathVerify+"?depth=listing", "")
 		c.sleep(2 * time.Second)
 
 		list := sees[view.History](v, "/history?sort=cost")

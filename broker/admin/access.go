@@ -122,9 +122,10 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 // auditName stands for this listener in the audit log.
 const auditName = "HTTP"
 
+//nolint:gosec // sentences, not secrets
 const (
 	refusedPassword = "the login is refused: check the name and the password"
-	refusedToken    = "the token is refused: check its issuer, audience and expiry" //nolint:gosec // no token
+	refusedToken    = "the token is refused: check its issuer, audience and expiry"
 )
 
 // refusedLogin has one text for all causes, so that a caller cannot tell which users there are.

@@ -57,10 +57,10 @@ func (b *Broker) Run(ctx context.Context) error {
 // measure ends a step. It looks at the topics only if anything was produced.
 func (b *Broker) measure(now time.Time) {
 	t, total := &b.traffic, b.options.Replicas.Counts()
-	seconds, samples := now.Sub(t.at).Seconds(), t.last().samples
-	next := &measured{uses: b.options.Quotas.Measure(seconds)}
+	seconds, before := now.Sub(t.at).Seconds(), t.last().samples
+	next := &measured{samples: before[max(len(before)+1-int(Span/Step), 0):], uses: b.options.Quotas.Measure(seconds)}
 	// Readers of the last slice never look beyond its length, where this one is written.
-	next.samples = append(samples[max(len(samples)+1-int(Span/Step), 0):], Sample{
+	next.samples = append(next.samples, Sample{
 		At: now.Round(Step).UnixMilli(), RecordsIn: float64(total.RecordsIn-t.total.RecordsIn) / seconds,
 		BytesIn:  float64(total.BytesIn-t.total.BytesIn) / seconds,
 		BytesOut: float64(total.BytesOut-t.total.BytesOut) / seconds,
