@@ -54,8 +54,8 @@ func (m *Manager) leaveUnseen(img *image.Image) {
 }
 
 // absence is what a client hears of a partition that this broker has forgotten.
-func (l *leadership) absence() error {
-	if l.elsewhere {
+func (s *leadership) absence() error {
+	if s.elsewhere {
 		return kafka.NotLeaderOrFollower
 	}
 	return kafka.UnknownTopicOrPartition
