@@ -17,6 +17,7 @@ type alterRequest struct {
 	settings   []string
 	deletes    []string
 	partitions int
+	assignment assignment
 	dryRun     bool
 }
 
@@ -32,10 +33,15 @@ func alterCommand() *cobra.Command {
 	cmd.Flags().StringArrayVarP(&request.settings, "config", "c", nil, "set KEY=VALUE (repeatable)")
 	cmd.Flags().StringArrayVar(&request.deletes, "delete", nil, "reset KEY to the broker's value (repeatable)")
 	cmd.Flags().IntVarP(&request.partitions, "partitions", "p", 0, "increase the number of partitions to this")
+	cmd.Flags().Var(&request.assignment, "replica-assignment",
+		"with -p: the brokers of each new partition, or of all, of which the old ones stay where they are: 1:2,2:3")
 	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "let the cluster check the request, but change nothing")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicOutcomes, error) {
 		changes, err := request.changes()
+		if request.assignment != nil && request.partitions <= 0 {
+			err = errors.New("--replica-assignment places new partitions and needs -p: `firn reassign` moves the others")
+		}
 		if err == nil && len(changes) == 0 && request.partitions <= 0 {
 			err = errors.New("nothing to change: give -c KEY=VALUE, --delete KEY or -p PARTITIONS")
 		}
@@ -134,6 +140,9 @@ func (a alterRequest) addPartitions(client *cli.Session, names []string, problem
 	}
 	if len(sound) == 0 {
 		return nil
+	}
+	if a.assignment != nil {
+		return a.addAssigned(client, sound, problems)
 	}
 	update := client.Admin.UpdatePartitions
 	if a.dryRun {

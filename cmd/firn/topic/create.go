@@ -41,6 +41,7 @@ type createdTopic struct {
 type createRequest struct {
 	partitions  int32
 	replicas    int16
+	assignment  assignment
 	settings    []string
 	ifNotExists bool
 	dryRun      bool
@@ -55,17 +56,23 @@ func createCommand() *cobra.Command {
 			"retention.ms. As in Kafka, that is seven days unless the cluster has another default. Use\n" +
 			"-c retention.ms=-1 to keep records forever.",
 		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
-			"  firn topic create orders -r 3 -c min.insync.replicas=2",
+			"  firn topic create orders -r 3 -c min.insync.replicas=2\n" +
+			"  firn topic create payments --replica-assignment 1:2,2:3,3:1",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.Flags().Int32VarP(&request.partitions, "partitions", "p", -1, "number of partitions; -1: the cluster's default")
 	cmd.Flags().Int16VarP(&request.replicas, "replicas", "r", -1, "replicas of each partition; -1: the cluster's default")
+	cmd.Flags().Var(&request.assignment, "replica-assignment",
+		"the brokers of each partition, the preferred leader first, instead of -p and -r: 1:2,2:3")
 	cmd.Flags().StringArrayVarP(&request.settings, "config", "c", nil, "topic setting KEY=VALUE (repeatable)")
 	cmd.Flags().BoolVar(&request.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "let the cluster check the request, but create nothing")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*createdTopics, error) {
 		configs, err := ParseConfigs(request.settings)
+		if request.assignment != nil && (request.partitions != -1 || request.replicas != -1) {
+			err = errors.New("--replica-assignment says how many partitions and replicas there are: leave out -p and -r")
+		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
@@ -75,7 +82,7 @@ func createCommand() *cobra.Command {
 		}
 		defer client.Close()
 		created, err := request.run(client, names, configs)
-		if created != nil && request.replicas == -1 {
+		if created != nil && request.replicas == -1 && request.assignment == nil {
 			created.brokers = len(client.DiscoveredBrokers())
 		}
 		return created, err
@@ -97,7 +104,13 @@ func (c createRequest) run(client *cli.Session, names []string, configs map[stri
 	if c.dryRun {
 		create = client.Admin.ValidateCreateTopics
 	}
-	responses, err := create(client.Ctx, c.partitions, c.replicas, values, names...)
+	var responses kadm.CreateTopicResponses
+	var err error
+	if c.assignment != nil {
+		responses, err = c.createAssigned(client, names, values)
+	} else {
+		responses, err = create(client.Ctx, c.partitions, c.replicas, values, names...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("create topics: %w", err)
 	}
