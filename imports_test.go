@@ -123,6 +123,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets,
 	},
 
+	{packages: "balance/...", never: pebbleAndRaft + " " + buckets + " net os log/slog"},
 	{packages: "retention", may: "broker/storage", never: pebbleAndRaft + " " + buckets + " os"},
 	{
 		packages: "compaction", may: "broker/storage broker/record",

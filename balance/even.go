@@ -1,0 +1,216 @@
+package balance
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+)
+
+// listMovable notes the replicas that may go elsewhere. Those that have to be copied anyway always may.
+func (p *planner) listMovable() {
+	for i := range p.partitions {
+		one := &p.partitions[i]
+		for _, b := range one.is {
+			if !one.pinned && (p.goal.Even || !slices.Contains(one.was, b)) {
+				b.movable = append(b.movable, int32(i))
+			}
+		}
+	}
+}
+
+// level has the broker with the highest load give to that with the lowest, and so on, as long as two differ by more
+// than is allowed and give finds something. It tells whether anything has moved.
+func (p *planner) level(load func(*broker) int64, allowed int64, give func(from, to *broker) bool) (moved bool) {
+	order := slices.Clone(p.open)
+	barren := make([]bool, len(order)*len(order)) // pairs for which nothing was found
+	sealed := make([]bool, len(order)*p.racks)    // brokers of which nothing may go into a rack
+	step := func() bool {
+		slices.SortFunc(order, func(a, b *broker) int {
+			return cmp.Or(cmp.Compare(load(a), load(b)), cmp.Compare(a.beside, b.beside), cmp.Compare(a.id, b.id))
+		})
+		for _, from := range slices.Backward(order) {
+			for _, to := range order {
+				if load(from)-load(to) <= allowed {
+					break
+				}
+				pair, rack := &barren[from.index*len(order)+to.index], &sealed[from.index*p.racks+to.rack]
+				if *pair || *rack {
+					continue
+				}
+				if give(from, to) {
+					return true
+				}
+				*pair = true
+				*rack = !slices.ContainsFunc(from.movable, func(i int32) bool { return p.partitions[i].staysSpread(from, to) })
+			}
+		}
+		return false
+	}
+	for step() {
+		moved = true
+	}
+	return moved
+}
+
+// staysSpread tells whether the partition is in as many racks as before if a replica goes from one broker to another.
+func (one *partition) staysSpread(from, to *broker) bool {
+	return from.rack == to.rack || one.inRack(to.rack) < one.inRack(from.rack)
+}
+
+// cost is how many bytes more the plan copies if a replica goes from one broker to another.
+func (one *partition) cost(from, to *broker) int64 {
+	if slices.Contains(one.was, from) && !slices.Contains(one.was, to) {
+		return one.tail
+	}
+	return 0
+}
+
+func (p *planner) shift(i int32, from, to *broker) {
+	p.remove(&p.partitions[i], from)
+	p.add(&p.partitions[i], to)
+	at, _ := slices.BinarySearch(from.movable, i)
+	from.movable = slices.Delete(from.movable, at, at+1)
+	at, _ = slices.BinarySearch(to.movable, i)
+	to.movable = slices.Insert(to.movable, at, i)
+}
+
+const (
+	// A broker's replicas are looked at in so many stretches of their weights, one of each, and the few at both ends one
+	// by one. So a move costs the same however many there are.
+	stretches = 32
+	ends      = 8
+)
+
+// candidates are partitions that may go from one broker to another, the lightest first. They are none only if none may.
+func (p *planner) candidates(from, to *broker) []int32 {
+	found := make([]int32, 0, stretches+2*ends)
+	// A search that always began at the first of a stretch would pass more and more that were taken before.
+	begin := int(uint32(len(from.movable)+31*len(to.movable)) * 2654435761 >> 8)
+	width := (len(from.movable) - 2*ends + stretches - 1) / stretches
+	for rest := from.movable; len(rest) > 0; {
+		size := 1
+		if len(from.movable)-len(rest) >= ends && len(rest) > ends {
+			size = min(width, len(rest)-ends)
+		}
+		for step := range size {
+			i := rest[(begin+step)%size]
+			if one := &p.partitions[i]; !slices.Contains(one.is, to) && one.staysSpread(from, to) {
+				found = append(found, i)
+				break
+			}
+		}
+		rest = rest[size:]
+	}
+	return found
+}
+
+// means are the replicas and the bytes of an open broker.
+func (p *planner) means() (count, bytes int64) {
+	for _, b := range p.open {
+		count, bytes = count+b.count, bytes+b.bytes
+	}
+	brokers := int64(max(len(p.open), 1))
+	return count / brokers, bytes / brokers
+}
+
+// evenCounts gives all brokers the same number of replicas, or one more, as far as racks allow. It picks the replicas
+// so that the bytes become even on the way, and a second move for their sake is rarely needed.
+func (p *planner) evenCounts() bool {
+	count, bytes := p.means()
+	enough := bytes - bytes/200*int64(p.goal.Tolerance) // half of the tolerance is left for chance
+	return p.level(func(b *broker) int64 { return b.count }, 1, func(from, to *broker) bool {
+		found := p.candidates(from, to)
+		if len(found) == 0 {
+			return false
+		}
+		gap := min(enough-to.bytes, from.bytes-enough)
+		pace := gap / max(min(count-to.count, from.count-count), 1)
+		p.shift(slices.MinFunc(found, func(i, j int32) int {
+			a, b := &p.partitions[i], &p.partitions[j]
+			if order := cmp.Compare(a.rank(from, to, gap, pace), b.rank(from, to, gap, pace)); order != 0 {
+				return order
+			}
+			return cmp.Compare(p.surplus(b, from, to), p.surplus(a, from, to))
+		}), from, to)
+		return true
+	})
+}
+
+// trifle is a number of bytes that is not worth telling from none.
+const trifle = 1 << 20
+
+// rank says how well a replica suits a move, the best lowest. gap is how many bytes should go from the one broker to
+// the other, and pace how many with each replica. First come those that help with the gap, by what is copied for each
+// of their bytes; then the others, by what is copied. Ranks are coarse, so that topics can be spread among equals.
+func (one *partition) rank(from, to *broker, gap, pace int64) int64 {
+	const grades = 4
+	cost := one.cost(from, to)
+	if one.weight == 0 || one.weight > gap {
+		return 2*(grades+1) + int64(bits.Len64(uint64(cost/trifle)))
+	}
+	rank := 2 * min(grades*cost/one.weight, grades)
+	if one.weight < pace/2 {
+		rank++
+	}
+	return rank
+}
+
+// surplus is the share of a partition's topic that one broker has more than another.
+func (p *planner) surplus(one *partition, from, to *broker) float64 {
+	more := p.ofTopic[topicOn{one.topic, from.id}] - p.ofTopic[topicOn{one.topic, to.id}]
+	return float64(more-1) / float64(one.siblings) // a single replica is as well here as there
+}
+
+// none stands for a partition in a trade in which only one replica moves.
+const none int32 = -1
+
+// evenBytes trades heavy replicas for light ones, so that the numbers of replicas stay even.
+func (p *planner) evenBytes() bool {
+	count, bytes := p.means()
+	allowed := max(bytes/100*int64(p.goal.Tolerance), p.goal.SlackBytes)
+	// Beside one huge partition the brokers are never even, and small ones must not be traded for ever to get nearer.
+	least := max(bytes/max(count, 1)/2, 1)
+	return p.level(func(b *broker) int64 { return b.bytes }, allowed, func(from, to *broker) bool {
+		heavy, light := p.bestTrade(from, to, least)
+		if heavy == none {
+			return false
+		}
+		p.shift(heavy, from, to)
+		if light != none {
+			p.shift(light, to, from)
+		}
+		return true
+	})
+}
+
+// bestTrade finds the trade that brings two brokers nearest for each byte that it copies. It must gain a least number
+// of bytes, and a good part of what it moves.
+func (p *planner) bestTrade(from, to *broker, least int64) (heavy, light int32) {
+	heavy, light = none, none
+	given := p.candidates(from, to)
+	if len(given) == 0 {
+		return heavy, light
+	}
+	taken := p.candidates(to, from)
+	if from.count > to.count {
+		taken = append(taken, none)
+	}
+	apart, best := from.bytes-to.bytes, 0.0
+	for _, j := range taken {
+		var back, backCost int64
+		if j != none {
+			back, backCost = p.partitions[j].weight, p.partitions[j].cost(to, from)
+		}
+		for _, i := range given {
+			one := &p.partitions[i]
+			gain := 2 * min(one.weight-back, apart-(one.weight-back))
+			if gain < least || 4*gain < one.weight+back {
+				continue
+			}
+			if worth := float64(gain) / float64(one.cost(from, to)+backCost+trifle); worth > best {
+				heavy, light, best = i, j, worth
+			}
+		}
+	}
+	return heavy, light
+}

@@ -1,0 +1,65 @@
+package balance
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Move gives a partition other replicas, or the same in another order.
+type Move struct {
+	Partition kafka.TopicPartition
+	From, To  []kafka.BrokerID
+	Source    kafka.BrokerID // the leader, from which new replicas copy
+	Tail      int64          // the bytes that each of them copies
+}
+
+// MoveTo is the move that gives a partition these replicas.
+func (p *Partition) MoveTo(replicas []kafka.BrokerID) Move {
+	return Move{Partition: p.ID, From: p.Replicas, To: replicas, Source: p.Leader, Tail: p.Size.Tail()}
+}
+
+// Added are the brokers that get a replica.
+func (m Move) Added() []kafka.BrokerID {
+	return slices.DeleteFunc(slices.Clone(m.To), func(id kafka.BrokerID) bool { return slices.Contains(m.From, id) })
+}
+
+// Bytes is how much some moves copy.
+func Bytes(moves ...Move) (sum int64) {
+	for _, move := range moves {
+		sum += move.Tail * int64(len(move.Added()))
+	}
+	return sum
+}
+
+// Duration is how long moves take at least if each broker may send, and may fetch, so many bytes a second.
+func Duration(moves []Move, bytesPerSecond int64) time.Duration {
+	sent, fetched := map[kafka.BrokerID]int64{}, map[kafka.BrokerID]int64{}
+	var most int64
+	for _, move := range moves {
+		for _, id := range move.Added() {
+			sent[move.Source] += move.Tail
+			fetched[id] += move.Tail
+			most = max(most, sent[move.Source], fetched[id])
+		}
+	}
+	const longest = math.MaxInt64 / int64(time.Second)
+	return time.Duration(min(math.Ceil(float64(most)/float64(bytesPerSecond)), float64(longest))) * time.Second
+}
+
+// Interleave orders moves so that the brokers which get replicas take turns, and all their throttles are used. Moves
+// that copy nothing come last.
+func Interleave(moves []Move) {
+	turns, next := make(map[kafka.TopicPartition]int, len(moves)), map[kafka.BrokerID]int{}
+	for _, move := range moves {
+		turns[move.Partition] = math.MaxInt
+		if added := move.Added(); len(added) > 0 {
+			turns[move.Partition] = next[added[0]]
+			next[added[0]]++
+		}
+	}
+	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(turns[a.Partition], turns[b.Partition]) })
+}

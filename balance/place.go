@@ -1,0 +1,86 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// place does what a partition must undergo: it leaves the brokers that leave, gets its number of replicas, and is
+// spread over racks. It tells if that is not possible.
+func (p *planner) place(one *partition) (Stuck, bool) {
+	wanted := cmp.Or(p.goal.Replicas, len(one.is))
+	roles := [Leaving + 1]int{}
+	for _, b := range one.is {
+		roles[b.role]++
+	}
+	offline, possible := one.Leader == kafka.NoBroker, len(p.open)+roles[Closed]
+	if must := roles[Leaving] > 0 || wanted != len(one.is); must && (offline || possible < wanted) {
+		one.pinned = true
+		return Stuck{Partition: one.ID, Offline: offline, Wanted: wanted, Possible: possible}, true
+	}
+	for _, b := range one.was {
+		if b.role == Leaving {
+			p.remove(one, b)
+		}
+	}
+	for len(one.is) > wanted {
+		p.remove(one, one.worst())
+	}
+	for len(one.is) < wanted {
+		p.add(one, p.best(one))
+	}
+	one.pinned = offline || slices.ContainsFunc(one.is, func(b *broker) bool { return b.role == Closed })
+	if p.goal.Even && !one.pinned && p.racks > 1 {
+		p.spread(one)
+	}
+	return Stuck{}, false
+}
+
+// spread moves replicas out of a rack while another one has two fewer, and a broker for them.
+func (p *planner) spread(one *partition) {
+	for {
+		from := one.worst()
+		crowd := one.inRack(from.rack)
+		if crowd < 2 {
+			return
+		}
+		to := p.best(one)
+		if to == nil || one.inRack(to.rack) > crowd-2 {
+			return
+		}
+		p.remove(one, from)
+		p.add(one, to)
+	}
+}
+
+// worst is the replica that the partition can spare best; of equals, the last.
+func (one *partition) worst() *broker {
+	worst := one.is[0]
+	for _, b := range one.is[1:] {
+		if cmp.Or(cmp.Compare(b.role, worst.role), cmp.Compare(one.inRack(b.rack), one.inRack(worst.rack)),
+			compareLoads(b, worst)) >= 0 {
+			worst = b
+		}
+	}
+	return worst
+}
+
+// best is the broker that should get the partition's next replica; nil if all have one.
+func (p *planner) best(one *partition) (best *broker) {
+	var crowd int
+	for _, b := range p.open {
+		if slices.Contains(one.is, b) {
+			continue
+		}
+		if in := one.inRack(b.rack); best == nil || in < crowd || in == crowd && compareLoads(b, best) < 0 {
+			best, crowd = b, in
+		}
+	}
+	return best
+}
+
+func compareLoads(a, b *broker) int {
+	return cmp.Or(cmp.Compare(a.count, b.count), cmp.Compare(a.beside, b.beside), cmp.Compare(a.bytes, b.bytes))
+}

@@ -1,0 +1,224 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Goal says what a plan is for. With the zero value it only empties the brokers that are leaving.
+type Goal struct {
+	Topics   []string // that may change; none: all
+	Replicas int      // that each of their partitions is to have; 0: as many as it has
+	// Even has replicas moved that could stay, until they are spread over racks and the brokers have the same load.
+	Even bool
+	// Two brokers count as even in bytes if they differ by at most Tolerance percent of the mean, or by SlackBytes.
+	Tolerance  int
+	SlackBytes int64
+}
+
+// DefaultTolerance is wide enough that logs which grow and lose segments stay within it.
+const DefaultTolerance = 10
+
+// Plan is what has to move.
+type Plan struct {
+	Moves []Move  // in the order in which they should begin
+	Stuck []Stuck // what the goal demands and cannot be done, by partition
+}
+
+// Stuck is a partition that would have to change, and stays as it is.
+type Stuck struct {
+	Partition kafka.TopicPartition
+	Offline   bool // it has no leader; else there are too few brokers
+	// Wanted is how many replicas it is to have, and Possible how many brokers could have one.
+	Wanted, Possible int
+}
+
+// maxPasses ends the search where it still finds something. Each pass leaves the cluster more even, and three are
+// usual.
+const maxPasses = 32
+
+// Make plans how a cluster reaches a goal. What comes first wins: the brokers that leave and the number of replicas,
+// racks, replicas a broker, bytes a broker, leaders a broker.
+func Make(cluster Cluster, goal Goal) Plan {
+	p := newPlanner(cluster, goal)
+	var plan Plan
+	for i := range slices.Backward(p.partitions) { // the small ones fill the gaps that the large ones leave
+		if stuck, is := p.place(&p.partitions[i]); is {
+			plan.Stuck = append(plan.Stuck, stuck)
+		}
+	}
+	p.listMovable()
+	// Until nothing is found: the next plan begins with the same search, and so finds nothing either.
+	for range maxPasses {
+		if counts, bytes := p.evenCounts(), p.evenBytes(); !counts && !bytes {
+			break
+		}
+	}
+	for i := range p.partitions {
+		p.partitions[i].restoreOrder()
+	}
+	p.evenLeaders()
+	plan.Moves = p.moves()
+	slices.SortFunc(plan.Stuck, func(a, b Stuck) int { return Compare(a.Partition, b.Partition) })
+	return plan
+}
+
+// Compare orders partitions by topic and number.
+func Compare(a, b kafka.TopicPartition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// planner is a cluster while its replicas are moved about.
+type planner struct {
+	goal       Goal
+	brokers    map[kafka.BrokerID]*broker
+	open       []*broker   // by id
+	partitions []partition // of the goal's topics, the lightest first
+	racks      int
+	ofTopic    map[topicOn]int // replicas
+}
+
+type broker struct {
+	id     kafka.BrokerID
+	index  int // among the open ones
+	rack   int
+	role   Role
+	count  int64 // of its replicas
+	bytes  int64
+	beside int // replicas of topics that the goal leaves out
+	// movable are the partitions whose replica may go elsewhere, as ascending indexes: the lightest first.
+	movable []int32
+}
+
+type partition struct {
+	*Partition
+	topic        int32
+	siblings     int // partitions of its topic
+	weight, tail int64
+	was, is      []*broker
+	pinned       bool // it is not moved for evenness
+}
+
+type topicOn struct {
+	topic  int32
+	broker kafka.BrokerID
+}
+
+func newPlanner(cluster Cluster, goal Goal) *planner {
+	p := &planner{goal: goal, brokers: map[kafka.BrokerID]*broker{}, ofTopic: map[topicOn]int{}}
+	racks := map[string]int{}
+	for _, listed := range slices.SortedFunc(slices.Values(cluster.Brokers), func(a, b Broker) int {
+		return cmp.Compare(a.ID, b.ID)
+	}) {
+		if _, known := racks[listed.Rack]; !known {
+			racks[listed.Rack] = len(racks)
+		}
+		b := &broker{id: listed.ID, index: len(p.open), rack: racks[listed.Rack], role: listed.Role}
+		if p.brokers[b.id] = b; b.role == Open {
+			p.open = append(p.open, b)
+		}
+	}
+	p.racks = len(racks)
+	p.takePartitions(cluster)
+	return p
+}
+
+func (p *planner) takePartitions(cluster Cluster) {
+	chosen, siblings, numbers := map[string]bool{}, map[string]int{}, map[string]int32{}
+	for _, topic := range p.goal.Topics {
+		chosen[topic] = true
+	}
+	for i := range cluster.Partitions {
+		topic := cluster.Partitions[i].ID.Topic
+		if siblings[topic]++; siblings[topic] == 1 {
+			numbers[topic] = int32(len(numbers))
+		}
+	}
+	for i, weight := range cluster.weights() {
+		given := &cluster.Partitions[i]
+		topic := given.ID.Topic
+		one := partition{
+			Partition: given, topic: numbers[topic], siblings: siblings[topic], weight: weight, tail: given.Size.Tail(),
+		}
+		for _, id := range given.Replicas {
+			if p.brokers[id] == nil {
+				p.brokers[id] = &broker{id: id, role: Leaving}
+			}
+			if len(chosen) > 0 && !chosen[topic] {
+				p.brokers[id].beside++
+			} else {
+				p.add(&one, p.brokers[id])
+			}
+		}
+		if one.was = slices.Clone(one.is); len(one.is) > 0 {
+			p.partitions = append(p.partitions, one)
+		}
+	}
+	// Among those of one weight the topics are mixed, so that any stretch of the list has its share of each.
+	slices.SortFunc(p.partitions, func(a, b partition) int {
+		if a.weight != b.weight {
+			return cmp.Compare(a.weight, b.weight)
+		}
+		return cmp.Or(cmp.Compare(int(a.ID.Partition)*b.siblings, int(b.ID.Partition)*a.siblings), Compare(a.ID, b.ID))
+	})
+}
+
+func (p *planner) add(one *partition, b *broker) {
+	one.is = append(one.is, b)
+	b.count++
+	b.bytes += one.weight
+	p.ofTopic[topicOn{one.topic, b.id}]++
+}
+
+func (p *planner) remove(one *partition, b *broker) {
+	at := slices.Index(one.is, b)
+	one.is = slices.Delete(one.is, at, at+1)
+	b.count--
+	b.bytes -= one.weight
+	p.ofTopic[topicOn{one.topic, b.id}]--
+}
+
+// inRack counts the replicas of the partition in a rack.
+func (one *partition) inRack(rack int) (count int) {
+	for _, b := range one.is {
+		if b.rack == rack {
+			count++
+		}
+	}
+	return count
+}
+
+// restoreOrder puts the replicas that stay where they stood, and new ones in the places of those that go.
+func (one *partition) restoreOrder() {
+	if slices.Equal(one.is, one.was) {
+		return
+	}
+	added := slices.DeleteFunc(slices.Clone(one.is), func(b *broker) bool { return slices.Contains(one.was, b) })
+	var ordered []*broker
+	for _, b := range one.was {
+		if slices.Contains(one.is, b) {
+			ordered = append(ordered, b)
+		} else if len(added) > 0 {
+			ordered, added = append(ordered, added[0]), added[1:]
+		}
+	}
+	one.is = slices.Concat(ordered, added)
+}
+
+func (p *planner) moves() []Move {
+	var moves []Move
+	for i := range p.partitions {
+		if one := &p.partitions[i]; !slices.Equal(one.is, one.was) {
+			target := make([]kafka.BrokerID, len(one.is))
+			for place, b := range one.is {
+				target[place] = b.id
+			}
+			moves = append(moves, one.MoveTo(target))
+		}
+	}
+	slices.SortFunc(moves, func(a, b Move) int { return Compare(a.Partition, b.Partition) })
+	Interleave(moves)
+	return moves
+}
