@@ -184,6 +184,10 @@ var imports = []importRow{
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "node/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
+	{
+		packages: "node/rebalance", may: "balance/... node/config metastore/command metastore/controller metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	// What puts a node together knows every part.
 	{
 		packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...",

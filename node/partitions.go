@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/node/peers"
+	"github.com/firnlog/firn/node/rebalance"
 	"github.com/firnlog/firn/node/upkeep"
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering"
@@ -47,6 +48,7 @@ type partitions struct {
 	membership  *membership
 	directories *directories
 	reports     reports
+	rebalancer  *rebalance.Rebalancer
 }
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.
@@ -79,7 +81,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Depend
 	parts.OnStop(p.replicas.Drain)
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
-	p.fetcher = newFetcher(p, b)
+	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
 	p.producerIDs = txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) {
 		return producerIDBlock(ctx, b)
 	})

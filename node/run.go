@@ -34,6 +34,7 @@ func (n *Node) run() {
 	parts.Run("compaction", p.cleaner.Run)
 	parts.Run("merges", p.merger.Run)
 	parts.Run("health", p.reports.watch.Run)
+	parts.Run("rebalancing", p.rebalancer.Run)
 }
 
 // follow has every part that follows the metadata told of each change, one after the other in this order.
@@ -45,6 +46,7 @@ func (n *Node) follow() {
 		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
 		n.applySettings,
 		n.partitions.quotas.Apply,
+		n.partitions.rebalancer.Apply,
 		n.front.metrics.Apply,
 		n.partitions.membership.registrar.Apply,
 		n.partitions.membership.member.Apply,

@@ -61,7 +61,7 @@ func brokerSettings() []Setting {
 		}
 		settings = append(settings, s)
 	}
-	for _, row := range ownRows() {
+	for _, row := range slices.Concat(ownRows(), rebalanceRows()) {
 		s := row.setting()
 		s.KafkaDefault = nil
 		s.Synonyms = []string{row.name}
@@ -213,6 +213,9 @@ func CheckBrokerChange(name string, value *string, everywhere bool) error {
 	}
 	if everywhere && setting.Update == PerBroker {
 		return refused("%s can be set for a single broker only, not for all of them", name)
+	}
+	if !everywhere && OfTheCluster(name) {
+		return refused("%s can be set for all brokers only, not for a single one", name)
 	}
 	return nil
 }

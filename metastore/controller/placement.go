@@ -28,7 +28,7 @@ func (Placement) Place(
 		return nil, err
 	}
 	var serving, away []*image.Broker
-	for _, broker := range img.Brokers {
+	for _, broker := range uncordoned(img, int(replicationFactor)) {
 		if leads(broker) {
 			serving = append(serving, broker)
 		} else {

@@ -46,12 +46,12 @@ func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartiti
 // more are brokers that serve and have no replica of a partition, spread over racks. There may be too few of them.
 func more(img *image.Image, p *image.Partition, turn, wanted int) []kafka.BrokerID {
 	var others []*image.Broker
-	racks := map[string]int{}
+	racks, cordoned := map[string]int{}, Cordoned(img)
 	for _, broker := range img.Brokers {
 		switch {
 		case slices.Contains(p.Replicas, broker.ID):
 			racks[rackOf(broker)]++
-		case leads(broker):
+		case leads(broker) && !slices.Contains(cordoned, broker.ID):
 			others = append(others, broker)
 		}
 	}

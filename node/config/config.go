@@ -89,6 +89,8 @@ type Config struct {
 	Fetch FetchConfig
 	// Quotas has the windows of quotas, and the limits on replication and on reads of history.
 	Quotas quota.Config
+	// Rebalance says whether the controller moves partitions by itself, and how.
+	Rebalance RebalanceConfig
 	// Followers bounds what this broker copies from the leaders of its partitions (replica.fetch.*, num.replica.fetchers).
 	Followers fetcher.Config
 	// ReplicaLagTimeMax is how long a follower may lack something that its leader has before it is out of sync

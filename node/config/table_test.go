@@ -68,6 +68,8 @@ func changed() map[string]string {
 		"leader.replication.throttled.rate":              "5",
 		"replica.alter.log.dirs.io.max.bytes.per.second": "5",
 
+		"firn.rebalance": "true", "firn.rebalance.quiet.ms": "5000", "firn.rebalance.replace.after.ms": "5",
+		"firn.rebalance.max.bytes.per.second": "5", settings.CordonedBrokers: "5", settings.ReassignNote: "5",
 		"follower.replication.throttled.rate": "5", "remote.log.manager.fetch.max.bytes.per.second": "5",
 		"quota.window.num": "5", "quota.window.size.seconds": "5",
 		"controller.quota.window.num": "5", "controller.quota.window.size.seconds": "5",
@@ -115,6 +117,7 @@ func TestExactlyTheSettingsThatActAct(t *testing.T) {
 		// These alone decide that there is no listener to open, or that other nodes must be reached, and so whether the node
 		// starts.
 		if decides := []string{
+			settings.CordonedBrokers, settings.ReassignNote, // which no configuration may have
 			"firn.http.security.listener", "firn.http.metrics.auth",
 			"controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 			"listener.security.protocol.map", "process.roles",

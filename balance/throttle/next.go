@@ -1,0 +1,39 @@
+package throttle
+
+import "github.com/firnlog/firn/balance"
+
+const (
+	// DefaultAtOnce is how many partitions are copied at a time: enough to keep the throttles of many brokers busy, and
+	// few enough that each ends soon and frees its old disk.
+	DefaultAtOnce = 32
+	// maxNoteBytes lets two notes together fit into a string of Kafka's older requests, which has 32 767 bytes.
+	maxNoteBytes = 15_000
+)
+
+// Next splits waiting moves into those that begin now and the rest: so many partitions are copied at once, with those
+// that are active. Moves that copy nothing are only bounded by the size of a note.
+func Next(active, waiting []balance.Move, atOnce int) (now, rest []balance.Move) {
+	// What the JSON of a note takes at most, beside the names of topics.
+	const ofTopic, ofPartition, ofReplica = 128, 8, 20
+	bytes, copies, topics := 0, 0, map[string]bool{}
+	fits := func(move balance.Move) bool {
+		if bytes += ofPartition; !topics[move.Partition.Topic] {
+			topics[move.Partition.Topic] = true
+			bytes += ofTopic + len(move.Partition.Topic)
+		}
+		added := len(move.Added())
+		if added > 0 {
+			copies++
+			bytes += ofReplica * (len(move.From) + added)
+		}
+		return bytes <= maxNoteBytes && (added == 0 || copies <= atOnce)
+	}
+	for _, move := range active {
+		fits(move)
+	}
+	count := 0
+	for count < len(waiting) && (fits(waiting[count]) || len(active)+count == 0) {
+		count++
+	}
+	return waiting[:count:count], waiting[count:]
+}

@@ -1,0 +1,233 @@
+package throttle
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Kafka's settings of brokers, and of topics.
+const (
+	LeaderRate   = "leader.replication.throttled.rate"
+	FollowerRate = "follower.replication.throttled.rate"
+
+	Leaders   = "leader.replication.throttled.replicas"
+	Followers = "follower.replication.throttled.replicas"
+)
+
+// Controller is the owner of the moves that firn.rebalance makes.
+const Controller = "firn.rebalance"
+
+// Note says who moves which partitions, and what was set for that. The zero value is no note.
+type Note struct {
+	Owner string `json:"owner"`
+	Rate  int64  `json:"rate"` // bytes a second; 0: no throttle
+	// Before are the rates of all brokers that Rate has replaced, where there were any.
+	Before map[string]string `json:"before,omitempty"`
+	Topics map[string]Topic  `json:"topics"`
+}
+
+// Topic is what a note says of one topic.
+type Topic struct {
+	Partitions []int32             `json:"partitions"`
+	Listed     map[string][]string `json:"listed,omitempty"` // what was added to Leaders and Followers
+}
+
+// Read finds the note in the settings of all brokers. A text that is none counts as none, and is replaced by the next.
+func Read(cluster map[string]string) Note {
+	var note Note
+	if json.Unmarshal([]byte(cluster[settings.ReassignNote]), &note) != nil {
+		return Note{}
+	}
+	return note
+}
+
+// Has tells whether a partition is among the noted ones.
+func (n Note) Has(tp kafka.TopicPartition) bool {
+	return slices.Contains(n.Topics[tp.Topic].Partitions, tp.Partition)
+}
+
+// Partitions are the noted ones, in order.
+func (n Note) Partitions() (all []kafka.TopicPartition) {
+	for _, name := range slices.Sorted(maps.Keys(n.Topics)) {
+		for _, partition := range n.Topics[name].Partitions {
+			all = append(all, kafka.TopicPartition{Topic: name, Partition: partition})
+		}
+	}
+	return all
+}
+
+// Edit changes settings of one topic, or of all brokers, at once.
+type Edit struct {
+	Topic  string             // empty: all brokers
+	Values map[string]*string // nil deletes
+}
+
+// Settings are those that are set at run time.
+type Settings struct {
+	Cluster map[string]string // for all brokers
+	// Topics has at least the topics of the note and of the moves, as far as they exist.
+	Topics map[string]map[string]string
+}
+
+// Wish is a throttle. Without moves it is none.
+type Wish struct {
+	Owner string
+	Rate  int64
+	Moves []balance.Move
+}
+
+// Edits lead from the noted throttle, whoever owns it, to a wished one. They must be carried out in order. Wherever
+// that is broken off, the note covers all that is set.
+func Edits(now Settings, wish Wish) []Edit {
+	old := Read(now.Cluster)
+	next := Note{Owner: wish.Owner, Rate: wish.Rate, Topics: wished(now, old, wish)}
+	var edits []Edit
+	cluster := maps.Clone(now.Cluster)
+	if len(wish.Moves) > 0 {
+		both := next
+		both.Topics = united(old.Topics, next.Topics)
+		cluster = noted(cluster, both)
+		edits = appendEdit(edits, "", now.Cluster, cluster)
+	}
+	for _, name := range slices.Sorted(maps.Keys(united(old.Topics, next.Topics))) {
+		if set, exists := now.Topics[name]; exists {
+			edits = appendEdit(edits, name, set, relisted(set, old.Topics[name], next.Topics[name]))
+		}
+	}
+	if len(wish.Moves) == 0 {
+		next = Note{}
+	}
+	return appendEdit(edits, "", cluster, noted(cluster, next))
+}
+
+// wished lists the replicas that a wish throttles: all that may lead, and those that are added. What somebody else has
+// listed stays theirs.
+func wished(now Settings, old Note, wish Wish) map[string]Topic {
+	topics, lists := map[string]Topic{}, map[string]map[string][]string{}
+	for _, move := range wish.Moves {
+		name := move.Partition.Topic
+		topic := topics[name]
+		topic.Partitions = append(topic.Partitions, move.Partition.Partition)
+		if topic.Listed == nil {
+			topic.Listed = map[string][]string{}
+			lists[name] = map[string][]string{
+				Leaders: settings.ParseList(now.Topics[name][Leaders]), Followers: settings.ParseList(now.Topics[name][Followers]),
+			}
+		}
+		if added := move.Added(); wish.Rate > 0 && len(added) > 0 {
+			for setting, brokers := range map[string][]kafka.BrokerID{Leaders: move.From, Followers: added} {
+				listed := lists[name][setting]
+				for _, id := range brokers {
+					entry := fmt.Sprintf("%d:%d", move.Partition.Partition, id)
+					foreign := slices.Contains(listed, entry) && !slices.Contains(old.Topics[name].Listed[setting], entry)
+					if !foreign && !slices.Contains(listed, "*") {
+						topic.Listed[setting] = append(topic.Listed[setting], entry)
+					}
+				}
+			}
+		}
+		topics[name] = topic
+	}
+	return united(topics) // in order, so that the same wish gives the same note
+}
+
+func united(all ...map[string]Topic) map[string]Topic {
+	union := map[string]Topic{}
+	for _, topics := range all {
+		for name, topic := range topics {
+			sum := union[name]
+			sum.Partitions = slices.Compact(slices.Sorted(slices.Values(slices.Concat(sum.Partitions, topic.Partitions))))
+			for setting, entries := range topic.Listed {
+				if sum.Listed == nil {
+					sum.Listed = map[string][]string{}
+				}
+				sum.Listed[setting] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(sum.Listed[setting], entries))))
+			}
+			union[name] = sum
+		}
+	}
+	return union
+}
+
+// relisted gives the settings of a topic with the entries of the next note in the place of those of the old one.
+func relisted(set map[string]string, old, next Topic) map[string]string {
+	after := map[string]string{}
+	maps.Copy(after, set)
+	for _, setting := range []string{Leaders, Followers} {
+		before, wanted := settings.ParseList(set[setting]), next.Listed[setting]
+		listed := slices.DeleteFunc(slices.Clone(before), func(entry string) bool {
+			return slices.Contains(old.Listed[setting], entry) && !slices.Contains(wanted, entry)
+		})
+		for _, entry := range wanted {
+			if !slices.Contains(listed, entry) {
+				listed = append(listed, entry)
+			}
+		}
+		switch {
+		case slices.Equal(listed, before):
+		case len(listed) == 0:
+			delete(after, setting)
+		default:
+			after[setting] = strings.Join(listed, ",")
+		}
+	}
+	return after
+}
+
+// noted gives the settings of all brokers with another note and its rate. A rate that somebody has changed since it was
+// set is theirs: it stays, until a note with another rate replaces it.
+func noted(cluster map[string]string, next Note) map[string]string {
+	old, after := Read(cluster), map[string]string{}
+	maps.Copy(after, cluster)
+	next.Before = old.Before
+	if next.Rate != old.Rate {
+		next.Before = map[string]string{}
+		for _, setting := range []string{LeaderRate, FollowerRate} {
+			if old.Rate > 0 && after[setting] == strconv.FormatInt(old.Rate, 10) {
+				delete(after, setting)
+				if before, was := old.Before[setting]; was {
+					after[setting] = before
+				}
+			}
+			if next.Rate > 0 {
+				if before, is := after[setting]; is {
+					next.Before[setting] = before
+				}
+				after[setting] = strconv.FormatInt(next.Rate, 10)
+			}
+		}
+	}
+	delete(after, settings.ReassignNote)
+	if next.Owner != "" {
+		text, _ := json.Marshal(next) // of texts and numbers
+		after[settings.ReassignNote] = string(text)
+	}
+	return after
+}
+
+// appendEdit appends what makes some settings of others, if they differ.
+func appendEdit(edits []Edit, topic string, before, after map[string]string) []Edit {
+	values := map[string]*string{}
+	for name := range before {
+		if _, stays := after[name]; !stays {
+			values[name] = nil
+		}
+	}
+	for name, value := range after {
+		if old, was := before[name]; !was || old != value {
+			values[name] = &value
+		}
+	}
+	if len(values) == 0 {
+		return edits
+	}
+	return append(edits, Edit{Topic: topic, Values: values})
+}

@@ -1,0 +1,140 @@
+package rebalance
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/config"
+)
+
+// underWay are the moves of a note that have not ended.
+func underWay(img *image.Image, note throttle.Note) (moves []balance.Move) {
+	for _, id := range note.Partitions() {
+		if p, found := img.Partition(id); found && p.Moving() {
+			moves = append(moves, balance.Move{Partition: id, From: p.Original(), To: p.Target()})
+		}
+	}
+	return moves
+}
+
+// advance begins as many waiting moves as there is room for, and has the throttle cover exactly those that are active.
+func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg config.RebalanceConfig, active []balance.Move,
+) error {
+	r.waiting = slices.DeleteFunc(r.waiting, func(move balance.Move) bool { // it has begun, or does not fit any more
+		p, found := img.Partition(move.Partition)
+		return !found || p.Moving() || !slices.Equal(p.Replicas, move.From)
+	})
+	next, _ := throttle.Next(active, r.waiting, throttle.DefaultAtOnce)
+	wish := throttle.Wish{Owner: throttle.Controller, Rate: cfg.BytesPerSecond, Moves: slices.Concat(active, next)}
+	if err := r.conclude(ctx, img, wish); err != nil {
+		return err
+	}
+	var asked []command.Move
+	for _, move := range next {
+		asked = append(asked, command.Move{Partition: move.Partition, Replicas: move.To})
+	}
+	for _, move := range active {
+		if r.watch.inTheWay(move, cfg, time.Now()) {
+			asked = append(asked, command.Move{Partition: move.Partition})
+		}
+	}
+	decision := controller.Placement{}.Move(r.options.Metadata.Image(), asked)
+	for i, move := range next {
+		if refusal := decision.Refusals[i]; refusal != nil {
+			r.options.Logger.Warn("firn.rebalance leaves a partition where it is", "partition", move.Partition, "err", refusal)
+			r.waiting[i].From = nil
+		}
+	}
+	for _, cmd := range decision.Commands() {
+		result, err := r.options.Metadata.Propose(ctx, cmd)
+		if err != nil {
+			return err
+		}
+		if changed, is := result.(command.PartitionsChanged); is {
+			r.count(asked, decision.Moves, changed.Outdated)
+		}
+	}
+	return nil
+}
+
+// count tells what has taken effect. Moves whose change was outdated are still waiting, or still active.
+func (r *Rebalancer) count(asked []command.Move, behindChanges, outdated []int) {
+	for change, number := range behindChanges {
+		switch {
+		case slices.Contains(outdated, change):
+		case asked[number].Replicas == nil:
+			r.options.Logger.Info("firn.rebalance has cancelled a move, since a broker stays away",
+				"partition", asked[number].Partition)
+		default:
+			r.metrics.moves.Inc()
+		}
+	}
+}
+
+// conclude gives the noted partitions that have arrived their preferred leaders, and puts a wished throttle in the
+// place of the noted one.
+func (r *Rebalancer) conclude(ctx context.Context, img *image.Image, wish throttle.Wish) error {
+	now := throttle.Settings{Cluster: img.BrokerConfig(""), Topics: map[string]map[string]string{}}
+	var arrived []kafka.TopicIDPartition
+	for _, id := range throttle.Read(now.Cluster).Partitions() {
+		if p, found := img.Partition(id); found {
+			topic, _ := img.Heading(id.Topic)
+			if now.Topics[id.Topic] = topic.Configs; !p.Moving() {
+				arrived = append(arrived, kafka.TopicIDPartition{ID: topic.ID, Partition: id.Partition})
+			}
+		}
+	}
+	for _, move := range wish.Moves {
+		topic, _ := img.Heading(move.Partition.Topic)
+		now.Topics[topic.Name] = topic.Configs
+	}
+	var commands []command.Command
+	if changes := (controller.Placement{}).ElectPreferred(img, arrived); len(changes) > 0 {
+		commands = append(commands, command.ChangePartitions{Changes: changes})
+	}
+	for _, edit := range throttle.Edits(now, wish) {
+		commands = append(commands, alteration(edit))
+	}
+	for _, cmd := range commands {
+		if _, err := r.options.Metadata.Propose(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func alteration(edit throttle.Edit) command.AlterConfigs {
+	cmd := command.AlterConfigs{Resource: command.ResourceTopic, Name: edit.Topic}
+	if edit.Topic == "" {
+		cmd.Resource = command.ResourceBroker
+	}
+	for _, name := range slices.Sorted(maps.Keys(edit.Values)) {
+		cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: name, Value: edit.Values[name]})
+	}
+	return cmd
+}
+
+// orphanPatience is how long the note of a command may stay the same while none of its moves is under way. A command
+// that lives changes it at once, or gives up sooner.
+const orphanPatience = time.Minute
+
+// bury finishes the work of a command that is gone.
+func (r *Rebalancer) bury(ctx context.Context, img *image.Image, active int) error {
+	if text := img.BrokerConfig("")[settings.ReassignNote]; active > 0 || text != r.left {
+		r.left, r.leftSince = text, time.Now()
+	}
+	if time.Since(r.leftSince) < orphanPatience {
+		return nil
+	}
+	r.options.Logger.Info("the moves of an interrupted command have ended, and their throttle is taken away")
+	return r.conclude(ctx, img, throttle.Wish{})
+}

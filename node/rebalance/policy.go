@@ -1,0 +1,218 @@
+package rebalance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/config"
+)
+
+// state is what the controller does, or why it does not, as the label of a metric.
+type state string
+
+const (
+	off             state = "off"
+	idle            state = "idle" // the last look found nothing to move
+	replacing       state = "replacing"
+	evening         state = "evening"
+	settling        state = "settling"
+	brokerAway      state = "broker_away"
+	severalAway     state = "several_away"
+	offline         state = "offline"
+	underReplicated state = "under_replicated"
+	otherMoves      state = "other_moves"
+	noSizes         state = "no_sizes"
+	stuck           state = "stuck"
+)
+
+// status is a state with its reason in words.
+type status struct {
+	state state
+	why   string
+}
+
+func because(s state, format string, args ...any) status {
+	return status{s, fmt.Sprintf(format, args...)}
+}
+
+// watch is what a controller has seen since it began to look.
+type watch struct {
+	brokers  map[kafka.BrokerID]sighting
+	cordoned []kafka.BrokerID
+	calm     time.Time // since when nothing has happened
+	// urgent says that replicas are missing, and may be replaced now.
+	urgent bool
+}
+
+// sighting is a broker as it has been since some time.
+type sighting struct {
+	epoch            int64
+	fenced, stopping bool
+	since            time.Time
+}
+
+// observe notes the brokers that have come, gone, restarted or been cordoned. To a new watch they have all just come.
+func (w *watch) observe(img *image.Image, now time.Time) {
+	seen := make(map[kafka.BrokerID]sighting, len(img.Brokers))
+	for _, b := range img.Brokers {
+		before, known := w.brokers[b.ID]
+		is := sighting{epoch: b.Epoch, fenced: b.Fenced, stopping: b.Stopping, since: before.since}
+		if !known || is != before {
+			is.since = now
+		}
+		seen[b.ID] = is
+	}
+	cordoned := controller.Cordoned(img)
+	if !maps.Equal(seen, w.brokers) || !slices.Equal(cordoned, w.cordoned) {
+		w.calm = now
+	}
+	w.brokers, w.cordoned = seen, cordoned
+}
+
+// givenUp tells whether a broker that does not serve is not waited for: it is forgotten, is being drained, or has had
+// its time.
+func (w *watch) givenUp(id kafka.BrokerID, cfg config.RebalanceConfig, now time.Time) bool {
+	b, known := w.brokers[id]
+	return !known || b.fenced && (slices.Contains(w.cordoned, id) || now.Sub(b.since) >= cfg.ReplaceAfter)
+}
+
+// judge tells why nothing may begin to move now; nil if something may.
+func (w *watch) judge(img *image.Image, cfg config.RebalanceConfig, note throttle.Note, now time.Time) *status {
+	found := examine(img, note)
+	w.urgent = false
+	lost := slices.DeleteFunc(slices.Clone(found.absent), func(id kafka.BrokerID) bool {
+		_, registered := w.brokers[id]
+		return !registered || slices.Contains(w.cordoned, id) // an operator has decided about these
+	})
+	trouble := found.trouble
+	if len(lost) > 1 {
+		trouble = new(because(severalAway, "brokers %v are away at once, which may be a fault of the network: start them, "+
+			"or replace them with firn broker drain", lost))
+	}
+	if trouble != nil {
+		w.calm = now
+		return trouble
+	}
+	if len(lost) == 1 && !w.givenUp(lost[0], cfg, now) {
+		return new(because(brokerAway, "broker %d is away, and has firn.rebalance.replace.after.ms to come back", lost[0]))
+	}
+	quiet := cfg.Quiet
+	if len(found.absent) > 0 {
+		quiet = min(quiet, cfg.ReplaceAfter) // its own going must not make a broker's time longer
+	}
+	if now.Sub(w.calm) < quiet {
+		return new(because(settling, "the cluster has not been quiet for firn.rebalance.quiet.ms"))
+	}
+	w.urgent = len(found.absent) > 0
+	return nil
+}
+
+// inTheWay tells whether a move under way should be cancelled: it needs a broker that is given up, and might never end;
+// or it only evens out the load, and would keep missing replicas waiting.
+func (w *watch) inTheWay(move balance.Move, cfg config.RebalanceConfig, now time.Time) bool {
+	gone := func(id kafka.BrokerID) bool { return w.givenUp(id, cfg, now) }
+	leaving := func(id kafka.BrokerID) bool { return gone(id) || slices.Contains(w.cordoned, id) }
+	return slices.ContainsFunc(move.To, gone) || cfg.On && w.urgent && !slices.ContainsFunc(move.From, leaving)
+}
+
+// findings are what the partitions of an image show.
+type findings struct {
+	absent []kafka.BrokerID // have replicas, and do not serve; by id
+	// trouble is the first thing that is wrong, and that the absent brokers do not explain; nil if there is none.
+	trouble *status
+}
+
+func examine(img *image.Image, note throttle.Note) (found findings) {
+	absent := map[kafka.BrokerID]bool{}
+	serves := func(id kafka.BrokerID) bool {
+		_, alive := img.Alive(id)
+		return alive
+	}
+	for topic := range img.Topics() {
+		for i, p := range topic.Partitions {
+			for _, id := range p.Replicas {
+				if !serves(id) {
+					absent[id] = true
+				}
+			}
+			if found.trouble == nil {
+				found.trouble = troubleOf(kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}, p, note, serves)
+			}
+		}
+	}
+	found.absent = slices.Sorted(maps.Keys(absent))
+	if note.Owner != "" && note.Owner != throttle.Controller {
+		found.trouble = new(because(otherMoves, "a command is moving partitions"))
+	}
+	if at := slices.IndexFunc(img.Brokers, func(b *image.Broker) bool { return b.Stopping && !b.Fenced }); at >= 0 {
+		found.trouble = new(because(settling, "broker %d is stopping", img.Brokers[at].ID))
+	}
+	return found
+}
+
+func troubleOf(id kafka.TopicPartition, p *image.Partition, note throttle.Note, serves func(kafka.BrokerID) bool,
+) *status {
+	if p.Moving() && (note.Owner != throttle.Controller || !note.Has(id)) {
+		return new(because(otherMoves, "somebody else is moving %s", id))
+	}
+	if p.Leader == kafka.NoBroker {
+		if slices.ContainsFunc(p.Replicas, func(b kafka.BrokerID) bool { return !serves(b) }) {
+			return nil // it waits for an absent broker, which must not keep the other partitions of that one at risk
+		}
+		return new(because(offline, "%s has no leader", id))
+	}
+	for _, b := range p.Replicas {
+		if serves(b) && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b) {
+			return new(because(underReplicated, "the replica of %s on broker %d is not in sync", id, b))
+		}
+	}
+	return nil
+}
+
+// roles are the brokers as a plan sees them, once judge has nothing against one.
+func (w *watch) roles(img *image.Image) (brokers []balance.Broker) {
+	for _, b := range img.Brokers {
+		one := balance.Broker{ID: b.ID}
+		if b.Rack != nil {
+			one.Rack = *b.Rack
+		}
+		if b.Fenced || slices.Contains(w.cordoned, b.ID) {
+			one.Role = balance.Leaving
+		}
+		brokers = append(brokers, one)
+	}
+	return brokers
+}
+
+// slackBytes is a difference between brokers that is not worth a move which nobody has asked for.
+const slackBytes = 64 << 20
+
+// plan says what moves next. Brokers are emptied first, and nothing else moves while one cannot be. Bytes may be twice
+// as uneven before a plan as after it, so that the next one is far away.
+func plan(cluster balance.Cluster) ([]balance.Move, status) {
+	goal := balance.Goal{Tolerance: balance.DefaultTolerance, SlackBytes: slackBytes}
+	switch needed := balance.Make(cluster, goal); {
+	case len(needed.Moves) > 0:
+		return needed.Moves, because(replacing, "a broker has stayed away, or is being drained")
+	case len(needed.Stuck) > 0 && needed.Stuck[0].Offline:
+		return nil, because(stuck, "%s is only on a broker that is away", needed.Stuck[0].Partition)
+	case len(needed.Stuck) > 0:
+		first := needed.Stuck[0]
+		return nil, because(stuck, "%s needs %d brokers, and %d are left: add one", first.Partition, first.Wanted,
+			first.Possible)
+	}
+	goal.Even = true
+	lenient := goal
+	lenient.Tolerance, lenient.SlackBytes = 2*goal.Tolerance, 2*goal.SlackBytes
+	if len(balance.Make(cluster, lenient).Moves) == 0 {
+		return nil, because(idle, "the load is even")
+	}
+	return balance.Make(cluster, goal).Moves, because(evening, "the load is uneven")
+}

@@ -1,0 +1,194 @@
+package rebalance
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/config"
+)
+
+// Metadata is what a Rebalancer needs of the metastore.
+type Metadata interface {
+	Image() *image.Image
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// Options say what a Rebalancer works with.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+	NodeID     kafka.BrokerID
+	Metadata   Metadata
+	Brokers    ask.Brokers
+	Config     func() config.RebalanceConfig // as it is altered at run time
+}
+
+// Rebalancer moves partitions while its node is the controller.
+type Rebalancer struct {
+	options Options
+	metrics metrics
+	wake    chan struct{} // has room for one
+
+	// The fields below belong to Run.
+	watch   watch
+	waiting []balance.Move // of the last plan, and not seen to have begun
+	planned status         // by the last plan
+	due     time.Time      // of the next one
+	told    status
+	// left is a note of somebody else's of which nothing moves, since leftSince.
+	left      string
+	leftSince time.Time
+}
+
+// New makes a rebalancer that does nothing before Run. Its Apply must watch the metadata, after what Config goes by.
+func New(options Options) *Rebalancer {
+	return &Rebalancer{
+		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1), planned: inherited(),
+	}
+}
+
+// inherited is the status before the first plan, which only moves under way can put off.
+func inherited() status {
+	return because(settling, "the moves of an earlier controller have not ended")
+}
+
+// Apply wakes Run for what may give it something to do.
+func (r *Rebalancer) Apply(_ *image.Image, delta image.Delta) {
+	ofBroker := func(changed image.ConfigResource) bool { return !changed.Topic }
+	if delta.Reset || delta.ControllerChanged || len(delta.BrokersChanged) > 0 ||
+		slices.ContainsFunc(delta.ConfigsChanged, ofBroker) {
+		select {
+		case r.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+const (
+	// Each look passes over all partitions: often while moves end, which tiered ones do at once, and else seldom.
+	busyInterval  = 500 * time.Millisecond
+	watchInterval = 5 * time.Second
+	// stepPatience bounds what one step waits for the quorum.
+	stepPatience = 30 * time.Second
+)
+
+// Run works until ctx ends.
+func (r *Rebalancer) Run(ctx context.Context) error {
+	for {
+		var next <-chan time.Time
+		img, cfg := r.options.Metadata.Image(), r.options.Config()
+		cfg.On = cfg.On && len(img.Brokers) > 1
+		if img.Controller == r.options.NodeID && (cfg.On || img.BrokerConfig("")[settings.ReassignNote] != "") {
+			next = time.After(r.step(ctx, img, cfg))
+		} else {
+			r.rest()
+		}
+		select {
+		case <-next:
+		case <-r.wake:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// rest forgets all: while the node does not look, anything may happen.
+func (r *Rebalancer) rest() {
+	r.watch, r.waiting, r.due, r.left = watch{}, nil, time.Time{}, ""
+	r.planned, r.told = inherited(), status{}
+	r.metrics.state.Reset()
+	r.metrics.left.Set(0)
+}
+
+// step looks at the cluster once, and tells when to look again.
+func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg config.RebalanceConfig) time.Duration {
+	limited, cancel := context.WithTimeout(ctx, stepPatience)
+	defer cancel()
+	now, note := time.Now(), throttle.Read(img.BrokerConfig(""))
+	r.watch.observe(img, now)
+	active := underWay(img, note)
+	obstacle := new(because(off, "firn.rebalance is false"))
+	if cfg.On {
+		obstacle = r.watch.judge(img, cfg, note, now)
+	}
+	if obstacle != nil {
+		r.waiting, r.due = nil, time.Time{}
+	}
+	var err error
+	if note.Owner == "" || note.Owner == throttle.Controller {
+		r.left, err = "", r.advance(limited, img, cfg, active)
+	} else {
+		err = r.bury(limited, img, len(active))
+		active = nil
+	}
+	if err != nil && ctx.Err() == nil {
+		r.options.Logger.Warn("firn.rebalance could not change the metadata, and will try again", "err", err)
+	}
+	busy := len(active)+len(r.waiting) > 0
+	if obstacle == nil && !busy && !now.Before(r.due) {
+		r.plan(limited, img, cfg) // which begins with the next image: this one is old by then
+	}
+	if obstacle != nil {
+		r.tell(*obstacle)
+	} else {
+		r.tell(r.planned)
+	}
+	r.metrics.left.Set(float64(len(active) + len(r.waiting)))
+	if err == nil && (busy || len(r.waiting) > 0) {
+		return busyInterval
+	}
+	return min(watchInterval, cfg.Quiet)
+}
+
+// plan measures the partitions, and plans. After moves it plans again at once, to see what has come of them; but only
+// once in a quiet time does the load get evened out.
+func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg config.RebalanceConfig) {
+	partitions, err := measure(ctx, r.options.Brokers, img)
+	if err != nil {
+		r.planned = because(noSizes, "%v", err)
+		return
+	}
+	before := r.planned.state
+	r.waiting, r.planned = plan(balance.Cluster{Brokers: r.watch.roles(img), Partitions: partitions})
+	if len(r.waiting) > 0 && r.planned.state == before && !r.due.IsZero() {
+		r.waiting, r.planned = nil, because(settling, "the last plan has left something to do after firn.rebalance.quiet.ms")
+	}
+	if r.due = time.Now(); len(r.waiting) == 0 {
+		r.due = r.due.Add(cfg.Quiet)
+		return
+	}
+	r.options.Logger.Info("firn.rebalance moves partitions", "why", r.planned.why, "partitions", len(r.waiting),
+		"bytes", balance.Bytes(r.waiting...), "throttle", cfg.BytesPerSecond)
+}
+
+// tell shows a status in the metrics, and in the log when its state is another one.
+func (r *Rebalancer) tell(now status) {
+	if now.state == r.told.state {
+		return
+	}
+	r.told = now
+	r.metrics.state.Reset()
+	switch now.state {
+	case off:
+		return
+	case replacing, evening: // plan has said more
+	case idle:
+		r.options.Logger.Info("firn.rebalance has nothing to do", "why", now.why)
+	case stuck, severalAway:
+		r.options.Logger.Warn("firn.rebalance needs an operator", "why", now.why)
+	default:
+		r.options.Logger.Info("firn.rebalance waits", "why", now.why)
+	}
+	r.metrics.state.WithLabelValues(string(now.state)).Set(1)
+}
