@@ -233,6 +233,8 @@ var imports = []importRow{
 		packages: "cmd/firn/importer", may: "cmd/firn/importer/tablefile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
 		testsMay: "firntest cmd/firn/consume",
 	},
+	{packages: "cmd/firn/reassign", may: "cmd/firn/cli balance/..."},
+	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli broker/admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli broker/admin/view"},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/acl"
 	"github.com/firnlog/firn/cmd/firn/bench"
+	"github.com/firnlog/firn/cmd/firn/broker"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/cluster"
 	"github.com/firnlog/firn/cmd/firn/consume"
@@ -15,6 +16,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/quota"
+	"github.com/firnlog/firn/cmd/firn/reassign"
 	"github.com/firnlog/firn/cmd/firn/security"
 	"github.com/firnlog/firn/cmd/firn/tier"
 	"github.com/firnlog/firn/cmd/firn/topic"
@@ -57,6 +59,8 @@ func rootCommand() *cobra.Command {
 		quota.Command(),
 		security.Command(),
 		cluster.Command(node.RecoverCommand()),
+		broker.Command(),
+		reassign.Command(),
 		tier.Command(node.TierCopyCommand()),
 		node.RestoreCommand(),
 		logfiles.Command(),

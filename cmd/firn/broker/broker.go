@@ -1,0 +1,31 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Command is `firn broker`.
+func Command() *cobra.Command {
+	return cli.CommandGroup(&cobra.Command{Use: "broker", Short: "List brokers, empty them and take them out"},
+		listCommand(), drainCommand(), unregisterCommand())
+}
+
+// parseIDs reads the ids of brokers, in order and each once.
+func parseIDs(cmd *cobra.Command, args []string) (ids []kafka.BrokerID, err error) {
+	for _, arg := range args {
+		id, err := strconv.ParseUint(arg, 10, 31)
+		if err != nil {
+			return nil, cli.UsageError(cmd, fmt.Errorf("%q is not the id of a broker: `firn broker list` shows them", arg))
+		}
+		ids = append(ids, kafka.BrokerID(id))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}

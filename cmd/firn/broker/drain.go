@@ -1,0 +1,159 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reassign"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// drained is what `broker drain` has done, or would do.
+type drained struct {
+	Brokers []kafka.BrokerID `json:"brokers"`
+	Status  string           `json:"status"` // planned, drained, incomplete or open
+	// Rounds are the plan, or what has become of it; more than one if topics were created just before the drain.
+	Rounds []*reassign.Report `json:"rounds"`
+}
+
+// drain is the command line of `broker drain`.
+type drain struct {
+	*reassign.Flags
+	ids          []kafka.BrokerID
+	dryRun, undo bool
+}
+
+func drainCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drain ID…",
+		Short: "Move all replicas of brokers to the others",
+		Long: "Move all replicas of brokers to the others, within a throttle, and wait for that. A broker may be dead, if\n" +
+			"others have its partitions. It gets no new replicas until it is unregistered, or you give --undo.\n\n" +
+			"If you interrupt the command, the moves that have begun go on. Run it again for the rest.",
+		Example: "  firn broker drain 4 --dry-run\n  firn broker drain 4 --throttle 100MiB",
+		Args:    cli.Takes(cobra.MinimumNArgs(1)),
+	}
+	d := &drain{Flags: reassign.AddFlags(cmd)}
+	cmd.Flags().BoolVar(&d.dryRun, "dry-run", false, "show what would move, but change nothing")
+	cmd.Flags().BoolVar(&d.undo, "undo", false, "let the brokers get replicas again; nothing is moved")
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (result *drained, err error) {
+		if d.ids, err = parseIDs(cmd, args); err != nil {
+			return nil, err
+		}
+		if d.dryRun && d.undo {
+			return nil, cli.UsageError(cmd, errors.New("--undo moves nothing: leave out --dry-run"))
+		}
+		client, err := d.Connect(cmd)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		if d.undo {
+			return d.open(client)
+		}
+		return d.run(client)
+	})
+}
+
+func (d *drain) open(client *reassign.Client) (*drained, error) {
+	survey, err := client.Survey()
+	if err == nil {
+		err = client.Uncordon(d.ids) // also those that Kafka's tool has unregistered
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range d.ids {
+		if survey.Broker(id) == nil && !slices.Contains(survey.Cordoned, id) {
+			return nil, reassign.NoBroker(id)
+		}
+	}
+	return &drained{Brokers: d.ids, Status: "open", Rounds: []*reassign.Report{}}, nil
+}
+
+// maxRounds ends a drain that somebody works against, by placing partitions on the broker by hand.
+const maxRounds = 5
+
+func (d *drain) run(client *reassign.Client) (*drained, error) {
+	work, err := client.Prepare(d.first)
+	if err != nil {
+		return nil, err
+	}
+	if d.dryRun {
+		return &drained{Brokers: d.ids, Status: "planned", Rounds: []*reassign.Report{work.Report(d.Rate())}}, nil
+	}
+	if err := client.Cordon(d.ids); err != nil {
+		return nil, err
+	}
+	result := &drained{Brokers: d.ids, Status: "incomplete", Rounds: []*reassign.Report{}}
+	for range maxRounds {
+		report, err := client.Execute(work, d.Flags, d.plan)
+		if report != nil {
+			result.Rounds = append(result.Rounds, report)
+		}
+		if err == nil {
+			work, err = client.Prepare(d.plan)
+		}
+		if err != nil {
+			return result, err
+		}
+		if work.Empty() {
+			result.Status = "drained"
+			return result, nil
+		}
+	}
+	return result, errors.New("replicas keep coming to the brokers: somebody places partitions there by hand")
+}
+
+// first is plan for brokers that must exist. One that is forgotten does, as long as partitions name it.
+func (d *drain) first(s *reassign.Survey) (*reassign.Work, error) {
+	held := s.Held()
+	for _, id := range d.ids {
+		if s.Broker(id) == nil && held[id] == 0 {
+			return nil, reassign.NoBroker(id)
+		}
+	}
+	if !slices.ContainsFunc(s.Registered, func(b reassign.Broker) bool { return d.role(b) == balance.Open }) {
+		return nil, errors.New("no other broker could take the replicas: add one first, or start one that is away")
+	}
+	return d.plan(s)
+}
+
+func (d *drain) plan(s *reassign.Survey) (*reassign.Work, error) {
+	if s.Hidden != nil {
+		return nil, s.Hidden
+	}
+	goal := balance.Goal{Tolerance: balance.DefaultTolerance}
+	return reassign.Plan(s, reassign.Wish{Goal: goal, Partial: d.Partial, Roles: d.role})
+}
+
+func (d *drain) role(b reassign.Broker) balance.Role {
+	switch {
+	case slices.Contains(d.ids, b.ID):
+		return balance.Leaving
+	case b.Away || b.Cordoned:
+		return balance.Closed
+	}
+	return balance.Open
+}
+
+func (d *drained) WriteText(w io.Writer) (err error) {
+	for _, round := range d.Rounds {
+		err = errors.Join(err, round.WriteText(w))
+	}
+	for _, id := range d.Brokers {
+		switch d.Status {
+		case "open":
+			_, err = fmt.Fprintf(w, "Broker %d gets replicas again: `firn reassign execute` gives it its share\n", id)
+		case "drained":
+			_, err = fmt.Fprintf(w, "Broker %d is empty. To remove it, stop it and run `firn broker unregister %[1]d`\n", id)
+		}
+	}
+	return err
+}

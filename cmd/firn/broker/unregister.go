@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reassign"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+type unregistered struct {
+	Broker int32  `json:"broker"`
+	Status string `json:"status"`
+	// Replicas is how many partitions still name the broker.
+	Replicas int `json:"replicas"`
+}
+
+func (u *unregistered) WriteText(w io.Writer) error {
+	_, err := fmt.Fprintf(w, "Broker %d is unregistered. If its node voted, run `firn cluster remove-voter %[1]d`\n",
+		u.Broker)
+	if u.Replicas > 0 {
+		_, err = fmt.Fprintf(w, "note: `firn broker drain %d` copies its %s to others\n", u.Broker,
+			cli.Counted(u.Replicas, "replica"))
+	}
+	return err
+}
+
+func unregisterCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "unregister ID",
+		Short: "Have the cluster forget a broker that is empty and stopped",
+		Long: "Have the cluster forget a broker. Drain it and stop it first. If it starts again, it joins anew.\n" +
+			"A node that votes on the metadata also needs `firn cluster remove-voter`.",
+		Example: "  firn broker unregister 4",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	brokers := cli.AddBrokerFlag(cmd)
+	force := cmd.Flags().Bool("force", false, "also if it has replicas, which their partitions then lack")
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*unregistered, error) {
+		ids, err := parseIDs(cmd, args)
+		if err != nil {
+			return nil, err
+		}
+		client, err := reassign.Connect(cmd, brokers)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		survey, err := client.Survey()
+		if err != nil {
+			return nil, err
+		}
+		id := ids[0]
+		switch held := survey.Held()[id]; {
+		case survey.Broker(id) == nil:
+			return nil, reassign.NoBroker(id)
+		case *force:
+		case held > 0:
+			return nil, fmt.Errorf("broker %d has %s: run `firn broker drain %[1]d` first, or give --force", id,
+				cli.Counted(held, "replica"))
+		case survey.Hidden != nil:
+			return nil, survey.Hidden
+		}
+		if err := unregister(client, id); err != nil {
+			return nil, fmt.Errorf("unregister broker %d: %w", id, err)
+		}
+		// A broker that comes with the same id is a new one.
+		return &unregistered{Broker: int32(id), Status: "unregistered", Replicas: survey.Held()[id]}, client.Uncordon(ids)
+	})
+}
+
+func unregister(client *reassign.Client, id kafka.BrokerID) error {
+	request := kmsg.NewPtrUnregisterBrokerRequest()
+	request.BrokerID = int32(id)
+	response, err := request.RequestWith(client.Ctx, client)
+	if err != nil {
+		return err
+	}
+	return cli.AnswerError(response.ErrorCode, response.ErrorMessage)
+}

@@ -1,0 +1,231 @@
+package reassign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// pollInterval is the time between two looks at the moves: a tiered partition needs hardly more.
+	pollInterval = 250 * time.Millisecond
+	// patience is how long a request is repeated: longer than the election of a controller.
+	patience = 30 * time.Second
+)
+
+// Client is a session that asks one broker for as long as it answers, and so reads what it has written.
+type Client struct {
+	*cli.Session
+	cmd  *cobra.Command
+	desk *kgo.Broker // nil: none is chosen
+	stop func()
+}
+
+// Connect reaches the cluster. After an interrupt the client works for a moment longer, so that it can clean up.
+func Connect(cmd *cobra.Command, brokers *cli.BrokerFlag) (*Client, error) {
+	session, release, err := brokers.ConnectBeyond(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	release()
+	stop := cli.AfterPatience(cmd.Context(), func() { session.Cancel(context.Canceled) })
+	return &Client{Session: session, cmd: cmd, stop: stop}, nil
+}
+
+// Close ends the session.
+func (c *Client) Close() {
+	c.stop()
+	c.Session.Close()
+}
+
+// pause waits for the next look, unless the command is interrupted or the cluster is gone.
+func (c *Client) pause() error {
+	select {
+	case <-c.cmd.Context().Done():
+		return context.Canceled
+	case <-c.Ctx.Done():
+		return context.Cause(c.Ctx)
+	case <-time.After(pollInterval):
+		return nil
+	}
+}
+
+// ask sends a request, which must be safe to repeat, until an answer comes that check has nothing against, or something
+// that will not pass.
+func ask[R kmsg.Response](c *Client, request kmsg.Request, check func(R) error) (R, error) {
+	for begun := time.Now(); ; {
+		var response R
+		answer, err := c.send(request)
+		if err == nil {
+			response = answer.(R)
+			err = check(response)
+		}
+		var code *kerr.Error
+		if err == nil || errors.As(err, &code) && !code.Retriable || time.Since(begun) > patience {
+			return response, err
+		}
+		c.desk = nil
+		if err := c.pause(); err != nil {
+			return response, err
+		}
+	}
+}
+
+func (c *Client) send(request kmsg.Request) (kmsg.Response, error) {
+	if c.desk == nil {
+		cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(c.Ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		c.desk = c.Broker(int(cluster.ControllerID))
+	}
+	return c.desk.Request(c.Ctx, request)
+}
+
+// metadata describes topics; nil is all.
+func (c *Client) metadata(topics []string) ([]kmsg.MetadataResponseTopic, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	response, err := ask(c, request, func(*kmsg.MetadataResponse) error { return nil })
+	if err != nil {
+		return nil, fmt.Errorf("describe topics: %w", err)
+	}
+	return response.Topics, nil
+}
+
+// placed tells where the partitions of some topics are; nil is all topics. Those that are gone are left out.
+func (c *Client) placed(topics []string) (map[kafka.TopicPartition]balance.Partition, error) {
+	described, err := c.metadata(topics)
+	placed := map[kafka.TopicPartition]balance.Partition{}
+	for _, topic := range described {
+		for _, p := range topic.Partitions {
+			id := kafka.TopicPartition{Topic: *topic.Topic, Partition: p.Partition}
+			placed[id] = balance.Partition{
+				ID: id, Replicas: convert[kafka.BrokerID](p.Replicas), Leader: kafka.BrokerID(p.Leader),
+			}
+		}
+	}
+	return placed, err
+}
+
+// moves are moves by their partitions.
+type moves map[kafka.TopicPartition]balance.Move
+
+func (m moves) sorted() []balance.Move {
+	return slices.SortedFunc(maps.Values(m), func(a, b balance.Move) int {
+		return balance.Compare(a.Partition, b.Partition)
+	})
+}
+
+// underWay lists the moves of the cluster, whoever has begun them.
+func (c *Client) underWay() (moves, error) {
+	response, err := ask(c, kmsg.NewPtrListPartitionReassignmentsRequest(),
+		func(r *kmsg.ListPartitionReassignmentsResponse) error {
+			return cli.AnswerError(r.ErrorCode, r.ErrorMessage)
+		})
+	if err != nil {
+		return nil, fmt.Errorf("list the moves under way: %w", err)
+	}
+	without := func(all, some []int32) []kafka.BrokerID {
+		return convert[kafka.BrokerID](slices.DeleteFunc(slices.Clone(all), func(id int32) bool {
+			return slices.Contains(some, id)
+		}))
+	}
+	listed := moves{}
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			id := kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}
+			listed[id] = balance.Move{
+				Partition: id, From: without(p.Replicas, p.AddingReplicas), To: without(p.Replicas, p.RemovingReplicas),
+			}
+		}
+	}
+	return listed, nil
+}
+
+// reassign begins moves, or cancels those whose To is nil. It returns why the cluster has refused some.
+func (c *Client) reassign(wanted []balance.Move) (refused map[kafka.TopicPartition]error, err error) {
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	byTopic := map[string][]kmsg.AlterPartitionAssignmentsRequestTopicPartition{}
+	for _, move := range wanted {
+		byTopic[move.Partition.Topic] = append(byTopic[move.Partition.Topic],
+			kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				Partition: move.Partition.Partition, Replicas: convert[int32](move.To),
+			})
+	}
+	for _, topic := range cli.SortedKeys(byTopic) {
+		request.Topics = append(request.Topics,
+			kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic, Partitions: byTopic[topic]})
+	}
+	_, err = ask(c, request, func(r *kmsg.AlterPartitionAssignmentsResponse) error {
+		refused = map[kafka.TopicPartition]error{}
+		for _, topic := range r.Topics {
+			for _, p := range topic.Partitions {
+				switch err := cli.AnswerError(p.ErrorCode, p.ErrorMessage); {
+				case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, kerr.NotController):
+					return err
+				case err != nil:
+					refused[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = err
+				}
+			}
+		}
+		return cli.AnswerError(r.ErrorCode, r.ErrorMessage)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reassign partitions: %w", err)
+	}
+	return refused, nil
+}
+
+// elect has partitions led by their first replicas, as far as these are in sync. It tells how many got another leader.
+func (c *Client) elect(partitions []kafka.TopicPartition) (elected int, err error) {
+	const atOnce = 1000 // as the controller does it: clients must find their leaders again
+	for some := range slices.Chunk(partitions, atOnce) {
+		request := kmsg.NewPtrElectLeadersRequest()
+		for topic, numbers := range byTopic(some) {
+			request.Topics = append(request.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: numbers})
+		}
+		response, err := ask(c, request, func(r *kmsg.ElectLeadersResponse) error { return kerr.ErrorForCode(r.ErrorCode) })
+		if err != nil {
+			return elected, fmt.Errorf("elect the preferred leaders: %w", err)
+		}
+		for _, topic := range response.Topics {
+			for _, p := range topic.Partitions {
+				if p.ErrorCode == 0 {
+					elected++
+				}
+			}
+		}
+	}
+	return elected, nil
+}
+
+func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
+	numbers := map[string][]int32{}
+	for _, p := range partitions {
+		numbers[p.Topic] = append(numbers[p.Topic], p.Partition)
+	}
+	return numbers
+}
+
+// convert gives ids another type. None stay nil, which cancels a move.
+func convert[To, From ~int32](ids []From) (converted []To) {
+	for _, id := range ids {
+		converted = append(converted, To(id))
+	}
+	return converted
+}

@@ -1,0 +1,256 @@
+package reassign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Execute does some work and reports what has become of it. If moves are under way it waits for them first, and has the
+// work made again.
+func (c *Client) Execute(work *Work, flags *Flags, again func(*Survey) (*Work, error)) (*Report, error) {
+	begun := time.Now()
+	m := &mover{Client: c, flags: flags, owner: "command " + kafka.NewUUID().String(), active: moves{}}
+	if len(work.survey.moving) > 0 {
+		err := m.takeOver(work.survey)
+		if err == nil {
+			work, err = c.Prepare(again)
+		}
+		if err != nil {
+			return nil, m.giveUp(err)
+		}
+	}
+	c.announce(work, flags.Rate())
+	elect := slices.Concat(work.elect, partitionsOf(m.done))
+	m.waiting, m.done = work.moves, nil
+	err := m.run(func(moves) bool { return true })
+	outcome := Work{survey: work.survey, moves: m.done, stuck: slices.Concat(work.stuck, m.refused)}
+	if err == nil {
+		var failed []Failure
+		outcome.dirs, failed, err = c.moveDirectories(work.dirs)
+		outcome.stuck = append(outcome.stuck, failed...)
+	}
+	report := outcome.Report(flags.Rate())
+	if err == nil {
+		report.Elected, err = c.elect(elect)
+	}
+	report.Status, report.Seconds = statusDone, new(time.Since(begun).Seconds())
+	if err != nil || len(report.Failed) > 0 {
+		report.Status = statusIncomplete
+	}
+	if err != nil {
+		return report, m.giveUp(err)
+	}
+	return report, report.Err()
+}
+
+// announce says what is about to happen, if anything is.
+func (c *Client) announce(work *Work, rate int64) {
+	if len(work.moves)+len(work.dirs) == 0 {
+		return
+	}
+	plan := work.Report(rate)
+	if rate > 0 {
+		plan.Notes = append(plan.Notes, c.ownRates(work.survey)...)
+	}
+	_ = conclude(c.cmd.ErrOrStderr(), plan.summary(), plan.Notes) // nobody is left to tell if stderr fails
+}
+
+func partitionsOf(all []balance.Move) (partitions []kafka.TopicPartition) {
+	for _, move := range all {
+		partitions = append(partitions, move.Partition)
+	}
+	return partitions
+}
+
+// mover sees moves through, some at a time.
+type mover struct {
+	*Client
+	flags *Flags
+	owner string
+	noted bool // the cluster's note is this command's, unless somebody has taken it
+
+	waiting []balance.Move
+	active  moves
+	done    []balance.Move
+	refused []Failure
+	astray  time.Time // since when an active move is neither under way nor done; zero: none is
+}
+
+var errTakenOver = errors.New("the moves were cancelled, or another command has taken them over: " +
+	"`firn reassign status` shows what is under way")
+
+// takeOver waits until nothing moves. What an earlier command or firn.rebalance has begun gets this command's throttle.
+func (m *mover) takeOver(s *Survey) error {
+	cluster, err := m.ofCluster()
+	if err != nil {
+		return err
+	}
+	m.active = s.sized(s.moving.noted(throttle.Read(cluster)))
+	fmt.Fprintf(m.cmd.ErrOrStderr(), "Waiting for %s under way; `firn reassign cancel` would end that\n",
+		cli.Counted(len(s.moving), "move"))
+	return m.run(func(moving moves) bool { return len(moving) == 0 })
+}
+
+// sized gives moves under way the sizes of their partitions.
+func (s *Survey) sized(some moves) moves {
+	for id, move := range some {
+		if p := s.partition(id); p != nil {
+			move.Source, move.Tail = p.Leader, p.Size.Tail()
+			some[id] = move
+		}
+	}
+	return some
+}
+
+// run goes on until no move waits or is active, and enough says so of those that the cluster has.
+func (m *mover) run(enough func(moves) bool) error {
+	progress := newProgress(m.cmd.ErrOrStderr(), slices.Concat(m.waiting, m.active.sorted()))
+	defer progress.end()
+	for first := true; ; first = false {
+		if err := m.cmd.Context().Err(); err != nil {
+			return err
+		}
+		moving, err := m.underWay()
+		if err != nil {
+			return err
+		}
+		active := len(m.active)
+		if err := m.collect(moving); err != nil {
+			return err
+		}
+		if err := m.advance(first || len(m.active) < active); err != nil {
+			return err
+		}
+		if len(m.waiting)+len(m.active) == 0 && !m.noted && enough(moving) {
+			return nil
+		}
+		progress.tell(len(m.done), m.copied)
+		if err := m.pause(); err != nil {
+			return err
+		}
+	}
+}
+
+// copied is how many bytes have arrived.
+func (m *mover) copied() int64 {
+	bytes := balance.Bytes(m.done...)
+	if len(m.active) > 0 {
+		disks := m.disks(slices.Collect(maps.Keys(m.active)))
+		for _, move := range m.active {
+			bytes += disks.copied(move)
+		}
+	}
+	return bytes
+}
+
+// astrayPatience lets a broker that was asked in the place of another one catch up with the metadata.
+const astrayPatience = 2 * time.Second
+
+// collect takes the moves that have ended from the active ones. One that has ended elsewhere was cancelled.
+func (m *mover) collect(moving moves) error {
+	ended := slices.DeleteFunc(m.active.sorted(), func(move balance.Move) bool {
+		_, is := moving[move.Partition]
+		return is
+	})
+	since := m.astray
+	if m.astray = (time.Time{}); len(ended) == 0 {
+		return nil
+	}
+	placed, err := m.placed(topicsOf(ended))
+	if err != nil {
+		return err
+	}
+	for _, move := range ended {
+		switch p, exists := placed[move.Partition]; {
+		case !exists: // its topic was deleted
+			delete(m.active, move.Partition)
+		case slices.Equal(p.Replicas, move.To):
+			delete(m.active, move.Partition)
+			m.done = append(m.done, move)
+		case since.IsZero():
+			m.astray = time.Now()
+		case time.Since(since) < astrayPatience:
+			m.astray = since
+		default:
+			return fmt.Errorf("somebody has cancelled or changed the move of %s", move.Partition)
+		}
+	}
+	return nil
+}
+
+// advance begins as many moves as there is room for, and has the throttle cover exactly those that are active. changed
+// says that these are others than before.
+func (m *mover) advance(changed bool) error {
+	cluster, err := m.ofCluster()
+	if err != nil {
+		return err
+	}
+	if m.noted && throttle.Read(cluster).Owner != m.owner {
+		m.noted = false
+		return errTakenOver
+	}
+	next, rest := throttle.Next(m.active.sorted(), m.waiting, m.flags.atOnce)
+	if !m.astray.IsZero() {
+		next, rest = nil, m.waiting
+	}
+	wish := throttle.Wish{Owner: m.owner, Rate: m.flags.Rate(), Moves: slices.Concat(m.active.sorted(), next)}
+	if !changed && len(next) == 0 && m.noted == (len(wish.Moves) > 0) {
+		return nil
+	}
+	m.noted = true // also if the edits are broken off
+	if err := m.throttle(cluster, wish); err != nil {
+		return err
+	}
+	if m.noted = len(wish.Moves) > 0; len(next) == 0 {
+		return nil
+	}
+	refused, err := m.reassign(next)
+	if err != nil {
+		return err
+	}
+	m.waiting = rest
+	for _, move := range next {
+		if why := refused[move.Partition]; why != nil {
+			m.refused = append(m.refused, failure(move.Partition, fmt.Errorf("move %s: %w", move.Partition, why)))
+		} else {
+			m.active[move.Partition] = move
+		}
+	}
+	return nil
+}
+
+// giveUp leaves the throttle only on what is still under way, and says so with the error.
+func (m *mover) giveUp(err error) error {
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted") // what follows would not be printed behind the other one
+	}
+	if !m.noted {
+		return err
+	}
+	switch left, failed := m.cleanUp(); {
+	case failed != nil:
+		return fmt.Errorf("%w; the throttle may still be set: `firn reassign status` takes it away", err)
+	case left > 0:
+		return fmt.Errorf("%w; %s under way will go on within the throttle: run the command again for the rest, or "+
+			"`firn reassign cancel`", err, cli.Counted(left, "move"))
+	}
+	return err
+}
+
+// cleanUp narrows the throttle, if it is still this command's.
+func (m *mover) cleanUp() (left int, err error) {
+	cluster, err := m.ofCluster()
+	if err != nil || throttle.Read(cluster).Owner != m.owner {
+		return 0, err
+	}
+	return m.narrow(m.owner)
+}

@@ -1,0 +1,159 @@
+package reassign
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+// file is the JSON of kafka-reassign-partitions: where partitions go, or which topics are to be planned.
+type file struct {
+	Version    *int        `json:"version"`
+	Partitions []fileEntry `json:"partitions"`
+	Topics     []struct {
+		Topic string `json:"topic"`
+	} `json:"topics,omitempty"`
+}
+
+type fileEntry struct {
+	Topic     string   `json:"topic"`
+	Partition *int32   `json:"partition"`
+	Replicas  []*int32 `json:"replicas"` // a null would be read as broker 0
+	LogDirs   []string `json:"log_dirs"` // of each replica
+}
+
+const (
+	// anyDirectory leaves the log directory of a replica to its broker.
+	anyDirectory = "any"
+	// maxFileBytes has room for a million partitions.
+	maxFileBytes = 128 << 20
+	fileExample  = `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2]}]}`
+)
+
+func (e fileEntry) id() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: e.Topic, Partition: *e.Partition}
+}
+
+func (e fileEntry) brokers() (ids []kafka.BrokerID) {
+	for _, id := range e.Replicas {
+		ids = append(ids, kafka.BrokerID(*id))
+	}
+	return ids
+}
+
+// readFile reads a file, or for "-" the standard input.
+func readFile(cmd *cobra.Command, name string) (*file, error) {
+	in := cmd.InOrStdin()
+	if name != "-" {
+		opened, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer opened.Close()
+		in = opened
+	}
+	read, err := parseFile(in)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return read, nil
+}
+
+func parseFile(in io.Reader) (*file, error) {
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxFileBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > maxFileBytes:
+		return nil, fmt.Errorf("it has more than %d MiB: split it", maxFileBytes>>20)
+	case len(bytes.TrimSpace(text)) == 0:
+		return nil, errors.New("it is empty; a plan looks like " + fileExample)
+	case bytes.Contains(text, []byte("Proposed partition reassignment")):
+		return nil, errors.New("it has the headings that kafka-reassign-partitions --generate prints: keep only the " +
+			`JSON below "Proposed partition reassignment configuration"`)
+	case bytes.IndexByte(text, 0) >= 0 || textfile.NotUTF8(text) >= 0:
+		return nil, errors.New("it is not UTF-8, and has no byte order mark that says what it is: save it as UTF-8")
+	}
+	var read file
+	if err := json.Unmarshal(text, &read); err != nil {
+		return nil, jsonError(text, err)
+	}
+	return &read, read.check()
+}
+
+// jsonError says where in a text its JSON is wrong.
+func jsonError(text []byte, err error) error {
+	at := func(offset int64) string {
+		before := text[:min(max(offset-1, 0), int64(len(text)))]
+		return fmt.Sprintf("line %d, column %d", 1+bytes.Count(before, []byte("\n")),
+			len(before)-bytes.LastIndexByte(before, '\n'))
+	}
+	if syntax, is := errors.AsType[*json.SyntaxError](err); is {
+		return fmt.Errorf("%s: %w; it must be plain JSON, with straight quotes and no comments", at(syntax.Offset), err)
+	}
+	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
+		kinds := map[reflect.Kind]string{reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a text"}
+		return fmt.Errorf("%s: %s has the JSON %s where %s belongs; a plan looks like %s", at(wrong.Offset),
+			cmp.Or(wrong.Field, "the file"), wrong.Value, cmp.Or(kinds[wrong.Type.Kind()], "a whole number"), fileExample)
+	}
+	return err
+}
+
+// check finds what is wrong with a file whatever the cluster is like.
+func (f *file) check() error {
+	switch {
+	case f.Version != nil && *f.Version != 1:
+		return fmt.Errorf("version %d is not known: 1 is", *f.Version)
+	case f.Partitions == nil && len(f.Topics) == 0:
+		return errors.New(`it names no "partitions" and no "topics"; a plan looks like ` + fileExample)
+	case f.Partitions != nil && f.Topics != nil:
+		return errors.New(`it has "partitions" and "topics": keep one of them`)
+	}
+	seen := map[kafka.TopicPartition]bool{}
+	for i, entry := range f.Partitions {
+		if entry.Topic == "" || entry.Partition == nil || len(entry.Replicas) == 0 || slices.Contains(entry.Replicas, nil) {
+			return fmt.Errorf(`entry %d of "partitions" needs a "topic", a "partition" and the ids of its "replicas"`, i+1)
+		}
+		id, brokers := entry.id(), entry.brokers()
+		slices.Sort(brokers)
+		switch {
+		case seen[id]:
+			return fmt.Errorf("%s stands twice: keep one of them", id)
+		case len(slices.Compact(brokers)) < len(entry.Replicas):
+			return fmt.Errorf(`%s has a broker twice in its "replicas"`, id)
+		case len(entry.LogDirs) > 0 && len(entry.LogDirs) != len(entry.Replicas):
+			return fmt.Errorf(`%s has %d "log_dirs" for %d "replicas": give a path or "any" for each`, id, len(entry.LogDirs),
+				len(entry.Replicas))
+		}
+		seen[id] = true
+	}
+	return nil
+}
+
+// fileText is the file with which Kafka's tool, or this one, makes some moves: one partition a line.
+func fileText(all []balance.Move, dirs map[replica]string) []byte {
+	var lines []string
+	for _, move := range all {
+		entry := fileEntry{Topic: move.Partition.Topic, Partition: &move.Partition.Partition}
+		for _, id := range move.To {
+			entry.Replicas = append(entry.Replicas, new(int32(id)))
+			entry.LogDirs = append(entry.LogDirs, cmp.Or(dirs[replica{move.Partition, id}], anyDirectory))
+		}
+		line, _ := json.Marshal(entry) // of texts and numbers
+		lines = append(lines, "\n  "+string(line))
+	}
+	return []byte(`{"version":1,"partitions":[` + strings.Join(lines, ",") + "\n]}\n")
+}

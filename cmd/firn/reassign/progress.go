@@ -1,0 +1,90 @@
+package reassign
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+const (
+	// measureInterval is the time between two questions to the brokers about what they have copied.
+	measureInterval = time.Second
+	// lineInterval is the time between two lines in a log.
+	lineInterval = 5 * time.Second
+	// stallPatience is how long nothing may arrive before the user hears what that can mean.
+	stallPatience = time.Minute
+	barWidth      = 20
+)
+
+// progress tells how far moves have come: in one line with a bar on a terminal, else line after line.
+type progress struct {
+	out      io.Writer
+	terminal *cli.Progress // nil: out is none
+	moves    int
+	bytes    int64
+
+	moved                              int
+	copied                             int64
+	begun, measured, printed, advanced time.Time
+}
+
+func newProgress(out io.Writer, all []balance.Move) *progress {
+	now := time.Now()
+	return &progress{
+		out: out, terminal: cli.NewProgress(out, now), moves: len(all), bytes: balance.Bytes(all...),
+		begun: now, measured: now, printed: now, advanced: now,
+	}
+}
+
+// tell is called again and again. It asks for the bytes that are copied only as often as it needs them.
+func (p *progress) tell(moved int, copied func() int64) {
+	now := time.Now()
+	if p.moves == 0 || now.Sub(p.measured) < measureInterval {
+		return
+	}
+	bytes := copied()
+	if moved > p.moved || bytes > p.copied {
+		p.advanced = now
+	}
+	p.moved, p.copied, p.measured = moved, max(bytes, p.copied), now
+	if now.Sub(p.advanced) >= stallPatience {
+		p.end()
+		p.advanced = now
+		fmt.Fprintln(p.out, "note: no move has come nearer its end for a minute. A broker may be away (`firn broker list`), "+
+			"or more is produced to the partitions than the throttle lets through")
+	}
+	switch {
+	case p.terminal != nil:
+		p.terminal.Tick(now, func(elapsed time.Duration) string { return p.bar() + " " + p.describe(elapsed) })
+	case now.Sub(p.printed) >= lineInterval:
+		p.printed = now
+		fmt.Fprintln(p.out, p.describe(now.Sub(p.begun)))
+	}
+}
+
+func (p *progress) end() { p.terminal.End() }
+
+// share is the part of the work that is done.
+func (p *progress) share() float64 {
+	if p.bytes == 0 {
+		return float64(p.moved) / float64(p.moves)
+	}
+	return float64(p.copied) / float64(p.bytes)
+}
+
+func (p *progress) bar() string {
+	full := min(int(p.share()*barWidth), barWidth)
+	return "[" + strings.Repeat("#", full) + strings.Repeat("-", barWidth-full) + "]"
+}
+
+func (p *progress) describe(elapsed time.Duration) string {
+	line := fmt.Sprintf("%d of %d moved, %s of %s", p.moved, p.moves, cli.ByteSize(p.copied), cli.ByteSize(p.bytes))
+	if share := p.share(); share > 0.001 && share < 1 {
+		line += fmt.Sprintf(", %v left", time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second))
+	}
+	return line
+}

@@ -1,0 +1,264 @@
+package reassign
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The statuses of a Report.
+const (
+	statusPlanned    = "planned"
+	statusDone       = "done"
+	statusIncomplete = "incomplete"
+)
+
+// Report is a plan, or what has become of one.
+type Report struct {
+	Status      string          `json:"status"` // planned, done or incomplete
+	Moves       []MoveReport    `json:"moves"`
+	Directories []DirectoryMove `json:"directories"`
+	Bytes       int64           `json:"bytes"`    // that are copied between brokers
+	Throttle    int64           `json:"throttle"` // bytes a second for each broker; 0: none
+	// Seconds is how long it takes at least, or has taken; null for a plan without a throttle.
+	Seconds *float64       `json:"seconds"`
+	Elected int            `json:"elected"` // partitions that got their preferred leader at the end
+	Brokers []BrokerReport `json:"brokers"`
+	Failed  []Failure      `json:"failed"`
+	Notes   []string       `json:"notes"`
+}
+
+// MoveReport is one partition that moves.
+type MoveReport struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	From      []int32 `json:"from"`
+	To        []int32 `json:"to"`
+	Bytes     int64   `json:"bytes"`
+}
+
+// DirectoryMove is a replica that goes to another log directory of its broker.
+type DirectoryMove struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Broker    int32  `json:"broker"`
+	Directory string `json:"directory"`
+}
+
+// BrokerReport is what a broker has before and after.
+type BrokerReport struct {
+	Broker int32      `json:"broker"`
+	Rack   string     `json:"rack"`
+	Before LoadReport `json:"before"`
+	After  LoadReport `json:"after"`
+}
+
+// LoadReport is a balance.Load.
+type LoadReport struct {
+	Replicas int   `json:"replicas"`
+	Leaders  int   `json:"leaders"`
+	Bytes    int64 `json:"bytes"`
+}
+
+// Failure is a partition that stays where it is.
+type Failure struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Error     string `json:"error"`
+	err       error
+}
+
+func failure(id kafka.TopicPartition, err error) Failure {
+	return Failure{Topic: id.Topic, Partition: id.Partition, Error: err.Error(), err: err}
+}
+
+func reportMove(move balance.Move) MoveReport {
+	return MoveReport{
+		Topic: move.Partition.Topic, Partition: move.Partition.Partition, From: convert[int32](move.From),
+		To: convert[int32](move.To), Bytes: balance.Bytes(move),
+	}
+}
+
+func reportDirectories(dirs map[replica]string) []DirectoryMove {
+	reported := []DirectoryMove{}
+	for _, at := range slices.SortedFunc(maps.Keys(dirs), func(a, b replica) int {
+		return cmp.Or(balance.Compare(a.partition, b.partition), cmp.Compare(a.broker, b.broker))
+	}) {
+		reported = append(reported, DirectoryMove{at.partition.Topic, at.partition.Partition, int32(at.broker), dirs[at]})
+	}
+	return reported
+}
+
+// Report describes work that is to be done within a throttle.
+func (w *Work) Report(rate int64) *Report {
+	r := &Report{
+		Status: statusPlanned, Moves: []MoveReport{}, Directories: reportDirectories(w.dirs),
+		Bytes: balance.Bytes(w.moves...), Throttle: rate, Brokers: []BrokerReport{},
+		Failed: append([]Failure{}, w.stuck...), Notes: []string{},
+	}
+	byPartition := moves{}
+	for _, move := range w.moves {
+		byPartition[move.Partition] = move
+	}
+	for _, move := range byPartition.sorted() {
+		r.Moves = append(r.Moves, reportMove(move))
+	}
+	if rate > 0 {
+		r.Seconds = new(balance.Duration(w.moves, rate).Seconds())
+	}
+	cluster := balance.Cluster{Partitions: w.survey.Partitions}
+	before, after := cluster.Loads(nil), cluster.Loads(w.moves)
+	ids := slices.Collect(maps.Keys(before))
+	for _, b := range w.survey.Registered {
+		ids = append(ids, b.ID)
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		b := cmp.Or(w.survey.Broker(id), &Broker{})
+		r.Brokers = append(r.Brokers, BrokerReport{int32(id), b.Rack, LoadReport(before[id]), LoadReport(after[id])})
+		if b.Away && after[id].Replicas > 0 {
+			r.note("broker %d is away, and keeps its replicas: `firn broker drain %d` copies them to others", id, id)
+		}
+	}
+	w.checkRoom(r)
+	if len(w.survey.moving) > 0 {
+		r.note("%s under way, and counted as done", cli.Counted(len(w.survey.moving), "move"))
+	}
+	if w.survey.Hidden != nil {
+		r.note("%v", w.survey.Hidden)
+	}
+	return r
+}
+
+// checkRoom warns of brokers that get more than their disks have left.
+func (w *Work) checkRoom(r *Report) {
+	gets := map[kafka.BrokerID]int64{}
+	for _, move := range w.moves {
+		for _, id := range move.Added() {
+			gets[id] += move.Tail
+		}
+	}
+	for _, b := range w.survey.Registered {
+		if b.FreeBytes != nil && *b.FreeBytes > 0 && gets[b.ID] > *b.FreeBytes {
+			r.note("broker %d gets %s, and its disks have %s left", b.ID, cli.ByteSize(gets[b.ID]), cli.ByteSize(*b.FreeBytes))
+		}
+	}
+}
+
+func (r *Report) note(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+// Err is the error of a command that has left some partitions where they are.
+func (r *Report) Err() error {
+	if len(r.Failed) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("%s cannot be moved: %w", cli.Counted(len(r.Failed), "partition"), r.Failed[0].err)
+	if len(r.Moves)+len(r.Directories) > 0 {
+		return cli.Partial(err)
+	}
+	return err
+}
+
+// summary says in a line what moves.
+func (r *Report) summary() string {
+	parts := cli.Counted(len(r.Moves), "partition")
+	if len(r.Directories) > 0 {
+		parts += fmt.Sprintf(" (and %s between directories)", cli.Counted(len(r.Directories), "replica"))
+	}
+	took := time.Duration(*cmp.Or(r.Seconds, new(float64)) * float64(time.Second)).Round(100 * time.Millisecond)
+	switch {
+	case len(r.Moves)+len(r.Directories) == 0 && r.Status == statusIncomplete:
+		return "No move has ended"
+	case len(r.Moves)+len(r.Directories) == 0 && r.Elected > 0:
+		return "Nothing to move; preferred leaders were elected for " + cli.Counted(r.Elected, "partition")
+	case len(r.Moves)+len(r.Directories) == 0:
+		return "Nothing to move"
+	case r.Status != statusPlanned:
+		return fmt.Sprintf("Moved %s, %s copied in %v", parts, cli.ByteSize(r.Bytes), took)
+	case r.Bytes == 0:
+		return parts + " to move, nothing to copy between brokers"
+	case r.Throttle == 0:
+		return fmt.Sprintf("%s to move, %s to copy without a throttle", parts, cli.ByteSize(r.Bytes))
+	}
+	return fmt.Sprintf("%s to move, %s to copy: about %v at %s/s a broker", parts, cli.ByteSize(r.Bytes), took,
+		cli.ByteSize(r.Throttle))
+}
+
+// WriteText prints a plan with its moves, and an outcome without them.
+func (r *Report) WriteText(w io.Writer) error {
+	var rows [][]string
+	if r.Status == statusPlanned {
+		for _, m := range r.Moves {
+			rows = append(rows, append(m.row(), cli.ByteSize(m.Bytes)))
+		}
+		if err := section(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "COPIES"}, rows); err != nil {
+			return err
+		}
+		if err := writeDirectories(w, r.Directories); err != nil {
+			return err
+		}
+	}
+	rows = nil
+	for _, b := range r.Brokers {
+		rows = append(rows, []string{
+			strconv.Itoa(int(b.Broker)), cli.OrDash(b.Rack), change(b.Before.Replicas, b.After.Replicas),
+			change(b.Before.Leaders, b.After.Leaders), change(cli.ByteSize(b.Before.Bytes), cli.ByteSize(b.After.Bytes)),
+		})
+	}
+	if err := section(w, []string{"BROKER", "RACK", "REPLICAS", "LEADERS", "BYTES"}, rows); err != nil {
+		return err
+	}
+	for _, failed := range r.Failed {
+		fmt.Fprintln(w, "stays:", failed.Error)
+	}
+	return conclude(w, r.summary(), r.Notes)
+}
+
+func (m MoveReport) row() []string {
+	return []string{m.Topic, strconv.Itoa(int(m.Partition)), cli.JoinIDs(m.From), cli.JoinIDs(m.To)}
+}
+
+func writeDirectories(w io.Writer, dirs []DirectoryMove) error {
+	var rows [][]string
+	for _, d := range dirs {
+		rows = append(rows, []string{d.Topic, strconv.Itoa(int(d.Partition)), strconv.Itoa(int(d.Broker)), d.Directory})
+	}
+	return section(w, []string{"TOPIC", "PARTITION", "BROKER", "TO DIRECTORY"}, rows)
+}
+
+// section prints a table and an empty line, unless it has no rows.
+func section(w io.Writer, header []string, rows [][]string) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	if err := cli.Table(w, header, rows); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w)
+	return err
+}
+
+func conclude(w io.Writer, summary string, notes []string) error {
+	for _, note := range notes {
+		summary += "\nnote: " + note
+	}
+	_, err := fmt.Fprintln(w, summary)
+	return err
+}
+
+func change[T comparable](before, after T) string {
+	if before == after {
+		return fmt.Sprint(before)
+	}
+	return fmt.Sprint(before, " -> ", after)
+}

@@ -1,0 +1,195 @@
+package reassign
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// resource is the type of what has the settings of a topic, or for "" those of all brokers.
+func resource(topic string) kmsg.ConfigResourceType {
+	if topic == "" {
+		return kmsg.ConfigResourceTypeBroker
+	}
+	return kmsg.ConfigResourceTypeTopic
+}
+
+// describe reads the throttles of topics that exist, and under "" what is set for all brokers.
+func (c *Client) describe(topics ...string) (map[string]map[string]string, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for _, topic := range topics {
+		one := kmsg.DescribeConfigsRequestResource{ResourceType: resource(topic), ResourceName: topic}
+		if topic != "" {
+			one.ConfigNames = []string{throttle.Leaders, throttle.Followers}
+		}
+		request.Resources = append(request.Resources, one)
+	}
+	set := map[string]map[string]string{}
+	_, err := ask(c, request, func(r *kmsg.DescribeConfigsResponse) error {
+		for _, one := range r.Resources {
+			if err := cli.AnswerError(one.ErrorCode, one.ErrorMessage); errors.Is(err, kerr.UnknownTopicOrPartition) {
+				continue
+			} else if err != nil {
+				return err
+			}
+			set[one.ResourceName] = map[string]string{}
+			for _, config := range one.Configs {
+				if config.Value != nil && config.Source != kmsg.ConfigSourceDefaultConfig {
+					set[one.ResourceName][config.Name] = *config.Value
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read settings: %w", err)
+	}
+	return set, nil
+}
+
+// ofCluster reads what is set for all brokers.
+func (c *Client) ofCluster() (map[string]string, error) {
+	set, err := c.describe("")
+	return set[""], err
+}
+
+// alter carries edits out in order; neighbours that are about topics go together.
+func (c *Client) alter(edits ...throttle.Edit) error {
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	for i, edit := range edits {
+		one := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: resource(edit.Topic), ResourceName: edit.Topic}
+		for _, name := range cli.SortedKeys(edit.Values) {
+			config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: edit.Values[name]}
+			if config.Value == nil {
+				config.Op = kmsg.IncrementalAlterConfigOpDelete
+			}
+			one.Configs = append(one.Configs, config)
+		}
+		request.Resources = append(request.Resources, one)
+		if edit.Topic != "" && i+1 < len(edits) && edits[i+1].Topic != "" {
+			continue
+		}
+		if _, err := ask(c, request, checkAltered); err != nil {
+			return fmt.Errorf("change settings: %w", err)
+		}
+		request = kmsg.NewPtrIncrementalAlterConfigsRequest()
+	}
+	return nil
+}
+
+func checkAltered(r *kmsg.IncrementalAlterConfigsResponse) error {
+	for _, one := range r.Resources {
+		err := cli.AnswerError(one.ErrorCode, one.ErrorMessage)
+		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return fmt.Errorf("of %s: %w", cmp.Or(one.ResourceName, "all brokers"), err)
+		}
+	}
+	return nil
+}
+
+// throttle replaces the throttle that is noted in the settings of the cluster by a wished one.
+func (c *Client) throttle(cluster map[string]string, wish throttle.Wish) (err error) {
+	now := throttle.Settings{Cluster: cluster}
+	topics := slices.AppendSeq(topicsOf(wish.Moves), maps.Keys(throttle.Read(cluster).Topics))
+	if slices.Sort(topics); len(topics) > 0 {
+		if now.Topics, err = c.describe(slices.Compact(topics)...); err != nil {
+			return err
+		}
+	}
+	return c.alter(throttle.Edits(now, wish)...)
+}
+
+// narrow has the noted throttle cover only what is still under way, under an owner. It tells how many moves these are.
+func (c *Client) narrow(owner string) (left int, err error) {
+	cluster, err := c.ofCluster()
+	if err != nil {
+		return 0, err
+	}
+	moving, err := c.underWay()
+	if err != nil {
+		return 0, err
+	}
+	note := throttle.Read(cluster)
+	wish := throttle.Wish{Owner: owner, Rate: note.Rate, Moves: moving.noted(note).sorted()}
+	return len(wish.Moves), c.throttle(cluster, wish)
+}
+
+// noted are those of the moves that a note has.
+func (m moves) noted(note throttle.Note) moves {
+	some := maps.Clone(m)
+	maps.DeleteFunc(some, func(id kafka.TopicPartition, _ balance.Move) bool { return !note.Has(id) })
+	return some
+}
+
+func topicsOf(all []balance.Move) (topics []string) {
+	for _, move := range all {
+		topics = append(topics, move.Partition.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// Cordon keeps new replicas from brokers.
+func (c *Client) Cordon(ids []kafka.BrokerID) error {
+	return c.changeCordon(func(cordoned []kafka.BrokerID) []kafka.BrokerID { return append(cordoned, ids...) })
+}
+
+// Uncordon lets brokers get replicas again.
+func (c *Client) Uncordon(ids []kafka.BrokerID) error {
+	return c.changeCordon(func(cordoned []kafka.BrokerID) []kafka.BrokerID {
+		return slices.DeleteFunc(cordoned, func(id kafka.BrokerID) bool { return slices.Contains(ids, id) })
+	})
+}
+
+func (c *Client) changeCordon(change func([]kafka.BrokerID) []kafka.BrokerID) error {
+	cluster, err := c.ofCluster()
+	if err != nil {
+		return err
+	}
+	before := cluster[settings.CordonedBrokers]
+	ids := change(settings.ParseBrokerIDs[kafka.BrokerID](before))
+	slices.Sort(ids)
+	after := cli.JoinIDs(convert[int32](slices.Compact(ids)))
+	value := &after
+	switch after {
+	case before:
+		return nil
+	case "":
+		value = nil
+	}
+	return c.alter(throttle.Edit{Values: map[string]*string{settings.CordonedBrokers: value}})
+}
+
+// ownRates tells of brokers whose own rate goes before that for all, and so before a throttle. It is a courtesy: a
+// broker that does not answer is passed over.
+func (c *Client) ownRates(survey *Survey) (notes []string) {
+	var serving []int32
+	for _, b := range survey.Registered {
+		if !b.Away {
+			serving = append(serving, int32(b.ID))
+		}
+	}
+	described, _ := c.Admin.DescribeBrokerConfigs(c.Ctx, serving...)
+	for _, broker := range described {
+		for _, config := range broker.Configs {
+			if (config.Key == throttle.LeaderRate || config.Key == throttle.FollowerRate) &&
+				config.Source == kmsg.ConfigSourceDynamicBrokerConfig {
+				notes = append(notes, fmt.Sprintf("broker %s has a %s of its own, %s, which holds there instead of the throttle",
+					broker.Name, config.Key, config.MaybeValue()))
+			}
+		}
+	}
+	slices.Sort(notes)
+	return notes
+}

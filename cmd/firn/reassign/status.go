@@ -1,0 +1,153 @@
+package reassign
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// status is what is under way.
+type status struct {
+	Moves       []moveStatus    `json:"moves"`
+	Directories []DirectoryMove `json:"directories"`
+	// Throttle is what firn reassign or firn.rebalance has set, in bytes a second for each broker; 0: none.
+	Throttle  int64    `json:"throttle"`
+	Automatic bool     `json:"automatic"` // the moves are those of firn.rebalance
+	Notes     []string `json:"notes"`
+}
+
+type moveStatus struct {
+	MoveReport
+	CopiedBytes int64 `json:"copied_bytes"`
+	// Lag is how many records the new replica that is furthest behind lacks.
+	Lag int64 `json:"lag"`
+}
+
+func statusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the moves under way",
+		Long: "Show the moves under way, whoever has begun them. If those of an interrupted command have ended, this\n" +
+			"takes their throttle away and elects their preferred leaders.",
+		Args: cli.Takes(cobra.NoArgs),
+	}
+	brokers := cli.AddBrokerFlag(cmd)
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*status, error) {
+		client, err := Connect(cmd, brokers)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		return client.status()
+	})
+}
+
+func (c *Client) status() (*status, error) {
+	result := &status{Moves: []moveStatus{}, Notes: []string{}}
+	note, cleaned, err := c.tidy()
+	switch {
+	case cli.ExitStatus(err) == cli.ExitDenied && note.Owner != "":
+		result.Notes = append(result.Notes, "the throttle of moves that have ended is still set: "+err.Error())
+	case err != nil:
+		return nil, err
+	case cleaned:
+		result.Notes = append(result.Notes, "the moves of an interrupted command have ended: their throttle is taken away")
+	}
+	result.Throttle, result.Automatic = note.Rate, note.Owner == throttle.Controller
+	s, err := c.Survey()
+	if err != nil {
+		return nil, err
+	}
+	if len(s.moving) > 0 {
+		if err := c.Weigh(s); err != nil {
+			result.Notes = append(result.Notes, "sizes are missing: "+err.Error())
+		}
+	}
+	for _, move := range s.sized(s.moving).sorted() {
+		one := moveStatus{MoveReport: reportMove(move), CopiedBytes: s.disks.copied(move)}
+		for _, id := range move.Added() {
+			one.Lag = max(one.Lag, s.disks.replicas[replica{move.Partition, id}].OffsetLag)
+			if b := s.Broker(id); b == nil || b.Away {
+				result.Notes = append(result.Notes, fmt.Sprintf("%s waits for broker %d, which is away", move.Partition, id))
+			}
+		}
+		result.Moves = append(result.Moves, one)
+	}
+	result.Directories = reportDirectories(s.disks.bound())
+	return result, nil
+}
+
+// bound tells to which directories replicas are on their way.
+func (d disks) bound() map[replica]string {
+	dirs := map[replica]string{}
+	for at, future := range d.futures {
+		dirs[at] = future.Dir
+	}
+	return dirs
+}
+
+// orphanPatience is how long a note is watched of which nothing moves. An owner that lives changes it much sooner.
+const orphanPatience = 3 * time.Second
+
+// tidy finishes the work of an owner that is gone, if its moves have ended. It returns the note that is left.
+func (c *Client) tidy() (left throttle.Note, cleaned bool, err error) {
+	first := ""
+	for begun := time.Now(); ; {
+		cluster, err := c.ofCluster()
+		note, text := throttle.Read(cluster), cluster[settings.ReassignNote]
+		if err != nil || note.Owner == "" || first != "" && text != first {
+			return note, false, err
+		}
+		if moving, err := c.underWay(); err != nil || len(moving.noted(note)) > 0 {
+			return note, false, err
+		}
+		if first = text; time.Since(begun) < orphanPatience {
+			if err := c.pause(); err != nil {
+				return note, false, err
+			}
+			continue
+		}
+		if _, err := c.elect(note.Partitions()); err != nil {
+			return note, false, err
+		}
+		if err := c.throttle(cluster, throttle.Wish{}); err != nil {
+			return note, false, err
+		}
+		return throttle.Note{}, true, nil
+	}
+}
+
+func (s *status) WriteText(w io.Writer) error {
+	var rows [][]string
+	var copied, bytes int64
+	for _, m := range s.Moves {
+		rows = append(rows, append(m.row(), cli.ByteSize(m.CopiedBytes), cli.ByteSize(m.Bytes), cli.Decimal(m.Lag)))
+		copied, bytes = copied+m.CopiedBytes, bytes+m.Bytes
+	}
+	if err := section(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "COPIED", "OF", "LAG"}, rows); err != nil {
+		return err
+	}
+	if err := writeDirectories(w, s.Directories); err != nil {
+		return err
+	}
+	summary := "No partition is moving"
+	if count := len(s.Moves) + len(s.Directories); count > 0 {
+		summary = cli.Counted(count, "move") + " under way"
+	}
+	if len(s.Moves) > 0 {
+		summary += fmt.Sprintf(", %s of %s copied", cli.ByteSize(copied), cli.ByteSize(bytes))
+		if s.Throttle > 0 {
+			summary += fmt.Sprintf(", at %s/s a broker", cli.ByteSize(s.Throttle))
+		}
+		if s.Automatic {
+			summary += ", by firn.rebalance"
+		}
+	}
+	return conclude(w, summary, s.Notes)
+}

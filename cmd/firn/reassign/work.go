@@ -1,0 +1,175 @@
+package reassign
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Work is what a command is about to do.
+type Work struct {
+	survey *Survey
+	moves  []balance.Move
+	dirs   map[replica]string // the log directories that replicas go to
+	// elect are the partitions that are led by their first replica in the end.
+	elect []kafka.TopicPartition
+	stuck []Failure
+}
+
+// Empty tells whether nothing has to move, and nothing is on its way.
+func (w *Work) Empty() bool { return len(w.moves)+len(w.dirs)+len(w.stuck)+len(w.survey.moving) == 0 }
+
+// Wish is what a plan is made for.
+type Wish struct {
+	balance.Goal
+	// Roles gives a broker the role that it has in the plan.
+	Roles func(Broker) balance.Role
+	// Partial leaves what cannot be moved where it is; else that is an error.
+	Partial bool
+}
+
+// Plan plans for a cluster that has been weighed.
+func Plan(s *Survey, wish Wish) (*Work, error) {
+	chosen := map[string]bool{}
+	for _, topic := range wish.Topics {
+		if chosen[topic] = true; s.partition(kafka.TopicPartition{Topic: topic}) == nil {
+			return nil, noTopic(topic)
+		}
+	}
+	cluster := balance.Cluster{Partitions: s.Partitions}
+	for _, b := range s.Registered {
+		cluster.Brokers = append(cluster.Brokers, balance.Broker{ID: b.ID, Rack: b.Rack, Role: wish.Roles(b)})
+	}
+	plan := balance.Make(cluster, wish.Goal)
+	work := &Work{survey: s, moves: plan.Moves}
+	for _, stuck := range plan.Stuck {
+		work.stuck = append(work.stuck, failure(stuck.Partition, s.why(stuck)))
+	}
+	if len(work.stuck) > 0 && !wish.Partial {
+		return nil, fmt.Errorf("%s cannot be moved, so nothing was changed (--partial moves the others): %w",
+			cli.Counted(len(work.stuck), "partition"), work.stuck[0].err)
+	}
+	for _, move := range work.moves {
+		work.elect = append(work.elect, move.Partition)
+	}
+	for _, p := range s.Partitions { // an earlier command may not have got to them
+		if wish.Even && (len(chosen) == 0 || chosen[p.ID.Topic]) && p.Leader != p.Replicas[0] {
+			work.elect = append(work.elect, p.ID)
+		}
+	}
+	slices.SortFunc(work.elect, balance.Compare)
+	work.elect = slices.Compact(work.elect)
+	return work, nil
+}
+
+func noTopic(name string) error {
+	if path.Ext(name) == ".json" {
+		return fmt.Errorf("there is no topic %s: if that is a file, give --file %s", name, name)
+	}
+	return cli.BrokerError{Code: kerr.UnknownTopicOrPartition, Message: "there is no topic " + name}
+}
+
+// why says what keeps a partition from moving, and what helps.
+func (s *Survey) why(stuck balance.Stuck) error {
+	if stuck.Offline {
+		return fmt.Errorf("%s has no leader to copy it from: start broker %s, or delete the topic", stuck.Partition,
+			cli.JoinIDs(convert[int32](s.partition(stuck.Partition).Replicas)))
+	}
+	return fmt.Errorf("%s needs %s, and only %d can have it: add a broker, or give the topic fewer replicas with "+
+		"`firn reassign execute %s --replicas N`", stuck.Partition, cli.Counted(stuck.Wanted, "broker"), stuck.Possible,
+		stuck.Partition.Topic)
+}
+
+// fromFile checks the partitions of a file against the cluster: all of them, before anything is moved.
+func fromFile(s *Survey, entries []fileEntry) (*Work, error) {
+	work := &Work{survey: s, dirs: map[replica]string{}}
+	for _, entry := range entries {
+		id, target := entry.id(), entry.brokers()
+		p := s.partition(id)
+		switch {
+		case s.partition(kafka.TopicPartition{Topic: id.Topic}) == nil:
+			return nil, noTopic(id.Topic)
+		case p == nil:
+			return nil, fmt.Errorf("topic %s has no partition %d: `firn topic describe` shows those it has", id.Topic,
+				id.Partition)
+		}
+		for i, broker := range target {
+			err := s.checkTarget(p, broker)
+			if err == nil && len(entry.LogDirs) > 0 && entry.LogDirs[i] != anyDirectory {
+				err = work.wantDirectory(replica{id, broker}, entry.LogDirs[i])
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", id, err)
+			}
+		}
+		if work.elect = append(work.elect, id); !slices.Equal(p.Replicas, target) {
+			work.moves = append(work.moves, p.MoveTo(target))
+		}
+	}
+	balance.Interleave(work.moves)
+	return work, nil
+}
+
+// checkTarget tells why a broker cannot come to have a partition: the move would never end.
+func (s *Survey) checkTarget(p *balance.Partition, id kafka.BrokerID) error {
+	switch b := s.Broker(id); {
+	case b == nil:
+		return NoBroker(id)
+	case slices.Contains(p.Replicas, id):
+		return nil
+	case b.Away:
+		return fmt.Errorf("broker %d is away: start it, or choose another", id)
+	case b.Cordoned:
+		return fmt.Errorf("broker %d is being drained: choose another, or run `firn broker drain %d --undo`", id, id)
+	case p.Leader == kafka.NoBroker:
+		return errors.New("it has no leader to copy it from: start one of its brokers")
+	}
+	return nil
+}
+
+// NoBroker is the error of an id that the cluster does not know.
+func NoBroker(id kafka.BrokerID) error {
+	return fmt.Errorf("there is no broker %d: `firn broker list` shows those there are", id)
+}
+
+// wantDirectory notes where a replica is to lie, unless it does.
+func (w *Work) wantDirectory(at replica, dir string) error {
+	known := slices.Sorted(maps.Keys(w.survey.disks.dirs[int32(at.broker)]))
+	found := slices.IndexFunc(known, func(one string) bool { return path.Clean(one) == path.Clean(dir) })
+	switch {
+	case len(known) == 0:
+		return fmt.Errorf(`broker %d does not tell its log directories: start it, or give "any"`, at.broker)
+	case found < 0:
+		return fmt.Errorf(`broker %d has no log directory %q: give "any" or one of %q`, at.broker, dir, known)
+	}
+	if _, leaving := w.survey.disks.futures[at]; leaving || w.survey.disks.replicas[at].Dir != known[found] {
+		w.dirs[at] = known[found]
+	}
+	return nil
+}
+
+// files are the JSON of the work, and that which takes it back.
+func (w *Work) files() (there, back []byte) {
+	forth, home := moves{}, map[replica]string{}
+	for at := range w.dirs {
+		p := w.survey.partition(at.partition)
+		forth[p.ID] = p.MoveTo(p.Replicas)
+		home[at] = w.survey.disks.replicas[at].Dir
+	}
+	for _, move := range w.moves {
+		forth[move.Partition] = move
+	}
+	reversed := forth.sorted()
+	for i := range reversed {
+		reversed[i].To = reversed[i].From
+	}
+	return fileText(forth.sorted(), w.dirs), fileText(reversed, home)
+}

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reassign"
+)
+
+// says runs a command line that must end with a status, and print some words.
+func (s shell) says(t *testing.T, line string, status int, words ...string) {
+	t.Helper()
+	got := firn(t, "", s.args(line)...)
+	for _, want := range words {
+		if !strings.Contains(strings.Join(strings.Fields(got.out+got.err), " "), want) {
+			t.Errorf("firn %s: no %q in:\n%s%s", line, want, got.out, got.err)
+		}
+	}
+	if got.status != status {
+		t.Fatalf("firn %s: status %d, want %d:\n%s%s", line, got.status, status, got.out, got.err)
+	}
+}
+
+// until runs a command line again and again until it prints some words.
+func (s shell) until(t *testing.T, line, words string) {
+	t.Helper()
+	for late := time.After(time.Minute); !strings.Contains(firn(t, "", s.args(line)...).out, words); {
+		select {
+		case <-late:
+			t.Fatalf("firn %s does not come to say %q", line, words)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
+	port, dir := freeRange(t, 3), t.TempDir()
+	var stops [3]func() error
+	var starts errgroup.Group
+	for i := range stops {
+		starts.Go(func() (err error) {
+			stops[i], err = startMember(t, i+1, port, dir)
+			return err
+		})
+	}
+	if err := starts.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	s := shell{broker: fmt.Sprint("127.0.0.1:", port)}
+	s.says(t, "topic create a --replica-assignment 1:2,1:2 -c retention.ms=-1", 0, "a created 2 2")
+	s.says(t, "topic alter a -p 3 --replica-assignment 3:3", cli.ExitUsage, "broker 3 twice")
+	s.says(t, "topic create b --replica-assignment 1:2,3", cli.ExitUsage, "the same number")
+	s.says(t, "topic create b --replica-assignment 1 -p 2", cli.ExitUsage, "leave out -p")
+	s.says(t, "topic create b --replica-assignment 9", cli.ExitFailed, "broker 9 is not registered")
+	s.says(t, "topic alter a -p 3 --replica-assignment 2:3,2:3,1:2", 0, "altered")
+	s.ok(t, strings.Repeat("record\n", 30), "produce a --partitioner round-robin")
+
+	testPlansAndFiles(t, s)
+	testCancel(t, s)
+
+	s.says(t, "topic create lone --replica-assignment 3", 0)
+	s.says(t, "broker drain 9", cli.ExitFailed, "no broker 9")
+	s.says(t, "broker drain 2 3", cli.ExitFailed, "needs 2 brokers, and only 1 can have it")
+	s.says(t, "broker unregister 3", cli.ExitFailed, "firn broker drain 3")
+	if err := stops[2](); err != nil {
+		t.Fatal(err)
+	}
+	s.until(t, "broker list", "away")
+	s.says(t, "broker drain 3", cli.ExitFailed, "lone-0 has no leader", "start broker 3")
+	s.says(t, "broker drain 3 --partial --dry-run", 0, "stays: lone-0")
+	s.says(t, "broker drain 3 --partial", cli.ExitPartial, "Moved 2 partitions")
+	s.says(t, "broker list", 0, "away,draining 1 0")
+	s.says(t, "topic delete lone", 0)
+	s.says(t, "broker drain 3", 0, "Broker 3 is empty")
+	s.says(t, "broker unregister 3", 0, "unregistered")
+	s.says(t, "broker drain 3 --undo", cli.ExitFailed, "no broker 3") // nor is it cordoned any more
+
+	s.says(t, "reassign execute a --replicas 1", 0, "Moved 3 partitions")
+	s.says(t, "broker drain 2", 0, "Broker 2 is empty")
+	s.says(t, "topic create later -p 4", 0)
+	s.says(t, "broker list", 0, "serving,drained 0 0")
+	s.says(t, "broker drain 1", cli.ExitFailed, "no other broker")
+	s.says(t, "broker drain 2 --undo", 0, "gets replicas again")
+	s.says(t, "reassign plan", 0, "2 - 0 -> 3 0 -> 3")
+	if got := s.ok(t, "", "consume a"); got != strings.Repeat("record\n", 30) {
+		t.Errorf("the topic has %q", got)
+	}
+}
+
+func testPlansAndFiles(t *testing.T, s shell) {
+	there, back := filepath.Join(t.TempDir(), "plan.json"), filepath.Join(t.TempDir(), "back.json")
+	s.says(t, "reassign plan -o "+there+" --rollback "+back, 0, "1 - 3 -> 2 3 -> 1", "3 - 0 -> 2 0 -> 1", "at 50.0 MiB/s")
+	s.says(t, "reassign execute "+there, cli.ExitFailed, "give --file")
+	s.says(t, "reassign execute a --file "+there, cli.ExitUsage, "leave out topics")
+	s.says(t, "reassign plan --replicas 2", cli.ExitUsage, "needs the topics")
+	s.says(t, "reassign plan --throttle 50", cli.ExitUsage, "50MiB")
+	var done reassign.Report
+	if err := json.Unmarshal([]byte(s.ok(t, "", "reassign execute -f json --file "+there)), &done); err != nil ||
+		done.Status != "done" || done.Bytes == 0 {
+		t.Fatalf("%+v, %v", done, err)
+	}
+	s.says(t, "reassign plan", 0, "Nothing to move")
+	s.says(t, "broker list", 0, fmt.Sprint("1 ", s.broker, " - serving 2 1"))
+	s.says(t, "reassign execute --at-once 1 --throttle 0 --file "+back, 0, "3 - 2 -> 0")
+	s.says(t, "reassign execute", 0, "3 - 0 -> 2")
+	for entry, want := range map[string]string{
+		`"partition":7,"replicas":[1]`: "no partition 7", `"partition":0,"replicas":[8]`: "no broker 8",
+		`"partition":0,"replicas":[1],"log_dirs":["/nowhere"]`: `no log directory "/nowhere"`,
+	} {
+		if err := os.WriteFile(there, []byte(`{"partitions":[{"topic":"a",`+entry+`}]}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.says(t, "reassign execute --file "+there, cli.ExitFailed, want)
+	}
+}
+
+// testCancel has a move that would take hours cancelled from another terminal.
+func testCancel(t *testing.T, s shell) {
+	s.says(t, "topic create slow --replica-assignment 1", 0)
+	s.ok(t, strings.Repeat(strings.Repeat("x", 9999)+"\n", 500), "produce slow --compression none")
+	ended := make(chan outcome, 1)
+	go func() { ended <- firn(t, "", s.args("reassign execute slow --to 2 --throttle 1k")...) }()
+	s.until(t, "reassign status", "1 move under way")
+	s.says(t, "reassign status", 0, "slow 0 1 2", "at 1.0 KiB/s")
+	s.says(t, "topic describe slow", 0, "follower.replication.throttled.replicas")
+	s.says(t, "reassign cancel a", 0, "Cancelled 0 moves")
+	s.says(t, "reassign cancel", 0, "slow 0 1 2", "Cancelled 1 move")
+	if got := <-ended; got.status != cli.ExitFailed || !strings.Contains(got.err, "cancelled") {
+		t.Errorf("the command that made the move: %+v", got)
+	}
+	s.says(t, "reassign status -f json", 0, `"moves": []`, `"throttle": 0`, `"notes": []`)
+	if described := s.ok(t, "", "topic describe slow"); strings.Contains(described, "throttled") {
+		t.Error(described)
+	}
+	s.says(t, "topic delete slow", 0)
+}
