@@ -151,7 +151,7 @@ func TestWhatIsSaid(t *testing.T) {
 		}, "", ""},
 		{func(f *Facts) { f.topic("a", 9, func(p *image.Partition) { p.Leader = 2 }) }, "notice load_uneven", "broker 2 leads 10 partitions"},
 		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50 GiB on disk"},
-		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older one on node 3 and v2 on nodes 1 and 2."},
+		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older one on node 3; v2 on nodes 1 and 2."},
 		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, 0) }, "notice feature_level", "--feature firn.version=1`"},
 	} {
 		facts := well()

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/broker/admin/view"
@@ -144,7 +145,7 @@ func (j *judge) releases() {
 			texts = append(texts, release+" on "+ids("node", running[release]))
 		}
 		j.find("releases_mixed", view.Notice, &subject{count: len(running), brokers: j.Older},
-			"The nodes run different releases: "+listed(texts, len(texts))+".", advice)
+			"The nodes run different releases: "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+".", advice)
 		return
 	}
 	level, possible := j.Image.FeatureLevel(command.Feature), int16(math.MaxInt16)
@@ -160,7 +161,7 @@ func (j *judge) releases() {
 	if len(j.Image.Brokers) > 0 && possible > level {
 		j.find("feature_level", view.Notice, &subject{count: 1},
 			fmt.Sprintf("The cluster is at feature level %d, and all its brokers know level %d.", level, possible),
-			fmt.Sprintf("When you no longer need the way back to the older release, raise it: `kafka-features.sh "+
+			fmt.Sprintf("When you no longer need the way back to the older release, raise it: `kafka-features "+
 				"--bootstrap-server HOST:PORT upgrade --feature %s=%d`.", command.Feature, possible))
 	}
 }

@@ -57,8 +57,7 @@ func (c Compaction) Compact(ctx context.Context, topic *image.Topic, partitions 
 		for _, partition := range partitions {
 			switch told := answers.ofLeader(topic, partition); {
 			case told.silence != nil:
-				return fmt.Errorf("partition %d of topic %s: %w: %w", partition, topic.Name, told.silence,
-					kafka.LeaderNotAvailable)
+				return noLeaderError{fmt.Errorf("partition %d of topic %s: %w", partition, topic.Name, told.silence)}
 			case told.Refusal != "":
 				return errors.New(told.Refusal)
 			}
@@ -66,6 +65,11 @@ func (c Compaction) Compact(ctx context.Context, topic *image.Topic, partitions 
 	}
 	return nil
 }
+
+// noLeaderError is kafka.LeaderNotAvailable without Kafka's words for it, which speak of an election.
+type noLeaderError struct{ error }
+
+func (noLeaderError) Unwrap() error { return kafka.LeaderNotAvailable }
 
 // Status implements admin.Compaction.
 func (c Compaction) Status(ctx context.Context, topic *image.Topic, partitions []int32) (

@@ -40,16 +40,7 @@ func listCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		listed, err := listAll(client, *types, *states)
-		if listed == nil && err != nil {
-			return nil, err
-		}
-		list := &groupList{Groups: []listedGroup{}}
-		for _, group := range listed.Sorted() {
-			list.Groups = append(list.Groups, listedGroup{Group: group.Group, Type: group.GroupType,
-				Protocol: group.ProtocolType, State: group.State, Coordinator: group.Coordinator})
-		}
-		return list, err
+		return listAll(client, *types, *states)
 	})
 }
 

@@ -1,13 +1,14 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,77 +18,153 @@ import (
 
 const (
 	// listPatience is how long one broker that says nothing holds up the groups of the others.
-	listPatience = 10 * time.Second
-	// listTries is how often groups are listed while their coordinators change.
-	listTries = 3
+	listPatience = 5 * time.Second
+	// takeOverPatience is longer than a cluster with the default broker.session.timeout.ms takes to replace a dead
+	// broker; takeOverPause lies between two tries.
+	takeOverPatience = 15 * time.Second
+	takeOverPause    = 500 * time.Millisecond
 )
 
-// listAll lists the groups of all brokers. If some may be missing, the others come with an error that says why.
-func listAll(client *cli.Session, types, states []string) (listed kadm.ListedGroups, err error) {
-	var before, after coordinators
-	for try := 0; try == 0 || try < listTries && err == nil && !slices.Equal(before.leaders, after.leaders); try++ {
-		err = client.PastFailOver(func() (err error) {
-			before = findCoordinators(client)
+// listing is the groups of the brokers that have answered.
+type listing struct {
+	groups   map[string]listedGroup
+	answered int   // brokers
+	gap      error // why groups may be missing
+	lasts    bool  // waiting does not close the gap
+}
+
+// listAll lists the groups of all brokers, by name. If some may be missing, the others come with an error that says
+// why.
+func listAll(client *cli.Session, types, states []string) (*groupList, error) {
+	for begun := time.Now(); ; {
+		found := listOnce(client, types, states)
+		if found.gap != nil && !found.lasts && time.Since(begun) < takeOverPatience {
+			select {
+			case <-client.Ctx.Done():
+				return nil, context.Cause(client.Ctx)
+			case <-time.After(takeOverPause):
+				continue
+			}
+		}
+		if found.answered == 0 && found.gap != nil {
+			return nil, fmt.Errorf("list groups: %w", found.gap)
+		}
+		list := &groupList{Groups: []listedGroup{}}
+		for _, name := range cli.SortedKeys(found.groups) {
+			list.Groups = append(list.Groups, found.groups[name])
+		}
+		if found.gap != nil {
+			return list, cli.Partial(fmt.Errorf("groups may be missing: %w", found.gap))
+		}
+		return list, nil
+	}
+}
+
+// listOnce asks the brokers side by side. The list is whole if all answer, and each part of the topic that keeps the
+// groups has had one leader meanwhile.
+func listOnce(client *cli.Session, types, states []string) listing {
+	before, err := journals(client)
+	if err != nil {
+		return listing{gap: err, lasts: true}
+	}
+	found := listing{groups: map[string]listedGroup{}}
+	var asking sync.WaitGroup
+	var mu sync.Mutex // guards found
+	for _, broker := range before.Brokers {
+		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(client.Ctx, listPatience)
 			defer cancel()
-			listed, err = client.Admin.ListGroupsByType(ctx, types, states...)
-			return err
+			request := kmsg.NewPtrListGroupsRequest()
+			request.TypesFilter, request.StatesFilter = types, states
+			response, err := request.RequestWith(ctx, client.Broker(int(broker.NodeID)))
+			mu.Lock()
+			defer mu.Unlock()
+			found.add(broker.NodeID, response, err)
 		})
-		after = findCoordinators(client)
 	}
-	var some *kadm.ShardErrors
-	switch {
-	case errors.As(err, &some) && !some.AllFailed:
-		return listed, incomplete("broker %d does not list its own: %w", some.Errs[0].Broker.NodeID, some.Errs[0].Err)
+	asking.Wait()
+	if found.gap != nil {
+		return found
+	}
+	switch after, err := journals(client); {
 	case err != nil:
-		return nil, fmt.Errorf("list groups: %w", cli.BrokerFailure(err))
-	case slices.Contains(after.leaders, -1):
-		return listed, incomplete("a part of %s, where they are kept, has no leader; `firn cluster health` says why",
-			kafka.GroupMetadataTopic)
-	case !slices.Equal(before.leaders, after.leaders):
-		return listed, incomplete("their coordinators keep changing; try again")
-	case len(after.down) > 0:
-		return listed, incomplete("broker %d is down, and whether another has taken over needs Describe on the topic %s",
-			after.down[0], kafka.GroupMetadataTopic)
+		found.gap = err
+	case !slices.Equal(leaders(before), leaders(after)):
+		found.gap = errors.New("their coordinators keep changing; try again")
+	case slices.Contains(leaders(after), -1):
+		found.lasts, found.gap = true, fmt.Errorf("a part of %s, where they are kept, has no leader; "+
+			"`firn cluster health` says why", kafka.GroupMetadataTopic)
+	case after.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		found.lasts, found.gap = true, downBroker(client)
 	}
-	return listed, nil
+	return found
 }
 
-func incomplete(why string, args ...any) error {
-	return cli.Partial(fmt.Errorf("groups may be missing: "+why, args...))
+func (l *listing) add(broker int32, response *kmsg.ListGroupsResponse, err error) {
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+		l.lasts = l.lasts || err != nil && !kerr.IsRetriable(err)
+	}
+	if err != nil {
+		l.gap = cmp.Or(l.gap, fmt.Errorf("broker %d does not list its own: %w", broker, err))
+		return
+	}
+	l.answered++
+	for _, group := range response.Groups {
+		l.groups[group.Group] = listedGroup{
+			Group: group.Group, Type: group.GroupType, Protocol: group.ProtocolType, State: group.GroupState,
+			Coordinator: broker,
+		}
+	}
 }
 
-// coordinators say whether each group has one.
-type coordinators struct {
-	leaders []int32 // of the partitions that keep groups; −1 is none
-	down    []int32 // fenced brokers, for a user who may not see the leaders
+// askSeeds asks the brokers that the user has named, and then any: the client's own choice may be the silent one.
+func askSeeds(client *cli.Session, request kmsg.Request) (kmsg.Response, error) {
+	for _, seed := range client.SeedBrokers() {
+		ctx, cancel := context.WithTimeout(client.Ctx, listPatience)
+		response, err := seed.Request(ctx, request)
+		if cancel(); err == nil {
+			return response, nil
+		}
+	}
+	return client.Request(client.Ctx, request)
 }
 
-func findCoordinators(client *cli.Session) (found coordinators) {
-	request := kmsg.NewPtrMetadataRequest() // kadm would answer from what it has kept
+// journals describes the brokers, and the topic that keeps the groups.
+func journals(client *cli.Session) (*kmsg.MetadataResponse, error) {
+	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: new(kafka.GroupMetadataTopic)}}
-	response, err := request.RequestWith(client.Ctx, client)
-	if err != nil || len(response.Topics) != 1 {
-		return found
+	response, err := askSeeds(client, request)
+	if err != nil {
+		return nil, err
 	}
-	topic := &response.Topics[0]
-	slices.SortFunc(topic.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
-		return int(a.Partition - b.Partition)
+	metadata := response.(*kmsg.MetadataResponse)
+	return metadata, cli.MissingAnswer(len(metadata.Topics) == 1)
+}
+
+// leaders are those of the journals, by partition; −1 is none.
+func leaders(metadata *kmsg.MetadataResponse) (ids []int32) {
+	partitions := metadata.Topics[0].Partitions
+	slices.SortFunc(partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+		return cmp.Compare(a.Partition, b.Partition)
 	})
-	for i := range topic.Partitions {
-		found.leaders = append(found.leaders, topic.Partitions[i].Leader)
+	for i := range partitions {
+		ids = append(ids, partitions[i].Leader)
 	}
-	if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code {
-		return found
-	}
-	describe := kmsg.NewPtrDescribeClusterRequest()
-	describe.IncludeFencedBrokers = true
-	if cluster, err := describe.RequestWith(client.Ctx, client); err == nil {
-		for _, broker := range cluster.Brokers {
+	return ids
+}
+
+// downBroker is what a user can find out who may not see the leaders; nil if no broker is known to be down.
+func downBroker(client *cli.Session) error {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeFencedBrokers = true
+	if response, err := askSeeds(client, request); err == nil {
+		for _, broker := range response.(*kmsg.DescribeClusterResponse).Brokers {
 			if broker.IsFenced {
-				found.down = append(found.down, broker.NodeID)
+				return fmt.Errorf("broker %d is down, and to see whether others have taken over you need Describe on the "+
+					"topic %s", broker.NodeID, kafka.GroupMetadataTopic)
 			}
 		}
 	}
-	return found
+	return nil
 }
