@@ -98,6 +98,24 @@ func TestHealthNoticesWhatStandsStill(t *testing.T) {
 	})
 }
 
+func TestHealthNoticesAMoveThatDoesNotGetOn(t *testing.T) {
+	inCluster(t, 1, 3, []string{"leader.replication.throttled.rate=1", "replica.fetch.max.bytes=2000"}, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createOn([]int{1, 2}, "t", map[string]string{"remote.storage.enable": "false", "leader.replication.throttled.replicas": "*"})
+		c.batches("t", 0, 0, 600)
+		c.moveReplicas("t", 0, 1, 3)
+		c.sleep(12 * time.Minute)
+		c.expectHealth(2, "moves") // slow is not stuck
+		c.member(3).disks.files.SetFreeBytes(0)
+		c.sleep(20 * time.Minute)
+		if said := fmt.Sprint(shown[view.Health](c, 2, view.PathHealth)); !strings.Contains(said,
+			"1 new replica of topic t on broker 3 has copied nothing") {
+			t.Error(said)
+		}
+		c.member(3).disks.files.SetFreeBytes(1 << 30)
+	})
+}
+
 func TestAnyNodeCompactsAllReplicas(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createOn([]int{1, 2}, "t", map[string]string{"cleanup.policy": "compact", "remote.storage.enable": "false"})

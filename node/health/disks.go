@@ -37,8 +37,8 @@ func (h History) With(at time.Time, free int64) History {
 	return append(slices.DeleteFunc(h, func(s Sample) bool { return at.Sub(s.At) > maxWatched }), Sample{at, free})
 }
 
-// Growth is how many bytes a second are lost for good. It compares the most that was free in each third of the time, and
-// takes the smaller step: neither what retention gives back again and again counts, nor one large import.
+// Growth is how many bytes a second are lost for good. It compares the most that was free in each third of the time,
+// and takes the smaller step: neither what retention gives back again and again counts, nor one large import.
 func (h History) Growth() (bytesPerSecond float64, watched time.Duration) {
 	if len(h) < 3 || h[len(h)-1].At.Sub(h[0].At) < minWatched {
 		return 0, 0
