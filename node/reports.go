@@ -2,8 +2,7 @@ package node
 
 import (
 	"github.com/firnlog/firn/internal/ask"
-	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/report"
 )
@@ -26,7 +25,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		tier:       &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta, Nodes: nodes},
 		compaction: report.Compaction{Cleaner: p.cleaner, Brokers: p.questions},
-		health:     &report.Health{Nodes: nodes, Cordoned: func(*image.Image) []kafka.BrokerID { return nil }},
+		health:     &report.Health{Nodes: nodes, Cordoned: controller.Cordoned},
 	}
 	r.watch = &report.Watch{
 		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,
