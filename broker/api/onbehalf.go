@@ -10,7 +10,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/ask"
+	asking "github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -24,11 +24,11 @@ const onBehalfQuestion byte = 'k'
 // and audit lines that a client does.
 type OnBehalf struct {
 	handlers *Handlers
-	brokers  ask.Brokers
+	brokers  asking.Brokers
 }
 
 // NewOnBehalf makes an OnBehalf, which also serves those of the other brokers.
-func NewOnBehalf(handlers *Handlers, brokers ask.Brokers) *OnBehalf {
+func NewOnBehalf(handlers *Handlers, brokers asking.Brokers) *OnBehalf {
 	o := &OnBehalf{handlers: handlers, brokers: brokers}
 	brokers.Serve(onBehalfQuestion, func(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
 		req, err := handlers.forwarded(ctx, question)
