@@ -61,7 +61,7 @@ func (l *Leaders) leader(partition int32) (kafka.BrokerID, error) {
 // places says where in a list of answers each partition of a request belongs.
 type places map[int32]int
 
-// atLeaders has ask send one request to each leader. It takes the partitions that it has an answer for out of its places.
+// atLeaders has ask send one request to each leader. ask takes the partitions that are answered out of its places.
 func (l *Leaders) atLeaders(partitions []int32, ask func(kafka.BrokerID, places) error, fail func(int, error)) {
 	byLeader := map[kafka.BrokerID]places{}
 	for i, partition := range partitions {

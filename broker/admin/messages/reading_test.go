@@ -35,7 +35,7 @@ func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
 	if !matches(&kgo.Record{Value: late}) || matches(&kgo.Record{Value: early}) || len(r.takeNotes()) > 0 {
 		t.Error("the filter does not see the decoded value")
 	}
-	if matches(&kgo.Record{Value: unknown}) || matches(&kgo.Record{Value: unknown}) || len(r.takeNotes()) != 1 {
+	if matches(&kgo.Record{Value: unknown}) || matches(&kgo.Record{Value: unknown, Offset: 1}) || len(r.takeNotes()) != 1 {
 		t.Error("no note, or several, on values that are not decoded")
 	}
 	if got := r.viewer.content(t.Context(), late); got.Format != "avro" || got.SchemaID != 1 || got.Text != `{"delay":21}` {
