@@ -16,7 +16,7 @@ import (
 func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 	var written []string
 	line := regexp.MustCompile("(?m)^(?:\\*\\*(\\w+)\\*\\*.*|\\| `(\\w+)` \\| ([\\w\\[\\]]+) \\|.*)$")
-	for _, name := range []string{"topics", "groups", "history", "access"} {
+	for _, name := range []string{"topics", "messages", "groups", "history", "access"} {
 		page, err := os.ReadFile("../../../docs/" + name + "-api.md")
 		if err != nil {
 			t.Fatal(err)
@@ -35,6 +35,7 @@ func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 		Overview{}, Topics{}, NewTopic{}, Topic{}, TopicGroups{}, TopicSettings{}, SettingsChange{}, TopicACLs{}, TopicLoss{},
 		MorePartitions{}, Groups{}, Group{}, ResetPlan{}, Reset{}, History{}, TopicHistory{}, RestorePreview{}, Session{}, Login{},
 		Users{}, UserChange{}, ACLs{}, ACLChange{}, ACLDecision{}, Quotas{}, Denials{},
+		MessagesUpdate{}, NewMessage{}, Produced{}, Replay{}, ReplayUpdate{},
 	} {
 		kindOnPage(reflect.TypeOf(document), &there)
 	}
