@@ -118,7 +118,7 @@ func TestWhatThreeReplicasHaveIsCountedOnce(t *testing.T) {
 		c.batches("t", 0, 0, 600)
 		c.sleep(10 * time.Second)
 		in, tier := c.total(`bytesin_total{topic="t"}`), shown[view.TierStatus](c, 2, view.PathTier).Partitions[0]
-		if in == 0 || tier.Segments == 0 || tier.HighWatermark != 600 || tier.LogEnd != -1 {
+		if in == 0 || tier.Segments == 0 || tier.HighWatermark != 600 || tier.LogEnd != 600 {
 			t.Fatalf("after %v bytes a follower shows %+v", in, tier)
 		}
 		c.expectTotals("before anybody reads", map[string]float64{
