@@ -74,11 +74,11 @@ func (c *cluster) awaitPlace(broker int, topic, want string) {
 	c.t.Helper()
 	c.poll(5*time.Minute, time.Second, fmt.Sprintf("%s is in %s of broker %d alone", topic, want, broker), func() bool {
 		dir, future := c.placeOf(broker, topic)
-		return dir == want && future == nil && slices.Equal(c.foldersOf(broker, topic), []string{want + "/" + topic + "-0"})
+		return dir == want && future == nil && slices.Equal(c.foldersNamed(broker, topic), []string{want + "/" + topic + "-0"})
 	})
 }
 
-func (c *cluster) foldersOf(broker int, topic string) (folders []string) {
+func (c *cluster) foldersNamed(broker int, topic string) (folders []string) {
 	for _, dir := range []string{firstDirectory, secondDirectory} {
 		names, _ := c.members[broker].disks.files.List(dir)
 		for _, name := range names {
@@ -170,14 +170,6 @@ func TestASoleReplicaMovesOnASingleNode(t *testing.T) {
 	})
 }
 
-// beginMove begins to move the first partition of a topic to other brokers.
-func (c *cluster) beginMove(topic string, to ...int32) {
-	c.t.Helper()
-	request := kadm.AlterPartitionAssignmentsReq{}
-	request.Assign(topic, 0, to)
-	must(c.t, try(c.admin().AlterPartitionAssignments(c.context(), request)).orFail(c.t).Error())
-}
-
 // As kafka-reassign-partitions does with log_dirs: the directory is asked for before the broker has the replica.
 func TestAReplicaArrivesInThePreferredDirectory(t *testing.T) {
 	inCluster(t, 1, 1, []string{twoDirectories, moveRate + "1"}, func(c *cluster) {
@@ -189,7 +181,7 @@ func TestAReplicaArrivesInThePreferredDirectory(t *testing.T) {
 			if err := c.moveTo(2, dir, topic, 0); !errors.Is(err, kerr.ReplicaNotAvailable) {
 				t.Fatal(err)
 			}
-			c.beginMove(topic, 2)
+			c.moveReplicas(topic, 0, 2)
 			c.awaitISR(topic, 2)
 			c.restart(2)
 			c.awaitPlace(2, topic, dir)

@@ -28,9 +28,9 @@ func TestARecoveryWithReplicasAndMovesUnderWay(t *testing.T) {
 		c.stop(4)
 		c.batches("behind", 0, 100, 20)
 		sent["whole"] = append(sent["whole"], c.batches("whole", 0, 100, 20)...)
-		c.beginMove("from-lost", 4, 3)
+		c.moveReplicas("from-lost", 0, 4, 3)
 		c.crash(loseSome, 2)
-		c.beginMove("to-lost", 2)
+		c.moveReplicas("to-lost", 0, 2)
 		c.sleep(2 * time.Second) // what followers have is flushed
 		c.crash(loseSome, 1, 3)
 		c.wipe(1, 2)
@@ -52,7 +52,7 @@ func TestARecoveryWithReplicasAndMovesUnderWay(t *testing.T) {
 		c.within(time.Minute, "topics have their replicas again", func() bool {
 			return len(c.partition("whole").ISR) == 3 && len(c.partition("behind").ISR) == 2
 		})
-		if moves := try(c.admin().ListPartitionReassignments(c.context(), nil)).orFail(t); len(moves) > 0 {
+		if moves := c.underWay(3); len(moves) > 0 {
 			t.Errorf("moves are left: %+v", moves)
 		}
 	})
