@@ -51,7 +51,7 @@ func TestKafkasToolsMoveALogToAnotherDirectory(t *testing.T) {
 			wants: `"partition":"flights-0","size":\d+,"offsetLag":[1-8],"isFuture":true`},
 		toolCommand{tool: reassign, command: "--verify", more: planned, wants: `flights-0-1 is still in progress\.\n`},
 		toolCommand{tool: reassign, command: "--cancel", more: planned, wants: `Clearing broker-level throttles`},
-		toolCommand{tool: reassign, command: "--verify", more: planned, wants: `should be in .* but it is in`},
+		toolCommand{tool: reassign, command: "--verify", more: planned, wants: `is not being moved from log dir`},
 		toolCommand{tool: reassign, command: "--execute", more: planned, wants: started},
 	)
 	process.Eventually(t, "the log has moved", func(ctx context.Context) bool {
