@@ -32,6 +32,7 @@ type future struct {
 	buffer []byte
 	named  bool  // the metadata names dir
 	unpaid int64 // bytes that were copied while somebody may have waited
+	fault  error // the last one of dir
 }
 
 // segmentCopy is what a future has of a segment.
@@ -66,6 +67,15 @@ func (f *future) check() error {
 		return fmt.Errorf("%s is closed: %w", f.log.topicPartition, kafka.KafkaStorageError)
 	}
 	return errors.Join(f.log.Err(), f.dir.err())
+}
+
+// blame notes an error of the new directory. That is judged when the future is discarded: who hears of a directory that
+// has failed may look at the log, whose lock is held in the last step.
+func (f *future) blame(err error) error {
+	if err != nil {
+		f.fault = err
+	}
+	return err
 }
 
 // look finds the segments of the log, and how many bytes of them are still to be copied.
@@ -108,9 +118,9 @@ func (f *future) begin() error {
 	f.folder = newFolder(f.dir.path, asideName(l.topicPartition, kafka.NewUUID(), futureFolderSuffix))
 	f.copies, f.buffer = map[*segment]*segmentCopy{}, make([]byte, copyStep)
 	if err := l.env.fs.MkdirAll(f.folder.path()); err != nil {
-		return f.dir.judge(err)
+		return f.blame(err)
 	}
-	return f.dir.judge(writePartitionMetadata(l.env.fs, f.folder.path(), l.id))
+	return f.blame(writePartitionMetadata(l.env.fs, f.folder.path(), l.id))
 }
 
 // follow makes the copy what the log was at some moment. Without pay somebody may be waiting, and it goes at once.
@@ -148,7 +158,7 @@ func (f *future) dropAllBut(extents []extent) error {
 		c.close()
 		for _, suffix := range segmentSuffixes {
 			if err := f.log.removeFile(segmentPath(f.folder.path(), s.baseOffset, suffix)); err != nil {
-				return f.dir.judge(err)
+				return f.blame(err)
 			}
 		}
 		delete(f.copies, s)
@@ -170,7 +180,7 @@ func (f *future) copySegment(e extent, pay func(bytes int64) error) error {
 	if c == nil {
 		file, err := f.log.env.direct.Create(segmentPath(f.folder.path(), s.baseOffset, logSuffix))
 		if err != nil {
-			return f.dir.judge(err)
+			return f.blame(err)
 		}
 		c = &segmentCopy{file: file}
 		f.copies[s] = c
@@ -220,7 +230,7 @@ func (f *future) step(s *segment, c *segmentCopy, part []byte, pay func(bytes in
 		return fmt.Errorf("read %s at %d: %w", from.Name(), c.size, noEOF(err))
 	}
 	if n, err := to.WriteAt(part, c.size); err != nil || n < len(part) {
-		return f.dir.judge(cmp.Or(err, io.ErrShortWrite))
+		return f.blame(cmp.Or(err, io.ErrShortWrite))
 	}
 	c.size += size
 	f.progress.size.Add(size)
@@ -235,12 +245,12 @@ func (f *future) step(s *segment, c *segmentCopy, part []byte, pay func(bytes in
 func (f *future) copyFile(from, to string) error {
 	data, err := vfs.ReadFile(f.log.env.fs, from)
 	if errors.Is(err, fs.ErrNotExist) {
-		return f.dir.judge(f.log.removeFile(to))
+		return f.blame(f.log.removeFile(to))
 	}
 	if err != nil {
 		return err
 	}
-	return f.dir.judge(writeTail(f.log.env.fs, to, data, 0, true))
+	return f.blame(writeTail(f.log.env.fs, to, data, 0, true))
 }
 
 // sync makes the copy durable as it is.
@@ -252,7 +262,7 @@ func (f *future) sync() error {
 			}
 		}
 	}
-	return f.dir.judge(f.log.env.fs.SyncDir(f.folder.path()))
+	return f.blame(f.log.env.fs.SyncDir(f.folder.path()))
 }
 
 // synced judges the outcome of a sync: as with a log, one that fails takes the directory offline.
@@ -268,6 +278,7 @@ func (m *Manager) discard(f *future) {
 	for _, c := range f.copies {
 		c.close()
 	}
+	_ = f.dir.judge(f.fault) // remembered there
 	if f.folder == nil {
 		return
 	}

@@ -237,6 +237,7 @@ func TestADestinationThatFailsOrIsFull(t *testing.T) {
 				fillForRewrite(t, v.log, 5)
 				want, seen := readAll(t, v.log, 0), 0
 				struck = false
+				v.Subscribe(Events{DirectoryFailed: func(string, error) { v.log.Segments() }}) // as a fetch that waits
 				v.setFault(func(op vfs.Op) error {
 					if !strings.HasPrefix(op.Name, newDir) || !op.Kind.Changes() {
 						return nil

@@ -87,7 +87,7 @@ func (f *future) takeOver() error {
 	name := l.topicPartition.String()
 	if err := l.env.direct.Rename(f.folder.path(), path.Join(f.dir.path, name)); err != nil {
 		if _, again := l.env.direct.Stat(path.Join(f.dir.path, name)); again != nil { // else it has taken place
-			return f.dir.judge(errors.Join(err, again))
+			return f.blame(errors.Join(err, again))
 		}
 	}
 	f.folder.name.Store(&name)
