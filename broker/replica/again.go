@@ -71,8 +71,8 @@ func (m *Manager) isReplaceable(spec *image.Partition) bool {
 	return spec.Leader != kafka.NoBroker && spec.Leader != own && !spec.CountsOn(own)
 }
 
-// openAgain puts partitions in the place of those without a sound log, where that can be had now, and tells whether there
-// were such and whether some are left.
+// openAgain puts partitions in the place of those without a sound log, where that can be had now, and tells whether
+// there were such and whether some are left.
 func (m *Manager) openAgain() (served, left bool) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()

@@ -5,8 +5,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// A damaged log is replaced in three steps: the replica resigns; it begins empty once nobody counts on it, and no leader
-// remembers how far it had come; the damaged files go when it is in sync again.
+// A damaged log is replaced in three steps: the replica resigns; it begins empty once nobody counts on it, and no
+// leader remembers how far it had come; the damaged files go when it is in sync again.
 
 // resigns tells whether the controller has to hear that this replica cannot use its log. As long as it counts on the
 // replica, it leaves it the leadership, or elects it, although others could serve.
@@ -40,8 +40,8 @@ func (p *Partition) offerResignation() {
 	}
 }
 
-// mayBeReplaced tells whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch up
-// could else take it for one in sync afterwards.
+// mayBeReplaced tells whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch
+// up could else take it for one in sync afterwards.
 func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
 	return p.log.Damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
 }
