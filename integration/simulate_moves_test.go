@@ -191,6 +191,17 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 			s.begin(id)
 		}},
 		{"loses power, and the logs on its disk are damaged", repaired(func() { s.damage(id) })},
+		{"loses a folder of its disk while it runs", func() {
+			s.copied()
+			s.loseFolder(id, plainTopic, 0)
+			// It is noticed with the next segment or by the regular look, unless the partition is not there.
+			for end := time.Now().Add(16 * time.Second); time.Now().Before(end); time.Sleep(simulatedSession / 4) {
+				if _, err := s.members[id].disks.files.Stat(s.folderOf(id, plainTopic, 0)); err == nil {
+					break
+				}
+			}
+			s.copied()
+		}},
 	}
 	if len(directoriesOf(s.seed)) > 1 {
 		faults = append(faults, fault{"loses one of its disks", repaired(func() {

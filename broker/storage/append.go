@@ -45,7 +45,7 @@ func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOpti
 		info, flushNow, err = l.tryAppend(batch, summary, opts)
 	}
 	if err != nil {
-		return info, l.dir().judge(err)
+		return info, l.judgeAppend(err)
 	}
 	if flushNow {
 		err = l.Flush() // as in Kafka, flush.messages makes the producer wait

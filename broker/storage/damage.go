@@ -51,6 +51,18 @@ func (l *Log) reportDamage() {
 	}
 }
 
+// judgeAppend takes the log offline if its folder or its active segment is gone, and else leaves the error to the
+// directory.
+func (l *Log) judgeAppend(err error) error {
+	switch dir := l.dir(); {
+	case !errors.Is(err, fs.ErrNotExist) || l.Err() != nil:
+		return dir.judge(err)
+	case !dir.isThere():
+		return dir.fail(err)
+	}
+	return l.fail(err)
+}
+
 // dropDamaged takes a log away that is damaged, or could not be opened as something in it is damaged or missing. A log
 // whose disk has failed, or is full, stays.
 func (m *Manager) dropDamaged(tp kafka.TopicPartition) error {

@@ -25,7 +25,7 @@ func (l *Log) AppendFetched(epoch kafka.LeaderEpoch, records []byte) (end int64,
 	}
 	flushNow, err := l.appendFetched(epoch, records)
 	if err != nil {
-		return l.EndOffset(), l.dir().judge(err)
+		return l.EndOffset(), l.judgeAppend(err)
 	}
 	if flushNow {
 		err = l.Flush()

@@ -413,6 +413,20 @@ func TestALogThatDoesNotFitIsNotMoved(t *testing.T) {
 	}
 }
 
+func TestALogWhoseFolderIsGoneGoesOfflineAtTheNextSegment(t *testing.T) {
+	v := newMover(t, rewriteConfig)
+	fillForRewrite(t, v.log, 1)
+	err := v.mem.RemoveAll(v.log.folder().path())
+	for range 10 {
+		if err == nil {
+			_, err = tryAppend(v.log, batchOf(2, 2000), 1, 6000)
+		}
+	}
+	if err == nil || v.log.Damage() == nil || v.dirs[0].err() != nil {
+		t.Fatalf("the append: %v; the log: %v; the directory: %v", err, v.log.Damage(), v.dirs[0].err())
+	}
+}
+
 // A damaged log that serves is replaced where that is allowed. Its files stay until the new one is in sync, also over a
 // restart.
 func TestADamagedLogIsKeptUntilItsSuccessorIsInSync(t *testing.T) {
