@@ -170,6 +170,12 @@ func (s *simulation) moveBetweenDirectories(random *rand.Rand, brokers int) {
 
 // upkeepFaults are what a node goes through in years of use.
 func (s *simulation) upkeepFaults(id int, pause func()) []fault {
+	whole := func() { // a follower whose syncs take as long as it may lag does not stay in sync
+		for id := range s.members {
+			s.slow(id, 0)
+		}
+		s.copied()
+	}
 	repaired := func(harm func()) func() {
 		return func() {
 			s.copied() // the loss of one copy is made good before the next
@@ -177,7 +183,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 			harm()
 			pause()
 			s.begin(id)
-			s.copied()
+			whole()
 		}
 	}
 	faults := []fault{
@@ -200,7 +206,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 					break
 				}
 			}
-			s.copied()
+			whole()
 		}},
 	}
 	if len(directoriesOf(s.seed)) > 1 {
