@@ -42,6 +42,9 @@ func newMembership(b *base.Base) *membership {
 		},
 		BalanceInterval: balanceInterval(&b.Config),
 		Minimum: func(img *image.Image, topic image.Heading) int32 {
+			if minimum, err := settings.ResolveMinInsyncReplicas(topic.Configs, b.Layers(img).Lookup); err == nil {
+				return minimum
+			}
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
 		Recalled: recalled,

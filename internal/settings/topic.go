@@ -143,6 +143,13 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 	return t, r.err
 }
 
+// ResolveMinInsyncReplicas is ResolveTopic for that setting alone, which a new controller looks up for every topic.
+func ResolveMinInsyncReplicas(overrides map[string]string, broker BrokerLookup) (int32, error) {
+	r := topicReader{overrides: overrides, broker: broker}
+	minimum := r.int("min.insync.replicas")
+	return minimum, r.err
+}
+
 // unlimited makes every negative number −1, as Kafka does with retention.
 func unlimited(n int64) int64 { return max(n, noLimit) }
 
