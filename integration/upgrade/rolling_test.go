@@ -60,6 +60,11 @@ func (f *fleet) address(id int) string {
 	return strings.TrimPrefix(listener, "PLAINTEXT://")
 }
 
+func (f *fleet) logDirs(id int) []string {
+	data := filepath.Join(f.root, strconv.Itoa(id), "data")
+	return []string{filepath.Join(data, "log"), filepath.Join(data, "log2")}
+}
+
 func (f *fleet) tryStart(id int, binary string) error {
 	if binary == "" {
 		return errors.New("a binary is missing: `make upgrades` builds and names them")
@@ -72,6 +77,7 @@ func (f *fleet) tryStart(id int, binary string) error {
 		Binary: binary, Dir: dir, CPU: launch.AnyCPU,
 		Settings: slices.Concat(smallNode, f.settings[id-1], []string{
 			"remote.log.manager.task.interval.ms=200", "group.initial.rebalance.delay.ms=0",
+			"log.dirs=" + strings.Join(f.logDirs(id), ","),
 		}),
 	}.Start(f.t.Context())
 	if err == nil {
@@ -111,14 +117,44 @@ func (f *fleet) replace(l *load, binary string, ids ...int) {
 	}
 }
 
-// health gives what `firn cluster health` says, whether that is good or not.
-func (f *fleet) health(id int) string {
+// expectHealth waits until `firn cluster health` finds nothing wrong, and says so many times that releases differ.
+func (f *fleet) expectHealth(u *user, id, mixed int) {
 	f.t.Helper()
-	said, err := exec.CommandContext(f.t.Context(), f.today, "cluster", "health", "-b", f.address(id)).CombinedOutput()
-	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
-		f.t.Fatal(err)
+	u.await("the cluster is healthy", func(ctx context.Context) bool {
+		said, err := exec.CommandContext(ctx, f.today, "cluster", "health", "-b", f.address(id)).CombinedOutput()
+		f.t.Logf("%v: %s", err, said)
+		return err == nil && strings.Count(string(said), "different releases") == mixed
+	})
+}
+
+// moveBetweenDirectories has a node move a replica of each topic of a load to its other log directory.
+func (f *fleet) moveBetweenDirectories(l *load, id int) {
+	f.t.Helper()
+	for _, topic := range []string{localTopic, tieredTopic} {
+		has := func(dir string) bool {
+			_, err := os.Stat(filepath.Join(dir, topic+"-1"))
+			return err == nil
+		}
+		from, to := f.logDirs(id)[0], f.logDirs(id)[1]
+		if has(to) {
+			from, to = to, from
+		}
+		answers, err := l.admin.AlterBrokerReplicaLogDirs(f.t.Context(), int32(id),
+			kadm.AlterReplicaLogDirsReq{to: {topic: {1: {}}}})
+		if err = errors.Join(err, answers[topic][1].Err); err != nil {
+			f.t.Fatal(err)
+		}
+		l.await(topic+" is in "+to, func(context.Context) bool { return has(to) && !has(from) })
 	}
-	return string(said)
+}
+
+// alter changes a setting of all brokers.
+func (u *user) alter(name, value string) {
+	u.t.Helper()
+	answers, err := u.admin.AlterBrokerConfigs(u.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}})
+	if err != nil || answers[0].Err != nil {
+		u.t.Fatalf("set %s: %v, %v", name, answers, err)
+	}
 }
 
 // describe asks for topics, all if none is named, past the client's cache.
@@ -176,6 +212,7 @@ func TestUnderLoadASingleNodeIsUpgradedAndGrows(t *testing.T) {
 	f.start(*releaseBinary, 1)
 	l := startLoad(t, 1, f.address(1))
 	f.replace(l, f.today, 1)
+	f.moveBetweenDirectories(l, 1)
 	f.replace(l, *releaseBinary, 1)
 	f.replace(l, f.today, 1)
 
@@ -207,13 +244,17 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	if l.describe(t.Context(), localTopic).ControllerID == 3 { // which moves nothing
 		f.replace(l, *clusterBinary, 3)
 	}
-	t.Log(f.health(1), f.health(3))
+	f.expectHealth(l.user, 1, 1)
+	f.expectHealth(l.user, 3, 1)
+	f.moveBetweenDirectories(l, 1)
 	l.move(1, 2)
 	l.move(3, 1)
 	l.move(2, 1)
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
-	t.Log(f.health(3))
+	f.expectHealth(l.user, 3, 0)
+	l.alter("firn.rebalance", "true") // which the release before does not know
 	f.replace(l, *clusterBinary, 3, 1, 2)
+	l.alter("log.retention.ms", "86400000")
 	l.end()
 }
