@@ -130,7 +130,8 @@ func TestRebalanceGivesANewBrokerItsShareAlthoughTheControllerDies(t *testing.T)
 		c.begin(controller)
 		c.awaitRebalance("settling")
 		c.expectBalanced("1:3/", sent)
-		_ = c.elect(kadm.ElectPreferredReplica, "t") // needed only where the dead broker led a partition that did not move
+		// The broker that was dead would get its leaderships back in a few minutes.
+		try(c.admin().ElectLeaders(c.context(), kadm.ElectPreferredReplica, nil)).orFail(t)
 		c.sleep(time.Second)
 		c.expectBalanced(evenOnFour, sent)
 		moved := c.total("rebalance_moves_total")
