@@ -1,18 +1,24 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/reassign"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // says runs a command line that must end with a status, and print some words.
@@ -65,6 +71,7 @@ func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
 
 	testPlansAndFiles(t, s)
 	testCancel(t, s)
+	testInterrupt(t, s)
 
 	s.says(t, "topic create lone --replica-assignment 3", 0)
 	s.says(t, "broker drain 9", cli.ExitFailed, "no broker 9")
@@ -136,9 +143,49 @@ func testCancel(t *testing.T, s shell) {
 	if got := <-ended; got.status != cli.ExitFailed || !strings.Contains(got.err, "cancelled") {
 		t.Errorf("the command that made the move: %+v", got)
 	}
+	s.expectNoThrottle(t)
+}
+
+func (s shell) expectNoThrottle(t *testing.T) {
+	t.Helper()
 	s.says(t, "reassign status -f json", 0, `"moves": []`, `"throttle": 0`, `"notes": []`)
 	if described := s.ok(t, "", "topic describe slow"); strings.Contains(described, "throttled") {
 		t.Error(described)
 	}
+}
+
+// testInterrupt leaves the same move to itself, and has another tool end it.
+func testInterrupt(t *testing.T, s shell) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ended, errs := make(chan int, 1), &bytes.Buffer{}
+	go func() {
+		ended <- run(ctx, s.args("reassign execute slow --to 2 --throttle 1k"), streams{out: io.Discard, err: errs})
+	}()
+	s.until(t, "reassign status", "1 move under way")
+	if interrupt(); <-ended != cli.ExitFailed || !strings.Contains(errs.String(), "1 move under way will go on") {
+		t.Errorf("the interrupted command says %q", errs)
+	}
+	s.says(t, "reassign status", 0, "at 1.0 KiB/s")
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(s.broker))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	if _, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"slow": {0: nil}}); err != nil {
+		t.Fatal(err)
+	}
+	s.says(t, "reassign status", 0, "No partition is moving", "their throttle is taken away")
+	s.expectNoThrottle(t)
 	s.says(t, "topic delete slow", 0)
+}
+
+func TestABrokerIsNotEmptyForATopicThatTheUserMayNotSee(t *testing.T) {
+	var s shell
+	s.broker, s.http = startNode(t, "authorizer.class.name="+settings.StandardAuthorizer, "allow.everyone.if.no.acl.found=true")
+	s.says(t, "topic create secret", 0)
+	s.says(t, "reassign execute", 0, "Nothing to move")
+	s.says(t, "acl add alice --operation describe --topic secret", 0)
+	s.says(t, "reassign plan", 0, "you may not describe topic secret")
+	s.says(t, "broker unregister 1", cli.ExitDenied, "topic secret")
 }
