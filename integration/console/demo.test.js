@@ -33,8 +33,6 @@ journey(
     );
 
     if (process.env.FIRN_PICTURE) {
-      await fill(page, { Until: "16 January" }, "Search");
-      await sees(page, /Done: (?!3 )\d+ found/);
       await page.mouse.move(0, 0);
       await page.screenshot({ path: process.env.FIRN_PICTURE });
     }
@@ -44,5 +42,5 @@ journey(
     assert.equal(await terminal.ended, 0);
     assert.match(readdirSync(folder).join(), /^firn-demo-\d+$/);
   },
-  { viewport: { width: 1280, height: 740 } },
+  { viewport: { width: 1440, height: 740 } },
 );

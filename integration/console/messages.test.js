@@ -180,3 +180,20 @@ journey("CN01 markup, invalid UTF-8, null and empty are each shown as what they 
   assert.equal(await whole(page, "Key").textContent(), markup);
   assert.equal(await page.locator("main :is(script, img, td a, pre a)").count(), 0);
 });
+
+journey("the gaps of compaction and the markers of transactions are told from messages", shop, async (page, broker) => {
+  await broker.firn(
+    "topic create stock -c cleanup.policy=compact -c segment.ms=1000 -c min.cleanable.dirty.ratio=0.01",
+  );
+  const record = (i) => ({ key: i === 0 ? "skis" : "boots", value: String(i), timestamp: noon });
+  await broker.firn("produce stock -f json", jsonLines(5, record));
+  await broker.firn("produce stock -K : --transactional-id t", "poles:1\n");
+  await broker.firn(`topic compact stock --http ${new URL(broker.url).host}`);
+  await page.goto("#/topics/stock?start=oldest");
+  await offsets(page, [0, 4, 5]);
+  await sees(page, "3 offsets without a record");
+  await field(page, "Transaction markers").check();
+  await button(page, "Search").click();
+  await shows(page, "Messages", "Value", ["0", "4", "1", "commit marker"]);
+  await examineThemes(page, "gaps");
+});

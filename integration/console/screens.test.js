@@ -253,3 +253,11 @@ journey("--console-dir serves the files of a checkout", withOtherFiles, async (p
   await page.goto("");
   await sees(page, "from a checkout");
 });
+
+const withoutRoom = () => serve([`firn.log.dirs.reserve.bytes=${2 ** 52}`]);
+
+journey("the overview says what is not well, and what to do", withoutRoom, async (page) => {
+  await page.goto("");
+  await sees(page.getByRole("listitem").filter({ hasText: "critical" }), /free|space|full/);
+  await examineThemes(page, "trouble");
+});

@@ -39,7 +39,8 @@ async function send(method: string, path: string, { body, signal }: Options): Pr
   if (answer.ok) return answer;
   if (answer.status === 401 && path !== PathSession) await askWhoCalls();
   const said = await answer.json().catch(() => undefined);
-  throw new Error(said?.error ?? `The answer is ${answer.status} ${answer.statusText}, perhaps from a proxy.`);
+  const text = said?.error ?? `The answer is ${answer.status} ${answer.statusText}, perhaps from a proxy.`;
+  throw new Error(text, { cause: answer.status });
 }
 
 export async function call<T>(method: string, path: string, options: Options = {}): Promise<T> {
@@ -92,6 +93,7 @@ export function useDocument<T>(path: string, everyMs = 0): Asked<T> {
       } catch (error) {
         if (left.signal.aborted) return;
         setAsked((before) => ({ of, data: first ? undefined : before.data, error: reason(error) }));
+        if ((error as Error).cause === 403) return; // each look would be a line in the audit log
       }
       if (everyMs && !left.signal.aborted) timer = setTimeout(ask, everyMs, false);
     };

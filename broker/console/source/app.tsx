@@ -117,6 +117,7 @@ function Console() {
   // Tabs belong to one place. At another, a reader begins at the top, as on a page that was loaded.
   const { path } = route.value;
   const place = JSON.stringify([who?.principal, path.slice(0, path[0] === "access" ? 1 : 2)]);
+  useLayoutEffect(() => tell(""), [who?.principal]);
   useLayoutEffect(() => {
     opened.value = undefined;
     if (who && !who.needs_login) main.current!.focus({ preventScroll: true });
