@@ -123,8 +123,8 @@ BUNDLER := integration/tools/console
 TSC := $(CACHE)/console/node_modules/.bin/tsc
 PRETTIER := $(CACHE)/console/node_modules/.bin/prettier --print-width 120 --object-wrap collapse --log-level warn \
 	'broker/console/source/**/*.{ts,tsx,css}' 'integration/console/*.js' '!**/vendor/**' '!**/view.ts'
-# One file after the other: each has a broker and a browser.
-JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=1 --test-reporter=spec
+# Each file has brokers and a browser of its own. Two run at once, since the one about the heap mostly waits.
+JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=spec
 
 .PHONY: console
 console: build console-tools ## the console: its bundle, its types, and journeys in Chromium (FIRN_CHROMIUM=program)
@@ -133,6 +133,7 @@ console: build console-tools ## the console: its bundle, its types, and journeys
 	$(TSC) --noEmit -p broker/console/source
 	$(TSC) --noCheck --module es2022 --outDir $(CACHE)/console/modules broker/console/source/{format,when}.ts
 	$(JOURNEYS) integration/console/*.test.js
+	$(JOURNEYS) integration/console/figures.js
 
 .PHONY: console-format
 console-format: console-tools ## lays out the console's sources, and bundles them
@@ -141,7 +142,7 @@ console-format: console-tools ## lays out the console's sources, and bundles the
 
 .PHONY: console-long
 console-long: build console-tools ## the console's heap after ten minutes of live messages
-	FIRN_TAIL_SECONDS=600 $(JOURNEYS) integration/console/size.test.js
+	FIRN_TAIL_SECONDS=600 $(JOURNEYS) integration/console/heap.test.js
 
 .PHONY: console-picture
 console-picture: build console-tools ## docs/console.png, as the newcomer's journey sees it

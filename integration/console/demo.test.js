@@ -37,6 +37,7 @@ journey(
       await page.screenshot({ path: process.env.FIRN_PICTURE });
     }
 
+    await page.goto("about:blank");
     terminal.stdout.resume();
     terminal.stdin.write("\x03");
     assert.equal(await terminal.ended, 0);

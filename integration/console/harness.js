@@ -103,6 +103,12 @@ export async function serve(settings = [], flags = []) {
 export const jsonLines = (count, record) =>
   Array.from({ length: count }, (_, i) => JSON.stringify(record(i))).join("\n");
 
+/** event is a record of some 450 bytes. */
+export const event = (i) => ({
+  key: `key-${i % 1000}`,
+  value: { number: i, text: "x".repeat(400), list: [1, 2, 3], flag: true },
+});
+
 // Playwright turns Chromium's background networking off. Besides, it can resolve no name and has no proxy.
 const browser = lazily(async () => {
   const args = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server", "--disable-gpu"];
@@ -118,7 +124,8 @@ const browser = lazily(async () => {
 /**
  * journey is a test with a page of its own, in New York's time. It fails if the page asks another origin, breaks its
  * policy, opens a box or logs an error. Options are those of Playwright's contexts; refusals is a pattern of the
- * failed requests that belong to the journey, which Chromium logs as errors.
+ * failed requests that belong to the journey, which Chromium logs as errors. A page that asks again just as its topic
+ * is deleted or its session ends gets such an answer, too.
  */
 export function journey(name, place, steps, { refusals, timeout = 5 * patience, ...options } = {}) {
   test(name, { skip, timeout }, async (t) => {

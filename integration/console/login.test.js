@@ -99,7 +99,7 @@ journey(
     await sees(page.getByRole("table"), "User:alice");
     await examineThemes(page, "denials-secured");
   },
-  { refusals: /403/ },
+  { refusals: /40[13]/ },
 );
 
 // A test opens no port beyond loopback. That such a listener says so is tested in broker/admin.

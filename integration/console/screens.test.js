@@ -44,7 +44,7 @@ const shop = lazily(async () => {
 
 /** screens are the addresses of all screens, each with words that it has once its data is there. */
 const screens = {
-  overview: ["#/", "1 broker"],
+  overview: ["#/", "As a table"],
   topics: ["#/topics", "customers"],
   messages: ["#/topics/orders?start=time&time=-6h", /Done: \d found/],
   partitions: ["#/topics/orders/partitions", "Local start"],
@@ -120,33 +120,57 @@ journey(
     await link(page, "customers").waitFor();
     assert.doesNotMatch(await broker.firn("topic list"), /returns/);
   },
-  { refusals: /400/ },
+  { refusals: /40[04]/ },
 );
 
-journey("CN10 a group is reset after a preview, and loses its offsets of one topic", shop, async (page) => {
-  await page.goto("#/groups");
-  await link(page, "audit/eu%20#1").click();
-  await shows(page, "Partitions", "Lag in records", [98, 98, 0]);
-  assert.match((await column(page, "Partitions", "Lag in time")).join(), /^8\.\d d,8\.\d d,0 s$/);
-  await button(page, "Reset offsets").click();
-  await button(page, "Preview").click();
-  await shows(page, "What the reset would do", "Effect", Array(3).fill("reads 2 again"));
-  await field(page, "Go to").selectOption("time");
-  await field(page, "In").selectOption("orders");
-  await fill(dialog(page), { Time: "-20h30m" }, "Preview");
-  await shows(page, "What the reset would do", "Effect", ["skips 88", "skips 88"]);
-  await examineThemes(page, "reset");
-  assert.match(await page.locator("main > section table").innerText(), /\b98\b/, "the preview has moved the group");
-  await button(page, "Reset 2 partitions").click();
-  await shows(page, "Partitions", "Committed", [90, 90, 2]);
+journey(
+  "CN10 a group is reset after a preview, and loses its offsets of one topic",
+  shop,
+  async (page) => {
+    await page.goto("#/groups");
+    await link(page, "audit/eu%20#1").click();
+    await shows(page, "Partitions", "Lag in records", [98, 98, 0]);
+    assert.match((await column(page, "Partitions", "Lag in time")).join(), /^8\.\d d,8\.\d d,0 s$/);
+    await button(page, "Reset offsets").click();
+    await button(page, "Preview").click();
+    await shows(page, "What the reset would do", "Effect", Array(3).fill("reads 2 again"));
+    await field(page, "Go to").selectOption("time");
+    await field(page, "In").selectOption("orders");
+    await fill(dialog(page), { Time: "-20h30m" }, "Preview");
+    await shows(page, "What the reset would do", "Effect", ["skips 88", "skips 88"]);
+    await examineThemes(page, "reset");
+    assert.match(await page.locator("main > section table").innerText(), /\b98\b/, "the preview has moved the group");
+    await button(page, "Reset 2 partitions").click();
+    await shows(page, "Partitions", "Committed", [90, 90, 2]);
 
-  await button(page, "Delete offsets").click();
-  await fill(dialog(page), { "Type the name of the topic": "orders" }, "Delete offsets");
-  await shows(page, "Partitions", "Topic", ["payments"]);
-  await button(page, "Delete").click();
-  await fill(dialog(page), { "Type the name of the group": "audit/eu%20#1" }, "Delete group");
-  await shows(page, "Groups", "Name", ["billing"]);
-});
+    await button(page, "Delete offsets").click();
+    await fill(dialog(page), { "Type the name of the topic": "orders" }, "Delete offsets");
+    await shows(page, "Partitions", "Topic", ["payments"]);
+    await button(page, "Delete").click();
+    await fill(dialog(page), { "Type the name of the group": "audit/eu%20#1" }, "Delete group");
+    await shows(page, "Groups", "Name", ["billing"]);
+  },
+  { refusals: /404/ },
+);
+
+journey(
+  "CN10 a group with a member shows it, and keeps the offsets that it reads by",
+  shop,
+  async (page, broker) => {
+    const consumer = broker.begin("consume payments --group billing --commit none --follow");
+    await page.goto("#/groups/billing");
+    await shows(page, "Members", "Partitions", [1]);
+    await shows(page, "Partitions", "Read by", ["nobody", "nobody", "firn at 127.0.0.1"]);
+    await examineThemes(page, "members");
+    await button(page, "Delete offsets").click();
+    await field(page, "Topic").selectOption("payments");
+    await fill(dialog(page), { "Type the name of the topic": "payments" }, "Delete offsets");
+    await sees(dialog(page).getByRole("alert"), "GROUP_SUBSCRIBED_TO_TOPIC");
+    consumer.kill("SIGINT");
+    await consumer.ended;
+  },
+  { refusals: /409/ },
+);
 
 journey("history is sealed, priced, verified and pinned, and a restore is foreseen", shop, async (page) => {
   await page.goto("#/history");

@@ -92,7 +92,7 @@ function Lags({ topic }: { topic: view.TopicRow }) {
 function NewTopic() {
   const act = async ({ name = "", partitions, replicas, tiered, compacted, forever, settings }: Values) => {
     const chosen = {
-      ...(tiered && { "remote.storage.enable": "true" }),
+      ...(tiered && { "remote.storage.enable": tiered }),
       ...(compacted && { "cleanup.policy": "compact" }),
       ...(forever && { "retention.ms": "-1" }),
       ...Object.fromEntries(pairs(settings, "setting")),
@@ -114,8 +114,16 @@ function NewTopic() {
         <Field label="Partitions" name="partitions" digits placeholder="the broker's default" />
         <Field label="Replicas" name="replicas" digits placeholder="the broker's default" />
       </div>
+      <Field
+        label="History"
+        name="tiered"
+        options={[
+          ["", "As the broker's default has it"],
+          ["true", "Copied to the bucket"],
+          ["false", "On disks only"],
+        ]}
+      />
       <div>
-        <Check label="Copy its history to the bucket" name="tiered" />
         <Check label="Keep records for ever" name="forever" />
         <Check label="Compact it: keep the last record of each key" name="compacted" />
       </div>

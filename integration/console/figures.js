@@ -1,7 +1,5 @@
-// The console at size. Times are printed, and no test judges them.
-import assert from "node:assert/strict";
-import { setInterval } from "node:timers/promises";
-import { button, field, journey, jsonLines, link, patience, sees, serve } from "./harness.js";
+// The console at size, with the machine to itself. Times are printed, and no test judges them.
+import { button, event, field, journey, jsonLines, link, sees, serve } from "./harness.js";
 
 /** timeTo loads an address anew a few times, and says how long after the beginning an element was drawn. */
 async function timeTo(page, address, selector) {
@@ -35,15 +33,10 @@ journey(
     await sees(page, "51–100 of 10,000");
     await field(page, "Find a topic").fill("9999");
     await link(page, "topic-9999").waitFor();
+    await page.goto("about:blank");
     await broker.stop();
   },
-  { refusals: /ERR_CONNECTION|ERR_EMPTY/ },
 );
-
-const event = (i) => ({
-  key: `key-${i % 1000}`,
-  value: { number: i, text: "x".repeat(400), list: [1, 2, 3], flag: true },
-});
 
 journey(
   "a search shows its first rows before it has read the topic",
@@ -55,34 +48,4 @@ journey(
     t.diagnostic(`a search by key in 100 000 records, from the address to its first rows: ${times}`);
     await sees(page, "50 found");
   },
-);
-
-const tailSeconds = Number(process.env.FIRN_TAIL_SECONDS ?? 60);
-
-journey(
-  `${tailSeconds} s of live messages stay under 150 MB of heap`,
-  () => serve(),
-  async (page, broker, t) => {
-    await broker.firn("topic create events");
-    await Promise.all([page.waitForResponse(/start=live/), page.goto("#/topics/events?start=live")]);
-    const session = await page.context().newCDPSession(page);
-    const producer = broker.begin("produce events -f json");
-    let [sent, most] = [0, 0];
-    for await (const _ of setInterval(250)) {
-      producer.stdin.write(jsonLines(250, () => event(sent++)) + "\n");
-      const { usedSize, embedderHeapUsedSize } = await session.send("Runtime.getHeapUsage");
-      most = Math.max(most, usedSize + embedderHeapUsedSize);
-      if (sent >= 1000 * tailSeconds) break;
-    }
-    producer.stdin.end();
-    assert.equal(await producer.ended, 0);
-    await broker.firn("produce events", "the last one\n");
-    await sees(page.locator("tbody tr").first(), "the last one");
-    t.diagnostic(
-      `${sent} records in ${tailSeconds} s: at most ${Math.round(most / 1e6)} MB of heap, script and document`,
-    );
-    assert.ok(most < 150e6);
-    assert.equal(await page.locator("tbody tr").count(), 200);
-  },
-  { timeout: 3000 * tailSeconds + 5 * patience },
 );

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { setInterval } from "node:timers/promises";
+import { event, journey, jsonLines, patience, sees, serve } from "./harness.js";
+
+const tailSeconds = Number(process.env.FIRN_TAIL_SECONDS ?? 60);
+
+journey(
+  `${tailSeconds} s of live messages stay under 150 MB of heap`,
+  () => serve(),
+  async (page, broker, t) => {
+    await broker.firn("topic create events");
+    await Promise.all([page.waitForResponse(/start=live/), page.goto("#/topics/events?start=live")]);
+    const session = await page.context().newCDPSession(page);
+    const producer = broker.begin("produce events -f json");
+    let [sent, most] = [0, 0];
+    for await (const _ of setInterval(250)) {
+      producer.stdin.write(jsonLines(250, () => event(sent++)) + "\n");
+      const { usedSize, embedderHeapUsedSize } = await session.send("Runtime.getHeapUsage");
+      most = Math.max(most, usedSize + embedderHeapUsedSize);
+      if (sent >= 1000 * tailSeconds) break;
+    }
+    producer.stdin.end();
+    assert.equal(await producer.ended, 0);
+    await broker.firn("produce events", "the last one\n");
+    await sees(page.locator("tbody tr").first(), "the last one");
+    t.diagnostic(
+      `${sent} records in ${tailSeconds} s: at most ${Math.round(most / 1e6)} MB of heap, script and document`,
+    );
+    assert.ok(most < 150e6);
+    assert.equal(await page.locator("tbody tr").count(), 200);
+  },
+  { timeout: 3000 * tailSeconds + 5 * patience },
+);
