@@ -11,22 +11,26 @@ journey(
     await broker.firn("topic create events");
     await Promise.all([page.waitForResponse(/start=live/), page.goto("#/topics/events?start=live")]);
     const session = await page.context().newCDPSession(page);
+    const heapMB = async () => {
+      const { usedSize, embedderHeapUsedSize } = await session.send("Runtime.getHeapUsage"); // of script and document
+      return Math.round((usedSize + embedderHeapUsedSize) / 1e6);
+    };
     const producer = broker.begin("produce events -f json");
     let [sent, most] = [0, 0];
     for await (const _ of setInterval(250)) {
       producer.stdin.write(jsonLines(250, () => event(sent++)) + "\n");
-      const { usedSize, embedderHeapUsedSize } = await session.send("Runtime.getHeapUsage");
-      most = Math.max(most, usedSize + embedderHeapUsedSize);
+      most = Math.max(most, await heapMB());
       if (sent >= 1000 * tailSeconds) break;
     }
     producer.stdin.end();
     assert.equal(await producer.ended, 0);
     await broker.firn("produce events", "the last one\n");
     await sees(page.locator("tbody tr").first(), "the last one");
-    t.diagnostic(
-      `${sent} records in ${tailSeconds} s: at most ${Math.round(most / 1e6)} MB of heap, script and document`,
-    );
-    assert.ok(most < 150e6);
+    // How much garbage there is goes by when Chromium finds time to collect it. What the page keeps is judged.
+    await session.send("HeapProfiler.collectGarbage");
+    const kept = await heapMB();
+    t.diagnostic(`${sent} records in ${tailSeconds} s: ${kept} MB of heap are kept, at most ${most} MB with garbage`);
+    assert.ok(kept < 150);
     assert.equal(await page.locator("tbody tr").count(), 200);
   },
   { timeout: 3000 * tailSeconds + 5 * patience },

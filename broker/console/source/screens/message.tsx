@@ -1,4 +1,5 @@
 // One message. Keys and values are only ever text nodes.
+import type { ComponentChild } from "preact";
 import { useState } from "preact/hooks";
 import { link, useDocument } from "../api";
 import { count, hexDump, size, tokens, visible } from "../format";
@@ -16,13 +17,22 @@ const firstChars = 64 << 10;
 
 const isJSON = ({ format }: view.Content) => ![view.FormatText, view.FormatHex, view.FormatNull].includes(format);
 
+/** Coloured has an element for each value and few nodes besides: a live search makes hundreds of rows a second. */
 function Coloured({ json }: { json: string }) {
+  const parts: ComponentChild[] = [];
+  let between = "";
+  for (const { kind, text } of tokens(json)) {
+    if (kind === "name" || kind === "mark") between += text;
+    else {
+      parts.push(between, <span class={`json-${kind}`}>{text}</span>);
+      between = "";
+    }
+  }
   return (
-    <>
-      {tokens(json).map(({ kind, text }) => (
-        <span class={`json-${kind}`}>{text}</span>
-      ))}
-    </>
+    <span class="soft">
+      {parts}
+      {between}
+    </span>
   );
 }
 
@@ -32,7 +42,7 @@ function absent({ format, bytes }: view.Content) {
 }
 
 /** Preview is the beginning of a key or a value, in one line. */
-export function Preview({ content }: { content: view.Content }) {
+export function Preview({ content, plain }: { content: view.Content; plain?: boolean }) {
   const text = visible(content.text.slice(0, rowChars));
   return (
     absent(content) || (
@@ -40,7 +50,7 @@ export function Preview({ content }: { content: view.Content }) {
         {content.cut && <Badge>{size(content.bytes)}</Badge>}
         {content.format !== view.FormatText && content.format !== view.FormatJSON && <Badge>{content.format}</Badge>}
         <bdi class="data">
-          {isJSON(content) ? (
+          {isJSON(content) && !plain ? (
             <Coloured json={text} />
           ) : content.format === view.FormatHex ? (
             text.replace(/../g, "$& ")

@@ -142,7 +142,7 @@ function Rows({ search, several }: { search: Search; several: boolean }) {
         </thead>
         <tbody>
           {rows.map((message) => (
-            <Row key={placeOf(message)} message={message} several={several} />
+            <Row key={placeOf(message)} message={message} several={several} plain={search.skipped > 0} />
           ))}
         </tbody>
       </table>
@@ -171,13 +171,13 @@ function Nothing({ search }: { search: Search }) {
 
 const placeOf = (message: view.Message) => `${message.partition}:${message.offset}`;
 
-/** Row is drawn once: a live search adds rows four times a second. */
-class Row extends Component<{ message: view.Message; several: boolean }> {
+/** Row is drawn once: a live search adds rows four times a second. Those of one that cannot keep up are plain. */
+class Row extends Component<{ message: view.Message; several: boolean; plain: boolean }> {
   shouldComponentUpdate(next: this["props"]) {
     return next.message !== this.props.message || next.several !== this.props.several;
   }
 
-  render({ message, several }: this["props"]) {
+  render({ message, several, plain }: this["props"]) {
     const open = () => go(here({ open: placeOf(message) }));
     const onClick = (event: MouseEvent) =>
       (event.target as Element).closest("button") || getSelection()?.toString() || open();
@@ -208,7 +208,11 @@ class Row extends Component<{ message: view.Message; several: boolean }> {
           <td class="key">{!message.marker && <Preview content={message.key} />}</td>
           <td class="value">
             {message.header_count > 0 && <Badge>{counted(message.header_count, "header")}</Badge>}
-            {message.marker ? <Badge>{message.marker} marker</Badge> : <Preview content={message.value} />}
+            {message.marker ? (
+              <Badge>{message.marker} marker</Badge>
+            ) : (
+              <Preview content={message.value} plain={plain} />
+            )}
           </td>
         </tr>
       </>
