@@ -27,7 +27,7 @@ func ownRows() []row {
 			"Whether /metrics needs a login and, with ACLs, Describe on the cluster."},
 		{"firn.http.pprof", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether the HTTP listener also serves Go's profiles under /debug/pprof."},
-		{"firn.console.schema.registry.url", List, "", ReadOnly, registryURLs, Acts,
+		{"firn.console.schema.registry.url", List, "", ReadOnly, nil, Acts,
 			"URLs of the schema registry by which the console shows Avro, Protobuf and JSON Schema as JSON."},
 		{"firn.console.schema.registry.user.info", Password, "", ReadOnly, nil, Acts,
 			"NAME:PASSWORD with which the node logs in at the schema registry."},

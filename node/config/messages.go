@@ -2,9 +2,11 @@ package config
 
 import (
 	"errors"
+	"net/url"
 	"strings"
 
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // Messages is how the JSON API reads records.
@@ -20,4 +22,19 @@ func userInfo(value string) (string, error) {
 		return "", errors.New("it must be NAME:PASSWORD")
 	}
 	return value, nil
+}
+
+// registryURLs allows no password in a URL, which all see who may describe a broker. Its errors do not repeat it.
+func registryURLs(value string) ([]string, error) {
+	urls := settings.ParseList(value)
+	for _, text := range urls {
+		parsed, err := url.Parse(text)
+		switch {
+		case strings.Contains(text, "@"):
+			return nil, errors.New("it must have no login: put that into firn.console.schema.registry.user.info")
+		case err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https":
+			return nil, errors.New("it must be URLs such as http://registry:8081")
+		}
+	}
+	return urls, nil
 }

@@ -31,7 +31,7 @@ func nodeRows(c *Config) []row {
 		{"firn.http.write", into(&c.HTTPAccess.Write, settings.ParseBool)},
 		{"firn.http.metrics.auth", into(&c.HTTPAccess.MetricsLogin, settings.ParseBool)},
 		{"firn.http.pprof", into(&c.PProf, settings.ParseBool)},
-		{"firn.console.schema.registry.url", into(&c.Messages.Registry.URLs, list)},
+		{"firn.console.schema.registry.url", into(&c.Messages.Registry.URLs, registryURLs)},
 		{"firn.console.schema.registry.user.info", into(&c.Messages.Registry.UserInfo, userInfo)},
 		{"firn.console.search.bytes.per.second", into(&c.Messages.BytesPerSecond, settings.ParseLong)},
 		{"firn.console.prices", into(&c.Prices, settings.ParsePrices)},
