@@ -75,7 +75,7 @@ func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartiti
 	prepared := map[kafka.TopicIDPartition]bool{} // a delta may name a partition twice
 	for _, id := range changed {
 		spec, ok := next.PartitionByID(id)
-		if !ok || prepared[id] {
+		if !ok || prepared[id] || m.withheld[id] {
 			continue
 		}
 		m.mu.RLock()
@@ -99,11 +99,10 @@ func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartiti
 func (m *Manager) applyPartition(
 	topic *image.Topic, index int32, cfg *settings.TopicConfig,
 ) (fresh opening, isNew bool) {
-	spec := topic.Partitions[index]
-	if !m.has(spec) {
+	spec, id := topic.Partitions[index], kafka.TopicIDPartition{ID: topic.ID, Partition: index}
+	if !m.has(spec) || m.withheld[id] {
 		return opening{}, false
 	}
-	id := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
 	m.mu.RLock()
 	p, exists := m.byID[id]
 	m.mu.RUnlock()

@@ -32,6 +32,7 @@ func (m *Manager) leaveUnseen(img *image.Image) {
 		held = append(held, p.id)
 	}
 	m.leave(img, held)
+	clear(m.withheld)
 	for _, log := range m.options.Logs.Logs() {
 		id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
 		spec, found := img.PartitionByID(id)
@@ -45,9 +46,13 @@ func (m *Manager) leaveUnseen(img *image.Image) {
 		if log.DirectoryID() == spec.Directory(own) && !m.resolve(img, topic).CleanupCompact {
 			continue
 		}
-		if p, err := m.PartitionByID(id); err != nil {
+		switch p, err := m.PartitionByID(id); {
+		case err != nil && !m.registered(img):
+			// The leader may have seen this log catch up. Its wish for it can come true until the broker is registered again.
+			m.withheld[id] = true
+		case err != nil:
 			m.deleteLog(log.TopicPartition())
-		} else if p.LeaderEpoch() != spec.Epoch {
+		case p.LeaderEpoch() != spec.Epoch:
 			m.remove([]*Partition{p})
 		}
 	}

@@ -92,6 +92,8 @@ type Manager struct {
 	applying chan struct{}
 	unserved chan struct{} // a token when a partition has got no log
 	narrowed []*Partition  // whose ISR has come to be in one place, and that are not flushed since; applying guards it
+	// withheld are replicas whose logs are neither used nor deleted before the broker is registered; applying guards it.
+	withheld map[kafka.TopicIDPartition]bool
 
 	mu     sync.RWMutex // guards the fields below
 	byName map[kafka.TopicPartition]*Partition
@@ -109,6 +111,7 @@ func NewManager(options Options) *Manager {
 		settled:   make(chan struct{}),
 		applying:  make(chan struct{}, 1),
 		unserved:  make(chan struct{}, 1),
+		withheld:  map[kafka.TopicIDPartition]bool{},
 		sessions:  purgatory.New[*Session](),
 		copying:   purgatory.New[*Partition](),
 		wishes:    newWishes(),
