@@ -8,13 +8,22 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// arrive ends the move of a partition, if that is safe. Where the replicas in sync come to be in one place, the leader
+// arrive takes the last steps of a move, if that is safe. Where the replicas in sync come to be in one place, the leader
 // there must have on its disk what was acknowledged before the others delete theirs. It flushes when it learns of the
 // move, so it has to be heard of since.
 func (s *situation) arrive(at located) (command.PartitionChange, bool) {
 	p := at.Partition
 	end, can := s.arrival(p)
-	if !can || s.narrows(p, end) && !s.sessions.await(at.ID, end.Leader, p.Unheard) {
+	switch {
+	case !can:
+		return command.PartitionChange{}, false
+	case !s.narrows(p, end):
+	case p.Unheard == 0 && end.Leader != p.Leader && !slices.Contains(p.Adding, end.Leader):
+		// The present leader and added replicas know of the move. Another one may have caught up without.
+		change := keep(p)
+		change.Witnesses = s.witnesses(p) // so that the partition has the index of this change
+		return change, true
+	case !s.sessions.await(at.ID, end.Leader, p.Unheard):
 		return command.PartitionChange{}, false
 	}
 	return become(p, end), true
