@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// arrive takes the last steps of a move, if that is safe. Where the replicas in sync come to be in one place, the leader
-// there must have on its disk what was acknowledged before the others delete theirs. It flushes when it learns of the
-// move, so it has to be heard of since.
+// arrive takes the last steps of a move, if that is safe. Where the replicas in sync come to be in one place, the
+// leader there must have on its disk what was acknowledged before the others delete theirs. It flushes when it learns
+// of the move, so it has to be heard of since.
 func (s *situation) arrive(at located) (command.PartitionChange, bool) {
 	p := at.Partition
 	end, can := s.arrival(p)
