@@ -158,9 +158,8 @@ export function journey(name, place, steps, { refusals, timeout = 5 * patience, 
       await steps(page, broker, t);
       assert.deepEqual(faults, []);
     } catch (error) {
-      t.diagnostic(
-        `${page.url()} shows:\n${(await page.locator("body").innerText()).replace(/\s+/g, " ").slice(0, 2500)}\n${faults.join("\n")}`,
-      );
+      const shown = (await page.locator("body").innerText()).replace(/\s+/g, " ");
+      t.diagnostic(`${page.url()} shows:\n${shown.slice(0, 2500)}\n${faults.join("\n")}`);
       throw error;
     } finally {
       await context.close();

@@ -99,7 +99,7 @@ export function FormDialog({ submit, danger, unready, onInput, act, children, ..
 
 type DeleteProps = { noun: string; path: string; name: string; then?: string; children?: ComponentChildren };
 
-/** DeleteDialog deletes what has a name below a path of the API, once that name is typed, and then goes to an address. */
+/** DeleteDialog deletes what has a name below a path of the API, once that name is typed, and goes to an address. */
 export function DeleteDialog({ noun, path, name, then, children }: DeleteProps) {
   const [typed, setTyped] = useState("");
   const act = async () => {

@@ -123,7 +123,7 @@ export function Facts({ facts, plain }: { facts: Record<string, ComponentChildre
 
 type ActProps = Children & { may?: Action; kind?: "primary" | "danger" | "small"; label?: string; onClick: () => void };
 
-/** Act is a button for something that needs a right. Without that it does nothing, and its hint says what is missing. */
+/** Act is a button for something that needs a right. Without it, it does nothing and says what is missing. */
 export function Act({ may, kind, label, onClick, children }: ActProps) {
   const hint = useId();
   if (!may || may.allowed)

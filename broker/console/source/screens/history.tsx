@@ -123,8 +123,9 @@ export function Bar({ topic: { oldest, newest, local_from, remote_until } }: { t
     { place: "both", there: uploaded && local && remote_until >= local_from, from: local_from, to: remote_until },
     { place: "disk", there: local && newest > remote_until, from: Math.max(local_from, remote_until), to: newest },
   ].filter((part) => part.there);
+  const when = (at: number) => time(at, utc.value, "minute");
   const said = ({ place, from, to }: (typeof parts)[number]) =>
-    `${places[place as keyof typeof places]} from ${time(from, utc.value, "minute")} to ${time(to, utc.value, "minute")}`;
+    `${places[place as keyof typeof places]} from ${when(from)} to ${when(to)}`;
   const precision = newest - oldest > 2 * 86_400_000 ? "day" : "minute";
   return (
     <div class="bar">
