@@ -40,3 +40,25 @@ func TestOnlyAReplicaThatNobodyCountsOnBeginsAnew(t *testing.T) {
 		})
 	}
 }
+
+// Had the leader's wish come true, the move would end on the empty log, and its source would be deleted.
+func TestTheLostLogOfAnAddedReplicaBeginsAnewOnceTheBrokerIsRegistered(t *testing.T) {
+	store := &mapStore{keys: map[string][]byte{}}
+	before := onDiskWith(t, Options{BrokerID: 1}, store)
+	appendAs(t, before, 1)
+	if err := before.options.Logs.Close(); err != nil {
+		t.Fatal(err)
+	}
+	img := replicated(2, 2, 1)
+	topic, _ := img.Topic("t")
+	topic.Partitions[0].Adding = []kafka.BrokerID{1}
+	registered := false
+	m := onDiskWith(t, Options{BrokerID: 1, Registered: func(*image.Image) bool { return registered }}, store)
+	m.follow(t, img)
+	for _, registered = range []bool{false, true} {
+		m.openAgain()
+		if _, err := m.follow(t, img).Log(); registered != (err == nil) {
+			t.Errorf("registered: %t, and the log: %v", registered, err)
+		}
+	}
+}

@@ -126,8 +126,10 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	}
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
 		TopicPartition: p.topicPartition, TopicID: topic.ID, Config: LogConfig(cfg),
-		Directory: spec.Directory(m.options.BrokerID), Replaceable: m.isReplaceable(spec),
-		Copied: len(spec.Replicas) > 1 && !spec.CountsOn(m.options.BrokerID),
+		Directory: spec.Directory(m.options.BrokerID),
+		// Until the broker is registered again, the leader's wish to have an added replica in sync can come true.
+		Replaceable: m.isReplaceable(spec) && (!spec.Moving() || m.registered(m.newest())),
+		Copied:      len(spec.Replicas) > 1 && !spec.CountsOn(m.options.BrokerID),
 	}}
 }
 
@@ -260,10 +262,10 @@ func (m *Manager) remove(gone []*Partition) {
 	for _, p := range gone {
 		p.forget()
 	}
-	errs := m.options.Logs.DeleteAll(logs)
-	for i, p := range gone {
-		if err := errs[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
-			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", logs[i].String(), "err", err)
+	for i, err := range m.options.Logs.DeleteAll(logs) {
+		if p := gone[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
+			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", p.topicPartition.String(),
+				"err", err)
 		}
 	}
 }
