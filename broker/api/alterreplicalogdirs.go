@@ -32,6 +32,11 @@ func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wir
 			}
 		}
 	}
+	return later(req, func(context.Context) kmsg.Response { return h.moveAll(destinations) })
+}
+
+// moveAll waits for the disk, which has a note of each move before it begins.
+func (h *Handlers) moveAll(destinations map[kafka.TopicPartition]string) kmsg.Response {
 	directories := h.options.LogDirectories()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	for _, tp := range slices.SortedFunc(maps.Keys(destinations), byName) {
@@ -46,7 +51,7 @@ func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wir
 		last := &resp.Topics[len(resp.Topics)-1]
 		last.Partitions = append(last.Partitions, answer)
 	}
-	return now(req, resp)
+	return resp
 }
 
 // move has a replica go to a directory.
