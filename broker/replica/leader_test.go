@@ -167,6 +167,7 @@ func (p *leaderPlay) step(t *testing.T, d *datadriven.TestData) string {
 
 // heard is what has been said since it was asked last, once nothing happens any more.
 func (p *leaderPlay) heard() string {
+	time.Sleep(10 * controllerTakes)
 	synctest.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -252,8 +253,12 @@ func (p *leaderPlay) apply(spec image.Partition) {
 	p.manager.Apply(p.image, delta)
 }
 
+// controllerTakes so long that the fetch which has caused a wish is answered first.
+const controllerTakes = time.Nanosecond
+
 // changeISR is the controller.
 func (p *leaderPlay) changeISR(_ context.Context, wishes []command.ISRWish) ([]error, error) {
+	time.Sleep(controllerTakes)
 	p.mu.Lock()
 	answers := p.answers
 	p.mu.Unlock()
