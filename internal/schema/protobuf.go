@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -20,6 +22,8 @@ const (
 	rootFile = "<schema>"
 	// maxNesting bounds messages in messages, as Protobuf's Java library does.
 	maxNesting = 100
+	// maxAnys bounds Anys in Anys, each of which is read from a copy of all that is in it.
+	maxAnys = 8
 )
 
 // builtIn are files that Kafka Connect's schemas import without a reference, as far as reading data needs them.
@@ -66,8 +70,8 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 		if err := read.Unmarshal(data, message); err != nil {
 			return nil, err
 		}
-		if len(message.GetUnknown()) > 0 { // JSON would leave them out without a word
-			return nil, fmt.Errorf("it has fields that %s has not", named.FullName())
+		if err := (protorange.Options{Resolver: types}).Range(message, check, nil); err != nil {
+			return nil, err
 		}
 		loose, err := write.Marshal(message)
 		if err != nil {
@@ -77,6 +81,27 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 		err = json.Compact(&compact, loose)
 		return compact.Bytes(), err
 	}}, nil
+}
+
+// check refuses a part of a message that is not to be written as JSON.
+func check(at protopath.Values) error {
+	kind := at.Index(-1).Step.Kind()
+	if kind == protopath.UnknownAccessStep { // JSON would leave them out without a word
+		return fmt.Errorf("it has fields that %s has not", at.Index(-2).Value.Message().Descriptor().FullName())
+	}
+	if kind != protopath.AnyExpandStep {
+		return nil
+	}
+	anys := 0
+	for _, step := range at.Path {
+		if step.Kind() == protopath.AnyExpandStep {
+			anys++
+		}
+	}
+	if anys > maxAnys {
+		return fmt.Errorf("it has more than %d of google.protobuf.Any in each other", maxAnys)
+	}
+	return nil
 }
 
 // messageOf reads which message of a file the data is.

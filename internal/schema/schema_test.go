@@ -33,6 +33,9 @@ var stored = map[string]sr.Schema{
 	"/schemas/ids/4":            {Schema: `{"type":"array","items":"null"}`},
 	"/schemas/ids/5":            {Type: sr.TypeProtobuf, Schema: `message {`},
 	"/schemas/ids/6":            {Schema: `"bytes"`},
+	"/schemas/ids/7": {
+		Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto"; message Box { repeated google.protobuf.Any in = 1; }`,
+	},
 }
 
 // fakeRegistry serves the schemas above in a bubble, to the user firn.
@@ -91,6 +94,7 @@ func TestDecode(t *testing.T) {
 			{framed(2, "\x04\x02\x00\x0a\x04\x0a\x02B7"), `protobuf {"gate":{"name":"B7"},"delay":0}`},
 			{framed(2, "\x02\x0a"), "there is no message [5]"},
 			{framed(2, "\x00\x48\x01"), "it has fields that Flight has not"},
+			{framed(2, "\x04\x02\x00\x0a\x02\x48\x01"), "it has fields that Gate has not"},
 			{framed(2, ""), "it does not say which message it is"},
 			{framed(3, `{"n":12345678901234567890}`), `json_schema {"n":12345678901234567890}`},
 			{framed(3, `{"n":`), "it does not fit schema 3"},
@@ -103,6 +107,27 @@ func TestDecode(t *testing.T) {
 			if got := string(decoded.Kind) + " " + string(decoded.JSON); got != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%.40q: %s, %v; want %s", c.data, got, err, c.want)
 			}
+		}
+	})
+}
+
+// Each Any has a copy of all that is in it, so memory grows with the square of their depth.
+func TestAnysMayBeManyButNotDeep(t *testing.T) {
+	field := func(tag byte, data string) string {
+		return string(binary.AppendUvarint([]byte{tag}, uint64(len(data)))) + data
+	}
+	box := func(inner string) string { return field(0x0a, field(0x0a, "x/Box")+field(0x12, inner)) }
+	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, _ *fakeRegistry) {
+		decoded, err := r.Decode(t.Context(), framed(7, "\x00"+strings.Repeat(box(box("")), 100)))
+		if err != nil || strings.Count(string(decoded.JSON), `"@type":"x/Box"`) != 200 {
+			t.Errorf("side by side: %.80s, %v", decoded.JSON, err)
+		}
+		deep := ""
+		for range 100 {
+			deep = box(deep)
+		}
+		if _, err := r.Decode(t.Context(), framed(7, "\x00"+deep)); err == nil || !strings.Contains(err.Error(), "in each other") {
+			t.Errorf("in each other: %v", err)
 		}
 	})
 }
