@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -26,15 +27,16 @@ type Producer struct {
 	partitioner kgo.TopicPartitioner
 	builders    map[record.Codec]*record.Builder
 	waiting     map[int32][]*kgo.Record
-	// Records and Bytes count what waits for Flush.
-	Records, Bytes int64
+	most        int // records of a batch: fewer than the topic has refused as too large
+	// Records, Bytes and Headers count what waits for Flush.
+	Records, Bytes, Headers int64
 }
 
 // Producer makes one for the topic.
 func (l *Leaders) Producer() *Producer {
 	return &Producer{
 		leaders: l, partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(l.Topic.Name),
-		builders: map[record.Codec]*record.Builder{}, waiting: map[int32][]*kgo.Record{},
+		builders: map[record.Codec]*record.Builder{}, waiting: map[int32][]*kgo.Record{}, most: math.MaxInt,
 	}
 }
 
@@ -49,40 +51,60 @@ func (p *Producer) Add(from *kgo.Record, partition int32, timestamp time.Time) i
 	p.waiting[partition] = append(p.waiting[partition], added)
 	p.Records++
 	p.Bytes += records.Size(added)
+	p.Headers += int64(len(added.Headers))
 	return partition
 }
 
-// Flush sends what waits, as one batch to each partition, and tells their first offsets. After an error each batch may
-// be stored or not.
+// Flush sends what waits, in as few batches as the topic takes, and tells the first offset in each partition. After an
+// error each batch may be stored or not.
 func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
-	batches := make(map[int32]record.Batch, len(p.waiting))
-	for partition, waiting := range p.waiting {
-		batches[partition] = p.build(waiting)
-	}
-	clear(p.waiting)
-	p.Records, p.Bytes = 0, 0
+	defer clear(p.waiting)
+	p.Records, p.Bytes, p.Headers = 0, 0, 0
 	if sticky, ok := p.partitioner.(kgo.TopicPartitionerOnNewBatch); ok {
 		sticky.OnNewBatch()
 	}
 	offsets := map[int32]int64{}
-	for began := time.Now(); len(batches) > 0; {
-		partitions := slices.Sorted(maps.Keys(batches))
-		for i, stored := range p.leaders.produce(ctx, partitions, batches) {
-			switch {
-			case stored.Err == nil:
-				offsets[partitions[i]] = stored.Offset
-				delete(batches, partitions[i])
-			case !notStored(stored.Err) || time.Since(began) > electionTime:
-				return nil, fmt.Errorf("write to partition %d of %s: %w", partitions[i], p.leaders.Topic.Name, stored.Err)
-			}
-		}
-		if len(batches) > 0 {
+	for moved := time.Now(); len(p.waiting) > 0; {
+		switch stuck, err := p.send(ctx, offsets); {
+		case err == nil:
+			moved = time.Now()
+		case !stuck || time.Since(moved) > electionTime:
+			return nil, err
+		default:
 			if err := rest(ctx); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return offsets, nil
+}
+
+// send sends one batch to each partition. stuck says that its error may go away, with nothing stored twice.
+func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck bool, err error) {
+	partitions, batches, most := slices.Sorted(maps.Keys(p.waiting)), map[int32]record.Batch{}, p.most
+	for partition, waiting := range p.waiting {
+		batches[partition] = p.build(waiting[:min(len(waiting), most)])
+	}
+	for i, stored := range p.leaders.produce(ctx, partitions, batches) {
+		partition := partitions[i]
+		switch sent := min(len(p.waiting[partition]), most); {
+		case stored.Err == nil:
+			if _, told := offsets[partition]; !told {
+				offsets[partition] = stored.Offset
+			}
+			if p.waiting[partition] = p.waiting[partition][sent:]; len(p.waiting[partition]) == 0 {
+				delete(p.waiting, partition)
+			}
+		case sent > 1 && (errors.Is(stored.Err, kafka.MessageTooLarge) || errors.Is(stored.Err, kafka.RecordListTooLarge)):
+			p.most = min(p.most, sent/2)
+		default:
+			err = fmt.Errorf("write to partition %d of %s: %w", partition, p.leaders.Topic.Name, stored.Err)
+			if !notStored(stored.Err) {
+				return false, err
+			}
+		}
+	}
+	return err != nil, err
 }
 
 // notStored tells whether an error may go away, and has come before anything was appended. NOT_LEADER_OR_FOLLOWER may

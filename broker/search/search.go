@@ -70,7 +70,7 @@ type Search struct {
 	progress Progress
 	unpaid   int
 	notes    []string
-	noted    int
+	noted    map[string]int // by format
 	walker   walker
 }
 
@@ -90,7 +90,7 @@ type Hit struct {
 }
 
 const (
-	// maxNotes keeps a thousand partitions with one trouble from making a thousand sentences.
+	// maxNotes keeps a thousand partitions with one trouble from making a thousand sentences. It holds for each trouble.
 	maxNotes = 8
 	// firstBytes and mostBytes are the first and the largest read of a partition: a page wants little of each.
 	firstBytes, mostBytes = 32 << 10, 1 << 20
@@ -113,11 +113,14 @@ func (s *Search) TakeNotes() []string {
 }
 
 func (s *Search) note(format string, args ...any) {
-	switch s.noted++; {
-	case s.noted < maxNotes:
+	if s.noted == nil {
+		s.noted = map[string]int{}
+	}
+	switch s.noted[format]++; {
+	case s.noted[format] < maxNotes:
 		s.notes = append(s.notes, fmt.Sprintf(format, args...))
-	case s.noted == maxNotes:
-		s.notes = append(s.notes, "More notes are left out.")
+	case s.noted[format] == maxNotes:
+		s.notes = append(s.notes, "More notes like these are left out.")
 	}
 }
 
@@ -138,9 +141,12 @@ func (s *Search) count(chunk *Chunk) {
 // read gives batches from the start of a span on. Where the log has lost offsets since the span was made, it makes the
 // span shorter; if nothing is left of it, there are no batches.
 func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, error) {
-	for began := time.Now(); span.Start < span.End; {
+	for began := (time.Time{}); span.Start < span.End; {
 		if err := s.pause(ctx); err != nil {
 			return Chunk{}, err
+		}
+		if began.IsZero() { // the wait for the budget is not the partition's
+			began = time.Now()
 		}
 		chunk := s.Log.Fetch(ctx, []Span{*span}, s.Heavy.Step(maxBytes), fetchWait)[0]
 		s.count(&chunk)

@@ -21,11 +21,12 @@ type Tail struct {
 	search  *Search
 	next    []Span // empty ones, at the offsets to go on from
 	current time.Time
+	silent  map[int32]bool // partitions whose outage has had its note
 }
 
 // Tail follows from the starts of spans on.
 func (s *Search) Tail(spans []Span) *Tail {
-	t := &Tail{search: s, next: slices.Clone(spans), current: time.Now()}
+	t := &Tail{search: s, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
 	for i := range t.next {
 		t.next[i].End = t.next[i].Start
 	}
@@ -75,21 +76,32 @@ func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit) bool) (be
 	return behind, moved, nil
 }
 
+// regain finds where to go on from an offset that is not in the log: at its start, or at its end.
+func (t *Tail) regain(ctx context.Context, from Span) (next int64, err error) {
+	if err := t.search.fit(ctx, &from); err != nil || from.Start < from.End {
+		return from.Start, err
+	}
+	end := t.search.Log.Offsets(ctx, []int32{from.Partition}, Latest)[0]
+	return end.Offset, end.Err
+}
+
 // take hands over the matches of a chunk, and tells where its partition goes on.
 func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(Hit) bool) (next int64, err error) {
 	s := t.search
-	switch {
-	case errors.Is(chunk.Err, kafka.OffsetOutOfRange):
-		end := s.Log.Offsets(ctx, []int32{from.Partition}, Latest)[0]
-		s.note("Partition %d has no offset %d: the search goes on at its end.", from.Partition, from.Start)
-		return end.Offset, end.Err
-	case errors.Is(chunk.Err, ErrNoLeader):
-		s.note("Partition %d does not answer: its records come when it does.", from.Partition)
-		return from.Start, nil
-	case chunk.Err != nil:
-		return 0, chunk.Err
-	}
 	from.End = math.MaxInt64
+	if err = chunk.Err; errors.Is(err, kafka.OffsetOutOfRange) {
+		next, err = t.regain(ctx, from)
+	}
+	if errors.Is(err, ErrNoLeader) {
+		if !t.silent[from.Partition] {
+			s.note("Partition %d does not answer: its records come when it does.", from.Partition)
+		}
+		t.silent[from.Partition] = true
+		return from.Start, nil
+	}
+	if delete(t.silent, from.Partition); chunk.Err != nil {
+		return next, err
+	}
 	next, err = s.walk(chunk, from, func(record *kgo.Record, matches bool) bool {
 		switch {
 		case !matches:

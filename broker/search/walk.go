@@ -18,6 +18,8 @@ const (
 	yieldBytes = 2 << 10
 	// maxDecompressed is more than the largest request that Kafka takes by default.
 	maxDecompressed = 128 << 20
+	// maxHeaders is more than fit into a batch of Kafka's default size. In memory one takes twenty times as much.
+	maxHeaders = 1 << 20
 )
 
 // walker has the memory with which a search goes through batches, so that records that do not match cost none.
@@ -93,6 +95,10 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 	for next = span.Start; w.records.Next() && w.records.Offset() < span.End; {
 		if w.records.Offset() < span.Start {
 			continue
+		}
+		if count := w.records.Record().HeaderCount(); count > maxHeaders {
+			return w.records.Offset(), false, fmt.Errorf("the record has %d headers, and a search takes %d at most: "+
+				"start behind it", count, maxHeaders)
 		}
 		current := w.take()
 		s.progress.At = w.records.Timestamp()

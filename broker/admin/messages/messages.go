@@ -10,7 +10,6 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
-	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/search"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/heavy"
@@ -55,12 +54,9 @@ func Routes(options Options) []call.Route {
 
 // open finds a topic for a caller that has a right to it. Others do not learn whether it exists.
 func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
-	if err := c.Need(operation, acl.Topic(name)); err != nil {
+	topic, err := c.Topic(s.Image(), name, operation)
+	if err != nil {
 		return nil, err
-	}
-	topic, known := s.Image().Topic(name)
-	if !known {
-		return nil, call.Refuse(http.StatusNotFound, "there is no topic %q", name)
 	}
 	send := func(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)

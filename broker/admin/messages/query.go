@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,8 @@ const (
 	usualLimit, maxLimit = 50, 500
 	// maxPatternBytes and maxHeaderFilters bound the time that a record takes.
 	maxPatternBytes, maxHeaderFilters = 1024, 16
+	// maxPatternParts does so for a pattern with its repetitions written out, and bounds its memory.
+	maxPatternParts = 4 * maxPatternBytes
 	// maxPartitions keeps a cursor within what the listener takes as a URL.
 	maxPartitions = 20_000
 )
@@ -214,7 +217,22 @@ func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 	if ignoreCase {
 		text = "(?i)" + text
 	}
+	if parsed, err := syntax.Parse(text, syntax.Perl); err == nil && partsOf(parsed) > maxPatternParts {
+		return nil, errors.New("it repeats too much: take smaller numbers in {}, or * and +")
+	}
 	return regexp.Compile(text)
+}
+
+// partsOf is about how many steps a pattern may take for one byte.
+func partsOf(pattern *syntax.Regexp) int {
+	parts := 1
+	if pattern.Op == syntax.OpLiteral {
+		parts = len(pattern.Rune)
+	}
+	for _, sub := range pattern.Sub {
+		parts += partsOf(sub) * max(pattern.Min, pattern.Max, 1)
+	}
+	return parts
 }
 
 func (q *query) filters() bool {

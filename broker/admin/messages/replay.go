@@ -17,6 +17,8 @@ import (
 const (
 	// flushBytes and flushRecords keep a batch below Kafka's default max.message.bytes.
 	flushBytes, flushRecords = 512 << 10, 10_000
+	// flushHeaders bounds the memory of headers, which may have no bytes.
+	flushHeaders = 100_000
 	// flushesPerSecond makes a limited rate an even one.
 	flushesPerSecond = 4
 )
@@ -115,7 +117,7 @@ func (p *replay) add(ctx context.Context, hit search.Hit) error {
 	if p.RecordsPerSecond > 0 {
 		most = min(most, max(1, p.RecordsPerSecond/flushesPerSecond))
 	}
-	if p.producer.Records >= most || p.producer.Bytes+size > flushBytes {
+	if p.producer.Records >= most || p.producer.Bytes+size > flushBytes || p.producer.Headers > flushHeaders {
 		if err := p.flush(ctx); err != nil {
 			return err
 		}
