@@ -110,6 +110,18 @@ func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
 	})
 }
 
+func TestDescribeOnTheClusterTellsNoMoreThanInKafka(t *testing.T) {
+	withLogins(t, func(g *guarded, root *visitor) {
+		g.createTopic("orders", 1, nil)
+		g.standsAt("theirs", "orders", 0)
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
+		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "cluster", "")}}, 200)
+		g.sleep(time.Second)
+		expectEqual(g.t, "a group that is only listed", sees[view.Groups](g.logIn(1, "alice", "hush-a"), "/groups").Groups,
+			[]view.GroupRow{{Name: "theirs", State: "Empty", Type: "classic", Members: -1, Lag: -1, LagSeconds: -1}})
+	})
+}
+
 func TestUsersACLsAndQuotasAreKeptByTheAPI(t *testing.T) {
 	withLogins(t, func(g *guarded, root *visitor) {
 		t := g.t

@@ -27,7 +27,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Groups, error) {
 	})
 	for i, group := range groups {
 		if !c.SeesGroup(group.Name) {
-			groups[i].Offsets = nil
+			groups[i].Offsets, groups[i].Members = nil, -1
 		}
 	}
 	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, look.AllLogs(r.Context(), survey.Borders)), "name")
