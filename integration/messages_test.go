@@ -163,6 +163,7 @@ func TestAReplayCopiesWhatItsPreviewHasCountedAtItsRate(t *testing.T) {
 		c.createTopic("events", 3, nil)
 		c.createTopic("again", 3, nil)
 		c.createTopic("narrow", 1, map[string]string{"max.message.bytes": "100"})
+		c.createTopic("shut", 1, map[string]string{"max.message.bytes": "65"}) // no record fits
 		c.writeNumbered("events", 1000, 0)
 		replay := func(document string) (last view.ReplayUpdate) {
 			status, body := c.send(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3", document)
@@ -184,7 +185,10 @@ func TestAReplayCopiesWhatItsPreviewHasCountedAtItsRate(t *testing.T) {
 		}
 		c.findsValues("again?limit=2&partition=0&header=odd", "v993", "v963")
 		c.findsValues("again?start=oldest&limit=3", "v3", "v13", "v23")
-		if refused := replay(`{"to":"narrow"}`); refused.Records > 0 || refused.Range == "" || !strings.Contains(refused.Error, "MESSAGE_TOO_LARGE") {
+		if split := replay(`{"to":"narrow"}`); split.Records != 101 || split.Error != "" {
+			c.t.Errorf("to a topic that takes one record at a time: %+v", split)
+		}
+		if refused := replay(`{"to":"shut"}`); refused.Records > 0 || refused.Range == "" || !strings.Contains(refused.Error, "MESSAGE_TOO_LARGE") {
 			c.t.Errorf("to a topic that refuses: %+v", refused)
 		}
 		for document, want := range map[string]string{`{"to":"events"}`: "400", `{"to":"x"}`: "404", `{"to":"narrow","keep_partitions":true}`: "409"} {
