@@ -4,19 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/access"
 )
-
-func answerError(code int16, message *string) error {
-	if message == nil {
-		return kerr.ErrorForCode(code)
-	}
-	return cli.KafkaError(kerr.ErrorForCode(code), *message)
-}
 
 // describe lists the ACLs that act on some resources, by name, prefix or wildcard; without resources, all.
 func describe(client *cli.Session, resources []access.Resource) (found []access.ACL, err error) {
@@ -33,7 +25,7 @@ func describe(client *cli.Session, resources []access.Resource) (found []access.
 		}
 		response, err := request.RequestWith(client.Ctx, client)
 		if err == nil {
-			err = answerError(response.ErrorCode, response.ErrorMessage)
+			err = cli.AnswerError(response.ErrorCode, response.ErrorMessage)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list ACLs: %w", err)
@@ -71,7 +63,7 @@ func create(client *cli.Session, wanted []access.ACL) (*rules, error) {
 	var done []access.ACL
 	var failed []error
 	for i, result := range response.Results {
-		if err := answerError(result.ErrorCode, result.ErrorMessage); err != nil {
+		if err := cli.AnswerError(result.ErrorCode, result.ErrorMessage); err != nil {
 			failed = append(failed, fmt.Errorf("add %s: %w", wanted[i], err))
 		} else {
 			done = append(done, wanted[i])
@@ -100,9 +92,9 @@ func remove(client *cli.Session, named []access.ACL) (*rules, error) {
 	var done []access.ACL
 	var failed []error
 	for i, result := range response.Results {
-		err := answerError(result.ErrorCode, result.ErrorMessage)
+		err := cli.AnswerError(result.ErrorCode, result.ErrorMessage)
 		for _, match := range result.MatchingACLs {
-			err = errors.Join(err, answerError(match.ErrorCode, match.ErrorMessage))
+			err = errors.Join(err, cli.AnswerError(match.ErrorCode, match.ErrorMessage))
 		}
 		if err != nil {
 			failed = append(failed, fmt.Errorf("remove %s: %w", named[i], err))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -29,7 +28,7 @@ func describeQuorum(client *cli.Session) (*kmsg.DescribeQuorumResponse, error) {
 	}}
 	response, err := request.RequestWith(client.Ctx, client)
 	if err == nil {
-		err = answerError(response.ErrorCode, response.ErrorMessage)
+		err = cli.AnswerError(response.ErrorCode, response.ErrorMessage)
 	}
 	if err == nil && (len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1) {
 		err = cli.ErrNoAnswer
@@ -38,16 +37,8 @@ func describeQuorum(client *cli.Session) (*kmsg.DescribeQuorumResponse, error) {
 		return nil, fmt.Errorf("describe the metadata quorum: %w", err)
 	}
 	partition := &response.Topics[0].Partitions[0]
-	if err := answerError(partition.ErrorCode, partition.ErrorMessage); err != nil {
+	if err := cli.AnswerError(partition.ErrorCode, partition.ErrorMessage); err != nil {
 		return response, fmt.Errorf("describe the metadata quorum: %w", err)
 	}
 	return response, nil
-}
-
-func answerError(code int16, message *string) error {
-	text := ""
-	if message != nil {
-		text = *message
-	}
-	return cli.KafkaError(kerr.ErrorForCode(code), text)
 }
