@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -23,7 +24,7 @@ func (q *query) command(topic string) string {
 	}
 	pattern := func(flag string, pattern *regexp.Regexp) {
 		if pattern != nil {
-			words = append(words, flag+"="+quote(pattern.String()))
+			words = append(words, flag+"="+call.ShellWord(pattern.String()))
 		}
 	}
 	add(offsets != "", "--offset="+offsets)
@@ -36,7 +37,7 @@ func (q *query) command(topic string) string {
 		if header.Value != nil {
 			text += "=" + header.Value.String()
 		}
-		words = append(words, "--filter-header="+quote(text))
+		words = append(words, "--filter-header="+call.ShellWord(text))
 	}
 	add(q.committed, "--isolation=read_committed")
 	add(q.markers, "--print-control-records")
@@ -66,5 +67,3 @@ func (q *query) offsetFlag() (text string, said bool) {
 	}
 	return "", true
 }
-
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -156,19 +155,11 @@ func checkpointsOf(read *reading) []view.RestoreCheckpoint {
 func (a *API) command(img *image.Image, topics []string) string {
 	words := []string{"firn", "restore"}
 	if a.options.Store != "" {
-		words = append(words, "--store", quoted(a.options.Store))
+		words = append(words, "--store", call.ShellWord(a.options.Store))
 	}
-	words = append(words, "--cluster", img.ClusterID.Hex(), "--data-dir", quoted(a.options.DataDir))
+	words = append(words, "--cluster", img.ClusterID.Hex(), "--data-dir", call.ShellWord(a.options.DataDir))
 	for _, topic := range topics {
-		words = append(words, "--topic", quoted(topic))
+		words = append(words, "--topic", call.ShellWord(topic))
 	}
 	return strings.Join(words, " ")
-}
-
-// quoted is a text as one word of a shell.
-func quoted(text string) string {
-	if regexp.MustCompile(`^[\w./:-]+$`).MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
