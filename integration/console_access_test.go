@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -117,8 +120,16 @@ func TestDescribeOnTheClusterTellsNoMoreThanInKafka(t *testing.T) {
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "cluster", "")}}, 200)
 		g.sleep(time.Second)
-		expectEqual(g.t, "a group that is only listed", sees[view.Groups](g.logIn(1, "alice", "hush-a"), "/groups").Groups,
+		alice := g.logIn(1, "alice", "hush-a")
+		expectEqual(g.t, "a group that is only listed", sees[view.Groups](alice, "/groups").Groups,
 			[]view.GroupRow{{Name: "theirs", State: "Empty", Type: "classic", Members: -1, Lag: -1, LagSeconds: -1}})
+		payer := g.client(append(g.overTLS(g.ca.Issue("alice")), byScram("alice", "hush-a"))...)
+		g.answers(payer.SeedBrokers()[0], &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"payer"}},
+			kafka.TransactionalIDAuthorizationFailed)
+		root.calls("GET /denials", nil, 200, "payer")
+		if body := alice.calls("GET /denials", nil, 200); strings.Contains(string(body), "payer") {
+			g.t.Errorf("a transactional id that she may not describe: %s", body)
+		}
 	})
 }
 

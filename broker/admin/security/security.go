@@ -51,7 +51,9 @@ func (a *API) denials(r *http.Request, c *call.Caller) (view.Denials, error) {
 	for _, node := range look.Denials(r.Context()) {
 		for _, one := range node.Refusals {
 			if one.ResourceType == access.Topic.String() && !c.SeesTopic(one.ResourceName) ||
-				one.ResourceType == access.Group.String() && !c.SeesGroup(one.ResourceName) {
+				one.ResourceType == access.Group.String() && !c.SeesGroup(one.ResourceName) ||
+				one.ResourceType == access.TransactionalID.String() &&
+					!c.May(access.Describe, acl.TransactionalID(one.ResourceName)) {
 				continue
 			}
 			all = append(all, view.Denial{
