@@ -254,3 +254,24 @@ func TestASearchHasTheRightsOfItsCallerAsLongAsItRuns(t *testing.T) {
 		}
 	})
 }
+
+// An operator has opened the HTTP listener for Prometheus, on a node whose clients log in.
+func TestRecordsAreNotServedPastALogin(t *testing.T) {
+	for protocol, want := range map[string]int{"PLAINTEXT": http.StatusOK, "SASL_PLAINTEXT": http.StatusForbidden} {
+		inCluster(t, 1, 1, []string{
+			"sasl.enabled.mechanisms=SCRAM-SHA-512", "firn.http.write=false",
+			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:" + protocol,
+		}, func(c *cluster) {
+			const clients = "PLAINTEXT://n1:9092,USERS://n1:9094"
+			c.member(1).settings = []string{"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://n1:9093"}
+			c.begin(1)
+			c.createTopic("events", 3, nil)
+			c.writeNumbered("events", 1, 0)
+			for _, path := range []string{"", "/download", "/0/0", "/0/0/value"} {
+				if status, body := c.get(1, view.PathMessages+"/events"+path); status != want {
+					c.t.Errorf("%s beside %s: %d %s", path, protocol, status, body)
+				}
+			}
+		})
+	}
+}

@@ -67,11 +67,12 @@ func (s *Server) admit(route route) http.HandlerFunc {
 	}
 }
 
-func (a *Access) needsLogin() bool { return a.Closed || a.Authorizer != nil }
+// NeedsLogin tells whether callers have to say who they are.
+func (a *Access) NeedsLogin() bool { return a.Closed || a.Authorizer != nil }
 
 // readOnly tells why the listener changes nothing, if that is so.
 func (a *Access) readOnly() string {
-	if !a.ReadOnly || a.needsLogin() {
+	if !a.ReadOnly || a.NeedsLogin() {
 		return ""
 	}
 	return "this listener is open to other machines and has no login, so it changes nothing: set " +
@@ -87,7 +88,7 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 	a := &s.options.Access
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
 	who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
-	if !a.needsLogin() && r.URL.Path != "/metrics" { // which comes here only if it is closed
+	if !a.NeedsLogin() && r.URL.Path != "/metrics" { // which comes here only if it is closed
 		return who, nil
 	}
 	name, password, basic := r.BasicAuth()

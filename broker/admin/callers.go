@@ -28,7 +28,7 @@ func (s *Server) consoleRoutes() []route {
 func (s *Server) caller(r *http.Request) *call.Caller {
 	a := &s.options.Access
 	var holds func() bool
-	if secret := s.secretOf(r); a.needsLogin() && a.Tickets != nil && r.Header.Get("Authorization") == "" {
+	if secret := s.secretOf(r); a.NeedsLogin() && a.Tickets != nil && r.Header.Get("Authorization") == "" {
 		holds = func() bool { _, found := s.sessions.Find(secret); return found }
 	}
 	return call.NewCaller(callerOf(r), call.Rules{

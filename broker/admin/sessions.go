@@ -53,7 +53,7 @@ func (s *Server) sessionOf(r *http.Request) (session.Session, bool) {
 func (s *Server) noLogin(r *http.Request) string {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
 	switch a := &s.options.Access; {
-	case !a.needsLogin():
+	case !a.NeedsLogin():
 		return "this listener asks for no login"
 	case a.Tickets == nil:
 		return "this listener takes no password and no token: use a client certificate if it takes those, or have " +
@@ -71,7 +71,7 @@ func (s *Server) whoAmI(w http.ResponseWriter, r *http.Request) {
 	_, _, basic := r.BasicAuth()
 	by := "none"
 	switch a := &s.options.Access; {
-	case !a.needsLogin():
+	case !a.NeedsLogin():
 	case inSession:
 		by = "session"
 	case a.Logins != nil && basic:

@@ -25,6 +25,8 @@ type Options struct {
 	Registry *schema.Registry // nil: there is none
 	// BytesPerSecond is what all searches of one user may read together; 0 is no limit.
 	BytesPerSecond int64
+	// Withheld refuses all calls: Kafka's clients log in for the records, and callers from other machines would not.
+	Withheld bool
 }
 
 // requestTimeout has room for a look-up by time in the bucket, and for the replicas of a record.
@@ -54,6 +56,10 @@ func Routes(options Options) []call.Route {
 
 // open finds a topic for a caller that has a right to it. Others do not learn whether it exists.
 func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
+	if s.Withheld {
+		return nil, call.Refuse(http.StatusForbidden, "clients of this node log in and callers of this listener do not, so "+
+			"it shows no records: set firn.http.security.listener on the node, or firn.http.write=true if all who reach it may")
+	}
 	topic, err := c.Topic(s.Image(), name, operation)
 	if err != nil {
 		return nil, err
