@@ -24,7 +24,8 @@ import (
 // TestARunningNodeFollowsEachSettingThatMayChange: a setting that DescribeConfigs shows as one that can be changed, and
 // that acts, must be followed, by the topics or by a part of the node.
 func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
-	inherited := map[string]bool{}
+	// These two are read from the metadata at each decision, and are in no configuration.
+	inherited := map[string]bool{settings.CordonedBrokers: true, settings.ReassignNote: true}
 	for _, setting := range settings.Topic() {
 		for _, synonym := range setting.Synonyms {
 			inherited[synonym] = true
@@ -36,7 +37,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 			c.Server.ConnectionLimits, c.Log.ProducerIDExpiration, uploadLimits(c.Tier), c.Tier.FetchConcurrency,
 			c.Tier.FetchMaxWait, c.Tier.ListOffsetsTimeout, c.Cleaner, c.GroupIntervals.Default, c.VerifyTransactions,
 			c.Followers.Threads, c.Tier.MergeBytes, c.Quotas.LeaderRate, c.Quotas.FollowerRate, c.Quotas.RemoteRate,
-			c.Log.MoveBytesPerSecond,
+			c.Log.MoveBytesPerSecond, c.Rebalance,
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
