@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setInterval } from "node:timers/promises";
-import { event, journey, jsonLines, patience, sees, serve } from "./harness.js";
+import { event, journey, jsonLines, patience, serve } from "./harness.js";
 
 const tailSeconds = Number(process.env.FIRN_TAIL_SECONDS ?? 60);
 
@@ -24,8 +24,12 @@ journey(
     }
     producer.stdin.end();
     assert.equal(await producer.ended, 0);
-    await broker.firn("produce events", "the last one\n");
-    await sees(page.locator("tbody tr").first(), "the last one");
+    // Each record was either shown or counted as too fast to show.
+    await page.waitForFunction((sent) => {
+      const counts = document.querySelector(".progress").textContent.match(/[\d,]+(?= found| more came)/g);
+      const [found, skipped] = counts.map((text) => Number(text.replaceAll(",", "")));
+      return found + skipped === sent;
+    }, sent);
     // How much garbage there is goes by when Chromium finds time to collect it. What the page keeps is judged.
     await session.send("HeapProfiler.collectGarbage");
     const kept = await heapMB();
