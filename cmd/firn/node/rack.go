@@ -29,9 +29,11 @@ const (
 	maxKubernetesAnswer = 4 << 20
 )
 
-// kubernetesName fits names of nodes and values of labels. None of its characters means anything in a URL or in a
+// isKubernetesName takes names of nodes and values of labels. None of their characters means anything in a URL or in a
 // properties file.
-var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,252}$`)
+func isKubernetesName(text string) bool {
+	return regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,252}$`).MatchString(text)
+}
 
 // foundRack is what `kubernetes-rack` found.
 type foundRack struct {
@@ -57,7 +59,7 @@ func KubernetesRackCommand() *cobra.Command {
 		"the `DIR` with the files token and ca.crt")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*foundRack, error) {
 		node := args[0]
-		if !kubernetesName.MatchString(node) {
+		if !isKubernetesName(node) {
 			return nil, cli.UsageError(cmd, fmt.Errorf("%q is no name of a node: give the pod's spec.nodeName", node))
 		}
 		labels, err := labelsOfNode(cmd.Context(), *account, node)
@@ -65,7 +67,7 @@ func KubernetesRackCommand() *cobra.Command {
 			return nil, fmt.Errorf("ask Kubernetes for node %s: %w", node, err)
 		}
 		found := &foundRack{Rack: cmp.Or(labels[*label], node), Label: *label, HasLabel: labels[*label] != ""}
-		if !kubernetesName.MatchString(found.Rack) {
+		if !isKubernetesName(found.Rack) {
 			return nil, fmt.Errorf("%s of node %s is %q, which no label can be", *label, node, found.Rack)
 		}
 		if *output != "" {
