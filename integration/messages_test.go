@@ -211,11 +211,12 @@ func TestALiveSearchFollowsAllBrokersAndEndsWithItsNode(t *testing.T) {
 		began := time.Now()
 		c.stop(1)
 		lines := linesOf[view.MessagesUpdate](c.t, string(try(io.ReadAll(answer.Body)).orFail(c.t)))
-		last, rows := lines[len(lines)-1], 0
+		last, rows, newest := lines[len(lines)-1], 0, false
 		for _, line := range lines {
 			rows += len(line.Messages)
+			newest = newest || slices.ContainsFunc(line.Messages, func(m view.Message) bool { return m.Value.Text == "v291" })
 		}
-		if rows < 5 || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node stops") || time.Since(began) > 5*time.Second {
+		if rows < 5 || !newest || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node stops") || time.Since(began) > 5*time.Second {
 			c.t.Errorf("%d rows in %d lines, and after %s: %+v", rows, len(lines), time.Since(began), last)
 		}
 	})

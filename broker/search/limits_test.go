@@ -36,10 +36,10 @@ func TestATailTellsOfAnOutageOnceAndStillOfWhatItLeavesOut(t *testing.T) {
 			log.fill(partition, 0, 10, "x")
 		}
 		s := &Search{Log: log}
-		tail := s.Tail(log.spans())
+		tail := s.Tail(log.spans(), 1)
 		poll := func() []string {
 			for range 20 {
-				if err := tail.Poll(t.Context(), 0, func(Hit) bool { return true }); err != nil {
+				if err := tail.Poll(t.Context(), 0, func(Hit) {}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -59,7 +59,7 @@ func TestATailBeyondTheEndGoesOnThere(t *testing.T) {
 	log := &memoryLog{}
 	log.fill(0, 0, 10, "x")
 	s := &Search{Log: log}
-	tail := s.Tail([]Span{{0, 50, 50}})
+	tail := s.Tail([]Span{{0, 50, 50}}, 1)
 	if err := tail.Poll(t.Context(), 0, nil); err != nil || tail.Rest()[0].Start != 10 || len(s.TakeNotes()) != 1 {
 		t.Error(tail.Rest(), err)
 	}

@@ -77,8 +77,7 @@ type Search struct {
 // Progress is what a search has done.
 type Progress struct {
 	Offsets, Bytes int64 // looked at, read
-	Found          int64 // handed over
-	Skipped        int64 // found by Tail, and not handed over
+	Found          int64 // handed over, or left out by a Tail
 	At             int64 // timestamp of the record that was looked at last; it has a meaning once there are Offsets
 }
 

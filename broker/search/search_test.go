@@ -259,22 +259,23 @@ func TestPartitionsWithoutALeader(t *testing.T) {
 	})
 }
 
-func TestATailSkipsWhatIsNotTakenAndJumpsWhenItCannotKeepUp(t *testing.T) {
+func TestATailHandsOverTheLastMatchesAndJumpsWhenItCannotKeepUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &memoryLog{}
 		log.fill(0, 0, 10, "x")
 		s := &Search{Log: log}
-		tail := s.Tail([]Span{{0, 5, 5}})
-		if err := tail.Poll(t.Context(), 0, func(hit Hit) bool { return hit.Offset < 7 }); err != nil {
+		tail := s.Tail([]Span{{0, 5, 5}}, 2)
+		var got []int64
+		if err := tail.Poll(t.Context(), 0, func(hit Hit) { got = append(got, hit.Offset) }); err != nil {
 			t.Fatal(err)
 		}
-		if done := s.Progress(); done.Found != 2 || done.Skipped != 3 {
-			t.Errorf("%+v", done)
+		if done := s.Progress(); done.Found != 5 || !slices.Equal(got, []int64{8, 9}) {
+			t.Errorf("%v of %+v", got, done)
 		}
 		log.fill(0, 10, 50_000, strings.Repeat("x", 100))
 		for polls := 1; tail.Rest()[0].Start < 50_010; polls++ {
 			time.Sleep(maxBehind * 2 / 3)
-			if err := tail.Poll(t.Context(), 0, func(Hit) bool { return false }); err != nil || polls > 2 {
+			if err := tail.Poll(t.Context(), 0, func(Hit) {}); err != nil || polls > 2 {
 				t.Fatal(polls, err)
 			}
 		}

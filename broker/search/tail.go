@@ -19,14 +19,15 @@ const maxBehind = 10 * time.Second
 // Tail follows partitions as they are written.
 type Tail struct {
 	search  *Search
+	most    int
 	next    []Span // empty ones, at the offsets to go on from
 	current time.Time
 	silent  map[int32]bool // partitions whose outage has had its note
 }
 
-// Tail follows from the starts of spans on.
-func (s *Search) Tail(spans []Span) *Tail {
-	t := &Tail{search: s, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
+// Tail follows from the starts of spans on. Of the matches of one read it hands over the last ones, so many at most.
+func (s *Search) Tail(spans []Span, most int) *Tail {
+	t := &Tail{search: s, most: most, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
 	for i := range t.next {
 		t.next[i].End = t.next[i].Start
 	}
@@ -36,9 +37,8 @@ func (s *Search) Tail(spans []Span) *Tail {
 // Rest is where the tail would go on.
 func (t *Tail) Rest() []Span { return slices.Clone(t.next) }
 
-// Poll reads what has come, for about so long at most, and waits for nothing. Matches that deliver does not take count
-// as skipped.
-func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit) bool) error {
+// Poll reads what has come, for about so long at most, and waits for nothing.
+func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit)) error {
 	for began := time.Now(); ; {
 		if err := t.search.pause(ctx); err != nil {
 			return err
@@ -54,7 +54,7 @@ func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit)
 }
 
 // round reads once from all partitions.
-func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit) bool) (behind, moved bool, err error) {
+func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit)) (behind, moved bool, err error) {
 	s := t.search
 	var left int64
 	for i, chunk := range s.Log.Fetch(ctx, t.next, s.Heavy.Step(mostBytes), 0) {
@@ -86,7 +86,7 @@ func (t *Tail) regain(ctx context.Context, from Span) (next int64, err error) {
 }
 
 // take hands over the matches of a chunk, and tells where its partition goes on.
-func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(Hit) bool) (next int64, err error) {
+func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(Hit)) (next int64, err error) {
 	s := t.search
 	from.End = math.MaxInt64
 	if err = chunk.Err; errors.Is(err, kafka.OffsetOutOfRange) {
@@ -102,16 +102,24 @@ func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(H
 	if delete(t.silent, from.Partition); chunk.Err != nil {
 		return next, err
 	}
+	var matched []int64
 	next, err = s.walk(chunk, from, func(record *kgo.Record, matches bool) bool {
-		switch {
-		case !matches:
-		case deliver(Hit{Record: record}):
-			s.progress.Found++
-		default:
-			s.progress.Skipped++
+		if matches {
+			matched = append(matched, record.Offset)
 		}
 		return true
 	})
 	s.progress.Offsets += next - from.Start
+	s.progress.Found += int64(len(matched))
+	if err != nil || len(matched) == 0 {
+		return next, err
+	}
+	from.Start = matched[max(len(matched)-t.most, 0)]
+	_, err = s.walk(chunk, from, func(record *kgo.Record, matches bool) bool {
+		if matches {
+			deliver(Hit{Record: record})
+		}
+		return true
+	})
 	return next, err
 }

@@ -161,7 +161,7 @@ func (r *reading) progress() view.SearchProgress {
 	done := r.search.Progress()
 	progress := view.SearchProgress{
 		Offsets: done.Offsets, TotalOffsets: r.total, Bytes: done.Bytes, TotalBytes: -1, Found: done.Found,
-		Skipped: done.Skipped, At: -1,
+		At: -1,
 	}
 	if done.Offsets > 0 {
 		progress.At = done.At

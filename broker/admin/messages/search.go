@@ -29,6 +29,7 @@ type results struct {
 	rest    func() []search.Span
 	waiting []view.Message
 	told    int64 // the offsets of the last line
+	sent    int64 // messages
 }
 
 func (s *service) search(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
@@ -93,13 +94,12 @@ func (a *results) page(ctx context.Context, spans []search.Span) error {
 }
 
 func (a *results) follow(ctx context.Context, spans []search.Span) error {
-	tail := a.search.Tail(spans)
+	tail := a.search.Tail(spans, a.limit)
 	a.rest = tail.Rest
 	a.between = func(context.Context) error { return a.checkBudget() }
 	for {
 		news := len(a.waiting) > 0 || a.search.Progress().Offsets > a.told
 		if news || time.Since(a.lastLine) >= quietEvery {
-			slices.SortStableFunc(a.waiting, func(a, b view.Message) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 			if err := a.send(view.MessagesUpdate{}); err != nil {
 				return err
 			}
@@ -109,21 +109,28 @@ func (a *results) follow(ctx context.Context, spans []search.Span) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if err := tail.Poll(ctx, lineEvery, func(hit search.Hit) bool {
-			if len(a.waiting) == a.limit {
-				return false
+		err := tail.Poll(ctx, lineEvery, func(hit search.Hit) {
+			if a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, 0)); len(a.waiting) == 2*a.limit {
+				a.keepNewest()
 			}
-			a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, 0))
-			return true
-		}); err != nil {
+		})
+		if a.keepNewest(); err != nil {
 			return err
 		}
 	}
 }
 
+// keepNewest sorts the messages of a live search by time, and leaves as many as a line has.
+func (a *results) keepNewest() {
+	slices.SortStableFunc(a.waiting, func(a, b view.Message) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	a.waiting = slices.Delete(a.waiting, 0, max(len(a.waiting)-a.limit, 0))
+}
+
 // send completes a line with all that is new.
 func (a *results) send(line view.MessagesUpdate) error {
 	line.Messages, line.Progress, line.Notes = append([]view.Message{}, a.waiting...), a.progress(), a.takeNotes()
+	a.sent += int64(len(a.waiting))
+	line.Progress.Found, line.Progress.Skipped = a.sent, line.Progress.Found-a.sent
 	line.Cursor = a.cursorOf(a.rest(), line.End != "")
 	if a.lastLine.IsZero() {
 		line.Command = a.command(a.topic.Name)
