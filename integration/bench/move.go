@@ -35,7 +35,7 @@ func moveRow() entry {
 			What: "The one replica of a partition moves to another of three nodes, without a throttle or clients: from the " +
 				"request until the move has ended. The tiered one stands for 1 TB with 931 segments in the bucket, a folder, " +
 				"and half a segment of 1 GiB on the disk. Simulated: the segments in the bucket have one record each, not " +
-				"1 GiB. The untiered one has 4 GB, and its time for 1 TB is computed from its rate, not measured. The nodes " +
+				"1 GiB. The untiered one has what is copied, and its time for 1 TB is computed from that. The nodes " +
 				"share a processor and a disk, and copy over loopback",
 			Metrics: []report.Metric{report.MoveTime, report.Copied, report.TerabyteMove}, ByName: true, Seconds: 80,
 		},
