@@ -43,7 +43,7 @@ BREAK ?=
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
-	./broker/storage ./broker/txn ./broker/wire ./broker/admin ./broker/auth/... ./broker/quota ./internal/keystore \
+	./broker/storage ./broker/txn ./broker/wire ./broker/admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
 # These take longest under the detector, and are left to `make integration-long`. `make ci` runs a sample of the first.
@@ -51,7 +51,8 @@ RACE_LONG := ./integration ./tiering ./cmd/firn/export ./cmd/firn/importer
 RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsEndAlthoughLeadersDie ConsumersShareATopic \
 	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
 	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode \
-	CertificatesAreRenewed AUserIsDeletedUnderLoad QU02
+	CertificatesAreRenewed AUserIsDeletedUnderLoad QU02 PartitionsMoveUnderLoad ReplicasMoveBetweenDirectories \
+	ADamagedReplicaIsReplacedWhile EachNodeShowsTheTopics CN07AnyNodeSearches
 # Names of tests, or parts of them, for `make race`.
 TESTS ?= .
 # The packages that have tests behind the tag; `make test` runs the others.
