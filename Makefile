@@ -177,7 +177,7 @@ SIMULATOR := $(CACHE)/simulate/test
 # A seed has a process of its own, which is quickest on one processor. With -test.v one that hangs has said how far it came.
 SIMULATE := GOMAXPROCS=1 GOGC=400 $(SIMULATOR) -test.run ^TestSimulate$$ -test.v -test.timeout 3m
 # What a seed has found, of all that it says.
-FINDINGS := grep -P -m 3 "fatal error|panic:|_test.go:[0-9]+: (?![0-9:.]+ node |meanwhile |payer-. begins|[0-9]+ records;|again: )"
+FINDINGS := grep -P -m 3 "fatal error|panic:|_test.go:[0-9]+: (?![0-9:.]+ (node|\S+ moves) |meanwhile |payer-. begins|[0-9]+ (records;|moves,)|again: )"
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
 
 .PHONY: simulator
