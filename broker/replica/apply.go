@@ -262,8 +262,9 @@ func (m *Manager) remove(gone []*Partition) {
 	for _, p := range gone {
 		p.forget()
 	}
-	for i, err := range m.options.Logs.DeleteAll(logs) {
-		if p := gone[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
+	errs := m.options.Logs.DeleteAll(logs)
+	for i, p := range gone {
+		if err := errs[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
 			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", p.topicPartition.String(),
 				"err", err)
 		}
