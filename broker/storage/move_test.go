@@ -251,6 +251,7 @@ func TestADestinationThatFailsOrIsFull(t *testing.T) {
 				v.move(v.new)
 				v.run()
 				time.Sleep(time.Minute)
+				synctest.Wait() // after which struck may be read
 				if v.log.Err() != nil {
 					v.stop()
 					v = startMover(t, v.mem.CrashCloneStrict(), v.store, rewriteConfig, v.directory(), oldDir, newDir)
