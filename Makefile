@@ -163,8 +163,8 @@ $(CACHE)/release/%/firn:
 	rm -rf $(@D)/source
 
 # An hour without a bucket takes six minutes under the race detector, and the test after it does the same for less.
-# The other one wants more of Go's processors than the detector bears.
-RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground)$$
+# The second wants more of Go's processors than the detector bears. The third counts bytes, to which the detector adds.
+RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground|TestAChangeCostsNoMoreInALargeCluster)$$
 
 # With several processors the detector of Go 1.26 crashes: two of them may fire timers of one synctest bubble at once, and
 # share the detector's state for that. It finds races with one processor, too.
