@@ -93,15 +93,30 @@ func (s *Shard) serve(ctx context.Context, loaded func()) error {
 		if err := s.catchUp(ctx, apply); err != nil {
 			return err
 		}
-		for _, w := range s.takeWaiters(s.view.applied) {
-			w.done(nil)
-		}
+		s.answer()
 		if err := s.takeReload(); err != nil {
 			return err
 		}
 		s.await(ctx)
 	}
 	return nil
+}
+
+// answer tells those whose offsets the view has come to what has become of their records. The journal may follow
+// another leader by now, and have other records there: only those of the shard's epoch are its own.
+func (s *Shard) answer() {
+	waiters := s.takeWaiters(s.view.applied)
+	if len(waiters) == 0 {
+		return
+	}
+	epoch, end := s.journal.EpochEnd(s.epoch) // asked after the read, and so after any cut before that
+	for _, w := range waiters {
+		if epoch == s.epoch && w.end <= end {
+			w.done(nil)
+		} else {
+			w.done(s.notCoordinator())
+		}
+	}
 }
 
 // forget removes the view: nobody tells this broker what is deleted from the journal from here on.

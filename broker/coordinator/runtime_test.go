@@ -370,6 +370,35 @@ func TestADrainedRuntimeAnswersWhatWasAppended(t *testing.T) {
 	})
 }
 
+// The journal may follow another leader before the shard hears of that, and one that is drained never does. What the
+// view applies then at the offsets of those who wait need not be their records.
+func TestRecordsThatTheNextLeaderLacksAreNotAnswered(t *testing.T) {
+	for name, epoch := range map[string]kafka.LeaderEpoch{"its own come in their place": 3, "older ones do": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHarness(t)
+				defer h.stop()
+				h.log.append(1, batchOf(nil, set("a", "1")))
+				journal := h.lead(2)
+				shard := h.find(kafka.None)
+				h.log.held = true
+				first, second := h.write(shard, set("b", "2")), h.write(shard, set("c", "3"))
+				h.runtime.Drain()
+				h.follow()
+				kept, code := int64(2), kafka.None
+				if epoch == 1 {
+					kept, code = 1, kafka.NotCoordinator
+				}
+				h.log.cut(kept)
+				appendMany(h.log, epoch, 2)
+				journal.release(h.runtime, 0)
+				settled(t, first, code)
+				settled(t, second, kafka.NotCoordinator)
+			})
+		})
+	}
+}
+
 func TestWhatATransactionHasStagedIsSeenUntilItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)

@@ -108,10 +108,10 @@ func (j *memoryJournal) Bounds() coordinator.Bounds {
 	return coordinator.Bounds{HighWatermark: j.high, End: j.end}
 }
 
-func (j *memoryJournal) EpochEnd(kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
+func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return 1, j.end
+	return epoch, j.end
 }
 
 // memoryStore is a coordinator.Store in memory.
