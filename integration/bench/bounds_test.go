@@ -61,8 +61,7 @@ func produceHolds(t *testing.T, b *bench, bounds map[string]bound) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// A count of allocations holds some thousands of those that it takes to tell it, now more and now fewer: that must
-		// be little for each batch.
+		// What a node allocates by the clock must be little for each batch.
 		batches := 1200
 		if load.shape.RequestBytes < 1<<20 {
 			batches = 6400
@@ -119,9 +118,10 @@ func startForBounds(t *testing.T) (*bench, *running) {
 	b := &bench{
 		options: options{firn: process.Firn(t), brokerCPU: launch.AnyCPU, effort: quick}, events: events, out: t.Output(),
 		dir: t.TempDir(), began: time.Now(), brokers: map[brokerKind]*running{},
+		env: []string{"GODEBUG=memprofilerate=0"}, // a profile without samples costs the same each time
 	}
 	t.Cleanup(b.stopAll)
-	r, err := b.broker(t.Context(), firnOS)
+	r, err := b.brokerWith(t.Context(), firnOS, firnOS, "firn.http.pprof=true")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,10 +190,12 @@ func measuredAlone(t *testing.T, b *bench, s *side) (run sample, allocated float
 	return run, allocated
 }
 
-// allocations is how many objects a node has allocated since its start.
+// allocations is how many objects a node has allocated since its start. The heap profile has the exact count. That of
+// the metrics is off by some thousands: what the processors' caches have handed out, and a part of the scrape itself.
 func allocations(t *testing.T, r *running) float64 {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("http://%s/metrics", r.HTTP), nil)
+	profile := fmt.Sprintf("http://%s/debug/pprof/heap?debug=1", r.HTTP)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, profile, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +209,7 @@ func allocations(t *testing.T, r *running) float64 {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if value, found := strings.CutPrefix(line, "go_memstats_mallocs_total "); found {
+		if value, found := strings.CutPrefix(line, "# Mallocs = "); found {
 			count, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 			if err != nil {
 				t.Fatal(err)
