@@ -30,6 +30,7 @@ const assistCommand = "assist"
 type assistance struct {
 	SlowStore string        // address of the store to stand before; it says at which address it does
 	Echo      bool          // be an echo server, and say at which address
+	Bare      *replay.Bare  // be that server, and say at which address
 	Fetch     *replay.Fetch // its progress is in bytes
 	Uncached  string        // with Fetch: the log directory, if what is read is to come from the disk each time
 	Burn      float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds
@@ -131,12 +132,15 @@ func runAssistant(ctx context.Context, input io.Reader, output io.Writer) error 
 		fmt.Fprintln(output, "reading")
 		_, err := work.Fetch.Run(ctx)
 		return err
-	case work.Echo:
+	case work.Echo, work.Bare != nil:
 		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(output, listener.Addr())
+		if work.Bare != nil {
+			return work.Bare.Serve(ctx, listener)
+		}
 		return replay.Echo(ctx, listener)
 	case work.SlowStore != "":
 		store, err := newSlowStore(ctx, work.SlowStore)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/firnlog/firn/integration/bench/replay"
@@ -24,6 +25,14 @@ func (b *bench) consumeRow(
 	if err != nil {
 		return result, err
 	}
+	batches := hotBytes / int64(consumers) / int64(len(batch.Data))
+	filled := func(r *running, topic string) (*side, error) {
+		s := fetchSide(r, replay.Fetch{
+			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
+			TLS: r.tls,
+		})
+		return s, errors.Join(r.fill(ctx, topic, consumers, batch, batches), r.sync())
+	}
 	sides := map[brokerKind]*side{}
 	for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
 		r, err := broker(ctx, kind)
@@ -34,24 +43,28 @@ func (b *bench) consumeRow(
 		if err != nil {
 			return result, err
 		}
-		batches := hotBytes / int64(consumers) / int64(len(batch.Data))
-		if err := r.fill(ctx, topic, consumers, batch, batches); err != nil {
+		if sides[kind], err = filled(r, topic); err != nil {
 			return result, err
 		}
-		if err := r.sync(); err != nil {
-			return result, err
-		}
-		sides[kind] = fetchSide(r, replay.Fetch{
-			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
-			TLS: r.tls,
-		})
 		defer func() {
 			if err == nil {
 				err = r.drop(ctx, topic)
 			}
 		}()
 	}
-	return b.compare(ctx, comparison{subject: *sides[firnOS], base: sides[b.rival(firnOS)], steady: report.Rate})
+	c := comparison{subject: *sides[firnOS], base: sides[b.rival(firnOS)], steady: report.Rate}
+	if c.subject.broker.tls != nil {
+		return b.compare(ctx, c)
+	}
+	bare, err := b.startBare(ctx, replay.Bare{})
+	if err != nil {
+		return result, err
+	}
+	defer func() { err = errors.Join(err, bare.stop()) }()
+	if c.bare, err = filled(bare.running, replay.BareTopic); err != nil {
+		return result, err
+	}
+	return b.compare(ctx, c)
 }
 
 func fetchSide(r *running, fetch replay.Fetch) *side {

@@ -69,6 +69,17 @@ func (l produceLoad) name() string {
 	return name
 }
 
+// hasBare tells whether a bare server does what the load asks for: it neither decodes records nor syncs them.
+func (l produceLoad) hasBare() bool { return l.class == "A" && l.shape.Codec == record.None }
+
+// metrics adds those of the bare server to some, if there is one.
+func (l produceLoad) metrics(some ...report.Metric) []report.Metric {
+	if !l.hasBare() {
+		return some
+	}
+	return append(some, bareMetrics()...)
+}
+
 func (l produceLoad) what() string {
 	return fmt.Sprintf("Records of %s in requests of %s to %d partitions in turn, acks=%s, codec %s, %d connections with "+
 		"%d requests in flight", sizeName(l.shape.RecordBytes), sizeName(l.shape.RequestBytes), l.partitions, l.acks,
@@ -125,10 +136,8 @@ func produceRows() []entry {
 		entries = append(entries, entry{
 			Row: report.Row{
 				Name: name, Section: "Produce", Class: load.class, What: load.what(), Subject: "firn", Base: "Kafka",
-				Metrics: []report.Metric{
-					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident, report.Switches,
-					report.Calls,
-				},
+				Metrics: load.metrics(report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident,
+					report.Switches, report.Calls),
 				Goals: goals[name], ByName: goals[name] == nil, Seconds: 140,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceRow(ctx, load) },
@@ -149,9 +158,9 @@ func consumeRows() []entry {
 				What: fmt.Sprintf("%d consumers, each reading a partition of its own from the page cache, 1 MiB a fetch",
 					c.consumers),
 				Subject: "firn", Base: "Kafka",
-				Metrics: []report.Metric{
+				Metrics: append([]report.Metric{
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Switches, report.Calls,
-				},
+				}, bareMetrics()...),
 				Goals: []report.Goal{
 					{Metric: report.Rate, Value: c.ratio}, {Metric: report.CPUPerGB, AtMost: true, Value: c.cpu},
 				},

@@ -41,7 +41,7 @@ func steadyRows() []entry {
 			Row: report.Row{
 				Name: "steady-" + c.name, Section: "Produce to a log in its steady state", Class: load.class,
 				What: load.what() + "; the log has segments of 256 MB and keeps 1.5 GB", Subject: "firn", Base: "Kafka",
-				Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy},
+				Metrics: load.metrics(report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy),
 				Goals:   produceGoals()[load.name()], Seconds: 150,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.steadyRow(ctx, load) },
@@ -64,17 +64,36 @@ func (b *bench) steadyRow(ctx context.Context, load produceLoad) (result report.
 			return result, err
 		}
 		topic := b.topicName()
+		err = r.createTopic(ctx, topic, 1, map[string]string{
+			"segment.bytes": strconv.Itoa(steadySegmentBytes), "retention.bytes": strconv.Itoa(steadyRetentionBytes),
+			"file.delete.delay.ms": fmt.Sprint(steadyDeleteDelay.Milliseconds()),
+		})
+		if err != nil {
+			return result, err
+		}
+		defer func() { err = errors.Join(err, r.drop(ctx, topic)) }()
 		var s *side
 		if s, err = b.steadySide(ctx, r, topic, load); err != nil {
 			return result, err
 		}
-		defer func() { err = errors.Join(err, r.drop(ctx, topic)) }()
 		sides = append(sides, s)
 	}
-	return b.compare(ctx, comparison{base: sides[0], subject: *sides[1], steady: report.Rate})
+	c := comparison{base: sides[0], subject: *sides[1], steady: report.Rate}
+	if !load.hasBare() {
+		return b.compare(ctx, c)
+	}
+	bare, err := b.startBare(ctx, replay.Bare{SegmentBytes: steadySegmentBytes, RetentionBytes: steadyRetentionBytes})
+	if err != nil {
+		return result, err
+	}
+	defer func() { err = errors.Join(err, bare.stop()) }()
+	if c.bare, err = b.steadySide(ctx, bare.running, replay.BareTopic, load); err != nil {
+		return result, err
+	}
+	return b.compare(ctx, c)
 }
 
-// steadySide creates a topic and fills it until retention deletes. All runs produce to it.
+// steadySide fills a topic until retention deletes. All runs produce to it.
 func (b *bench) steadySide(ctx context.Context, r *running, topic string, load produceLoad) (*side, error) {
 	batch, err := b.events.Encode(load.shape, time.Now().UnixMilli(), 1)
 	if err != nil {
@@ -83,13 +102,6 @@ func (b *bench) steadySide(ctx context.Context, r *running, topic string, load p
 	large := load.shape
 	large.RequestBytes = 1 << 20
 	filling, err := b.events.Encode(large, time.Now().UnixMilli(), 1)
-	if err != nil {
-		return nil, err
-	}
-	err = r.createTopic(ctx, topic, 1, map[string]string{
-		"segment.bytes": strconv.Itoa(steadySegmentBytes), "retention.bytes": strconv.Itoa(steadyRetentionBytes),
-		"file.delete.delay.ms": fmt.Sprint(steadyDeleteDelay.Milliseconds()),
-	})
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +125,9 @@ func (b *bench) steadySide(ctx context.Context, r *running, topic string, load p
 
 // awaitRetention waits until no partition of a topic has more than so many bytes.
 func (r *running) awaitRetention(ctx context.Context, topic string, bytes int64) error {
+	if r.admin == nil { // a bare server removes its files at once
+		return nil
+	}
 	return every(ctx, 50*time.Millisecond, time.Minute, func(ctx context.Context) error {
 		dirs, err := r.admin.DescribeAllLogDirs(ctx, nil)
 		dirs.Each(func(dir kadm.DescribedLogDir) {

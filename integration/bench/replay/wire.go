@@ -75,8 +75,10 @@ func fetchFrame(topic string, partition, maxBytes int32, minBytes int32) []byte 
 // offsetMark is an offset that stands nowhere else in a request, for patchOffset to find it.
 const offsetMark = 0x7a5a3c1b0f2e4d69
 
+const clientID = "replay"
+
 func encode(request kmsg.Request) []byte {
-	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("replay")).AppendRequest(nil, request, 1)
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, request, 1)
 }
 
 // Ask sends a request and waits for its answer, whatever it is.

@@ -53,6 +53,9 @@ const (
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
+	BareRate     Metric = "bare server: MB/s"
+	BareCPUPerGB Metric = "bare server: CPU-s/GB"
+
 	HeavyRate     Metric = "heavy work, MB/s"
 	HeavyBusy     Metric = "heavy work on the client's core, %"
 	FloorP50      Metric = "floor: p50, ms"
