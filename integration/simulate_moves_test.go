@@ -171,14 +171,14 @@ func (s *simulation) moveBetweenDirectories(random *rand.Rand, brokers int) {
 // upkeepFaults are what a node goes through in years of use.
 func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 	whole := func() { // a follower whose syncs take as long as it may lag does not stay in sync
-		for id := range s.members {
-			s.slow(id, 0)
+		for _, m := range s.members {
+			defer m.slow.Store(m.slow.Swap(0))
 		}
 		s.copied()
 	}
 	repaired := func(harm func()) func() {
 		return func() {
-			s.copied() // the loss of one copy is made good before the next
+			whole() // the loss of one copy is made good before the next
 			s.crash(loseAllUnsynced, id)
 			harm()
 			pause()
@@ -198,7 +198,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 		}},
 		{"loses power, and the logs on its disk are damaged", repaired(func() { s.damage(id) })},
 		{"loses a folder of its disk while it runs", func() {
-			s.copied()
+			whole()
 			s.loseFolder(id, plainTopic, 0)
 			// It is noticed with the next segment or by the regular look, unless the partition is not there.
 			for end := time.Now().Add(16 * time.Second); time.Now().Before(end); time.Sleep(simulatedSession / 4) {
