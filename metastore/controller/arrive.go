@@ -18,8 +18,8 @@ func (s *situation) arrive(at located) (command.PartitionChange, bool) {
 	case !can:
 		return command.PartitionChange{}, false
 	case !s.narrows(p, end):
-	case p.Unheard == 0 && end.Leader != p.Leader && !slices.Contains(p.Adding, end.Leader):
-		// The present leader and added replicas know of the move. Another one may have caught up without.
+	case p.Unheard == 0 && end.Leader != p.Leader:
+		// The present leader knows of the move. Another one may have caught up without, or under an earlier target.
 		change := keep(p)
 		change.Witnesses = s.witnesses(p) // so that the partition has the index of this change
 		return change, true

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -100,9 +101,18 @@ func (m *Member) Apply(img *image.Image, delta image.Delta) {
 		m.witness.Store(true)
 		raise(m.wake)
 	}
-	if delta.Reset || delta.ControllerChanged || delta.FeaturesChanged || len(delta.BrokersChanged) > 0 {
+	if delta.Reset || delta.ControllerChanged || delta.FeaturesChanged || len(delta.BrokersChanged) > 0 ||
+		awaited(img, &delta, m.options.NodeID) {
 		raise(m.wake)
 	}
+}
+
+// awaited tells whether the end of a move may wait until a broker is heard to follow a change.
+func awaited(img *image.Image, delta *image.Delta, broker kafka.BrokerID) bool {
+	return slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
+		p, found := img.PartitionByID(tp)
+		return found && p.Moving() && p.Unheard != 0 && slices.Contains(p.ISR, broker)
+	})
 }
 
 // Join registers the broker and returns once it may serve. It tries again while nobody leads the quorum, and while
