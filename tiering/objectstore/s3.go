@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -282,7 +283,7 @@ func (s *S3) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, er
 	if !s.conditional.Load() {
 		return s.putIfUnseen(ctx, key, data)
 	}
-	err := s.putObject(ctx, key, bytes.NewReader(data), int64(len(data)), putOnly{ifAbsent: true})
+	err := s.putBytes(ctx, key, data, putOnly{ifAbsent: true})
 	switch s.statusOf(err) {
 	case http.StatusPreconditionFailed:
 		return false, nil
@@ -301,7 +302,7 @@ func (s *S3) putIfUnseen(ctx context.Context, key string, data []byte) (bool, er
 	if _, err := s.Stat(ctx, key); err == nil || !errors.Is(err, ErrNotFound) {
 		return false, err
 	}
-	if err := s.putObject(ctx, key, bytes.NewReader(data), int64(len(data)), putOnly{}); err != nil {
+	if err := s.putBytes(ctx, key, data, putOnly{}); err != nil {
 		return false, s.failure(ctx, OpPutIfAbsent, key, err)
 	}
 	return holds(ctx, s, key, data)
@@ -313,17 +314,18 @@ type putOnly struct {
 	sent     func(bytes int64) // see PutOptions
 }
 
-// putObject is one PUT request.
-func (s *S3) putObject(ctx context.Context, key string, body io.ReaderAt, size int64, only putOnly) error {
+// putBytes is putObject for what is in memory.
+func (s *S3) putBytes(ctx context.Context, key string, data []byte, only putOnly) error {
+	return s.putObject(ctx, key, bytes.NewReader(data), int64(len(data)), crc32.Checksum(data, castagnoli), only)
+}
+
+// putObject is one PUT request, of a body with that CRC32C.
+func (s *S3) putObject(ctx context.Context, key string, body io.ReaderAt, size int64, crc uint32, only putOnly) error {
 	ctx, watch := watchProgress(ctx, s.config.IdleTimeout)
 	defer watch.stop()
-	crc, err := checksum(ctx, body, 0, size)
-	if err != nil {
-		return &bodyError{err}
-	}
 	reader := newBodyReader(body, 0, size, watch, only.sent)
 	defer reader.close()
-	err = s.sdk.putObject(ctx, key, reader, payload{size: size, checksum: s.declare(crc), ifAbsent: only.ifAbsent})
+	err := s.sdk.putObject(ctx, key, reader, payload{size: size, checksum: s.declare(crc), ifAbsent: only.ifAbsent})
 	return reader.explain(ctx, err)
 }
 

@@ -34,16 +34,14 @@ func (s *S3) Put(ctx context.Context, key string, body io.ReaderAt, size int64, 
 	if size > s.maxSinglePutBytes {
 		return s.putMultipart(ctx, key, body, size, options)
 	}
-	if options.HasCRC32C {
-		crc, err := checksum(ctx, body, 0, size)
-		if err != nil {
-			return s.failure(ctx, OpPut, key, &bodyError{err})
-		}
-		if crc != options.CRC32C {
-			return s.failure(ctx, OpPut, key, fmt.Errorf("%w: %w", ErrChecksum, checksumMismatch(options.CRC32C, crc)))
-		}
+	crc, err := checksum(ctx, body, 0, size)
+	if err != nil {
+		return s.failure(ctx, OpPut, key, &bodyError{err})
 	}
-	if err := s.putObject(ctx, key, body, size, putOnly{sent: options.Sent}); err != nil {
+	if options.HasCRC32C && crc != options.CRC32C {
+		return s.failure(ctx, OpPut, key, fmt.Errorf("%w: %w", ErrChecksum, checksumMismatch(options.CRC32C, crc)))
+	}
+	if err := s.putObject(ctx, key, body, size, crc, putOnly{sent: options.Sent}); err != nil {
 		return s.failure(ctx, OpPut, key, err)
 	}
 	return nil
