@@ -56,7 +56,11 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 	if options := &o.handlers.options; broker == options.BrokerID {
 		frame, err = o.serve(ctx, req)
 	} else {
-		frame, err = o.brokers.Ask(ctx, broker, onBehalfQuestion, encodeForwarded(req, options.Authorizer.Policy()))
+		asks := o.brokers.Ask
+		if req.Key == wire.KeyProduce { // its records would be stored twice
+			asks = o.brokers.AskOnce
+		}
+		frame, err = asks(ctx, broker, onBehalfQuestion, encodeForwarded(req, options.Authorizer.Policy()))
 	}
 	response := request.ResponseKind()
 	if err == nil {

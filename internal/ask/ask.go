@@ -34,7 +34,7 @@ var (
 )
 
 // Duty answers a question. Its context ends with the asker's deadline, and when the node stops. A question may come
-// twice. Of an error the asker gets the text and Kafka's code.
+// twice, unless it was asked by AskOnce. Of an error the asker gets the text and Kafka's code.
 type Duty = func(ctx context.Context, from kafka.BrokerID, question []byte) (answer []byte, err error)
 
 // Answer is what one of several brokers has said, or why it has not.
@@ -50,6 +50,8 @@ type Brokers interface {
 	Serve(kind byte, duty Duty)
 	// Ask asks one broker, which may be this node.
 	Ask(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error)
+	// AskOnce is Ask for a question that changes something. After a failure it may have been carried out, once.
+	AskOnce(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error)
 	// AskAll asks all registered brokers and this node, as AskEach does.
 	AskAll(ctx context.Context, kind byte, question []byte) []Answer
 	// AskEach asks brokers side by side, but for those that are fenced. There is an answer for each, ordered by id.

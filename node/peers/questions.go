@@ -26,6 +26,8 @@ const (
 	// asks every few seconds, and should not pay for a handshake and a login each time.
 	maxKept = 4
 	keepFor = time.Minute
+	// trustFor is how long a kept line is taken to work, for a question that cannot be asked again.
+	trustFor = time.Second
 	// answerFraming is far more than a response needs around an answer.
 	answerFraming = 1 << 10
 )
@@ -55,6 +57,7 @@ type lane struct {
 type keptLine struct {
 	*Line
 	address string
+	since   time.Time
 	expiry  *time.Timer
 }
 
@@ -131,6 +134,17 @@ func patienceOf(ctx context.Context) time.Duration {
 
 // Ask implements ask.Brokers.
 func (q *Questions) Ask(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
+	return q.ask(ctx, broker, kind, question, false)
+}
+
+// AskOnce implements ask.Brokers.
+func (q *Questions) AskOnce(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
+	return q.ask(ctx, broker, kind, question, true)
+}
+
+func (q *Questions) ask(
+	ctx context.Context, broker kafka.BrokerID, kind byte, question []byte, once bool,
+) ([]byte, error) {
 	if len(question) > ask.MaxQuestionBytes {
 		return nil, fmt.Errorf("the question: %w", ask.ErrTooLarge)
 	}
@@ -145,7 +159,7 @@ func (q *Questions) Ask(ctx context.Context, broker kafka.BrokerID, kind byte, q
 		return nil, fmt.Errorf("broker %d has not answered %d earlier questions: %w", broker, maxAsked, err)
 	}
 	defer places.Leave()
-	return q.exchange(ctx, broker, asked)
+	return q.exchange(ctx, broker, asked, once)
 }
 
 // AskAll implements ask.Brokers.
@@ -183,13 +197,16 @@ func (q *Questions) placesOf(of lane) *gate.Gate {
 	return q.places[of]
 }
 
-// exchange asks on a line that was kept. The broker may have closed that one since, so a new one is tried as well.
-func (q *Questions) exchange(ctx context.Context, broker kafka.BrokerID, question wire.Question) ([]byte, error) {
+// exchange asks on a line that was kept. The broker may have closed that one since, so a new one is tried as well,
+// unless the question may go out only once.
+func (q *Questions) exchange(
+	ctx context.Context, broker kafka.BrokerID, question wire.Question, once bool,
+) ([]byte, error) {
 	address, err := q.client.address(broker)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	for line := q.take(broker, address); ; line = nil {
+	for line := q.take(broker, address, once); ; line = nil {
 		fresh := line == nil
 		if fresh {
 			if line, err = q.client.Open(ctx, broker); err != nil {
@@ -206,21 +223,21 @@ func (q *Questions) exchange(ctx context.Context, broker kafka.BrokerID, questio
 			return answer, err
 		}
 		line.Close()
-		if fresh || ctx.Err() != nil {
+		if fresh || once || ctx.Err() != nil {
 			return nil, fmt.Errorf("broker %d does not answer: %w", broker, errors.Unwrap(err)) // not the request's name
 		}
 	}
 }
 
-// take returns a line that was kept, or nil.
-func (q *Questions) take(broker kafka.BrokerID, address string) *Line {
+// take returns a line that was kept, or nil. For a question that goes out once it must have worked a moment ago.
+func (q *Questions) take(broker kafka.BrokerID, address string, once bool) *Line {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.kept[broker]) > 0 {
 		last := len(q.kept[broker]) - 1
 		line := q.kept[broker][last]
 		q.kept[broker] = slices.Delete(q.kept[broker], last, last+1)
-		if line.expiry.Stop() && line.address == address {
+		if line.expiry.Stop() && line.address == address && (!once || time.Since(line.since) < trustFor) {
 			return line.Line
 		}
 		line.Close()
@@ -239,5 +256,5 @@ func (q *Questions) keep(broker kafka.BrokerID, address string, line *Line) {
 		line.Close()
 		return
 	}
-	q.kept[broker] = append(q.kept[broker], &keptLine{line, address, time.AfterFunc(keepFor, line.Close)})
+	q.kept[broker] = append(q.kept[broker], &keptLine{line, address, time.Now(), time.AfterFunc(keepFor, line.Close)})
 }
