@@ -80,6 +80,14 @@ func (b *Bytes) Spend(ctx context.Context, bytes int64) (waited time.Duration, e
 	}
 }
 
+// Owed tells whether something that was spent is not paid for yet.
+func (b *Bytes) Owed() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pay(time.Now())
+	return b.rate > 0 && b.debt > 0
+}
+
 // try takes the bytes, or tells how long to wait if nothing changes before.
 func (b *Bytes) try(bytes int64) (wait time.Duration, changed <-chan struct{}) {
 	b.mu.Lock()

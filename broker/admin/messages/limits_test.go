@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -47,4 +48,26 @@ func TestAReplayDoesNotHoardEmptyHeaders(t *testing.T) {
 			t.Fatalf("%d records wait: %v", p.producer.Records, err)
 		}
 	}
+}
+
+func TestAUserPaysForOneCallInTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all readers
+		read := func(user string) time.Duration {
+			bytes, leave, err := all.enter(user, 1000)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer leave()
+			waited, _ := bytes.Spend(t.Context(), 3000)
+			return waited.Round(time.Second)
+		}
+		if first, other, second := read("alice"), read("bob"), read("alice"); first+other != 0 || second != 3*time.Second {
+			t.Errorf("alice waits for %v and then %v, bob for %v", first, second, other)
+		}
+		time.Sleep(time.Minute)
+		if read("carol"); len(all.users) != 1 {
+			t.Errorf("%d users are kept", len(all.users))
+		}
+	})
 }

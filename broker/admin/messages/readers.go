@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"maps"
 	"net/http"
 	"sync"
 
@@ -15,7 +16,7 @@ const (
 	maxUserCalls = 12
 )
 
-// readers are the users whose calls read at the moment. The zero value is ready.
+// readers are the users whose calls read at the moment, or have read more than is paid for. The zero value is ready.
 type readers struct {
 	mu    sync.Mutex // guards the fields below, and reader.calls; a leaf
 	calls int
@@ -31,6 +32,7 @@ type reader struct {
 func (r *readers) enter(principal string, bytesPerSecond int64) (bytes *budget.Bytes, leave func(), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	maps.DeleteFunc(r.users, func(_ string, user *reader) bool { return user.calls == 0 && !user.bytes.Owed() })
 	user := r.users[principal]
 	if user == nil {
 		user = &reader{bytes: budget.New(float64(bytesPerSecond))}
@@ -49,8 +51,6 @@ func (r *readers) enter(principal string, bytesPerSecond int64) (bytes *budget.B
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.calls--
-		if user.calls--; user.calls == 0 {
-			delete(r.users, principal)
-		}
+		user.calls--
 	}, nil
 }
