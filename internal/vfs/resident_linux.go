@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"os"
 	"runtime"
 	"syscall"
 	"unsafe"
@@ -44,6 +45,9 @@ func wouldWait(n int, err error, off int64, size func() (int64, error)) bool {
 // Resident implements residency. What cannot be found out, as on a file system without RWF_NOWAIT, counts as resident.
 func (f osFile) Resident(position, size int64) bool {
 	last := position + size - 1
+	if size > residentStep && f.cached(position, last) {
+		return f.residentAt(last) // pages that are still being read count as cached
+	}
 	for at := position; ; at = min(at+residentStep, last) {
 		if !f.residentAt(at) {
 			return false
@@ -52,6 +56,16 @@ func (f osFile) Resident(position, size int64) bool {
 			return true
 		}
 	}
+}
+
+// cached tells by one call that the page cache has all pages of a range. False proves nothing: Linux before 6.5, a
+// filter of system calls and overlayfs do not tell.
+func (f osFile) cached(first, last int64) bool {
+	var found unix.Cachestat_t
+	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(first), Len: uint64(last-first) + 1}, &found, 0)
+	runtime.KeepAlive(f.File)
+	page := int64(os.Getpagesize())
+	return err == nil && int64(found.Cache) > last/page-first/page
 }
 
 func (f osFile) residentAt(position int64) bool {

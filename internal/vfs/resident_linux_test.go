@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
+	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -41,5 +43,37 @@ func TestF38BlocksAreCountedInFragments(t *testing.T) {
 	stat.Frsize = 0 // some leave it out
 	if got, want := spaceOf(&stat), (Space{TotalBytes: 1000 * large, FreeBytes: 500 * large}); got != want {
 		t.Errorf("%+v instead of %+v", got, want)
+	}
+}
+
+func TestARangeWithAHoleIsNotCached(t *testing.T) {
+	dir := t.TempDir()
+	var system unix.Statfs_t
+	if unix.Statfs(dir, &system) == nil && system.Type == unix.TMPFS_MAGIC {
+		t.Skip("this file system keeps everything in memory")
+	}
+	file, err := OS().Create(filepath.Join(dir, "f"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	const part = 2 << 20 // the largest page of the cache
+	if _, err := file.WriteAt(bytes.Repeat([]byte{1}, 3*part), 0); err != nil {
+		t.Fatal(err)
+	}
+	tells := file.(osFile).cached(0, 0)
+	if err := errors.Join(file.Sync(), unix.Fadvise(int(file.OSFile().Fd()), part, part, unix.FADV_DONTNEED)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		first, last int64
+		want        bool
+	}{
+		{1, part - 1, tells}, {2 * part, 3*part - 1, tells},
+		{1, part, false}, {2*part - 1, 2 * part, false}, {0, 2 * part, false},
+	} {
+		if got := file.(osFile).cached(c.first, c.last); got != c.want {
+			t.Errorf("bytes %d to %d are cached: %t", c.first, c.last, got)
+		}
 	}
 }
