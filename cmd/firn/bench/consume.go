@@ -223,7 +223,11 @@ func (b *benchReading) take(count *readerCount, fetched *kgo.FetchPartition, rec
 		return errEnough
 	}
 	if fetched != count.batch { // a look at the clock for each record would be a part of what is measured
-		count.batch, count.last = fetched, time.Now()
+		now := time.Now()
+		if limit := b.request.duration; limit > 0 && now.Sub(b.began) >= limit { // the timer may be late
+			return errTimeUp
+		}
+		count.batch, count.last = fetched, now
 		if count.first.IsZero() {
 			count.first = count.last
 		}

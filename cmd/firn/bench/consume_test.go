@@ -1,8 +1,12 @@
 package bench
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
@@ -26,5 +30,14 @@ func TestPartitionsAreDealtEvenly(t *testing.T) {
 		if got := strings.Join(sizes, " "); got != want || len(seen) != 7 {
 			t.Errorf("%d shares have %s partitions, want %s", shares, got, want)
 		}
+	}
+}
+
+func TestABatchThatComesAfterTheDurationIsNotCounted(t *testing.T) {
+	b := &benchReading{request: &benchConsumeRequest{duration: time.Second}, began: time.Now().Add(-time.Second)}
+	var count readerCount
+	err := b.take(&count, &kgo.FetchPartition{}, &kgo.Record{})
+	if !errors.Is(err, errTimeUp) || count.records.Load() != 0 {
+		t.Errorf("%d records are counted: %v", count.records.Load(), err)
 	}
 }
