@@ -84,7 +84,7 @@ func openPebble(options Options) (*DB, error) {
 	cache := pebble.NewCache(blockCacheBytes + 2*memTableBytes)
 	defer cache.Unref()
 	db, err := pebble.Open(options.Dir, &pebble.Options{
-		FS:                          &patientFS{FS: options.FS, trouble: trouble},
+		FS:                          markerLastFS{&patientFS{FS: options.FS, trouble: trouble}},
 		Cache:                       cache,
 		FormatMajorVersion:          format,
 		MemTableSize:                memTableBytes,

@@ -1,0 +1,27 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// manifestMarker begins the name of the empty file that says which manifest counts.
+const manifestMarker = "marker.manifest."
+
+// markerLastFS makes the name of a new manifest durable before a marker points to it. Pebble syncs the folder only
+// after it has made both, so a power cut could keep the marker alone, and the database would not open.
+type markerLastFS struct{ vfs.FS }
+
+// Create implements vfs.FS.
+func (m markerLastFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasPrefix(m.PathBase(name), manifestMarker) {
+		if err := syncDir(m.FS, m.PathDir(name)); err != nil {
+			return nil, err
+		}
+	}
+	return m.FS.Create(name, category)
+}
+
+// Unwrap implements vfs.FS.
+func (m markerLastFS) Unwrap() vfs.FS { return m.FS }
