@@ -12,7 +12,7 @@ import (
 )
 
 // nextRelease knows a level more than this one.
-func nextRelease() []command.FeatureRange { return []command.FeatureRange{{Name: featureName, Max: 2}} }
+func nextRelease() []command.FeatureRange { return []command.FeatureRange{{Name: featureName, Max: 3}} }
 
 // The types of an update of a feature.
 const (
@@ -55,7 +55,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 			}
 		}
 		replace(nextRelease(), 1, 2)
-		c.updateLevel(1, 2, featureUpgrade, "knows the levels 0 to 1")
+		c.updateLevel(1, 3, featureUpgrade, "knows the levels 0 to 2")
 		replace(nextRelease(), 3)
 		if level := c.level(1); level != 1 {
 			t.Fatalf("level %d, and nobody has raised it", level)
@@ -63,12 +63,12 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 		replace(nil, 3, 1, 2)
 		replace(nextRelease(), 1, 2, 3)
 
-		c.updateLevel(2, 2, featureUpgrade)
+		c.updateLevel(2, 3, featureUpgrade)
 		c.updateLevel(2, 1, featureDowngrade, "could not be read any more")
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
-		c.refuses(3, "uses level 2 of firn.version", "knows 0 to 1")
+		c.refuses(3, "uses level 3 of firn.version", "knows 0 to 2")
 		c.members[3].features = nextRelease()
 		load.during("t", func() { c.begin(3) })
 		stop()
@@ -90,16 +90,16 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		behind := c.controllerOf(4)%3 + 1
 		c.stop(behind)
 		c.sleep(10 * time.Second)
-		c.updateLevel(4, 2, featureUpgrade, "has not said lately")
+		c.updateLevel(4, 3, featureUpgrade, "has not said lately")
 		c.members[behind].features = nil
 		c.begin(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 2, featureUpgrade, "does not know it")
+		c.updateLevel(4, 3, featureUpgrade, "does not know it")
 		c.members[behind].features = nextRelease()
 		c.restart(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 2, featureUpgrade)
-		if level := c.level(4); level != 2 {
+		c.updateLevel(4, 3, featureUpgrade)
+		if level := c.level(4); level != 3 {
 			t.Errorf("level %d", level)
 		}
 	})

@@ -108,7 +108,7 @@ func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange)
 	img := m.store.Image()
 	for _, own := range m.store.options.Cluster.Features {
 		if img.FeatureLevel(own.Name) == 0 {
-			img = img.WithFeatureLevel(own.Name, own.Max)
+			img = img.WithFeatureLevel(own.Name, min(own.Max, command.Level1))
 		}
 	}
 	return controller.CheckFeatures(img, node, features)

@@ -6,6 +6,14 @@ import "slices"
 // written as the first release reads it, except for ACLs, credentials and quotas: data that has any, it must refuse.
 const Feature = "firn.version"
 
+// The levels of Feature above 0. A level never changes once it is released.
+const (
+	// Level1 has the formats and RPCs of a cluster. It is the lowest level of a cluster with more than one node.
+	Level1 = 1
+	// Level2 has the formats and RPCs of the fixes that SafetyFixes lists for it.
+	Level2 = 2
+)
+
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What
 // they would say is not remembered there.
 func AtLevel(cmd Command, level int16) Command {

@@ -6,7 +6,7 @@ const (
 	// Feature says in which versions a cluster writes what it stores.
 	Feature = command.Feature
 	// NewestLevel is the highest level that this program knows.
-	NewestLevel = 1
+	NewestLevel = command.Level2
 )
 
 // Features are the features that this program knows.

@@ -182,7 +182,7 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 func (r *Registrar) owed(img *image.Image) []command.Command {
 	if len(img.Voters) > 0 && img.FeatureLevel(Feature) == 0 {
 		// The node is not alone any more, and all that have joined know what it writes from here on.
-		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: NewestLevel}}
+		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: command.Level1}}
 	}
 	if due := controller.RecallReplicas(img, r.options.InternalTopics); len(due) > 0 {
 		r.unsettle(everything()) // no delta says that a topic wants more replicas

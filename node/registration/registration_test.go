@@ -212,7 +212,7 @@ func TestBrokersOfAClusterComeAndGo(t *testing.T) {
 			c.start(id)
 		}
 		c.brokers(1, "1, 2, 3")
-		if level := c.nodes[1].store.Image().FeatureLevel(Feature); level != NewestLevel {
+		if level := c.nodes[1].store.Image().FeatureLevel(Feature); level != command.Level1 {
 			t.Errorf("a new cluster has level %d of %s", level, Feature)
 		}
 		lead := c.controller()

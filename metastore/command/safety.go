@@ -1,0 +1,16 @@
+package command
+
+// SafetyFix is a protection that needs a format or an RPC that older releases do not know. It is off until the cluster
+// is at its feature level.
+type SafetyFix struct {
+	Level int16
+	// Risk says what can happen below the level. It continues the sentence "Until the level is raised, ...".
+	Risk string
+}
+
+// SafetyFixes lists every fix that depends on a feature level. The health report names those that are still off.
+func SafetyFixes() []SafetyFix {
+	return []SafetyFix{
+		// One line for each fix: {Level2, "a replica that ... can ..."},
+	}
+}
