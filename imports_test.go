@@ -204,7 +204,7 @@ var imports = []importRow{
 		testsMay: "node",
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
-	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire"}, // which the docs list
+	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire firntest"}, // the docs list the APIs
 	{packages: "firntest", may: "."},
 	{packages: "cmd/firn/httpapi", may: "broker/admin/view"},
 	{packages: "cmd/firn/clientconfig"},

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/firntest"
 	"github.com/firnlog/firn/internal/released"
 )
 
@@ -15,7 +16,7 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	api := map[string]string{}
 	for name, function := range map[string]any{
 		"Defaults": firn.Defaults, "LoadConfig": firn.LoadConfig, "Start": firn.Start, "Restore": firn.Restore,
-		"ParseClusterID": firn.ParseClusterID,
+		"ParseClusterID": firn.ParseClusterID, "Recover": firn.Recover, "firntest.Start": firntest.Start,
 	} {
 		api[name] = released.Signature(function)
 	}
@@ -34,6 +35,9 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		"Sources": firn.Sources{}, "Dependencies": firn.Dependencies{}, "RestoreOptions": firn.RestoreOptions{},
 		"RestoreReport": firn.RestoreReport{}, "RestoredTopic": firn.RestoredTopic{},
 		"RestoredPartition": firn.RestoredPartition{}, "RestoreClamp": firn.RestoreClamp{},
+		"RecoverOptions": firn.RecoverOptions{}, "RecoverReport": firn.RecoverReport{}, "VoterState": firn.VoterState{},
+		"MovedPartition": firn.MovedPartition{}, "BehindPartition": firn.BehindPartition{},
+		"FoundHistory": firn.FoundHistory{}, "Quorum": firn.Quorum{}, "Roles": firn.Roles{}, "Voter": firn.Voter{},
 	} {
 		released.GoFields(name, reflect.TypeOf(value), api)
 	}

@@ -30,7 +30,12 @@ func documents() map[string]string {
 
 // Scripts read these documents.
 func TestFieldsOfReleasedDocumentsStay(t *testing.T) {
-	released.Check(t, "http-json", documents())
+	fields := documents()
+	for _, document := range append(screenDocuments(), Done{}) {
+		kind := reflect.TypeOf(document)
+		released.JSONFields(kind.Name()+" ", kind, fields)
+	}
+	released.Check(t, "http-json", fields)
 }
 
 // docs/json-api.md has a table for each document, with all of its fields.

@@ -12,6 +12,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// screenDocuments are the requests and responses of the routes that the console uses.
+func screenDocuments() []any {
+	return []any{
+		Overview{}, Topics{}, NewTopic{}, Topic{}, TopicGroups{}, TopicSettings{}, SettingsChange{}, TopicACLs{}, TopicLoss{},
+		MorePartitions{}, Groups{}, Group{}, ResetPlan{}, Reset{}, History{}, TopicHistory{}, RestorePreview{}, Session{}, Login{},
+		Users{}, UserChange{}, ACLs{}, ACLChange{}, ACLDecision{}, Quotas{}, Denials{},
+		MessagesUpdate{}, NewMessage{}, Produced{}, Replay{}, ReplayUpdate{},
+	}
+}
+
 // The pages about the screens have a table for each type that their documents are made of, with all of its fields.
 func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 	var written []string
@@ -31,12 +41,7 @@ func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 		}
 	}
 	var there []string
-	for _, document := range []any{
-		Overview{}, Topics{}, NewTopic{}, Topic{}, TopicGroups{}, TopicSettings{}, SettingsChange{}, TopicACLs{}, TopicLoss{},
-		MorePartitions{}, Groups{}, Group{}, ResetPlan{}, Reset{}, History{}, TopicHistory{}, RestorePreview{}, Session{}, Login{},
-		Users{}, UserChange{}, ACLs{}, ACLChange{}, ACLDecision{}, Quotas{}, Denials{},
-		MessagesUpdate{}, NewMessage{}, Produced{}, Replay{}, ReplayUpdate{},
-	} {
+	for _, document := range screenDocuments() {
 		kindOnPage(reflect.TypeOf(document), &there)
 	}
 	slices.Sort(written)
