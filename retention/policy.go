@@ -35,7 +35,10 @@ type PartitionState struct {
 	Tiered    bool
 	Remote    []Segment
 	RemoteEnd int64
-	Limits    Limits
+	// BytesAboveRemoteEnd is the size of the batches at or above RemoteEnd in the local segment that contains RemoteEnd.
+	// Replicas roll at different offsets, so the start of that segment may be a copy of remote segments.
+	BytesAboveRemoteEnd int64
+	Limits              Limits
 	// Follower is set where another broker leads the partition. It decides where the log begins: at LeaderStart, as far as
 	// is known here.
 	Follower    bool
@@ -65,14 +68,18 @@ func (s Segment) Expired(maxAge, now int64) bool {
 // Bytes is the size of the log, what is both local and remote once.
 func (v PartitionState) Bytes() int64 { return bytesOf(v.whole()) }
 
-// whole lists every segment of the log once: the remote ones, then the local ones that are not copies of them.
+// whole lists every segment of the log once: the remote ones, then the local ones as far as they are not copies.
 func (v PartitionState) whole() []Segment {
 	segments := make([]Segment, 0, len(v.Remote)+len(v.Local))
 	segments = append(segments, v.Remote...)
 	for _, segment := range v.Local {
-		if !v.Tiered || segment.EndOffset > v.RemoteEnd || segment.Active {
-			segments = append(segments, segment)
+		if v.Tiered && segment.BaseOffset < v.RemoteEnd {
+			if segment.EndOffset <= v.RemoteEnd {
+				continue
+			}
+			segment.BaseOffset, segment.Bytes = v.RemoteEnd, v.BytesAboveRemoteEnd
 		}
+		segments = append(segments, segment)
 	}
 	return segments
 }

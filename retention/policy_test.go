@@ -374,3 +374,28 @@ func TestF8TheActiveSegmentIsSealedOnceAllOfItMayGo(t *testing.T) {
 		})
 	}
 }
+
+// The local segment of a new leader may contain the records of several remote segments.
+func TestBytesInBothTiersCountOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		local       []Segment
+		above, want int64
+	}{
+		"the active segment ends at the remote end": {
+			local: []Segment{{EndOffset: 300, Bytes: 30, Active: true}}, want: 30,
+		},
+		"the active segment contains the remote end": {
+			local: []Segment{{EndOffset: 350, Bytes: 35, Active: true}}, above: 5, want: 35,
+		},
+		"a sealed segment contains the remote end": {
+			local: []Segment{{EndOffset: 330, Bytes: 33}, {BaseOffset: 330, EndOffset: 350, Bytes: 2, Active: true}},
+			above: 3, want: 35,
+		},
+	} {
+		v := tiered(local(3, 2, 1, 0), 0, 300, limited(func(l *Limits) { l.Bytes = 30 }))
+		v.Local, v.BytesAboveRemoteEnd = test.local, test.above
+		if start, _, err := Start(v, now); start != 0 || err != nil || v.Bytes() != test.want {
+			t.Errorf("%s: %d bytes, want %d; the log start offset moves to %d (%v)", name, v.Bytes(), test.want, start, err)
+		}
+	}
+}

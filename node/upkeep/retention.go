@@ -82,11 +82,28 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if err != nil {
 		return retention.PartitionState{}, err
 	}
-	state.RemoteEnd = tree.End
+	state.RemoteEnd, state.BytesAboveRemoteEnd = tree.End, bytesAbove(log, state.Local, tree.End)
 	for _, item := range live {
 		state.Remote = append(state.Remote, remotePart(ctx, tree, item))
 	}
 	return state, nil
+}
+
+// bytesAbove returns the size of the batches from an offset to the end of the local segment that has the offset in its
+// interior. It returns 0 if there is no such segment or it cannot be read: a size that is too small deletes nothing.
+func bytesAbove(log *storage.Log, segments []retention.Segment, offset int64) int64 {
+	for _, segment := range segments {
+		if segment.BaseOffset >= offset || segment.EndOffset <= offset {
+			continue
+		}
+		read, err := log.Read(storage.ReadRequest{Offset: offset, MaxBytes: int(segment.Bytes), UpTo: segment.EndOffset})
+		if err != nil {
+			return 0
+		}
+		read.Region.Release()
+		return int64(read.Size)
+	}
+	return 0
 }
 
 // remotePart shows retention an item of a manifest, and what it stands for once that is asked for.

@@ -1,0 +1,35 @@
+package integration
+
+import (
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Replicas roll at different offsets, so a new leader has in one local segment what the bucket has in several objects.
+// retention.bytes counts those bytes once.
+func TestANewLeaderRetainsAsManyBytesAsTheOldOne(t *testing.T) {
+	besideController(t, []string{"firn.tier.roll.ms=10000", "firn.tier.merge.bytes=0"}, func(c *cluster) {
+		c.createOn([]int{1, 2, 3}, "t", map[string]string{
+			"remote.storage.enable": "true", "retention.ms": "-1", "retention.bytes": "100000", "min.insync.replicas": "2",
+		})
+		end := 0
+		for range 16 { // 13 kB each time, and an object of each
+			end += len(c.batches("t", 0, end, 100))
+			c.sleep(15 * time.Second)
+		}
+		end += len(c.batches("t", 0, end, 20))
+		start := c.offsetAt("t", 0, earliest)
+		slow := objectstore.Delay(2 * time.Second) // retention looks once a second here
+		c.breakBucket(&slow)
+		c.stop(1) // in order, as in a rolling restart
+		c.sleep(10 * time.Second)
+		c.breakBucket(nil)
+		c.sleep(time.Minute)
+		if now := c.offsetAt("t", 0, earliest); now != start {
+			t.Errorf("the log had the offsets [%d, %d). Nothing was written since, and under the next leader it has [%d, %d)",
+				start, end, now, end)
+		}
+	})
+}
