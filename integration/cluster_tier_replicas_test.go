@@ -61,3 +61,24 @@ func TestHistory18AFollowerBeginsAgainAtTheNewRemoteEnd(t *testing.T) {
 		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }
+
+// No segment of this topic ever fills, and only the leader rolls by firn.tier.roll.ms.
+func TestLocalRetentionHoldsOnFollowersOfAQuietTopic(t *testing.T) {
+	besideController(t, []string{"firn.tier.roll.ms=10000"}, func(c *cluster) {
+		c.createOn([]int{1, 2, 3}, "t", map[string]string{
+			"remote.storage.enable": "true", "retention.ms": "-1", "local.retention.ms": "30000",
+		})
+		sent := c.batches("t", 0, 0, 100)
+		c.sleep(time.Minute)
+		sent = append(sent, c.batches("t", 0, 100, 100)...)
+		c.sleep(20 * time.Second)
+		const debugging = -2
+		for id := 1; id <= 3; id++ {
+			if start := c.operator(id).lookUp(debugging, earliestLocal).Offset; start != 100 {
+				t.Errorf("the local log of broker %d starts at %d, and the records below 100 have expired", id, start)
+			}
+		}
+		c.stop(1)
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}

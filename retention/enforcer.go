@@ -131,14 +131,14 @@ func (e *Enforcer) enforce(ctx context.Context, tp kafka.TopicPartition) (retain
 		return 0, err
 	}
 	now := e.options.Now().UnixMilli()
-	if RollDue(state, now) {
+	if RollDue(state, now) || rollFollowsUpload(state) {
 		err := log.Roll()
 		switch {
 		case err != nil: // a full disk may have no room for another segment: those before it go all the same
 			e.metrics.failures.Inc()
-			e.options.Logger.Warn("an expired active segment stays, the next run tries again",
+			e.options.Logger.Warn("failed to roll the active segment; the next retention run retries",
 				"partition", tp.String(), "err", err)
-		case state.Tiered:
+		case state.Tiered && !state.Follower:
 			return state.Bytes(), nil // the bucket gets the segment first; the next run lets it go
 		default:
 			if state, err = log.State(ctx); err != nil {

@@ -254,3 +254,17 @@ func TestEnforcerRunsByTimeAndWhenWoken(t *testing.T) {
 		}
 	})
 }
+
+// A follower seals a segment of which the leader has uploaded a part, and applies local retention in the same run.
+func TestAFollowerRollsAfterTheLeadersUpload(t *testing.T) {
+	for remoteEnd, want := range map[int64][]string{
+		100: {"local start"}, 150: {"roll", "local start"}, 200: {"roll", "local start"},
+	} {
+		log := &fakeLog{state: tiered(local(2, 1), 0, remoteEnd, limited(func(l *Limits) { l.LocalBytes = 0 }))}
+		log.state.Follower = true
+		runOnce(t, log)
+		if start := log.state.Local[0].BaseOffset; !slices.Equal(log.calls, want) || start != remoteEnd/100*100 {
+			t.Errorf("remote end %d: calls %q, want %q; the local log starts at %d", remoteEnd, log.calls, want, start)
+		}
+	}
+}

@@ -209,3 +209,13 @@ func RollDue(v PartitionState, now int64) bool {
 	return active.Active && active.EndOffset > active.BaseOffset && active.EndOffset <= v.HighWatermark &&
 		(active.Expired(v.Limits.Ms, now) || v.Limits.Bytes == 0)
 }
+
+// rollFollowsUpload reports whether a follower should seal its active segment because the leader has uploaded records
+// of it. Only the leader rolls by firn.tier.roll.ms, and local retention never deletes an active segment.
+func rollFollowsUpload(v PartitionState) bool {
+	if !v.Follower || len(v.Remote) == 0 || len(v.Local) == 0 {
+		return false
+	}
+	active := v.Local[len(v.Local)-1]
+	return active.BaseOffset < min(active.EndOffset, v.RemoteEnd)
+}
