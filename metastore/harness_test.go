@@ -166,7 +166,7 @@ func standingText(p *image.Partition) string {
 func tierText(tier image.TierState) string {
 	text := fmt.Sprintf("%+v", tier)
 	none := fmt.Sprintf(" Cleaned:%+v", image.Cleaned{})
-	return strings.Replace(strings.Replace(text, none, "", 1), " EndEpoch:0", "", 1)
+	return strings.NewReplacer(none, "", " EndEpoch:0", "", " EndsInEpochZero:false", "").Replace(text)
 }
 
 // stateText prints what a broker has besides its registration.

@@ -214,7 +214,7 @@ func parseConfigs(value []byte) (map[string]string, error) {
 func encodeTier(tier *image.TierState) []byte {
 	version := byte(recordVersion)
 	switch {
-	case tier.EndEpoch != 0:
+	case tier.HasEndEpoch():
 		version = recordVersion3
 	case tier.Cleaned != (image.Cleaned{}):
 		version = recordVersion2
@@ -246,6 +246,7 @@ func parseTier(value []byte) (*image.TierState, error) {
 		}
 		if version > recordVersion2 {
 			tier.EndEpoch = c.LeaderEpoch()
+			tier.EndsInEpochZero = tier.EndEpoch == 0
 		}
 		return tier
 	})

@@ -159,7 +159,7 @@ func (t *transition) commitSegment(cmd command.CommitSegment) (any, error) {
 	}
 	// The head has no bound here: the leader seals its oldest entries by and by, and must be able to go on when it cannot.
 	t.batch.Set(state.SpaceTier, headKey(cmd.Partition, entry.BaseOffset), entry.AppendTo(nil))
-	tier.End, tier.EndEpoch = entry.EndOffset, cmd.EndEpoch
+	tier.End, tier.EndEpoch, tier.EndsInEpochZero = entry.EndOffset, cmd.EndEpoch, cmd.EndsInEpochZero
 	tier.Bytes += entry.ObjectBytes
 	tier.Segments++
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
@@ -236,7 +236,7 @@ func (t *transition) advanceStart(cmd command.AdvanceStart) (any, error) {
 	tier.Segments, tier.Bytes = totals(kept, cmd.Below)
 	tier.Start = cmd.Start
 	if tier.Start > tier.End {
-		tier.End, tier.EndEpoch = tier.Start, 0
+		tier.End, tier.EndEpoch, tier.EndsInEpochZero = tier.Start, 0, false
 	}
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
 }
@@ -255,7 +255,7 @@ func (t *transition) emptyTier(cmd command.EmptyTier) (any, error) {
 	// An upload that was reserved for a later place than the next one begins at would not be found, should it lapse.
 	t.lapseAll(cmd.Partition, elapsedMs)
 	tier.Segments, tier.Bytes, tier.Cleaned = 0, 0, image.Cleaned{}
-	tier.Start, tier.End, tier.EndEpoch = start, start, 0
+	tier.Start, tier.End, tier.EndEpoch, tier.EndsInEpochZero = start, start, 0, false
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
 }
 

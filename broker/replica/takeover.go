@@ -36,5 +36,5 @@ func strays(log *storage.Log, tier *image.TierState) bool {
 	case end == tier.End && log.LocalLogStartOffset() == end:
 		return false // it has nothing
 	}
-	return tier.EndEpoch > 0 && (log.LatestEpoch() < tier.EndEpoch || log.EpochAt(tier.End-1) > tier.EndEpoch)
+	return tier.HasEndEpoch() && (log.LatestEpoch() < tier.EndEpoch || log.EpochAt(tier.End-1) > tier.EndEpoch)
 }

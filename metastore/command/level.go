@@ -30,7 +30,7 @@ func AtLevel(cmd Command, level int16) Command {
 		}
 		return c
 	case CommitSegment:
-		c.EndEpoch = 0
+		c.EndEpoch, c.EndsInEpochZero = 0, false
 		return c
 	case RestoreTopics:
 		if c.bodyVersion() > version1 {

@@ -90,15 +90,16 @@ type CommitSegment struct {
 	Version     int64
 	Entry       SegmentEntry
 	// EndEpoch is the leader epoch of the segment's last record, by which a later leader finds out whether its own log has
-	// the same records. It belongs to level 1, and is 0 before.
-	EndEpoch kafka.LeaderEpoch
+	// the same records. It belongs to level 1. 0 means unknown, unless EndsInEpochZero is set.
+	EndEpoch        kafka.LeaderEpoch
+	EndsInEpochZero bool
 }
 
 // Type is TypeCommitSegment.
 func (CommitSegment) Type() Type { return TypeCommitSegment }
 
 func (c CommitSegment) bodyVersion() uint8 {
-	if c.EndEpoch > 0 {
+	if c.EndEpoch > 0 || c.EndsInEpochZero {
 		return version2
 	}
 	return version1
@@ -108,7 +109,7 @@ func (c CommitSegment) appendBody(dst []byte) []byte {
 	dst = appendTierTarget(dst, c.Partition, c.LeaderEpoch)
 	dst = binary.AppendVarint(dst, c.Version)
 	dst = c.Entry.AppendTo(dst)
-	if c.EndEpoch > 0 {
+	if c.bodyVersion() > version1 {
 		dst = binary.AppendVarint(dst, int64(c.EndEpoch))
 	}
 	return dst
@@ -125,6 +126,7 @@ func readCommitSegment(c *Cursor, version uint8) Command {
 		if cmd.EndEpoch = c.LeaderEpoch(); cmd.EndEpoch < 0 {
 			c.Fail("the epoch of the last record is negative") // one that is not known is written as version 1
 		}
+		cmd.EndsInEpochZero = cmd.EndEpoch == 0
 	}
 	return cmd
 }

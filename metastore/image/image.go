@@ -170,9 +170,14 @@ type TierState struct {
 	Bytes       int64             // of all remote objects that are part of the log
 	Segments    int64
 	Cleaned     Cleaned // zero as long as the cluster is at level 0, and until somebody has told
-	// EndEpoch is the leader epoch of the last record before End; 0 also where nobody has told, as at level 0.
-	EndEpoch kafka.LeaderEpoch
+	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at level 0 and after a restore,
+	// unless EndsInEpochZero is set: see HasEndEpoch.
+	EndEpoch        kafka.LeaderEpoch
+	EndsInEpochZero bool
 }
+
+// HasEndEpoch reports whether EndEpoch is known.
+func (t *TierState) HasEndEpoch() bool { return t.EndEpoch > 0 || t.EndsInEpochZero }
 
 // Cleaned is how far the log cleaner has come with what is remote.
 type Cleaned struct {

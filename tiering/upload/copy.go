@@ -188,11 +188,11 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 			return tier, fmt.Errorf("segment [%d, %d): %w", entry.BaseOffset, entry.EndOffset, err)
 		}
 	}
-	retry := newBackoff(t.random)
+	retry, endEpoch := newBackoff(t.random), log.EpochAt(entry.EndOffset-1)
 	for {
 		state, err := t.propose(ctx, command.CommitSegment{
 			Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, Version: tier.Version, Entry: entry,
-			EndEpoch: max(0, log.EpochAt(entry.EndOffset-1)),
+			EndEpoch: max(0, endEpoch), EndsInEpochZero: endEpoch == 0,
 		})
 		if err == nil || errors.Is(err, errFenced) {
 			return state, err
