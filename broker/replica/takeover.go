@@ -9,9 +9,13 @@ import (
 // election its log may end below the remote end, or have other records there. It gives such a log up before it serves,
 // and goes on where the bucket ends; else one offset would have two records.
 func (p *Partition) lead(previous, next *leadership) {
-	ledBefore := previous != nil && previous.leader == next.leader
-	if tier := next.tier; tier != nil && !ledBefore && strays(p.log, tier) {
-		p.log.Follow(next.epoch)
+	// A metadata snapshot may skip epochs, in which other brokers may have led.
+	continues := previous != nil && previous.leader == next.leader && previous.epoch+1 == next.epoch
+	compares := next.tier != nil && !continues
+	if compares {
+		p.log.Follow(next.epoch) // stops appends, and drops an epoch without records from the comparison
+	}
+	if tier := next.tier; compares && strays(p.log, tier) {
 		p.manager.options.Logger.Warn("a local log without the newest records of the object store is given up",
 			"partition", p.topicPartition.String(), "end", p.log.EndOffset(), "remote end", tier.End,
 			"epoch", int32(p.log.LatestEpoch()), "remote epoch", int32(tier.EndEpoch))
@@ -27,14 +31,28 @@ func (p *Partition) lead(previous, next *leadership) {
 	}
 }
 
-// strays tells whether a log that is not led lacks something of what the bucket has. A log that has records of the
-// leader epoch at the remote end, or of a later one, has copied them from a leader that had all before them.
+// strays reports whether a log that is not led lacks records that the bucket has, or has others in their place.
 func strays(log *storage.Log, tier *image.TierState) bool {
 	switch end := log.EndOffset(); {
 	case end < tier.End:
 		return true
-	case end == tier.End && log.LocalLogStartOffset() == end:
-		return false // it has nothing
+	case end == tier.End && log.LocalLogStartOffset() == end, !tier.HasEndEpoch():
+		return false // there is nothing to compare
+	case log.LatestEpoch() < tier.EndEpoch, log.EpochAt(tier.End-1) > tier.EndEpoch:
+		return true
 	}
-	return tier.HasEndEpoch() && (log.LatestEpoch() < tier.EndEpoch || log.EpochAt(tier.End-1) > tier.EndEpoch)
+	// An older epoch at the remote end may be the result of compaction. It is not if the batch is still there, and the
+	// log has gone on to a later epoch without any record of the bucket's.
+	return log.EpochAt(tier.End-1) < tier.EndEpoch && log.EndOffsetForEpoch(tier.EndEpoch).Epoch != tier.EndEpoch &&
+		hasBatchAt(log, tier.End-1)
+}
+
+// hasBatchAt reports whether a local batch is known to contain an offset.
+func hasBatchAt(log *storage.Log, offset int64) bool {
+	read, err := log.Read(storage.ReadRequest{Offset: offset, AtLeastOne: true, UpTo: log.EndOffset()})
+	if err != nil {
+		return false
+	}
+	read.Region.Release()
+	return read.Size > 0 && read.FirstOffset <= offset
 }

@@ -34,14 +34,15 @@ func TestANewLeaderGoesOnWhereTheBucketEnds(t *testing.T) {
 		endEpoch  kafka.LeaderEpoch
 		want      int64 // where the next record goes
 	}{
-		"it has more":                       {[]kafka.LeaderEpoch{1, 1, 2, 2}, 2, 1, 4},
-		"it has just that":                  {[]kafka.LeaderEpoch{1, 1, 2}, 3, 2, 3},
-		"it has less":                       {[]kafka.LeaderEpoch{1, 1}, 3, 1, 3},
-		"nothing":                           {nil, 3, 1, 3},
-		"records that others did not have":  {[]kafka.LeaderEpoch{1, 1, 1, 1}, 3, 2, 3},
-		"records of a leader that had less": {[]kafka.LeaderEpoch{1, 3, 3, 3}, 3, 2, 3},
-		"a compacted log":                   {[]kafka.LeaderEpoch{1, 1, 1, 2}, 3, 2, 4},
-		"nobody has told of the epoch":      {[]kafka.LeaderEpoch{1, 1, 1, 1}, 3, 0, 4},
+		"it has more":                               {[]kafka.LeaderEpoch{1, 1, 2, 2}, 2, 1, 4},
+		"it has just that":                          {[]kafka.LeaderEpoch{1, 1, 2}, 3, 2, 3},
+		"it has less":                               {[]kafka.LeaderEpoch{1, 1}, 3, 1, 3},
+		"nothing":                                   {nil, 3, 1, 3},
+		"records that others did not have":          {[]kafka.LeaderEpoch{1, 1, 1, 1}, 3, 2, 3},
+		"records of a leader that had less":         {[]kafka.LeaderEpoch{1, 3, 3, 3}, 3, 2, 3},
+		"a compacted log":                           {[]kafka.LeaderEpoch{1, 1, 1, 2}, 3, 2, 4},
+		"records of a later leader that had others": {[]kafka.LeaderEpoch{1, 1, 1, 3}, 3, 2, 3},
+		"nobody has told of the epoch":              {[]kafka.LeaderEpoch{1, 1, 1, 1}, 3, 0, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := onDisk(t, Options{BrokerID: 1})
@@ -63,5 +64,22 @@ func TestANewLeaderGoesOnWhereTheBucketEnds(t *testing.T) {
 				t.Errorf("the next record has offset %d, not %d", next, c.want)
 			}
 		})
+	}
+}
+
+// A broker leads in epoch 3 and next hears, by a metadata snapshot, that it leads in epoch 6. Its log has four records
+// of epoch 1, and the bucket ends at offset 3.
+func TestALeaderThatMissedEpochsComparesItsLogWithTheBucket(t *testing.T) {
+	for endEpoch, want := range map[kafka.LeaderEpoch]int64{1: 4, 2: 3, 4: 3} {
+		m := onDisk(t, Options{BrokerID: 1})
+		for range 4 {
+			appendAs(t, m, 1)
+		}
+		m.follow(t, replicated(3, 1))
+		p := m.follow(t, replicated(6, 1).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+			&image.TierState{End: 3, EndEpoch: endEpoch, Segments: 1}))
+		if next := appendTo(t, p) - 1; next != want {
+			t.Errorf("the bucket ends in epoch %d: the next record has offset %d, not %d", endEpoch, next, want)
+		}
 	}
 }
