@@ -206,15 +206,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.state.Store(next)
 	p.noteLeader(previous, next)
 	p.noteRepaired(previous, next)
-	behind := next.leader != p.manager.options.BrokerID && next.tier != nil && next.tier.Start > p.log.HighWatermark()
-	if next.tier != nil && next.tier.Start > p.log.LogStartOffset() && !behind {
-		// The metastore owns the start of a tiered log; local files below it go by the next retention run. It also moves the
-		// start of a follower that has not copied so much yet.
-		if err := p.log.MoveLogStart(next.tier.Start); err != nil {
-			p.manager.options.Logger.Error("log start offset does not follow the metastore",
-				"partition", p.topicPartition.String(), "start", next.tier.Start, "err", err)
-		}
-	}
+	p.followTierStart(next)
 	if previous == nil || next.followers != nil || next.replicas < previous.replicas {
 		p.advance() // what was on disk at the start is as safe as it can be with an ISR of one
 	}

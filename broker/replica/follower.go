@@ -135,7 +135,12 @@ func (p *Partition) beginAgain(log *storage.Log, epoch kafka.LeaderEpoch, answer
 	if from < 0 {
 		return answer.Err
 	}
-	if tier := p.state.Load().tier; tier != nil {
+	tier := p.state.Load().tier
+	if tier == nil && errors.Is(answer.Err, kafka.OffsetMovedToTieredStorage) {
+		return fmt.Errorf("%s is tiered at its leader, and not yet in this broker's metadata: %w",
+			p.topicPartition, answer.Err)
+	}
+	if tier != nil {
 		if tier.End < from {
 			return fmt.Errorf("%s begins at %d at its leader, and the metadata has its remote part up to %d: %w",
 				p.topicPartition, from, tier.End, answer.Err)

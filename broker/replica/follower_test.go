@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // What a follower has left of its log, whose records are each of an epoch, once its leader has answered.
@@ -14,6 +15,7 @@ func TestAFollowerGivesUpWhatItsLeaderDoesNotHave(t *testing.T) {
 	}
 	outOfRange := func(start int64) Fetched { return Fetched{Err: kafka.OffsetOutOfRange, LogStartOffset: start} }
 	notLeader := Fetched{Err: kafka.NotLeaderOrFollower}
+	moved := Fetched{Err: kafka.OffsetMovedToTieredStorage, LogStartOffset: 10}
 	for name, c := range map[string]struct {
 		answer Fetched
 		want   int64 // the end of the log
@@ -26,6 +28,7 @@ func TestAFollowerGivesUpWhatItsLeaderDoesNotHave(t *testing.T) {
 		"the leader's log begins later":             {outOfRange(10), 10, -1, 0},
 		"the leader's log begins where this ends":   {outOfRange(4), 4, 3, kafka.OffsetOutOfRange},
 		"the leader does not say where":             {outOfRange(-1), 4, 3, kafka.OffsetOutOfRange},
+		"the metadata has no remote segments yet":   {moved, 4, 3, kafka.OffsetMovedToTieredStorage},
 		"it leads no more":                          {notLeader, 4, 3, kafka.NotLeaderOrFollower},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,5 +48,35 @@ func TestAFollowerGivesUpWhatItsLeaderDoesNotHave(t *testing.T) {
 				t.Errorf("goes on with %+v, %v, and not from %d after epoch %d", next, err, c.want, c.last)
 			}
 		})
+	}
+}
+
+// An older leader reports its local log start offset with OFFSET_OUT_OF_RANGE.
+func TestTheMetadataCorrectsALogStartThatHidesRemoteSegments(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	p := m.follow(t, replicated(4, 2, 1))
+	if err := p.TakeFetched(4, Fetched{Err: kafka.OffsetOutOfRange, LogStartOffset: 10}); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ remoteEnd, want int64 }{{8, 10}, {10, 2}} {
+		m.follow(t, replicated(4, 2, 1).WithTier(p.id, &image.TierState{Start: 2, End: step.remoteEnd, Segments: 1}))
+		if start := p.log.LogStartOffset(); start != step.want {
+			t.Errorf("the remote segments are [2, %d): the log starts at %d, not %d", step.remoteEnd, start, step.want)
+		}
+	}
+}
+
+func TestAFollowerBelowTheLogStartIsToldOfRemoteSegments(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	m.follow(t, replicated(0, 2, 1))
+	p := m.follow(t, replicated(1, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+		&image.TierState{Start: 2, End: 10, Segments: 1}))
+	for want, params := range map[kafka.Errno]*FetchParams{
+		kafka.OffsetOutOfRange: {}, kafka.OffsetMovedToTieredStorage: {Follower: &Follower{ID: 2}},
+	} {
+		wanted := &FetchPartition{Partition: p, CurrentLeaderEpoch: 1, LastFetchedEpoch: kafka.NoLeaderEpoch}
+		if result, _ := m.read(wanted, params, 1, true); kafka.CodeOf(result.Err) != want {
+			t.Errorf("the response has %v, not %v", result.Err, want)
+		}
 	}
 }

@@ -114,7 +114,7 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		diverging, differs := divergence(log, f)
 		if diverging.Epoch == kafka.NoLeaderEpoch {
 			return failed(fmt.Errorf("%s has no leader epoch %d: %w",
-				f.Partition.topicPartition, f.LastFetchedEpoch, kafka.OffsetOutOfRange)), nil
+				f.Partition.topicPartition, f.LastFetchedEpoch, outOfRange(log, params))), nil
 		}
 		if differs {
 			result.Diverging = &diverging
@@ -154,6 +154,8 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	})
 	local := errors.Is(err, vfs.ErrNotResident)
 	switch {
+	case params.Follower != nil && errors.Is(err, kafka.OffsetOutOfRange):
+		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, outOfRange(log, params))), nil
 	case params.Follower != nil && errors.Is(err, storage.ErrNotLocal): // it asks the object store itself
 		return failed(fmt.Errorf("%s has offset %d in the object store only: %w",
 			f.Partition.topicPartition, f.Offset, kafka.OffsetMovedToTieredStorage)), nil
@@ -180,6 +182,15 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	// What was appended but cannot be read yet is not forgotten: the next fetch may have to wait for it.
 	result.AtEnd = f.Offset >= upTo && (params.Follower != nil || result.HighWatermark >= log.EndOffset())
 	return result, nil
+}
+
+// outOfRange returns the error code for a fetch that has nothing in common with the log. A follower is told the local
+// log start offset with it, and must know whether remote segments precede that: its metadata may not say so yet.
+func outOfRange(log *storage.Log, params *FetchParams) kafka.Errno {
+	if params.Follower != nil && remotePart(log) {
+		return kafka.OffsetMovedToTieredStorage
+	}
+	return kafka.OffsetOutOfRange
 }
 
 // readLocal reads what is in memory, if somebody else reads what is not.

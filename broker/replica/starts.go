@@ -73,3 +73,21 @@ func (d *deletion) late() error {
 	return fmt.Errorf("a follower of %s still has records below %d: %w", d.partition.topicPartition, d.offset,
 		kafka.RequestTimedOut)
 }
+
+// followTierStart takes the log start offset of a tiered log from the metadata, which owns it. Local files below it are
+// deleted by the next retention run. That run also moves the start of a follower that has not replicated so far yet.
+func (p *Partition) followTierStart(state *leadership) {
+	var err error
+	switch tier := state.tier; {
+	case tier == nil:
+	case tier.Start < p.log.LogStartOffset():
+		err = p.log.RestoreLogStart()
+	case tier.Start == p.log.LogStartOffset():
+	case state.leader == p.manager.options.BrokerID || tier.Start <= p.log.HighWatermark():
+		err = p.log.MoveLogStart(tier.Start)
+	}
+	if err != nil {
+		p.manager.options.Logger.Error("failed to take the log start offset from the metadata",
+			"partition", p.topicPartition.String(), "start", state.tier.Start, "err", err)
+	}
+}

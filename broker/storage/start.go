@@ -31,6 +31,26 @@ func (l *Log) MoveLogStart(offset int64) error {
 	return l.saveBorder()
 }
 
+// RestoreLogStart moves the log start offset back to the start of the remote segments, if it hides some of them. The
+// metastore owns the start of a tiered log, and a follower may have taken another one before it knew of them.
+func (l *Log) RestoreLogStart() error {
+	start := l.logStart.Load() // read first: the metadata has every start before the log does
+	remote, tiered := l.remote()
+	if !tiered || remote.StartOffset >= min(start, remote.EndOffset) || remote.EndOffset < l.localStart.Load() {
+		return nil
+	}
+	l.mu.Lock()
+	moved := l.logStart.CompareAndSwap(start, remote.StartOffset)
+	l.mu.Unlock()
+	if !moved {
+		return nil
+	}
+	l.unsaved.Store(true)
+	l.env.logger.Info("moved the log start offset back to the first remote segment",
+		"partition", l.topicPartition.String(), "from", start, "to", remote.StartOffset)
+	return l.saveBorder()
+}
+
 // saveBorder makes the checkpoint durable, so that no file is removed which the state database still believes in.
 func (l *Log) saveBorder() error {
 	if err := l.saveCheckpoint(); err != nil {
