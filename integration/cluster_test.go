@@ -46,6 +46,8 @@ type cluster struct {
 	says            io.Writer // gets what the nodes log
 	// bucketFault is what happens to all that nodes ask of the bucket; see breakBucket.
 	bucketFault *objectstore.Fault
+	// wrongAddresses are where nodes connect in place of some addresses; see swapBrokerAddresses.
+	wrongAddresses atomic.Pointer[map[string]string]
 }
 
 // member is a node, whether it runs or not.
@@ -243,7 +245,7 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 	logger := slog.New(slog.NewTextHandler(m.run, &slog.HandlerOptions{Level: slog.LevelInfo}))
 	return firn.Dependencies{
 		Logger: logger.With("on", host(m.id)), FS: files, PebbleFS: metadata,
-		Network: c.network.Host(host(m.id)), Bucket: asOpened(m.bucket), Features: m.features,
+		Network: staleNames{c.network.Host(host(m.id)), &c.wrongAddresses}, Bucket: asOpened(m.bucket), Features: m.features,
 		Boot: [16]byte{byte(m.id), byte(m.powerCuts), 1},
 		Now:  func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) },
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -63,6 +64,9 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 	if own, known := img.Broker(h.options.BrokerID); known && h.options.HTTP != nil && httpaddr.Asks(request) {
 		host, _ := h.address(own, req.Conn)
 		h.options.HTTP().For(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).Tell(resp)
+	}
+	if brokerinfo.Asked(&request.UnknownTags) {
+		brokerinfo.Status{Broker: h.options.BrokerID}.AddTo(resp)
 	}
 	return now(req, resp)
 }

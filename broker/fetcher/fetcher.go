@@ -18,6 +18,7 @@ import (
 // Partition is a replica of this broker, as the fetcher needs it.
 type Partition interface {
 	ID() kafka.TopicIDPartition
+	TopicPartition() kafka.TopicPartition
 	// NextFetch is what the replica wants from its leader.
 	NextFetch() (replica.NextFetch, error)
 	// TakeFetched takes the leader's answer to what was asked for in an epoch.

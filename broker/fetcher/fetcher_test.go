@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -31,6 +32,7 @@ type world struct {
 	epoch   atomic.Int64 // of the broker
 
 	registry *prometheus.Registry
+	log      logLines
 
 	mu         sync.Mutex // guards the fields below and those of partitions and leaders
 	news       []Partition
@@ -47,6 +49,10 @@ type partition struct {
 }
 
 func (p *partition) ID() kafka.TopicIDPartition { return p.id }
+
+func (p *partition) TopicPartition() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: "orders", Partition: p.id.Partition}
+}
 
 func (p *partition) NextFetch() (replica.NextFetch, error) {
 	p.world.mu.Lock()
@@ -74,6 +80,7 @@ type leader struct {
 	world    *world
 	gone     bool
 	lines    int
+	opened   int // lines, ever
 	sessions int
 	requests []string
 	ends     map[int32]int64
@@ -98,7 +105,7 @@ func inWorld(t *testing.T, partitions int, config Config, body func(w *world)) {
 			}
 		}
 		w.fetcher = New(Options{
-			Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Registerer: w.registry, Config: config,
+			Logger: slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &w.log), nil)), Registerer: w.registry, Config: config,
 			Broker: 1, BrokerEpoch: w.epoch.Load, Open: w.open, Changed: w.changed, Take: w.take,
 		})
 		for i := range partitions {
@@ -148,6 +155,7 @@ func (w *world) open(_ context.Context, id kafka.BrokerID) (Line, error) {
 		return nil, errors.New("nobody listens")
 	}
 	l.lines++
+	l.opened++
 	return &line{leader: l}, nil
 }
 

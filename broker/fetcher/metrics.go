@@ -9,6 +9,8 @@ import (
 // counts are what the workers count together.
 type counts struct {
 	requests, bytes, resting, unreached atomic.Int64
+
+	running workerSet
 }
 
 // register exports the counts under the names that Kafka's replica fetchers have.

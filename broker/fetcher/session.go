@@ -34,7 +34,6 @@ type followed struct {
 	left       bool // somebody else fetches it
 
 	rested time.Duration // how long its last rest was; 0 after an answer without an error
-	said   bool          // the log has a line about its failures
 	failed bool          // it rests because of a failure
 }
 

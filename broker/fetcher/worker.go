@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,12 +30,19 @@ type worker struct {
 	mu    sync.Mutex // guards the fields below
 	order []order
 	hurry context.CancelFunc // ends calm
+	// Only the worker changes these two, so it reads them without the lock.
+	connectionErr error // of the last request
+	failures      map[*followed]partitionFailure
+
+	begun       time.Time
+	responseDue atomic.Int64 // in nanoseconds since begun; 0 while no response is awaited
 
 	calm    context.Context // is done when there are orders: the worker waits for nothing else then
 	line    Line            // nil while there is none
 	session session
 	rests   rests
-	failing bool // so that a leader that is gone is one line in the log
+	retried map[*followed]struct{} // partitions with a failure that the next request includes
+	next    escalation
 
 	brokerEpoch int64 // in whose name the session is
 }
@@ -48,7 +56,8 @@ type order struct {
 func newWorker(options Options, key workerKey, counts *counts) *worker {
 	w := &worker{
 		options: options, key: key, counts: counts, session: newSession(),
-		rests: rests{until: map[*followed]time.Time{}, count: &counts.resting},
+		rests:    rests{until: map[*followed]time.Time{}, count: &counts.resting},
+		failures: map[*followed]partitionFailure{}, retried: map[*followed]struct{}{}, begun: time.Now(),
 	}
 	w.calm, w.hurry = context.WithCancel(context.Background())
 	return w
@@ -67,46 +76,27 @@ func (w *worker) tell() {
 func (w *worker) run(ctx context.Context) {
 	defer w.hangUp()
 	defer w.rests.endAll()
-	defer w.setFailing(false)
+	defer w.clearConnectionFailure()
+	w.counts.running.add(w)
+	defer w.counts.running.remove(w)
 	for ctx.Err() == nil {
 		w.checkRegistration()
 		w.takeOrders()
 		for _, f := range w.rests.endDue(time.Now()) {
 			w.look(f)
 		}
+		w.escalate()
 		if w.session.isIdle() {
-			w.setFailing(false)
+			w.clearConnectionFailure()
 			w.pause(ctx, w.rests.bound(math.MaxInt64))
 			continue
 		}
 		if err := w.fetch(ctx); err != nil && ctx.Err() == nil {
 			w.hangUp()
-			w.say(err)
+			w.connectionFailed(err)
 			w.pause(ctx, w.options.Config.Backoff)
 		}
 	}
-}
-
-func (w *worker) setFailing(failing bool) {
-	if failing && !w.failing {
-		w.counts.unreached.Add(1)
-	} else if !failing && w.failing {
-		w.counts.unreached.Add(-1)
-	}
-	w.failing = failing
-}
-
-// say logs the first of several failures, and when they are over.
-func (w *worker) say(err error) {
-	if (err != nil) == w.failing {
-		return
-	}
-	w.setFailing(err != nil)
-	if err != nil {
-		w.options.Logger.Warn("cannot fetch from a leader, it is tried again", "leader", w.key.leader, "err", err)
-		return
-	}
-	w.options.Logger.Info("fetches from a leader again", "leader", w.key.leader)
 }
 
 func (w *worker) takeOrders() {
@@ -121,6 +111,9 @@ func (w *worker) takeOrders() {
 		if f := w.session.partitions[order.id]; f != nil {
 			w.rests.end(f) // the order may be what it has waited for
 			f.rested = 0
+			if order.partition == nil {
+				w.clearPartitionFailure(f)
+			}
 		}
 		if order.partition == nil {
 			w.session.leave(order.id)
@@ -135,7 +128,7 @@ func (w *worker) look(f *followed) {
 	next, err := f.partition.NextFetch()
 	switch {
 	case err != nil:
-		w.rest(f, err)
+		w.rest(f, err, false)
 	case next.Leader != w.key.leader:
 		w.session.drop(f) // an order about it is on its way
 	case next.Wait > 0:
@@ -143,6 +136,9 @@ func (w *worker) look(f *followed) {
 		w.rests.throttle(f, time.Now().Add(min(next.Wait, w.options.Config.Backoff))) // the limit may be raised
 	default:
 		w.session.want(f, next)
+		if _, failing := w.failures[f]; failing {
+			w.retried[f] = struct{}{}
+		}
 	}
 }
 
@@ -163,16 +159,12 @@ func (w *worker) checkRegistration() {
 }
 
 // rest leaves a partition out for a while.
-func (w *worker) rest(f *followed, err error) {
+func (w *worker) rest(f *followed, err error, rejected bool) {
 	code := kafka.CodeOf(err)
 	w.session.drop(f)
 	f.rested = restAfter(code, f.rested, w.options.Config.Backoff)
 	w.rests.begin(f, time.Now().Add(f.rested))
-	if !f.said && !passing(code) {
-		f.said = true
-		w.options.Logger.Warn("a partition cannot be fetched, it is tried again",
-			"partition", f.partition.ID().String(), "leader", w.key.leader, "err", err)
-	}
+	w.partitionFailed(f, err, rejected)
 }
 
 // pause waits for some time, or for orders.
@@ -195,6 +187,7 @@ func (w *worker) hangUp() {
 
 // fetch sends one request and hands out what the answer has.
 func (w *worker) fetch(ctx context.Context) (err error) {
+	w.awaitResponse()
 	if w.line == nil {
 		if w.line, err = w.options.Open(ctx, w.key.leader); err != nil {
 			w.line = nil
@@ -217,12 +210,15 @@ func (w *worker) fetch(ctx context.Context) (err error) {
 	switch code := kafka.Errno(response.ErrorCode); code {
 	case kafka.None:
 	case kafka.FetchSessionIDNotFound, kafka.InvalidFetchSessionEpoch, kafka.FetchSessionTopicIDError:
+		w.responseDue.Store(0)
 		w.session.reset()
 		return nil
 	default:
 		return fmt.Errorf("fetch from broker %d: %w", w.key.leader, code)
 	}
-	w.say(nil)
+	if w.clearConnectionFailure() {
+		w.options.Logger.Info("fetching from the leader again", "leader", w.key.leader)
+	}
 	w.session.answered(response.SessionID)
 	w.handOut(response)
 	return nil
@@ -245,14 +241,15 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 			}
 			w.counts.bytes.Add(int64(len(one.RecordBatches)))
 			if err := f.partition.TakeFetched(f.sent.Epoch, fetched(one)); err != nil {
-				w.rest(f, err)
+				w.rest(f, err, one.ErrorCode != 0)
 				continue
 			}
-			f.said, f.rested = false, 0
+			f.rested = 0
 			charged = charged || f.sent.Throttled && len(one.RecordBatches) > 0
 			served = append(served, f)
 		}
 	}
+	w.settleRetries()
 	for _, f := range served {
 		w.look(f)
 	}

@@ -29,6 +29,8 @@ var (
 	ErrNotKnown = errors.New("the question is not known: the broker runs another release")
 	// ErrFenced stands for the answer of a broker that was left out, since the controller does not hear from it.
 	ErrFenced = errors.New("it is fenced")
+	// ErrWrongBroker says that a broker's address has reached another broker, or another cluster.
+	ErrWrongBroker = errors.New("connected to the wrong broker")
 	// ErrTooLarge says that a question or an answer is above its limit.
 	ErrTooLarge = fmt.Errorf("it is too large to go between brokers: %w", kafka.MessageTooLarge)
 )

@@ -55,7 +55,7 @@ func (c *Client) Run(ctx context.Context) error {
 	defer running.Wait()
 	for {
 		for _, conn := range c.takeStart() {
-			running.Go(func() { conn.run(ctx, c.options.Network) })
+			running.Go(func() { conn.run(ctx, c.dial) })
 		}
 		select {
 		case <-c.work:
@@ -101,7 +101,7 @@ func (c *Client) Send(ctx context.Context, broker kafka.BrokerID, request kmsg.R
 
 // connection finds the connection to a broker, or has Run open one.
 func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
-	address, err := c.address(broker)
+	to, err := c.target(broker)
 	if err != nil {
 		return nil, err
 	}
@@ -111,12 +111,12 @@ func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
 		return nil, errStopped
 	}
 	if conn, ok := c.connections[broker]; ok {
-		if conn.address == address && !conn.isSpent() {
+		if conn.target == to && !conn.isSpent() {
 			return conn, nil
 		}
-		conn.end(fmt.Errorf("the broker is at %s now", address))
+		conn.end(fmt.Errorf("the broker has restarted at %s", to.address))
 	}
-	conn := newConnection(address)
+	conn := newConnection(to)
 	c.connections[broker] = conn
 	c.start = append(c.start, conn)
 	select {
@@ -126,22 +126,22 @@ func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
 	return conn, nil
 }
 
-// address is where other brokers reach a broker.
-func (c *Client) address(id kafka.BrokerID) (string, error) {
+// target returns the registered process of a broker, and where other brokers reach it.
+func (c *Client) target(id kafka.BrokerID) (target, error) {
 	broker, known := c.options.Image().Broker(id)
 	if !known {
-		return "", errors.New("it is not registered")
+		return target{}, errors.New("it is not registered")
 	}
 	for _, endpoint := range broker.Listeners {
 		if endpoint.Name != c.options.Listener {
 			continue
 		}
 		if endpoint.Host == "" {
-			return "", fmt.Errorf("it does not tell the host of its listener %s: add that to its advertised.listeners",
-				endpoint.Name)
+			return target{}, fmt.Errorf(
+				"it does not tell the host of its listener %s: add that to its advertised.listeners", endpoint.Name)
 		}
-		return net.JoinHostPort(endpoint.Host, strconv.Itoa(int(endpoint.Port))), nil
+		return target{id, broker.Incarnation, net.JoinHostPort(endpoint.Host, strconv.Itoa(int(endpoint.Port)))}, nil
 	}
-	return "", fmt.Errorf("it has no listener %s, by which brokers reach each other (inter.broker.listener.name)",
+	return target{}, fmt.Errorf("it has no listener %s, by which brokers reach each other (inter.broker.listener.name)",
 		c.options.Listener)
 }

@@ -33,12 +33,13 @@ type harness struct {
 	running sync.WaitGroup
 
 	listeners []net.Listener
+	peer      peer
 }
 
 func inBubble(t *testing.T, test func(t *testing.T, h *harness)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		h := &harness{t: t, memory: network.NewMemory(), image: image.Empty()}
+		h := &harness{t: t, memory: network.NewMemory(), image: image.Empty(), peer: peer{id: 2}}
 		h.register("there", 9092)
 		h.client = New(Options{
 			Network: h.memory.Host("here"), Image: func() *image.Image { return h.image }, Listener: "PLAINTEXT",
@@ -87,7 +88,7 @@ func (h *harness) serve(port int, answer func(request []byte, to io.Writer)) (co
 				return
 			}
 			*connections++
-			h.running.Go(func() { answerAll(conn, answer) })
+			h.running.Go(func() { answerAll(conn, h.identified(answer)) })
 		}
 	})
 	return connections
@@ -156,7 +157,7 @@ func TestRequestsShareAConnectionAndDoNotWaitForEachOther(t *testing.T) {
 			})
 		}
 		asking.Wait()
-		if took := time.Since(begun); *connections != 1 || took > 5*time.Second {
+		if took := time.Since(begun); *connections != 1 || took > 7*time.Second { // dial, identity check, requests
 			t.Errorf("100 requests took %v on %d connections", took, *connections)
 		}
 	})

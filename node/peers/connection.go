@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/gate"
-	"github.com/firnlog/firn/internal/network"
 )
 
 const (
@@ -37,10 +36,10 @@ const (
 // connection is a connection to a broker from before it is opened until it has failed. Requests follow each other
 // without waiting; the broker answers them in their order.
 type connection struct {
-	address string
-	opened  chan struct{} // closed once there is a socket, or an error
-	places  *gate.Gate    // of requests in flight
-	turn    chan struct{} // holds a token while a request is written
+	target target
+	opened chan struct{} // closed once there is a socket, or an error
+	places *gate.Gate    // of requests in flight
+	turn   chan struct{} // holds a token while a request is written
 
 	mu      sync.Mutex // guards the fields below
 	socket  net.Conn   // nil before it is opened
@@ -59,9 +58,9 @@ type call struct {
 	err         error
 }
 
-func newConnection(address string) *connection {
+func newConnection(to target) *connection {
 	return &connection{
-		address: address, opened: make(chan struct{}), places: gate.New(maxInFlight), turn: make(chan struct{}, 1),
+		target: to, opened: make(chan struct{}), places: gate.New(maxInFlight), turn: make(chan struct{}, 1),
 	}
 }
 
@@ -73,10 +72,8 @@ func (c *connection) isSpent() bool {
 }
 
 // run opens the connection and reads answers until it fails or ctx ends.
-func (c *connection) run(ctx context.Context, via network.Network) {
-	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	socket, err := via.Dial(dialling, c.address)
+func (c *connection) run(ctx context.Context, dial func(context.Context, target) (net.Conn, error)) {
+	socket, err := dial(ctx, c.target)
 	if err == nil {
 		err = c.open(socket)
 	} else {

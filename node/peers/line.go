@@ -22,6 +22,7 @@ type Line struct {
 	maxAnswerBytes int64
 
 	client *Client
+	target target
 	socket net.Conn
 	from   *bufio.Reader // of the socket
 	sent   int32         // how many requests, which is the correlation id of the next one
@@ -40,20 +41,15 @@ const (
 
 // Open connects to a broker. The caller closes the line.
 func (c *Client) Open(ctx context.Context, broker kafka.BrokerID) (*Line, error) {
-	address, err := c.address(broker)
+	to, err := c.target(broker)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	socket, err := c.options.Network.Dial(ctx, address)
+	socket, err := c.dial(ctx, to)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	return &Line{
-		maxAnswerBytes: c.options.MaxAnswerBytes, client: c, socket: socket, from: bufio.NewReader(socket),
-		nudged: make(chan error, 1),
-	}, nil
+	return c.newLine(socket, to, c.options.MaxAnswerBytes), nil
 }
 
 // Close ends the line.
@@ -91,7 +87,7 @@ func (l *Line) exchange(calm context.Context, request kmsg.Request, patience tim
 	if err := l.write(request); err != nil {
 		return nil, err
 	}
-	spare := context.AfterFunc(calm, func() { l.nudged <- l.write(kmsg.NewPtrApiVersionsRequest()) })
+	spare := context.AfterFunc(calm, func() { l.nudged <- l.nudge() })
 	body, err := l.read(correlation)
 	if spare() {
 		return body, err
@@ -104,6 +100,14 @@ func (l *Line) exchange(calm context.Context, request kmsg.Request, patience tim
 		_, err = l.from.Discard(int(size))
 	}
 	return body, err
+}
+
+// nudge ends the wait for a response. A process that has been replaced may never send one.
+func (l *Line) nudge() error {
+	if registered, _ := l.client.target(l.target.broker); registered != l.target {
+		l.Close()
+	}
+	return l.write(kmsg.NewPtrApiVersionsRequest())
 }
 
 func (l *Line) write(request kmsg.Request) error {

@@ -56,9 +56,8 @@ type lane struct {
 // keptLine is a line between two questions.
 type keptLine struct {
 	*Line
-	address string
-	since   time.Time
-	expiry  *time.Timer
+	since  time.Time
+	expiry *time.Timer
 }
 
 // NewQuestions makes the questions of a node. It opens no connection before the first one.
@@ -202,11 +201,11 @@ func (q *Questions) placesOf(of lane) *gate.Gate {
 func (q *Questions) exchange(
 	ctx context.Context, broker kafka.BrokerID, question wire.Question, once bool,
 ) ([]byte, error) {
-	address, err := q.client.address(broker)
+	to, err := q.client.target(broker)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	for line := q.take(broker, address, once); ; line = nil {
+	for line := q.take(to, once); ; line = nil {
 		fresh := line == nil
 		if fresh {
 			if line, err = q.client.Open(ctx, broker); err != nil {
@@ -219,7 +218,7 @@ func (q *Questions) exchange(
 		if err == nil {
 			answer, err := wire.AnswerIn(response.(*kmsg.DescribeTransactionsResponse))
 			answer = bytes.Clone(answer)
-			q.keep(broker, address, line)
+			q.keep(broker, line)
 			return answer, err
 		}
 		line.Close()
@@ -230,14 +229,15 @@ func (q *Questions) exchange(
 }
 
 // take returns a line that was kept, or nil. For a question that goes out once it must have worked a moment ago.
-func (q *Questions) take(broker kafka.BrokerID, address string, once bool) *Line {
+func (q *Questions) take(to target, once bool) *Line {
+	broker := to.broker
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.kept[broker]) > 0 {
 		last := len(q.kept[broker]) - 1
 		line := q.kept[broker][last]
 		q.kept[broker] = slices.Delete(q.kept[broker], last, last+1)
-		if line.expiry.Stop() && line.address == address && (!once || time.Since(line.since) < trustFor) {
+		if line.expiry.Stop() && line.target == to && (!once || time.Since(line.since) < trustFor) {
 			return line.Line
 		}
 		line.Close()
@@ -246,7 +246,7 @@ func (q *Questions) take(broker kafka.BrokerID, address string, once bool) *Line
 }
 
 // keep has a line wait for the next question. It gives up the memory of a large answer.
-func (q *Questions) keep(broker kafka.BrokerID, address string, line *Line) {
+func (q *Questions) keep(broker kafka.BrokerID, line *Line) {
 	if line.in.Cap() > keptAnswerBytes || cap(line.out) > keptAnswerBytes {
 		line.in, line.out = bytes.Buffer{}, nil
 	}
@@ -256,5 +256,5 @@ func (q *Questions) keep(broker kafka.BrokerID, address string, line *Line) {
 		line.Close()
 		return
 	}
-	q.kept[broker] = append(q.kept[broker], &keptLine{line, address, time.Now(), time.AfterFunc(keepFor, line.Close)})
+	q.kept[broker] = append(q.kept[broker], &keptLine{line, time.Now(), time.AfterFunc(keepFor, line.Close)})
 }

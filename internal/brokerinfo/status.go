@@ -1,0 +1,37 @@
+package brokerinfo
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const statusSize = 12 // node id, milliseconds
+
+// Status describes the broker that has responded to DescribeCluster.
+type Status struct {
+	Broker kafka.BrokerID
+	// MetadataAge is the time since it last heard from the controller; 0 while it is in contact.
+	MetadataAge time.Duration
+}
+
+// AddTo puts the status into a response.
+func (s Status) AddTo(response *kmsg.DescribeClusterResponse) {
+	value := binary.BigEndian.AppendUint32(make([]byte, 0, statusSize), uint32(s.Broker))
+	response.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(value, uint64(s.MetadataAge.Milliseconds())))
+}
+
+// StatusIn returns the status in a response, if it has one.
+func StatusIn(response *kmsg.DescribeClusterResponse) (status Status, found bool) {
+	value := field(&response.UnknownTags)
+	if len(value) < statusSize {
+		return Status{}, false
+	}
+	return Status{
+		Broker:      kafka.BrokerID(binary.BigEndian.Uint32(value)),
+		MetadataAge: time.Duration(binary.BigEndian.Uint64(value[4:])) * time.Millisecond,
+	}, true
+}

@@ -1,0 +1,104 @@
+package peers
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// identifyTimeout bounds each request of the identity check. A broker responds to them from memory.
+	identifyTimeout = 5 * time.Second
+	// configsVersion is served by all releases.
+	configsVersion = 1
+)
+
+// target is the process at the other end of a connection. The address alone does not identify it: a broker may restart
+// on another machine under the same host name.
+type target struct {
+	broker      kafka.BrokerID
+	incarnation kafka.UUID
+	address     string
+}
+
+// dial connects to a broker, and checks that this broker of this cluster has accepted the connection. A host name may
+// still resolve to an IP address that now belongs to another broker.
+func (c *Client) dial(ctx context.Context, to target) (net.Conn, error) {
+	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	socket, err := c.options.Network.Dial(dialling, to.address)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.identify(ctx, c.newLine(socket, to, maxAnswerBytes)); err == nil {
+		err = socket.SetDeadline(time.Time{})
+	}
+	if err != nil {
+		_ = socket.Close()
+		return nil, err
+	}
+	return socket, nil
+}
+
+func (c *Client) newLine(socket net.Conn, to target, maxAnswerBytes int64) *Line {
+	return &Line{
+		maxAnswerBytes: maxAnswerBytes, client: c, target: to, socket: socket, from: bufio.NewReader(socket),
+		nudged: make(chan error, 1),
+	}
+}
+
+func (c *Client) identify(ctx context.Context, line *Line) error {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	brokerinfo.Ask(&request.UnknownTags)
+	response, err := line.Send(ctx, context.Background(), request, identifyTimeout)
+	if err != nil {
+		return err
+	}
+	described := response.(*kmsg.DescribeClusterResponse)
+	if described.ClusterID != c.options.Image().ClusterID.String() {
+		return line.reached(fmt.Sprintf("a broker of cluster %.40q", described.ClusterID))
+	}
+	status, found := brokerinfo.StatusIn(described)
+	switch {
+	case !found:
+		return identifyOlder(ctx, line)
+	case status.Broker != line.target.broker:
+		return line.reached(fmt.Sprint("broker ", status.Broker))
+	}
+	return nil
+}
+
+// identifyOlder checks a broker of a release that does not report its id: it describes no broker's settings but its
+// own. Without the permission DescribeConfigs the id stays unknown, and the connection is used.
+func identifyOlder(ctx context.Context, line *Line) error {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.SetVersion(configsVersion)
+	request.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(line.target.broker)),
+		ConfigNames: []string{"node.id"},
+	}}
+	response, err := line.Send(ctx, context.Background(), request, identifyTimeout)
+	if err != nil {
+		return err
+	}
+	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
+		if kafka.Errno(resource.ErrorCode) == kafka.InvalidRequest {
+			return line.reached("another broker")
+		}
+	}
+	return nil
+}
+
+// reached returns the error of a connection that someone else has accepted.
+func (l *Line) reached(other string) error {
+	return fmt.Errorf("%w: %s (%s) is %s", ask.ErrWrongBroker, l.target.address, l.socket.RemoteAddr(), other)
+}
