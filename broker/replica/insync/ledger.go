@@ -97,8 +97,11 @@ func (l *Ledger) Learn(standing Standing, now time.Time) {
 			f = before[at]
 		}
 		f.Replica = replica
-		if slices.Contains(standing.ISR, replica.ID) && !slices.Contains(l.standing.ISR, replica.ID) {
+		switch was, is := l.inSync(&f), slices.Contains(standing.ISR, replica.ID); {
+		case is && !was:
 			f.caughtUp = now
+		case was && !is:
+			f.fetched = time.Time{} // only a later fetch brings it back
 		}
 		l.followers = append(l.followers, f)
 	}
@@ -195,6 +198,10 @@ func (l *Ledger) lags(f *follower, now time.Time) bool {
 
 // joins tells whether a follower has all that a new member of the ISR needs: what is committed, and the begin of the
 // leader epoch, as the high watermark of a new leader may be behind that of the one before.
-func (l *Ledger) joins(f *follower) bool {
-	return l.admissible(f) && f.end >= l.committed && f.end >= l.begin
+//
+// Below the minimum ISR the high watermark stands still, so the follower must also be fetching. One that has the whole
+// log is exempt: a fetch session does not report idle partitions.
+func (l *Ledger) joins(f *follower, now time.Time) bool {
+	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax
+	return fetching && l.admissible(f) && f.end >= l.committed && f.end >= l.begin
 }

@@ -32,7 +32,7 @@ func (l *Ledger) belongs(f *follower, now time.Time) bool {
 	if l.inSync(f) {
 		return !l.lags(f, now)
 	}
-	return l.joins(f)
+	return l.joins(f, now)
 }
 
 // Ask returns the wish that follows from what is known, if there is one. It is under way then, and there is no other,
