@@ -177,7 +177,7 @@ func encodePartition(partition *image.Partition) []byte {
 	}
 	dst = binary.AppendVarint(dst, int64(partition.MinISR))
 	dst = command.AppendBrokers(dst, partition.Eligible)
-	dst = command.AppendBrokers(dst, partition.Witnesses)
+	dst = command.AppendWitnesses(dst, partition.Witnesses, partition.Restarted)
 	dst = binary.AppendUvarint(dst, partition.Unheard)
 	dst = command.AppendBrokers(dst, partition.Adding)
 	return command.AppendBrokers(dst, partition.Removing)
@@ -195,7 +195,8 @@ func parsePartitionRecord(value []byte) (image.Partition, error) {
 		}
 		if version > recordVersion {
 			partition.MinISR, partition.Eligible = c.Int32(), c.Brokers()
-			partition.Witnesses, partition.Unheard = c.Brokers(), c.Uvarint()
+			partition.Witnesses, partition.Restarted = c.Witnesses()
+			partition.Unheard = c.Uvarint()
 			partition.Adding, partition.Removing = c.Brokers(), c.Brokers()
 		}
 		return partition

@@ -121,6 +121,7 @@ func keepOthers(p *image.Partition, isLost func(kafka.BrokerID) bool) {
 	}
 	p.Replicas, p.Directories, p.Adding, p.Removing = replicas, directories, without(p.Adding), without(p.Removing)
 	p.ISR, p.Eligible, p.Witnesses = without(p.ISR), without(p.Eligible), without(p.Witnesses)
+	p.Restarted = without(p.Restarted)
 	p.MinISR = 0 // the controller says it anew
 	best := slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.ISR, p.Eligible, p.Witnesses))))
 	switch {

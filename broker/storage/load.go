@@ -23,6 +23,8 @@ type LoadResult struct {
 	LeftIn  int64        // the broker epoch of that stop; −1 if it is not known, or another one for each directory
 	Strays  []string     // folders of unknown topics, under their new names
 	Offline []OfflineLog // logs that exist and cannot serve
+	// Truncated reports that recovery removed more from a log than a killed process can leave incomplete.
+	Truncated bool
 }
 
 // loadWorkers is how many logs are opened at once. After an unclean stop each reads its active segment, so this is a
@@ -62,7 +64,7 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 	for _, offline := range m.offline {
 		result.Offline = append(result.Offline, offline)
 	}
-	m.loaded = true
+	m.loaded, result.Truncated = true, m.env.truncated.Load()
 	return result, m.someDirectory()
 }
 

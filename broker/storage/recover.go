@@ -42,6 +42,7 @@ type recovery struct {
 	lastEpoch     kafka.LeaderEpoch
 	epochs        []EpochEntry // found in what was read
 	cut           *RecoveryCut
+	torn          bool // the cut removes only an incomplete last batch, as a killed process leaves it
 }
 
 type segmentFile struct {
@@ -175,6 +176,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 		if bad != nil {
 			r.cutHere(file.baseOffset, bad.Position, files[i+1:], bad.Err.Error())
 			r.cut.Bytes += file.size - bad.Position
+			r.torn = i == len(files)-1 && errors.Is(bad, record.ErrShort)
 			break
 		}
 	}
@@ -467,6 +469,9 @@ func (r *recovery) report() {
 		return
 	}
 	l := r.log
+	if !r.torn {
+		l.env.truncated.Store(true)
+	}
 	l.env.metrics.recoveryCutBytes.Add(float64(r.cut.Bytes))
 	l.env.logger.Warn("recovery after an unclean stop has cut a log", "partition", l.topicPartition.String(),
 		"end offset", r.cut.Offset, "flushed offset", r.saved.FlushedOffset, "file", r.cut.File,

@@ -2,6 +2,7 @@ package command
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -16,8 +17,8 @@ type PartitionChange struct {
 	ISR            []kafka.BrokerID
 	// Directories are other log directories of the replicas, of which one begins anew there; nil leaves them as they are.
 	Directories []kafka.UUID
-	// Eligible and Witnesses are as in image.Partition, and take the place of what is there.
-	Eligible, Witnesses []kafka.BrokerID
+	// Eligible, Witnesses and Restarted are as in image.Partition, and take the place of what is there.
+	Eligible, Witnesses, Restarted []kafka.BrokerID
 	// MinISR is as in image.Partition; 0 leaves it as it is.
 	MinISR int32
 	// Replicas are other replicas than before, with their Directories, of which some are being added or are to go; nil
@@ -84,9 +85,8 @@ func appendChangeDetails(dst []byte, changes []PartitionChange, version uint8) [
 			continue
 		}
 		dst = binary.AppendVarint(dst, int64(change.MinISR))
-		for _, brokers := range [...][]kafka.BrokerID{
-			change.Eligible, change.Witnesses, change.Replicas, change.Adding, change.Removing,
-		} {
+		dst = AppendWitnesses(AppendBrokers(dst, change.Eligible), change.Witnesses, change.Restarted)
+		for _, brokers := range [...][]kafka.BrokerID{change.Replicas, change.Adding, change.Removing} {
 			dst = AppendBrokers(dst, brokers)
 		}
 	}
@@ -102,13 +102,36 @@ func readChangeDetails(c *Cursor, changes []PartitionChange, version uint8) {
 		if version < version3 {
 			continue
 		}
-		change.MinISR = c.Int32()
-		for _, brokers := range [...]*[]kafka.BrokerID{
-			&change.Eligible, &change.Witnesses, &change.Replicas, &change.Adding, &change.Removing,
-		} {
-			*brokers = c.Brokers()
+		change.MinISR, change.Eligible = c.Int32(), c.Brokers()
+		change.Witnesses, change.Restarted = c.Witnesses()
+		change.Replicas, change.Adding, change.Removing = c.Brokers(), c.Brokers(), c.Brokers()
+	}
+}
+
+// AppendWitnesses appends one list of brokers in which the restarted witnesses appear a second time. A release that
+// does not know about them reads the same set of witnesses.
+func AppendWitnesses(dst []byte, witnesses, restarted []kafka.BrokerID) []byte {
+	listed := slices.Clip(witnesses)
+	for _, id := range restarted {
+		if slices.Contains(witnesses, id) {
+			listed = append(listed, id)
 		}
 	}
+	return AppendBrokers(dst, listed)
+}
+
+// Witnesses reads the list that AppendWitnesses wrote.
+func (c *Cursor) Witnesses() (witnesses, restarted []kafka.BrokerID) {
+	seen := map[kafka.BrokerID]int{}
+	for _, id := range c.Brokers() {
+		switch seen[id]++; seen[id] {
+		case 1:
+			witnesses = append(witnesses, id)
+		case 2:
+			restarted = append(restarted, id)
+		}
+	}
+	return witnesses, restarted
 }
 
 func appendPartitionChanges(dst []byte, changes []PartitionChange) []byte {

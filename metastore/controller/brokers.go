@@ -20,11 +20,14 @@ type Registration struct {
 	// Boot and Flush are as in image.Broker.
 	Boot  kafka.UUID
 	Flush command.Flush
-	// LeftIn is the epoch of the registration in which the broker has stopped in order, −1 if it has not.
+	// LeftIn is the epoch of the registration in which the broker has stopped in order, else −1 or Truncated.
 	LeftIn int64
 	// UpToDate: the broker's image has all that is committed, as on the controller's own node. It may serve at once.
 	UpToDate bool
 }
+
+// Truncated as LeftIn reports an unclean shutdown after which recovery removed more than a torn last write from a log.
+const Truncated = -2
 
 // Alone is the registration of a node that nobody has joined, in the form that every release reads.
 func (r Registration) Alone() command.RegisterBroker {
@@ -57,8 +60,9 @@ func Admit(img *image.Image, sessions *Sessions, now int64, r Registration) (com
 	if known { // what it has acknowledged was safe by what it did then
 		broker.Rack, broker.Flush = before.Rack, before.Flush
 	}
-	sessions.starting[r.ID] = admitted.Fenced && whole(before, &r)
-	admitted.Changes = followBroker(img, sessions, broker, !whole(before, &r))
+	shown := evidenceOf(before, &r)
+	sessions.starting[r.ID] = admitted.Fenced && shown >= sameBoot
+	admitted.Changes = followBroker(img, sessions, broker, shown)
 	return admitted, nil
 }
 
@@ -139,6 +143,6 @@ func ChangeState(
 	changed := *broker
 	changed.Fenced, changed.Stopping = next.Fenced, next.Stopping
 	return command.ChangeBroker{
-		ID: broker.ID, Epoch: broker.Epoch, State: next, Changes: followBroker(img, sessions, &changed, false),
+		ID: broker.ID, Epoch: broker.Epoch, State: next, Changes: followBroker(img, sessions, &changed, proven),
 	}
 }

@@ -139,7 +139,7 @@ func (p *play) step() {
 		p.apply(command.ChangePartitions{Changes: FollowLost(p.img, p.text("topic"))})
 	case "allow":
 		p.apply(command.ChangePartitions{
-			Changes: FollowUnclean(p.img, func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
+			Changes: FollowUnclean(p.img, p.sessions, func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
 		})
 	case "feature":
 		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0)))
@@ -156,6 +156,9 @@ func (p *play) registration(id kafka.BrokerID) Registration {
 	}
 	if before, known := p.img.Broker(id); known && !p.d.HasArg("unclean") {
 		r.LeftIn = before.Epoch
+	}
+	if p.d.HasArg("truncated") {
+		r.LeftIn = Truncated
 	}
 	if p.d.HasArg("flush") {
 		r.Flush = command.Flush(p.number("flush", 0))
@@ -330,6 +333,9 @@ func (p *play) print() {
 			}
 			if partition.Leader == kafka.NoBroker && len(partition.Witnesses) > 0 {
 				fmt.Fprintf(p.out, " witnesses %v", partition.Witnesses)
+			}
+			if len(partition.Restarted) > 0 {
+				fmt.Fprintf(p.out, " restarted %v", partition.Restarted)
 			}
 			if len(partition.Adding) > 0 {
 				fmt.Fprintf(p.out, " adding %v to %v", partition.Adding, partition.Replicas)

@@ -11,7 +11,7 @@ func TakeEffect(p *image.Partition, change *command.PartitionChange, index uint6
 	p.PartitionEpoch++
 	p.Leader, p.Epoch, p.ISR = change.Leader, change.LeaderEpoch, change.ISR
 	p.Eligible = change.Eligible
-	p.Witnesses, p.Unheard = change.Witnesses, 0
+	p.Witnesses, p.Restarted, p.Unheard = change.Witnesses, common(change.Restarted, change.Witnesses), 0
 	if len(change.Witnesses) > 0 {
 		p.Unheard = index
 	}

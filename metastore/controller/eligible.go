@@ -56,6 +56,6 @@ func Minimums(
 func keep(p *image.Partition) command.PartitionChange {
 	return command.PartitionChange{
 		PartitionEpoch: p.PartitionEpoch, Leader: p.Leader, LeaderEpoch: p.Epoch, ISR: p.ISR, Eligible: p.Eligible,
-		Witnesses: p.Witnesses,
+		Witnesses: p.Witnesses, Restarted: p.Restarted,
 	}
 }

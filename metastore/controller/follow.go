@@ -13,8 +13,9 @@ import (
 type situation struct {
 	*image.Image
 	sessions *Sessions // nil: no broker has been heard from
-	// doubtful is a broker whose logs may lack something; kafka.NoBroker if there is none.
+	// doubtful is a broker whose logs may lack something; kafka.NoBroker if there is none. evidence is what it has to show.
 	doubtful kafka.BrokerID
+	evidence evidence
 }
 
 // Follow decides about every partition whose leader or in-sync replicas do not fit the brokers as they are: after an
@@ -25,13 +26,13 @@ func Follow(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition
 	return s.follow(only, func(*image.Partition) bool { return true })
 }
 
-// followBroker decides about the partitions of one broker, which is about to be as given. It is doubtful if its logs
-// may lack something.
+// followBroker decides about the partitions of one broker, which is about to be as given, with the evidence that its
+// logs are complete.
 func followBroker(
-	img *image.Image, sessions *Sessions, broker *image.Broker, doubtful bool,
+	img *image.Image, sessions *Sessions, broker *image.Broker, shown evidence,
 ) []command.PartitionChange {
-	s := &situation{Image: img.WithBroker(broker), sessions: sessions, doubtful: kafka.NoBroker}
-	if doubtful {
+	s := &situation{Image: img.WithBroker(broker), sessions: sessions, doubtful: kafka.NoBroker, evidence: shown}
+	if shown != proven {
 		s.doubtful = broker.ID
 	}
 	return s.follow(nil, func(p *image.Partition) bool { return slices.Contains(p.Replicas, broker.ID) })
@@ -57,44 +58,58 @@ func (s *situation) follow(
 // one. Replicas that are away or about to stop leave the in-sync replicas, unless nobody would be left: the last ones
 // have what was acknowledged, and one of them leads again when it is back.
 func (s *situation) decide(before *image.Partition) (command.PartitionChange, bool) {
-	img, p := s.Image, s.withdraw(before)
-	isr := p.ISR
-	if len(isr) == 0 && len(p.Replicas) == 1 {
-		isr = p.Replicas // a sole replica whose directory had failed has left them in metadata of earlier versions
-	}
-	if p == before && slices.Contains(isr, p.Leader) && !slices.ContainsFunc(isr, func(id kafka.BrokerID) bool {
-		serves, stays := standing(img, p, id)
+	p := s.withdraw(before)
+	if p == before && slices.Contains(p.ISR, p.Leader) && !slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
+		serves, stays := standing(s.Image, p, id)
 		return !serves || !stays
 	}) {
 		return command.PartitionChange{}, false // as almost all are: a large cluster is looked at without an allocation
 	}
-	serving, staying := able(img, p, isr)
-	next, leader := isr, kafka.NoBroker
-	switch {
-	case len(staying) > 0:
-		next, leader = s.keepStarting(isr, staying), leaderOf(p, staying)
-	case len(serving) > 0: // they lead until they have stopped
-		next, leader = s.keepStarting(isr, serving), leaderOf(p, serving)
-	default:
-		if _, others := able(img, p, p.Eligible); len(others) > 0 {
-			leader = leaderOf(p, others)
-			next = []kafka.BrokerID{leader}
-		}
-	}
-	change := command.PartitionChange{
-		PartitionEpoch: p.PartitionEpoch, Leader: leader, LeaderEpoch: p.Epoch, ISR: next, Eligible: eligible(p, next),
-	}
+	change := s.elect(p)
 	if change.Leader != p.Leader && !breakage.EpochTwice {
 		change.LeaderEpoch++
 	}
 	if change.Leader == before.Leader && slices.Equal(change.ISR, before.ISR) &&
-		slices.Equal(change.Eligible, before.Eligible) {
+		slices.Equal(change.Eligible, before.Eligible) && slices.Equal(p.Restarted, before.Restarted) {
 		return command.PartitionChange{}, false
 	}
 	if len(p.Replicas) > 1 {
-		change.Witnesses = s.witnesses(before)
+		change.Witnesses, change.Restarted = s.witnessesAfter(before, p), p.Restarted
 	}
 	return change, true
+}
+
+// elect chooses the leader, the ISR and the eligible replicas. A restarted replica leads only after a comparison of
+// logs. It leaves the ISR once another replica leads; until then its place there shows that it missed no commit.
+func (s *situation) elect(p *image.Partition) command.PartitionChange {
+	change := command.PartitionChange{PartitionEpoch: p.PartitionEpoch, Leader: kafka.NoBroker, LeaderEpoch: p.Epoch}
+	change.ISR = p.ISR
+	if len(p.ISR) == 0 && len(p.Replicas) == 1 {
+		change.ISR = p.Replicas // a sole replica whose directory had failed has left them in metadata of earlier versions
+	}
+	trusted, isr := p, change.ISR
+	for _, id := range p.Restarted {
+		trusted = without(trusted, id)
+		isr = trusted.ISR
+	}
+	serving, staying := able(s.Image, p, isr)
+	switch {
+	case vouched(p, p.Restarted): // the other replicas were probably killed too, and must not commit without these
+	case len(staying) > 0:
+		change.ISR, change.Leader = s.keepStarting(isr, staying), leaderOf(p, staying)
+	case len(serving) > 0: // they lead until they have stopped
+		change.ISR, change.Leader = s.keepStarting(isr, serving), leaderOf(p, serving)
+	default:
+		if _, others := able(s.Image, p, trusted.Eligible); len(others) > 0 {
+			change.Leader = leaderOf(p, others)
+			change.ISR = []kafka.BrokerID{change.Leader}
+		}
+	}
+	if change.Leader != kafka.NoBroker {
+		p = trusted
+	}
+	change.Eligible = eligible(p, change.ISR)
+	return change
 }
 
 // keepStarting gives those in sync who stay, and those who will be back in a moment with all that they had: after a

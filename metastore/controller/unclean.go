@@ -46,13 +46,13 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 
 // FollowUnclean is ElectUnclean for all partitions of the topics that allow it. Follow comes first.
 func FollowUnclean(
-	img *image.Image, allowed func(image.Heading) bool, only ...kafka.TopicIDPartition,
+	img *image.Image, sessions *Sessions, allowed func(image.Heading) bool, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
 	var wanted []kafka.TopicIDPartition
 	allowed = onceForEach(allowed)
 	for topic, p := range among(img, only) {
 		if p.Leader == kafka.NoBroker && uncleanLeader(img, p.Partition) != kafka.NoBroker &&
-			!witnessed(img, p.Partition) && allowed(topic) {
+			!witnessed(img, sessions, p.Partition) && allowed(topic) {
 			wanted = append(wanted, p.ID)
 		}
 	}
@@ -81,17 +81,19 @@ func FollowLost(img *image.Image, name string) []command.PartitionChange {
 	return Placement{}.ElectUnclean(img, wanted)
 }
 
-// witnessed tells whether all witnesses of a partition are there: the best of them is about to be elected.
-func witnessed(img *image.Image, p *image.Partition) bool {
-	_, there := able(img, p, p.Witnesses)
-	return len(there) > 0 && len(there) == len(p.Witnesses)
+// witnessed tells whether enough witnesses of a partition are there: the best of them is about to be elected.
+func witnessed(img *image.Image, sessions *Sessions, p *image.Partition) bool {
+	return enough(p, slices.DeleteFunc(slices.Clone(p.Witnesses), func(id kafka.BrokerID) bool {
+		serves, stays := standing(img, p, id)
+		return (!serves || !stays) && (!slices.Contains(p.Restarted, id) || !sessions.starts(id))
+	}))
 }
 
-// uncleanLeader is the first replica that has a log, or else the first that can begin one. Witnesses come first, and
-// those last that are just being added.
+// uncleanLeader is the first replica that has a log, or else the first that can begin one. Restarted replicas that
+// missed no commit come first, then the other witnesses, and those last that are just being added.
 func uncleanLeader(img *image.Image, p *image.Partition) kafka.BrokerID {
 	begins := kafka.NoBroker
-	for _, id := range slices.Concat(p.Witnesses, p.Original(), p.Adding) {
+	for _, id := range slices.Concat(common(p.Restarted, union(p.ISR, p.Eligible)), p.Witnesses, p.Original(), p.Adding) {
 		broker, alive := img.Alive(id)
 		switch {
 		case !alive || broker.Stopping:

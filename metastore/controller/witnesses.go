@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -11,28 +10,94 @@ import (
 
 // After a power cut a broker may lack what it has acknowledged. Who cannot prove that its logs are whole leaves the
 // in-sync and the eligible replicas. If nobody is left there, those decide who have been there when a leader was last
-// heard from, the witnesses: once all of them are back, the one that has most leads.
+// heard from, the witnesses: once all of them are back, the one that has most leads. Two are enough if their operating
+// systems kept running.
 
-// whole tells whether a broker that is registered has all that it had when it was registered before.
-func whole(before *image.Broker, r *Registration) bool {
-	switch {
-	case before == nil:
-		return false
-	case r.Incarnation == before.Incarnation, r.LeftIn == before.Epoch:
-		return true // it has not ended, or in order
-	case !r.Boot.IsZero() && r.Boot == before.Boot:
-		return true // killed: the operating system still has what was written
+// evidence is how well a broker that registers can show that it has all that it had before.
+type evidence uint8
+
+const (
+	// corrupt: a log has lost records although the operating system kept running. Even a flush proves nothing then.
+	corrupt evidence = iota
+	// rebooted: unflushed writes may be lost.
+	rebooted
+	// sameBoot: the process was killed and lost nothing, or a volume was remounted and dropped its unflushed writes. The
+	// two cannot be told apart, so one such replica never makes others truncate.
+	sameBoot
+	// proven: the process is still running, shut down cleanly, or flushes everything that it acknowledges.
+	proven
+)
+
+func evidenceOf(before *image.Broker, r *Registration) evidence {
+	if before == nil {
+		return rebooted
 	}
-	return r.Flush == command.FlushAlways && before.Flush == image.Flush(command.FlushAlways)
+	running := !r.Boot.IsZero() && r.Boot == before.Boot
+	switch {
+	case r.Incarnation == before.Incarnation, r.LeftIn == before.Epoch:
+		return proven
+	case running && r.LeftIn == Truncated:
+		return corrupt
+	case r.Flush == command.FlushAlways && before.Flush == image.Flush(command.FlushAlways):
+		return proven
+	case running:
+		return sameBoot
+	}
+	return rebooted
 }
 
-// withdraw gives a partition without a replica that may have lost something. What is left may be nobody.
+// withdraw returns a partition that does not rely on a replica that may have lost something: the replica is marked as
+// restarted, or removed from the ISR and the eligible replicas, which may leave both empty.
 func (s *situation) withdraw(p *image.Partition) *image.Partition {
-	if s.doubtful == kafka.NoBroker || len(p.Replicas) == 1 || !p.CountsOn(s.doubtful) ||
-		slices.Equal(s.witnesses(p), []kafka.BrokerID{s.doubtful}) {
+	id := s.doubtful
+	if id == kafka.NoBroker || len(p.Replicas) == 1 {
 		return p
 	}
-	return without(p, s.doubtful)
+	witnesses, marked := s.witnesses(p), slices.Contains(p.Restarted, id)
+	if s.evidence == corrupt {
+		witnesses = union(witnesses, p.ISR, p.Eligible)
+	}
+	switch {
+	case !p.CountsOn(id) && !slices.Contains(witnesses, id), slices.Equal(witnesses, []kafka.BrokerID{id}):
+		return p
+	case s.evidence == sameBoot:
+		next := *p
+		next.Restarted = union(common(p.Restarted, witnesses), []kafka.BrokerID{id})
+		return &next
+	case !p.CountsOn(id) && !marked:
+		return p
+	}
+	next := without(p, id)
+	next.Restarted = besides(p.Restarted, id)
+	return next
+}
+
+// witnessesAfter returns the witnesses of a change from before, where p is the result of withdraw.
+func (s *situation) witnessesAfter(before, p *image.Partition) []kafka.BrokerID {
+	witnesses := s.witnesses(before)
+	switch {
+	case p != before && s.evidence == corrupt, vouched(p, p.Restarted):
+		return union(witnesses, before.ISR, before.Eligible)
+	case s.evidence == sameBoot && slices.Contains(p.Restarted, s.doubtful):
+		return union(witnesses, []kafka.BrokerID{s.doubtful})
+	}
+	return witnesses
+}
+
+// vouched reports whether the longest log of some restarted replicas may lead. One of them must have missed no commit,
+// so that killed processes lose nothing, and there must be a second one in case its volume has dropped writes.
+func vouched(p *image.Partition, restarted []kafka.BrokerID) bool {
+	return len(restarted) > 1 && slices.ContainsFunc(restarted, p.CountsOn)
+}
+
+// common returns the replicas that are in both lists, in the order of the first; nil if there are none.
+func common(replicas, others []kafka.BrokerID) (both []kafka.BrokerID) {
+	for _, id := range replicas {
+		if slices.Contains(others, id) {
+			both = append(both, id)
+		}
+	}
+	return both
 }
 
 // witnesses are the replicas of which one has everything that is committed, whatever the others have lost.
@@ -59,78 +124,4 @@ func (s *situation) waitsForDisk(p *image.Partition) bool {
 		other, known := s.Broker(id)
 		return id != leader.ID && (!known || leader.Rack == nil || other.Rack == nil || *other.Rack != *leader.Rack)
 	})
-}
-
-// LogEnd is what a witness has of a partition.
-type LogEnd struct {
-	Partition kafka.TopicIDPartition
-	Epoch     kafka.LeaderEpoch // of the last record, −1 without one
-	Offset    int64             // behind it
-}
-
-// Testimonies are what witnesses have said, by partition and broker. They count as long as the broker is registered as
-// it was then, and nobody has led since.
-type Testimonies map[kafka.TopicIDPartition]map[kafka.BrokerID]testimony
-
-type testimony struct {
-	LogEnd
-	brokerEpoch int64
-	leaderEpoch kafka.LeaderEpoch // of the partition
-}
-
-// Take notes what a broker says, and forgets partitions that are led.
-func (t Testimonies) Take(img *image.Image, broker kafka.BrokerID, epoch int64, ends []LogEnd) {
-	for _, end := range ends {
-		p, found := img.PartitionByID(end.Partition)
-		if !found {
-			continue
-		}
-		if t[end.Partition] == nil {
-			t[end.Partition] = map[kafka.BrokerID]testimony{}
-		}
-		t[end.Partition][broker] = testimony{LogEnd: end, brokerEpoch: epoch, leaderEpoch: p.Epoch}
-	}
-	for tp := range t {
-		if p, found := img.PartitionByID(tp); !found || p.Leader != kafka.NoBroker {
-			delete(t, tp)
-		}
-	}
-}
-
-// Testifies tells whether the controller has to know what a broker has of a partition.
-func Testifies(p *image.Partition, broker kafka.BrokerID) bool {
-	return p.Leader == kafka.NoBroker && slices.Contains(p.Witnesses, broker)
-}
-
-// ElectWitnesses finds leaders for partitions of which all witnesses are there and have said what they have.
-func (t Testimonies) ElectWitnesses(img *image.Image) []command.PartitionChange {
-	var changes []command.PartitionChange
-	for tp, given := range t {
-		p, found := img.PartitionByID(tp)
-		if !found || p.Leader != kafka.NoBroker || len(p.Witnesses) == 0 {
-			continue
-		}
-		missing := func(id kafka.BrokerID) bool {
-			serves, stays := standing(img, p, id)
-			broker, _ := img.Broker(id)
-			said, heard := given[id]
-			return !serves || !stays || !heard || said.brokerEpoch != broker.Epoch || said.leaderEpoch != p.Epoch
-		}
-		if slices.ContainsFunc(p.Witnesses, missing) {
-			continue
-		}
-		best := slices.MaxFunc(p.Witnesses, func(a, b kafka.BrokerID) int {
-			return cmp.Or(cmp.Compare(given[a].Epoch, given[b].Epoch), cmp.Compare(given[a].Offset, given[b].Offset),
-				cmp.Compare(slices.Index(p.Replicas, b), slices.Index(p.Replicas, a)))
-		})
-		changes = append(changes, command.PartitionChange{
-			Partition: tp, PartitionEpoch: p.PartitionEpoch, Leader: best, LeaderEpoch: p.Epoch + 1,
-			ISR: []kafka.BrokerID{best}, Witnesses: p.Witnesses,
-		})
-	}
-	slices.SortFunc(changes, func(a, b command.PartitionChange) int {
-		return cmp.Or(slices.Compare(a.Partition.ID[:], b.Partition.ID[:]),
-			cmp.Compare(a.Partition.Partition, b.Partition.Partition))
-	})
-	return changes
 }

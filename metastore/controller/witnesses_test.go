@@ -30,6 +30,6 @@ func (p *play) testify(broker kafka.BrokerID) {
 		p.testimonies = Testimonies{}
 	}
 	registered, _ := p.img.Broker(broker)
-	p.testimonies.Take(p.img, broker, registered.Epoch, ends)
-	p.apply(command.ChangePartitions{Changes: p.testimonies.ElectWitnesses(p.img)})
+	p.testimonies.Take(p.img, broker, registered.Epoch, ends, p.now)
+	p.apply(command.ChangePartitions{Changes: p.testimonies.ElectWitnesses(p.img, p.sessions, p.now)})
 }

@@ -129,6 +129,9 @@ type Partition struct {
 	// Unheard: one of them has everything that is committed. Empty if it is one of those that are in sync or eligible.
 	Witnesses []kafka.BrokerID
 	Unheard   uint64
+	// Restarted are the witnesses that came back from an unclean shutdown with the same boot id. Their logs are complete
+	// unless a volume dropped unflushed writes. They are in the ISR or eligible only while there is no leader.
+	Restarted []kafka.BrokerID
 	// Adding replicas are on their way into the partition, and Removing ones leave it when those are in sync. One that a
 	// second move does not want any more may be both.
 	Adding, Removing []kafka.BrokerID

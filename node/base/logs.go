@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/lifecycle"
 )
@@ -22,7 +23,7 @@ type Base struct {
 	*Metadata
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // of all parts
-	// leftIn is the broker epoch of the last stop if that was a clean one, else −1.
+	// leftIn is the broker epoch of the last stop if that was a clean one, else −1 or controller.Truncated.
 	leftIn int64
 }
 
@@ -71,6 +72,9 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		return err
 	}
 	b.Logs, b.leftIn = logs, loaded.LeftIn
+	if loaded.Truncated {
+		b.leftIn = controller.Truncated
+	}
 	for _, stray := range loaded.Strays {
 		logger.Warn("a folder that no partition uses was set aside; delete it when you are sure", "folder", stray)
 	}

@@ -270,7 +270,7 @@ func (r *Registrar) settle() []command.Command {
 	}
 	if len(changes) == 0 && r.options.Unclean != nil {
 		allowed := func(topic image.Heading) bool { return r.options.Unclean(img, topic) }
-		changes = controller.FollowUnclean(img, allowed, only...)
+		changes = controller.FollowUnclean(img, r.sessions, allowed, only...)
 		if len(changes) > 0 {
 			r.options.Logger.Warn("partitions are led again whose records are lost, as unclean.leader.election.enable allows",
 				"partitions", len(changes))

@@ -89,12 +89,12 @@ func (r *Registrar) answerTestify(ctx context.Context, _ kafka.BrokerID, questio
 // Testify takes in what a witness has, and finds leaders where nothing more has to be known.
 func (r *Registrar) Testify(ctx context.Context, broker kafka.BrokerID, epoch int64, ends []controller.LogEnd) error {
 	_, err := r.ask(ctx, broker, func(img *image.Image) (command.Command, error) {
-		r.testimonies.Take(img, broker, epoch, ends)
-		changes := r.testimonies.ElectWitnesses(img)
+		r.testimonies.Take(img, broker, epoch, ends, r.now())
+		changes := r.testimonies.ElectWitnesses(img, r.sessions, r.now())
 		if len(changes) == 0 {
 			return nil, nil
 		}
-		r.options.Logger.Warn("partitions are led by who has most of them, after a power cut of all that were in sync",
+		r.options.Logger.Warn("elected the replica with the longest log after an unclean shutdown of the in-sync replicas",
 			"partitions", len(changes))
 		return command.ChangePartitions{Changes: changes}, nil
 	})

@@ -123,7 +123,7 @@ func (c *NodeCollector) Apply(img *image.Image, delta image.Delta) {
 		c.elections.Add(1)
 		kept := next.Directory(next.Leader) == old.Directory(next.Leader)
 		switch {
-		case kept && slices.Contains(old.ISR, next.Leader):
+		case kept && (slices.Contains(old.ISR, next.Leader) || slices.Contains(old.Restarted, next.Leader)):
 		case kept && slices.Contains(old.Eligible, next.Leader):
 			c.eligibleElections.Add(1)
 		default:

@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// LogEnd is what a witness has of a partition.
+type LogEnd struct {
+	Partition kafka.TopicIDPartition
+	Epoch     kafka.LeaderEpoch // of the last record, −1 without one
+	Offset    int64             // behind it
+}
+
+// Testimonies are what witnesses have said, by partition and broker. They count as long as the broker is registered as
+// it was then, and nobody has led since.
+type Testimonies map[kafka.TopicIDPartition]map[kafka.BrokerID]testimony
+
+type testimony struct {
+	LogEnd
+	brokerEpoch int64
+	leaderEpoch kafka.LeaderEpoch // of the partition
+	since       int64             // when it was first given, by the clock of the sessions
+}
+
+// Take notes what a broker says, and forgets partitions that are led.
+func (t Testimonies) Take(img *image.Image, broker kafka.BrokerID, epoch int64, ends []LogEnd, now int64) {
+	for _, end := range ends {
+		p, found := img.PartitionByID(end.Partition)
+		if !found {
+			continue
+		}
+		if t[end.Partition] == nil {
+			t[end.Partition] = map[kafka.BrokerID]testimony{}
+		}
+		said := testimony{LogEnd: end, brokerEpoch: epoch, leaderEpoch: p.Epoch, since: now}
+		if earlier, found := t[end.Partition][broker]; found && earlier.brokerEpoch == epoch &&
+			earlier.leaderEpoch == p.Epoch {
+			said.since = earlier.since
+		}
+		t[end.Partition][broker] = said
+	}
+	for tp := range t {
+		if p, found := img.PartitionByID(tp); !found || p.Leader != kafka.NoBroker {
+			delete(t, tp)
+		}
+	}
+}
+
+// Testifies tells whether the controller has to know what a broker has of a partition.
+func Testifies(p *image.Partition, broker kafka.BrokerID) bool {
+	return p.Leader == kafka.NoBroker && slices.Contains(p.Witnesses, broker)
+}
+
+// ElectWitnesses finds leaders for the partitions for which enough witnesses have reported their logs.
+func (t Testimonies) ElectWitnesses(img *image.Image, sessions *Sessions, now int64) []command.PartitionChange {
+	var changes []command.PartitionChange
+	for tp, given := range t {
+		p, found := img.PartitionByID(tp)
+		if !found || p.Leader != kafka.NoBroker {
+			continue
+		}
+		var heard []kafka.BrokerID
+		var latest int64
+		for _, id := range p.Witnesses {
+			serves, stays := standing(img, p, id)
+			broker, _ := img.Broker(id)
+			if said, has := given[id]; serves && stays && has && said.brokerEpoch == broker.Epoch &&
+				said.leaderEpoch == p.Epoch {
+				heard, latest = append(heard, id), max(latest, said.since)
+			}
+		}
+		// A witness that is about to report makes the election safer and stays in the ISR. One whose log cannot be opened
+		// never reports, so the wait ends after a session.
+		expected := func(id kafka.BrokerID) bool {
+			broker, known := img.Broker(id)
+			return known && !broker.Stopping && broker.Serves(p.Directory(id)) && sessions.Alive(id, now) &&
+				now < latest+sessions.timeout
+		}
+		if enough(p, heard) && !slices.ContainsFunc(except(p.Witnesses, heard), expected) {
+			changes = append(changes, electLongest(tp, p, heard, given))
+		}
+	}
+	slices.SortFunc(changes, func(a, b command.PartitionChange) int {
+		return cmp.Or(slices.Compare(a.Partition.ID[:], b.Partition.ID[:]),
+			cmp.Compare(a.Partition.Partition, b.Partition.Partition))
+	})
+	return changes
+}
+
+// enough reports whether one of some witnesses has everything that is committed.
+func enough(p *image.Partition, heard []kafka.BrokerID) bool {
+	return len(heard) > 0 && len(heard) == len(p.Witnesses) || vouched(p, common(heard, p.Restarted)) ||
+		slices.ContainsFunc(except(heard, p.Restarted), p.CountsOn)
+}
+
+// electLongest elects the witness with the highest leader epoch and then the longest log. Killed replicas with the same
+// log are in sync with it.
+func electLongest(
+	tp kafka.TopicIDPartition, p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerID]testimony,
+) command.PartitionChange {
+	best := slices.MaxFunc(heard, func(a, b kafka.BrokerID) int {
+		return cmp.Or(cmp.Compare(given[a].Epoch, given[b].Epoch), cmp.Compare(given[a].Offset, given[b].Offset),
+			cmp.Compare(slices.Index(p.Replicas, b), slices.Index(p.Replicas, a)))
+	})
+	isr := slices.DeleteFunc(common(p.Replicas, heard), func(id kafka.BrokerID) bool {
+		killed := p.CountsOn(id) || slices.Contains(p.Restarted, id)
+		return id != best && (!killed || given[id].LogEnd != given[best].LogEnd)
+	})
+	return command.PartitionChange{
+		Partition: tp, PartitionEpoch: p.PartitionEpoch, Leader: best, LeaderEpoch: p.Epoch + 1, ISR: isr,
+		Witnesses: p.Witnesses,
+	}
+}
