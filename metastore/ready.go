@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // WaitReady returns once this node has applied, and told its watchers of, everything that had been acknowledged when it
@@ -39,13 +41,52 @@ func (s *Store) isReady() bool { return s.leads.Load() && !s.founding.Load() }
 // ConfirmLeader asks the other voters whether this node leads. If it returns nil, nobody else had led up to the call:
 // what must not be done by two nodes at once, such as a deletion, asks before each time.
 func (s *Store) ConfirmLeader() error {
-	if !s.isReady() {
+	term, running := s.reign.Load(), s.raft.Load()
+	leads := func() bool { return s.isReady() && running.State() == raft.Leader && running.CurrentTerm() == term }
+	if running == nil || !leads() {
 		return ErrNotLeader
 	}
-	if err := s.raft.Load().VerifyLeader().Error(); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotLeader, err)
+	others, needed := s.otherVoters(running)
+	if needed == 0 {
+		return nil
 	}
-	return nil
+	round := s.acks.NewRound()
+	running.VerifyLeader() // only to have heartbeats sent now: see peer.Acks
+	timeout := time.NewTimer(transportTimeout)
+	defer timeout.Stop()
+	for {
+		changed := s.changed.wait()
+		count, acked := s.acks.Count(others, term, round)
+		if !leads() {
+			return ErrNotLeader
+		}
+		if count >= needed {
+			return nil
+		}
+		select {
+		case <-acked:
+		case <-changed:
+		case <-timeout.C:
+			return fmt.Errorf("%w: no majority of the voters has responded", ErrNotLeader)
+		case <-s.stopping:
+			return ErrNotLeader
+		}
+	}
+}
+
+// otherVoters returns the voters other than this node, and how many of them it needs for a majority.
+func (s *Store) otherVoters(running *raft.Raft) (others []raft.ServerAddress, needed int) {
+	voters, own := 0, serverID(s.options.NodeID)
+	for _, server := range running.GetConfiguration().Configuration().Servers {
+		if server.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if server.ID != own {
+			others = append(others, server.Address)
+		}
+	}
+	return others, voters/2 + 1 - (voters - len(others))
 }
 
 // Reign confirms that this node leads, as ConfirmLeader does, and tells in which term. As long as the term stays the

@@ -64,6 +64,7 @@ type Store struct {
 	identity atomic.Pointer[peer.Identity]
 	peers    *peer.Node
 	members  *members
+	acks     *peer.Acks                // set before raft is
 	raft     atomic.Pointer[raft.Raft] // nil until the node belongs to a cluster
 	leads    atomic.Bool               // this node leads and has applied everything before
 	reign    atomic.Uint64             // raft's term in which it last began to

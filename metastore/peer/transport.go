@@ -33,6 +33,7 @@ type Transport struct {
 	requests chan raft.RPC // to raft
 	sending  chan struct{} // has room for maxSending
 	closed   chan struct{}
+	acks     Acks
 
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
@@ -192,7 +193,7 @@ func (t *Transport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if isHeartbeat(args) {
-		err := t.call(target, raftAppend, args, resp)
+		err := t.callAppend(target, args, resp)
 		if err == nil {
 			t.inContact(id)
 		}
@@ -200,7 +201,7 @@ func (t *Transport) AppendEntries(
 	}
 	f := t.follower(target)
 	f.begin()
-	err := t.call(target, raftAppend, args, resp)
+	err := t.callAppend(target, args, resp)
 	f.end(args, err == nil && resp.Success && resp.Term == args.Term)
 	t.tell(f)
 	if errors.Is(err, errUnreachable) {
