@@ -1,8 +1,10 @@
 package metastore
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -25,6 +27,8 @@ type machine struct {
 	err   error        // what stopped it
 	// behind: the database is older than the log, and must be restored before anything is applied.
 	behind bool
+	// restores counts the snapshots that were installed. It is read while a snapshot is written.
+	restores atomic.Uint64
 }
 
 var _ raft.BatchingFSM = (*machine)(nil)
@@ -124,14 +128,22 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.err != nil {
 		return nil, m.err
 	}
-	return &frozen{db: m.db, snapshot: m.db.Snapshot()}, nil
+	restores := m.restores.Load()
+	return &frozen{
+		db: m.db, snapshot: m.db.Snapshot(), superseded: func() bool { return m.restores.Load() != restores },
+	}, nil
 }
 
 // frozen is the state at one index.
 type frozen struct {
 	db       *state.DB
 	snapshot *state.Snapshot
+	// superseded reports whether the leader's snapshot has been installed since; nil if none can be.
+	superseded func() bool
 }
+
+// errSuperseded keeps raft from taking an older snapshot for its newest, which would move the end of its log back.
+var errSuperseded = errors.New("the snapshot is not needed: a newer one was installed from the leader")
 
 // Persist writes the state to sink. Raft cuts its log afterwards, so everything in the snapshot must be durable in the
 // database first: commands are applied unsynced, and it is the log that brings them back after a power cut.
@@ -141,6 +153,9 @@ func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	}
 	if err := writeSnapshot(sink, f.snapshot); err != nil {
 		return err
+	}
+	if f.superseded != nil && f.superseded() {
+		return errSuperseded
 	}
 	return sink.Close()
 }
@@ -158,6 +173,7 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	if m.err != nil {
 		return m.err
 	}
+	m.restores.Add(1)
 	if err := readSnapshot(source, m.db); err != nil {
 		err = fmt.Errorf("restore the metadata from a snapshot: %w", err)
 		if m.behind {

@@ -115,7 +115,7 @@ func (r *Recovery) read() error {
 	}
 	r.image = s.machine.image
 	first, last := s.logRange()
-	for index := max(first, 1); index <= last; index++ {
+	for index := max(first, r.end.Index+1); index <= last; index++ { // the log may have a gap below the snapshot's end
 		var entry raft.Log
 		if err := s.log.GetLog(index, &entry); err != nil {
 			return err

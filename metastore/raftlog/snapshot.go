@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func (s *Snapshots) removeUnfinished(finished []uint64) error {
 	return nil
 }
 
-// numbers lists the finished snapshots, oldest first.
+// numbers lists the numbers of the finished snapshots in ascending order.
 func (s *Snapshots) numbers() ([]uint64, error) {
 	var numbers []uint64
 	err := s.keys.Scan([]byte{descriptionPrefix}, func(key, _ []byte) error {
@@ -113,22 +114,43 @@ func (s *Snapshots) Create(
 	}}, nil
 }
 
-// List describes the finished snapshots, newest first.
+// List describes the finished snapshots, newest first: by term and index, not by when they were written.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	numbers, err := s.numbers()
+	all, err := s.finished()
 	if err != nil {
 		return nil, err
 	}
-	slices.Reverse(numbers)
-	metas := make([]*raft.SnapshotMeta, 0, len(numbers))
-	for _, number := range numbers {
-		d, err := s.describe(s.keys, number)
-		if err != nil {
-			return nil, err
-		}
-		metas = append(metas, d.meta(number))
+	metas := make([]*raft.SnapshotMeta, len(all))
+	for i, snapshot := range all {
+		metas[i] = snapshot.meta(snapshot.number)
 	}
 	return metas, nil
+}
+
+// numbered is a snapshot's description with its number.
+type numbered struct {
+	description
+	number uint64
+}
+
+func newestFirst(a, b numbered) int {
+	return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.number, a.number))
+}
+
+// finished reads the descriptions, newest first.
+func (s *Snapshots) finished() ([]numbered, error) {
+	var all []numbered
+	err := s.keys.Scan([]byte{descriptionPrefix}, func(key, value []byte) error {
+		number := binary.BigEndian.Uint64(key[1:])
+		d, err := parseDescription(number, slices.Clone(value))
+		all = append(all, numbered{description: d, number: number})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the snapshots: %w", err)
+	}
+	slices.SortFunc(all, newestFirst)
+	return all, nil
 }
 
 // getter is what describe and a reader need: the space, or a frozen view of it.
@@ -229,14 +251,18 @@ func (s *sink) Close() error {
 	} else if len(s.pending) > 0 {
 		batch.Set(state.SpaceRaftSnapshot, s.take(), s.pending)
 	}
-	numbers, err := s.store.numbers()
+	all, err := s.store.finished()
 	if err != nil {
 		return err
 	}
+	all = append(all, numbered{description: s.description, number: s.number})
+	slices.SortFunc(all, newestFirst)
 	batch.Set(state.SpaceRaftSnapshot, descriptionKey(s.number), s.description.append(nil))
-	for _, old := range numbers[:max(0, len(numbers)-(retained-1))] {
-		batch.Delete(state.SpaceRaftSnapshot, descriptionKey(old))
-		batch.DeleteRange(state.SpaceRaftSnapshot, chunksOf(old))
+	for _, old := range all[min(retained, len(all)):] {
+		if old.number != s.number { // raft opens a snapshot that it has installed, however old
+			batch.Delete(state.SpaceRaftSnapshot, descriptionKey(old.number))
+			batch.DeleteRange(state.SpaceRaftSnapshot, chunksOf(old.number))
+		}
 	}
 	if err := batch.Commit(state.Synced); err != nil {
 		return fmt.Errorf("finish snapshot %d: %w", s.number, err)

@@ -210,3 +210,26 @@ func TestADamagedSnapshotIsNotReadToItsEnd(t *testing.T) {
 		})
 	}
 }
+
+// A follower's own snapshot can be finished after a newer one that it has installed.
+func TestSnapshotsAreOrderedAndRetainedByIndex(t *testing.T) {
+	db := openDB(t, vfs.NewCrashableMem())
+	defer db.Close()
+	snapshots := openSnapshots(t, db)
+	for _, step := range []struct {
+		index uint64
+		want  []uint64
+	}{
+		{321, []uint64{321}},
+		{21, []uint64{321, 21}},
+		{11, []uint64{321, 21, 11}}, // raft opens the snapshot that it has just installed
+		{100, []uint64{321, 100}},
+		{400, []uint64{400, 321}},
+	} {
+		if err := create(t, snapshots, step.index).Close(); err != nil {
+			t.Fatal(err)
+		}
+		expectSnapshots(t, snapshots, step.want...)
+	}
+	expectSnapshots(t, openSnapshots(t, db), 400, 321)
+}
