@@ -155,7 +155,7 @@ func (s *Store) open() error {
 		return err
 	}
 	connections := peer.Options{
-		Self: s.self, Handle: s.answerCall, Address: s.addressOfDirectory, Logger: s.options.Logger,
+		Self: s.self, Handle: s.answerCall, Ping: callGreet, Address: s.addressOfDirectory, Logger: s.options.Logger,
 	}
 	if s.options.Cluster != nil {
 		connections.Network, connections.Listener = s.options.Cluster.Network, s.options.Cluster.Listener

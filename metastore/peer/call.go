@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -38,6 +39,8 @@ const (
 	answerTimeout = 10 * time.Second
 	// silence is how long nothing may come over a connection before a call that is given up gives it up, too.
 	silence = 2 * time.Second
+	// callBuffer is the read buffer of a connection: enough for most calls.
+	callBuffer = 512
 )
 
 // ErrNotSent says that the other node has not got the call, and so has done nothing.
@@ -59,7 +62,7 @@ func (n *Node) Call(
 	if err != nil {
 		return by, nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	answer, err = conn.call(ctx, kind, request)
+	answer, err = conn.call(ctx, kind, request, true)
 	return conn.by, answer, err
 }
 
@@ -78,7 +81,7 @@ func (n *Node) connection(ctx context.Context, to target) (*callConn, Identity, 
 	}
 	c := &callConn{
 		conn: conn, from: self, by: by, writing: make(chan struct{}, 1), broken: make(chan struct{}),
-		waiting: map[uint32]chan answer{}, lastRead: time.Now(),
+		waiting: map[uint32]chan answer{}, lastRead: time.Now(), ping: n.options.Ping,
 	}
 	n.mu.Lock()
 	other := n.calls[to]
@@ -103,6 +106,7 @@ type callConn struct {
 	conn    net.Conn
 	from    Identity // as this node was when it opened the connection
 	by      Identity
+	ping    byte          // see Options.Ping
 	writing chan struct{} // has room for one: the right to write
 	broken  chan struct{} // closed when no more answers come
 
@@ -110,6 +114,8 @@ type callConn struct {
 	next     uint32
 	waiting  map[uint32]chan answer
 	lastRead time.Time
+	// unanswered is the start of the first call that was given up since lastRead; zero if there is none.
+	unanswered time.Time
 }
 
 type answer struct {
@@ -126,7 +132,8 @@ func (c *callConn) isBroken() bool {
 	}
 }
 
-func (c *callConn) call(ctx context.Context, kind byte, request []byte) ([]byte, error) {
+// call sends a request and waits for the response. With pings it finds out meanwhile whether the other node is there.
+func (c *callConn) call(ctx context.Context, kind byte, request []byte, pings bool) ([]byte, error) {
 	if len(request) > maxMessage-callHeadSize {
 		return nil, fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrNotSent, len(request), maxMessage-callHeadSize)
 	}
@@ -145,24 +152,53 @@ func (c *callConn) call(ctx context.Context, kind byte, request []byte) ([]byte,
 	if err := c.send(ctx, number, kind, request); err != nil {
 		return nil, err
 	}
-	select {
-	case got := <-done:
-		return got.data, got.err
-	case <-c.broken:
+	for {
+		var ping <-chan time.Time
+		if pings {
+			ping = time.After(silence)
+		}
 		select {
-		case got := <-done: // it came just before the end
+		case got := <-done:
 			return got.data, got.err
-		default:
-			return nil, fmt.Errorf("the connection to %s is lost: %w", c.by, io.ErrUnexpectedEOF)
+		case <-c.broken:
+			select {
+			case got := <-done: // it came just before the end
+				return got.data, got.err
+			default:
+				return nil, fmt.Errorf("the connection to %s is lost: %w", c.by, io.ErrUnexpectedEOF)
+			}
+		case <-ping:
+			c.pingIfSilent(ctx)
+		case <-ctx.Done():
+			c.giveUp(begun)
+			return nil, fmt.Errorf("%s has not answered: %w", c.by, ctx.Err())
 		}
-	case <-ctx.Done():
-		c.mu.Lock()
-		silent := c.lastRead.Before(begun) && time.Since(begun) >= silence
-		c.mu.Unlock()
-		if silent {
-			_ = c.conn.Close() // its host may be gone, which nothing else would tell for minutes
-		}
-		return nil, fmt.Errorf("%s has not answered: %w", c.by, ctx.Err())
+	}
+}
+
+// pingIfSilent makes a call that needs no time, if nothing has come for a while. Giving it up closes the connection.
+func (c *callConn) pingIfSilent(ctx context.Context) {
+	c.mu.Lock()
+	silent := time.Since(c.lastRead) >= silence
+	c.mu.Unlock()
+	if silent && ctx.Err() == nil {
+		ctx, cancel := context.WithTimeout(ctx, silence+time.Second)
+		defer cancel()
+		_, _ = c.call(ctx, c.ping, nil, false) // any response will do, also an error
+	}
+}
+
+// giveUp closes the connection if calls have been given up for a while and nothing has come: its host may be gone,
+// which nothing else would tell for minutes.
+func (c *callConn) giveUp(begun time.Time) {
+	c.mu.Lock()
+	if c.lastRead.Before(begun) && (c.unanswered.IsZero() || begun.Before(c.unanswered)) {
+		c.unanswered = begun
+	}
+	silent := !c.unanswered.IsZero() && time.Since(c.unanswered) >= silence
+	c.mu.Unlock()
+	if silent {
+		_ = c.conn.Close()
 	}
 }
 
@@ -175,8 +211,7 @@ func (c *callConn) send(ctx context.Context, number uint32, kind byte, request [
 		return fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
 	}
 	patience := maxCallTime
-	deadline, limited := ctx.Deadline()
-	if limited {
+	if deadline, limited := ctx.Deadline(); limited {
 		patience = min(patience, time.Until(deadline))
 	}
 	frame := make([]byte, 0, 4+callHeadSize+len(request))
@@ -184,7 +219,7 @@ func (c *callConn) send(ctx context.Context, number uint32, kind byte, request [
 	frame = binary.BigEndian.AppendUint32(frame, number)
 	frame = append(frame, kind)
 	frame = binary.BigEndian.AppendUint32(frame, uint32(max(0, patience.Milliseconds())))
-	_ = c.conn.SetWriteDeadline(deadline)
+	_ = c.conn.SetWriteDeadline(time.Now().Add(min(patience, answerTimeout)))
 	if _, err := c.conn.Write(append(frame, request...)); err != nil {
 		_ = c.conn.Close() // the rest of the frame is missing
 		return fmt.Errorf("%w to %s: %w", ErrNotSent, c.by, err)
@@ -195,8 +230,9 @@ func (c *callConn) send(ctx context.Context, number uint32, kind byte, request [
 // read hands out the answers until the connection ends.
 func (c *callConn) read() {
 	defer close(c.broken)
-	for {
-		head, body, err := readMessage(c.conn, answerHeadSize)
+	reader := bufio.NewReaderSize(c.conn, callBuffer)
+	for awaitMessage(c.conn, reader) == nil {
+		head, body, err := readMessage(reader, answerHeadSize)
 		if err != nil {
 			return
 		}
@@ -206,7 +242,7 @@ func (c *callConn) read() {
 		}
 		number := binary.BigEndian.Uint32(head)
 		c.mu.Lock()
-		c.lastRead = time.Now()
+		c.lastRead, c.unanswered = time.Now(), time.Time{}
 		done := c.waiting[number]
 		delete(c.waiting, number)
 		c.mu.Unlock()
@@ -245,8 +281,9 @@ func (n *Node) serveCalls(conn net.Conn, from Identity) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer cancel()
-	for {
-		head, body, err := readMessage(conn, callHeadSize)
+	reader := bufio.NewReaderSize(conn, callBuffer)
+	for awaitMessage(conn, reader) == nil {
+		head, body, err := readMessage(reader, callHeadSize)
 		if err != nil {
 			if !errors.Is(err, io.EOF) && n.ctx.Err() == nil {
 				n.options.Logger.Debug("the calls of another node break off", "node", from.Node, "error", err)

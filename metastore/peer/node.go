@@ -30,6 +30,7 @@ type Options struct {
 	Listener net.Listener    // gives connections that begin with Magic; nil: the node has no controller listener
 	Self     func() Identity // asked for each connection, since a node learns its cluster while it runs
 	Handle   Handler
+	Ping     byte // the kind of a call without a request that every node handles at once
 	// Address finds where the node with a metadata directory listens; "": it does not, and offers connections.
 	Address func(directory kafka.UUID) string
 	// Moved gives another address where the node at one may be by now; "": there is none. nil: no node ever moves.

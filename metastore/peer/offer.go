@@ -48,6 +48,7 @@ func newOffers() *offers {
 func (o *offers) hold(directory kafka.UUID, conn net.Conn) (handedOver bool) {
 	offer := &heldOffer{conn: conn, released: make(chan struct{})}
 	defer close(offer.released)
+	_ = conn.SetReadDeadline(time.Now().Add(2 * offerLife)) // the other end has closed it by then, or has vanished
 	o.mu.Lock()
 	o.held[directory] = append(o.held[directory], offer)
 	if all := o.held[directory]; len(all) > maxHeldOffers {

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -29,6 +30,9 @@ func (t *Transport) serve(conn net.Conn) {
 	defer conn.Close()
 	reader, buffer := bufio.NewReaderSize(conn, keptBuffer), []byte(nil)
 	for {
+		if awaitMessage(conn, reader) != nil {
+			return
+		}
 		kind, body, err := readRaft(reader)
 		if err != nil {
 			return
@@ -39,7 +43,7 @@ func (t *Transport) serve(conn net.Conn) {
 		}
 		rpc := raft.RPC{Command: request}
 		if snapshot, follows := request.(*raft.InstallSnapshotRequest); follows {
-			rpc.Reader = io.LimitReader(reader, snapshot.Size)
+			rpc.Reader = &snapshotReader{conn: conn, content: io.LimitedReader{R: reader, N: snapshot.Size}}
 		}
 		answer, err := t.hand(rpc)
 		if err != nil {
@@ -53,25 +57,40 @@ func (t *Transport) serve(conn net.Conn) {
 			return
 		}
 		_ = conn.SetWriteDeadline(time.Now().Add(answerTimeout))
-		if _, err := conn.Write(buffer); err != nil {
+		// A snapshot has a connection of its own, on which a part of its content may be left.
+		if _, err := conn.Write(buffer); err != nil || rpc.Reader != nil {
 			return
 		}
 	}
 }
 
-// hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk.
+// errBusy says that raft has not taken a message, whose sender has given up by now.
+var errBusy = errors.New("raft is not taking messages: it may be waiting for its disk")
+
+// hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they start a new
+// term. Raft handles one heartbeat and one other message at a time, so no more than two wait without a deadline.
 func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
+	requests, beating := t.requests, t.beating
 	args, appends := rpc.Command.(*raft.AppendEntriesRequest)
-	if handle := t.heartbeat.Load(); handle != nil && appends && isHeartbeat(args) {
-		(*handle)(rpc)
+	handle := t.heartbeat.Load()
+	if handle != nil && appends && isHeartbeat(args) {
+		requests = nil
 	} else {
-		select {
-		case t.requests <- rpc:
-		case <-t.closed:
-			return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
-		}
+		beating = nil
+	}
+	timeout := time.NewTimer(answerTimeout)
+	defer timeout.Stop()
+	select {
+	case requests <- rpc:
+	case beating <- struct{}{}:
+		(*handle)(rpc)
+		<-beating
+	case <-timeout.C:
+		return nil, errBusy
+	case <-t.closed:
+		return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
 	}
 	select {
 	case answer := <-answers:

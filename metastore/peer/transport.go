@@ -33,6 +33,7 @@ type Transport struct {
 	requests chan raft.RPC // to raft
 	sending  chan struct{} // has room for maxSending
 	closed   chan struct{}
+	beating  chan struct{} // has room for one: the heartbeat that raft is handling
 	acks     Acks
 
 	heartbeat atomic.Pointer[func(raft.RPC)]
@@ -60,7 +61,7 @@ func NewTransport(stream raft.StreamLayer, timeout time.Duration) *Transport {
 	t := &Transport{
 		stream: stream, timeout: timeout, requests: make(chan raft.RPC), sending: make(chan struct{}, maxSending),
 		closed: make(chan struct{}), pool: map[raft.ServerAddress][]*lane{}, followers: map[raft.ServerAddress]*follower{},
-		away: map[raft.ServerID]chan struct{}{},
+		away: map[raft.ServerID]chan struct{}{}, beating: make(chan struct{}, 1),
 	}
 	t.spawn(t.accept)
 	return t
@@ -154,7 +155,7 @@ func (l *lane) exchange(kind byte, request any, content io.Reader, response any)
 		return false, err
 	}
 	if content != nil {
-		if _, err := io.Copy(l.conn, content); err != nil {
+		if _, err := io.Copy(snapshotWriter{l.conn}, content); err != nil {
 			return false, err
 		}
 	}

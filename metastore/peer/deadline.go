@@ -1,0 +1,45 @@
+package peer
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"time"
+)
+
+// stallTimeout is how long a snapshot may make no progress at its receiver, whose raft does nothing else meanwhile.
+const stallTimeout = 5 * time.Second
+
+// awaitMessage waits for the first byte of the next message, and sets a deadline for the rest. An idle connection
+// blocks nobody, and TCP's keep-alive ends it if the other machine has vanished.
+func awaitMessage(conn net.Conn, reader *bufio.Reader) error {
+	_ = conn.SetReadDeadline(time.Time{})
+	if _, err := reader.Peek(1); err != nil {
+		return err
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
+	return nil
+}
+
+// snapshotReader reads the content of a snapshot with a deadline for each read.
+type snapshotReader struct {
+	conn    net.Conn
+	content io.LimitedReader
+	err     error // is kept, because raft drains the reader after a failure
+}
+
+func (r *snapshotReader) Read(p []byte) (n int, err error) {
+	if r.err == nil {
+		_ = r.conn.SetReadDeadline(time.Now().Add(stallTimeout))
+		n, r.err = r.content.Read(p)
+	}
+	return n, r.err
+}
+
+// snapshotWriter writes the content of a snapshot with a deadline for each write.
+type snapshotWriter struct{ conn net.Conn }
+
+func (w snapshotWriter) Write(p []byte) (int, error) {
+	_ = w.conn.SetWriteDeadline(time.Now().Add(answerTimeout))
+	return w.conn.Write(p)
+}
