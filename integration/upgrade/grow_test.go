@@ -47,7 +47,15 @@ func TestWhatAReleaseHasStoredGrowsIntoACluster(t *testing.T) {
 // testClusterUpgrade starts the nodes of a cluster at other addresses. Each answers for all that it has stored.
 func testClusterUpgrade(t *testing.T, dir string) {
 	dirs := []string{filepath.Join(dir, "1", "data"), filepath.Join(dir, "2", "data"), filepath.Join(dir, "3", "data")}
-	nodes := startAll(t, dirs, clusterSettings(t, len(dirs), filepath.Join(dir, "bucket")))
+	settings := clusterSettings(t, len(dirs), filepath.Join(dir, "bucket"))
+	for i, data := range dirs { // some archives have two log directories for each node
+		logDirs, err := filepath.Glob(filepath.Join(data, "log*"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		settings[i] = append(settings[i], "log.dirs="+strings.Join(logDirs, ","))
+	}
+	nodes := startAll(t, dirs, settings)
 	topics := []string{plainTopic, historyTopic, latestTopic, ledgerTopic}
 	for _, topic := range topics {
 		nodes[0].expect(topic, recordsOf(topic))
