@@ -33,7 +33,7 @@ SCRATCH ?= $(CACHE)/bench
 # The release that what is here is held against: its commit.
 RELEASE ?= 69aaeac
 # The release whose nodes run in one cluster with those of this tree.
-CLUSTER_RELEASE ?= 765d2a5
+CLUSTER_RELEASE ?= 49a8531e
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # Seeds of `make simulate`: how many, from which on.
@@ -55,8 +55,8 @@ RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsE
 	ADamagedReplicaIsReplacedWhile EachNodeShowsTheTopics CN07AnyNodeSearches
 # Names of tests, or parts of them, for `make race`.
 TESTS ?= .
-# The packages that have tests behind the tag; `make test` runs the others.
-TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integration' -- '*_test.go'))))
+# The packages that have tests behind the tag, but for that of `make faults`; `make test` runs the others.
+TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integration' -- '*_test.go' ':!integration/faults'))))
 
 # The integration tests are told where everything is.
 export FIRN_BIN ?= $(BIN)/firn
@@ -71,7 +71,7 @@ export FIRN_JAVA_CLASSES ?= $(CACHE)/java
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## bin/firn, one static binary
@@ -86,17 +86,49 @@ integration: build versitygw gopeers ## the built binary, an S3 server and other
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 25m $(TAGGED)
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
-.PHONY: integration-long
-integration-long: build versitygw python kafka-lib spark ## what takes too long for CI, to be run before an issue is done
-	$(MAKE) upgrades
+FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/faults
+
+# The test judges how long writes pause, so nothing else runs beside it.
+.PHONY: faults
+faults: build python ## three processes and librdkafka under packet loss, SIGSTOP, hung and full disks; needs root, ip, strace
+	$(FAULTS) -timeout 15m
+
+LONG_PARTS := long-upgrades long-kills long-faults long-tables long-packaging long-console long-breakages long-seeds \
+	long-race long-fuzz
+
+.PHONY: integration-long $(LONG_PARTS)
+integration-long: ## all long-* targets: what takes too long for CI. Each of them takes at most 40 minutes on 2 cores
+	@for part in $(LONG_PARTS); do $(MAKE) $$part; done
+
+long-upgrades: upgrades ## rolling upgrades from the releases under load, and back
+
+long-kills: build versitygw ## three processes under kill -9 and cut connections, ten minutes each
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
+
+long-faults: build python ## each fault of `make faults` and three more, twice on a broker and twice on the controller
+	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2
+
+long-tables: build versitygw python kafka-lib spark ## fifty kills each of export and import; Spark with HDFS
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
+
+long-packaging: ## the Helm chart and the packages
 	$(MAKE) test-chart test-packages
+
+long-console: ## ten minutes of live messages in the console
 	FIRN_CI=1 $(MAKE) console-long
-	$(MAKE) breakages simulate SEEDS=1000
+
+long-breakages: breakages ## the simulation notices each broken rule of replication
+
+long-seeds: ## 1 000 seeds of the simulation
+	$(MAKE) simulate SEEDS=1000
+
+long-race: ## the race detector on its slowest packages
 	$(MAKE) race RACE="$(RACE_LONG)"
-	$(MAKE) fuzz FUZZTIME=2000x # a number of runs: with a duration go test fails now and then as its own time ends
+
+# A number of runs: with a duration go test fails now and then as its own time ends.
+long-fuzz: ## 2 000 runs of each fuzz target
+	$(MAKE) fuzz FUZZTIME=2000x
 
 .PHONY: upgrades
 upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## earlier releases are upgraded under load, and go back
@@ -277,6 +309,7 @@ ci: ## all that CI runs besides `make test`
 	$(MAKE) simulate SEEDS=100
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
+	FIRN_CI=1 $(MAKE) faults
 	FIRN_CI=1 $(MAKE) console
 
 .PHONY: clean

@@ -150,6 +150,9 @@ func (n *Node) Stop() {
 // Kill ends the node with SIGKILL.
 func (n *Node) Kill() { n.running.kill() }
 
+// PID returns the id of the node's process.
+func (n *Node) PID() int { return n.running.cmd.Process.Pid }
+
 // Log is what the node has logged.
 func (n *Node) Log() string {
 	n.log.mu.Lock()
