@@ -27,7 +27,7 @@ const (
 	ballastStep = 1 << 20
 )
 
-// Ballast is a file that only takes up room. A database cannot go on after a failed write, so when the disk is full the
+// Ballast is a file that only takes up room. A database's commits wait while the disk is full, so at first the
 // ballast is removed and the write is tried once more: that leaves time to refuse work and to delete something.
 type Ballast struct {
 	inner  vfs.FS

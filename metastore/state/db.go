@@ -80,11 +80,12 @@ func exists(options Options) (bool, error) {
 func openPebble(options Options) (*DB, error) {
 	fatal := &fatalError{dir: options.Dir, notify: options.OnFatal}
 	trouble := &trouble{dir: options.Dir, logger: options.Logger, fatal: fatal}
+	patient := &patientFS{FS: options.FS, trouble: trouble}
 	// Pebble takes the room of its memtables, the one in use and one to use again, from the cache.
 	cache := pebble.NewCache(blockCacheBytes + 2*memTableBytes)
 	defer cache.Unref()
 	db, err := pebble.Open(options.Dir, &pebble.Options{
-		FS:                          markerLastFS{&patientFS{FS: options.FS, trouble: trouble}},
+		FS:                          markerLastFS{patient},
 		Cache:                       cache,
 		FormatMajorVersion:          format,
 		MemTableSize:                memTableBytes,
@@ -97,6 +98,7 @@ func openPebble(options Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
+	patient.opened.Store(true)
 	return &DB{pebble: db, fs: options.FS, fatal: fatal, trouble: trouble}, nil
 }
 

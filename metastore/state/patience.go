@@ -2,6 +2,7 @@ package state
 
 import (
 	"strings"
+	"sync/atomic"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
@@ -10,37 +11,50 @@ import (
 
 // patientFS is the file system of a database. Where descriptors or memory are lacking, Pebble would panic for want of a
 // write-ahead log, or try a flush again as fast as it can: here it waits. And so it does between attempts to write a
-// table, after one that has failed.
+// table, after one that has failed. On a full disk the writes of all other files wait: Pebble cannot repeat them.
 type patientFS struct {
 	pebblevfs.FS
 	trouble *trouble
+	opened  atomic.Bool // the database is open
 }
 
 // tableSuffix ends the names of the files that flushes and compactions write.
 const tableSuffix = ".sst"
 
-func patiently(p *patientFS, open func() (pebblevfs.File, error)) (pebblevfs.File, error) {
-	waited := false
-	for {
-		file, err := open()
-		if !vfs.Shortage(err) {
+// retry repeats an operation for as long as it fails with a transient error.
+func (p *patientFS) retry(transient func(error) bool, operation func() error) error {
+	for waited := false; ; waited = true {
+		err := operation()
+		if err == nil || !transient(err) {
 			if waited {
 				p.trouble.passed()
 			}
-			return file, err
+			return err
 		}
-		waited = true
 		p.trouble.failed(err)
 		p.trouble.pause()
 	}
 }
 
+func patiently(p *patientFS, open func() (pebblevfs.File, error)) (file pebblevfs.File, err error) {
+	err = p.retry(func(err error) bool { return vfs.Shortage(err) || p.waitsForSpace(err) }, func() error {
+		file, err = open()
+		return err
+	})
+	return file, err
+}
+
 // Create implements vfs.FS, as do the others.
-func (p *patientFS) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
-	if strings.HasSuffix(name, tableSuffix) {
-		p.trouble.pause()
+func (p *patientFS) Create(name string, category pebblevfs.DiskWriteCategory) (file pebblevfs.File, err error) {
+	if !strings.HasSuffix(name, tableSuffix) {
+		return p.patient(patiently(p, func() (pebblevfs.File, error) { return p.FS.Create(name, category) }))
 	}
-	return patiently(p, func() (pebblevfs.File, error) { return p.FS.Create(name, category) })
+	p.trouble.pause()
+	err = p.retry(vfs.Shortage, func() error {
+		file, err = p.FS.Create(name, category)
+		return err
+	})
+	return file, err
 }
 
 func (p *patientFS) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
@@ -60,7 +74,9 @@ func (p *patientFS) OpenDir(name string) (pebblevfs.File, error) {
 func (p *patientFS) ReuseForWrite(
 	oldName, newName string, category pebblevfs.DiskWriteCategory,
 ) (pebblevfs.File, error) {
-	return patiently(p, func() (pebblevfs.File, error) { return p.FS.ReuseForWrite(oldName, newName, category) })
+	return p.patient(patiently(p, func() (pebblevfs.File, error) {
+		return p.FS.ReuseForWrite(oldName, newName, category)
+	}))
 }
 
 func (p *patientFS) Unwrap() pebblevfs.FS { return p.FS }

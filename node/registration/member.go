@@ -270,7 +270,7 @@ func (m *Member) leave(ctx context.Context, phase controller.Phase) error {
 		case !passes(err), ctx.Err() != nil:
 			return fmt.Errorf("tell the controller that the broker stops: %w", err)
 		case !m.options.MayBeLed(ctx):
-			m.options.Logger.Info("most voters are gone, too: there is no controller to be told that the broker stops")
+			m.options.Logger.Info("the broker stops without notifying the controller: it reaches none", "err", err)
 			return nil
 		}
 		select {
