@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
 )
 
 // answerCall answers another node.
@@ -65,20 +66,25 @@ func (s *Store) committedIndex() (uint64, error) {
 	return index, nil
 }
 
+// leaderToCall returns the other node that leads; its address is empty if none is known.
+func (s *Store) leaderToCall() quorum.Voter {
+	leader := quorum.Voter{ID: s.leader()}
+	if leader.ID != kafka.NoBroker && leader.ID != s.options.NodeID {
+		leader.Address = s.addressOf(leader.ID)
+	}
+	if found := s.leaderFound.Load(); leader.Address == "" && found != nil {
+		return *found
+	}
+	return leader
+}
+
 // callLeader calls the node that leads. The answer is an outcome; ErrNotLeader says that nothing has been done.
 func (s *Store) callLeader(ctx context.Context, kind byte, request []byte) (uint64, applied) {
-	leader := s.leader()
-	address := ""
-	if leader != kafka.NoBroker && leader != s.options.NodeID {
-		address = s.addressOf(leader)
-	}
-	if found := s.leaderFound.Load(); address == "" && found != nil {
-		address = *found
-	}
-	if address == "" {
+	leader := s.leaderToCall()
+	if leader.Address == "" {
 		return 0, applied{err: ErrNotLeader}
 	}
-	_, answer, err := s.peers.Call(ctx, address, kafka.UUID{}, kind, request)
+	answer, err := s.peers.CallNode(ctx, leader.ID, leader.Address, kind, request)
 	if err == nil {
 		var index uint64
 		var outcome applied

@@ -125,6 +125,9 @@ func (s *Store) voters() []quorum.Voter {
 	voters := make([]quorum.Voter, len(img.Voters))
 	for i, voter := range img.Voters {
 		voters[i] = quorum.Voter(voter)
+		if at, moved := s.locator.location(voter); moved {
+			voters[i].Address = at.address
+		}
 	}
 	return voters
 }
@@ -158,22 +161,6 @@ func (s *Store) addressOf(node kafka.BrokerID) string {
 		for _, voter := range voters {
 			if voter.ID == node {
 				return voter.Address
-			}
-		}
-	}
-	return ""
-}
-
-// movedFrom gives the address in the settings of a voter that the metadata has at another one; "" if there is none. The
-// hosts of all voters may have got other names: then the metadata cannot be changed before they have met.
-func (s *Store) movedFrom(address string) string {
-	for _, voter := range s.Image().Voters {
-		if voter.Address != address {
-			continue
-		}
-		for _, listed := range s.options.Cluster.Voters {
-			if listed.ID == voter.ID && listed.Address != address {
-				return listed.Address
 			}
 		}
 	}

@@ -86,7 +86,7 @@ func (s *Store) MayBeLed(ctx context.Context) bool {
 		asking.Go(func() {
 			if voter.ID == s.options.NodeID {
 				answered.Add(1)
-			} else if _, _, err := s.greet(ctx, voter.Address); err == nil {
+			} else if by, _, err := s.greet(ctx, voter.Address); err == nil && by.Node == voter.ID {
 				answered.Add(1)
 			}
 		})

@@ -22,6 +22,7 @@ type VoterState struct {
 
 // Voters asks the voters of the log whether they are alive.
 func (r *Recovery) Voters(ctx context.Context) []VoterState {
+	r.store.locator.locate(ctx, r.store.Image().Voters)
 	all := servers(r.configuration)
 	slices.SortFunc(all, func(a, b quorum.Server) int { return cmp.Compare(a.ID, b.ID) })
 	voters := make([]VoterState, 0, len(all))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
 )
 
 // reporter tells the leader how far this node is, takes over its clock and, if the leader knows no address of this
@@ -49,26 +50,28 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	s := r.store
 	ctx, cancel := context.WithTimeout(s.running, askTimeout)
 	defer cancel()
-	address, foreign := r.leaderAddress(ctx)
-	s.leaderFound.Store(&address)
-	if address == "" {
+	leader, foreign := r.findLeader(ctx)
+	s.leaderFound.Store(&leader)
+	if leader.Address == "" {
+		s.locator.suspect()
 		s.waitsFor("nobody leads the quorum" + foreign)
 		return false
 	}
 	message := reportMessage{lastIndex: running.LastIndex(), features: s.options.Cluster.Features}
-	_, answer, err := s.peers.Call(ctx, address, kafka.UUID{}, callReport, message.encode())
+	answer, err := s.peers.CallNode(ctx, leader.ID, leader.Address, callReport, message.encode())
 	var said account
 	if err == nil {
 		said, err = parseAccount(answer)
 	}
 	if err != nil {
+		s.locator.suspect()
 		s.waitsFor("the leader does not answer: " + err.Error())
 		r.checkCluster(err)
 		return false
 	}
 	s.clock.follow(said.elapsedMs)
 	if said.unreachable {
-		r.offer(address)
+		r.offer(leader.Address)
 	}
 	server, follows := s.server(running)
 	if !follows {
@@ -93,18 +96,19 @@ func (r *reporter) unheard(running *raft.Raft) string {
 		"process with node.id=%d and a copy of this node's disks%s gets it", id, at)
 }
 
-// leaderAddress finds the leader: by raft or, as long as that has heard from none, by asking the voters, all at once:
+// findLeader finds the leader: by raft or, as long as that has heard from none, by asking the voters, all at once:
 // those whose machines are off do not answer in time. All that the metadata has may be gone, and the settings name new
 // ones. Without a leader it says who is of another cluster.
-func (r *reporter) leaderAddress(ctx context.Context) (address, foreign string) {
+func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, foreign string) {
 	s := r.store
 	if leader := s.leader(); leader != kafka.NoBroker && leader != s.options.NodeID {
-		return s.addressOf(leader), ""
+		return quorum.Voter{ID: leader, Address: s.addressOf(leader)}, ""
 	}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	var asking sync.WaitGroup
-	var found, refused atomic.Pointer[string]
+	var found atomic.Pointer[quorum.Voter]
+	var refused atomic.Pointer[string]
 	asked := map[string]bool{}
 	for _, voter := range slices.Concat(s.voters(), s.options.Cluster.Voters) {
 		if voter.ID == s.options.NodeID || asked[voter.Address] {
@@ -112,10 +116,10 @@ func (r *reporter) leaderAddress(ctx context.Context) (address, foreign string) 
 		}
 		asked[voter.Address] = true
 		asking.Go(func() {
-			address, err := r.leaderBy(ctx, voter.Address)
+			leader, err := r.leaderBy(ctx, voter.Address)
 			var refusal *peer.Refusal
-			if address != "" {
-				found.Store(&address)
+			if leader.Address != "" {
+				found.Store(&leader)
 				enough()
 			} else if errors.As(err, &refusal) && refusal.Reason == peer.AnotherCluster {
 				text := fmt.Sprintf(", and node %d at %s is of another cluster than this node: the one that is to join the "+
@@ -125,28 +129,28 @@ func (r *reporter) leaderAddress(ctx context.Context) (address, foreign string) 
 		})
 	}
 	asking.Wait()
-	if address := found.Load(); address != nil {
-		return *address, ""
+	if leader := found.Load(); leader != nil {
+		return *leader, ""
 	}
 	if text := refused.Load(); text != nil {
-		return "", *text
+		return quorum.Voter{}, *text
 	}
-	return "", ""
+	return quorum.Voter{}, ""
 }
 
 // leaderBy asks one node where the leader is.
-func (r *reporter) leaderBy(ctx context.Context, address string) (string, error) {
+func (r *reporter) leaderBy(ctx context.Context, address string) (quorum.Voter, error) {
 	_, said, err := r.store.greet(ctx, address)
 	r.checkCluster(err)
 	if err != nil || said.leader == kafka.NoBroker {
-		return "", err
+		return quorum.Voter{}, err
 	}
 	for _, wanted := range said.wanted {
 		if wanted.ID == said.leader {
-			return wanted.Address, nil
+			return quorum.Voter(wanted), nil
 		}
 	}
-	return "", nil
+	return quorum.Voter{}, nil
 }
 
 // checkCluster stops a node that has joined a cluster of which it has nothing yet, and which has been replaced by

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
 	"github.com/firnlog/firn/metastore/raftlog"
 	"github.com/firnlog/firn/metastore/state"
 )
@@ -72,7 +73,8 @@ type Store struct {
 	changed  signal                    // one of the two, or the leader, is another
 	// leaderFound is where the leader listens, as the last report has found out. It counts while raft knows of no leader:
 	// a node whose copy runs elsewhere hears nothing from it.
-	leaderFound atomic.Pointer[string]
+	leaderFound atomic.Pointer[quorum.Voter]
+	locator     locator
 	newest      newest
 
 	shown     atomic.Pointer[image.Image]
@@ -109,7 +111,7 @@ func Open(options Options) (*Store, error) {
 		s.tuning = defaultTuning()
 	}
 	s.running, s.cancel = context.WithCancel(context.Background())
-	s.members = newMembers(s)
+	s.members, s.locator.store = newMembers(s), s
 	s.Serve(askQuorum, s.answerQuorum)
 	s.registerQuorum(options.Registerer)
 	db, err := state.Open(state.Options{
@@ -159,7 +161,7 @@ func (s *Store) open() error {
 	}
 	if s.options.Cluster != nil {
 		connections.Network, connections.Listener = s.options.Cluster.Network, s.options.Cluster.Listener
-		connections.Moved = s.movedFrom
+		connections.Unreachable = s.locator.suspect
 	}
 	s.peers = peer.New(connections)
 	return nil

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -39,6 +40,8 @@ const (
 	answerTimeout = 10 * time.Second
 	// silence is how long nothing may come over a connection before a call that is given up gives it up, too.
 	silence = 2 * time.Second
+	// addressLife is how long a connection is used for calls to whoever is at an address, which may change its owner.
+	addressLife = 5 * time.Second
 	// callBuffer is the read buffer of a connection: enough for most calls.
 	callBuffer = 512
 )
@@ -49,7 +52,8 @@ var ErrNotSent = errors.New("the call was not sent")
 // target is what a connection for calls leads to.
 type target struct {
 	address   string
-	directory kafka.UUID
+	directory kafka.UUID     // zero: any
+	node      kafka.BrokerID // kafka.NoBroker: any
 }
 
 // Call asks the node at an address. It must have the directory, unless that is zero. An error that is no ErrNotSent
@@ -57,11 +61,24 @@ type target struct {
 func (n *Node) Call(
 	ctx context.Context, address string, directory kafka.UUID, kind byte, request []byte,
 ) (by Identity, answer []byte, err error) {
-	to := target{address: address, directory: directory}
+	return n.call(ctx, target{address: address, directory: directory, node: kafka.NoBroker}, kind, request)
+}
+
+// CallNode is Call for the node with an id. If another node responds at the address, the call is not sent.
+func (n *Node) CallNode(
+	ctx context.Context, node kafka.BrokerID, address string, kind byte, request []byte,
+) ([]byte, error) {
+	_, answer, err := n.call(ctx, target{address: address, node: node}, kind, request)
+	return answer, err
+}
+
+func (n *Node) call(ctx context.Context, to target, kind byte, request []byte) (by Identity, answer []byte, err error) {
 	conn, by, err := n.connection(ctx, to)
 	if err != nil {
 		return by, nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
+	conn.active.Add(1)
+	defer conn.active.Add(-1)
 	answer, err = conn.call(ctx, kind, request, true)
 	return conn.by, answer, err
 }
@@ -72,20 +89,24 @@ func (n *Node) connection(ctx context.Context, to target) (*callConn, Identity, 
 	n.mu.Lock()
 	known := n.calls[to]
 	n.mu.Unlock()
-	if known != nil && known.from == self && !known.isBroken() {
+	if known.serves(self, to) {
 		return known, known.by, nil
 	}
 	conn, by, err := n.dial(ctx, to.address, preamble{purpose: purposeCall, from: self, to: to.directory})
 	if err != nil {
 		return nil, by, err
 	}
+	if to.node != kafka.NoBroker && by.Node != to.node {
+		_ = conn.Close()
+		return nil, by, fmt.Errorf("%s leads to node %d, not to node %d", to.address, by.Node, to.node)
+	}
 	c := &callConn{
 		conn: conn, from: self, by: by, writing: make(chan struct{}, 1), broken: make(chan struct{}),
-		waiting: map[uint32]chan answer{}, lastRead: time.Now(), ping: n.options.Ping,
+		waiting: map[uint32]chan answer{}, lastRead: time.Now(), ping: n.options.Ping, opened: time.Now(),
 	}
 	n.mu.Lock()
 	other := n.calls[to]
-	if other != nil && other.from == self && !other.isBroken() { // two have dialled at the same time
+	if other.serves(self, to) { // two have dialled at the same time
 		n.mu.Unlock()
 		return other, other.by, conn.Close()
 	}
@@ -106,6 +127,8 @@ type callConn struct {
 	conn    net.Conn
 	from    Identity // as this node was when it opened the connection
 	by      Identity
+	opened  time.Time
+	active  atomic.Int32  // calls in progress
 	ping    byte          // see Options.Ping
 	writing chan struct{} // has room for one: the right to write
 	broken  chan struct{} // closed when no more answers come
@@ -121,6 +144,15 @@ type callConn struct {
 type answer struct {
 	data []byte
 	err  error
+}
+
+// serves reports whether a connection, which may be nil, can be used for the next call to a target.
+func (c *callConn) serves(self Identity, to target) bool {
+	if c == nil || c.from != self || c.isBroken() {
+		return false
+	}
+	anybody := to.node == kafka.NoBroker && to.directory.IsZero()
+	return !anybody || c.active.Load() > 0 || time.Since(c.opened) < addressLife
 }
 
 func (c *callConn) isBroken() bool {

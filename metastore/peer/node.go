@@ -33,9 +33,9 @@ type Options struct {
 	Ping     byte // the kind of a call without a request that every node handles at once
 	// Address finds where the node with a metadata directory listens; "": it does not, and offers connections.
 	Address func(directory kafka.UUID) string
-	// Moved gives another address where the node at one may be by now; "": there is none. nil: no node ever moves.
-	Moved  func(address string) string
-	Logger *slog.Logger
+	// Unreachable is called when raft fails to connect to a node at its address; it may be nil.
+	Unreachable func()
+	Logger      *slog.Logger
 }
 
 // Node is this node's end of all connections between nodes of the quorum.
@@ -52,7 +52,6 @@ type Node struct {
 	open   map[net.Conn]struct{}
 	closed bool
 	calls  map[target]*callConn
-	moved  map[string]bool // addresses in whose place the other one is tried next
 }
 
 // New makes a node that neither listens nor dials yet.
@@ -62,7 +61,6 @@ func New(options Options) *Node {
 		options: options, ctx: ctx, cancel: cancel, offers: newOffers(),
 		notices: notices{logger: options.Logger},
 		open:    map[net.Conn]struct{}{}, calls: map[target]*callConn{},
-		moved: map[string]bool{},
 	}
 	n.raft = &stream{node: n, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	return n
@@ -191,33 +189,17 @@ func (n *Node) receive(conn net.Conn) (handedOver bool) {
 	return false
 }
 
-// dial connects to another node and greets it. If the node may have moved, one address is tried after the other:
-// whoever dials does so again after a failure.
-func (n *Node) dial(ctx context.Context, address string, p preamble) (net.Conn, Identity, error) {
-	other := ""
-	if n.options.Moved != nil {
-		other = n.options.Moved(address)
+// Identify returns who responds at an address now. An open connection would tell who did when it was opened.
+func (n *Node) Identify(ctx context.Context, address string) (Identity, error) {
+	conn, by, err := n.dial(ctx, address, preamble{purpose: purposeCall, from: n.options.Self()})
+	if err == nil {
+		_ = conn.Close() // nothing was written to it
 	}
-	if other == "" {
-		return n.dialTo(ctx, address, p)
-	}
-	n.mu.Lock()
-	moved := n.moved[address]
-	n.mu.Unlock()
-	to := address
-	if moved {
-		to = other
-	}
-	conn, by, err := n.dialTo(ctx, to, p)
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		n.mu.Lock()
-		n.moved[address] = !moved
-		n.mu.Unlock()
-	}
-	return conn, by, err
+	return by, err
 }
 
-func (n *Node) dialTo(ctx context.Context, address string, p preamble) (net.Conn, Identity, error) {
+// dial connects to another node and greets it.
+func (n *Node) dial(ctx context.Context, address string, p preamble) (net.Conn, Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	conn, err := n.options.Network.Dial(ctx, address)

@@ -86,6 +86,9 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 		return s.node.offers.take(ctx, s.node, directory)
 	}
 	if err != nil {
+		if s.node.options.Unreachable != nil {
+			s.node.options.Unreachable()
+		}
 		return nil, err
 	}
 	if !s.node.keep(conn) {

@@ -1,0 +1,216 @@
+package metastore
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
+)
+
+const (
+	// locateInterval is the shortest pause between two searches for the voters, and maxLocateInterval the longest. Each
+	// costs a handshake for each address, and a voter may be down for days.
+	locateInterval    = time.Second
+	maxLocateInterval = 8 * time.Second
+	// dnsLag is how long a name may still lead to the previous owner of an IP address: the TTL of Kubernetes' DNS.
+	dnsLag = 30 * time.Second
+)
+
+// locator finds voters that are not at the addresses in the metadata, by checking who responds at these and at the
+// addresses of the settings. The metadata cannot be changed before the voters have met. Once they have, each voter
+// stores its own new address.
+type locator struct {
+	store     *Store
+	suspected atomic.Bool // a voter was not reached since the last search
+
+	mu    sync.Mutex // guards the field below
+	moved map[image.Voter]location
+}
+
+// location is where a voter was found. It holds as long as the metadata has the same entry for the voter.
+type location struct {
+	address string
+	since   time.Time
+}
+
+// suspect reports that a voter was not reached.
+func (l *locator) suspect() { l.suspected.Store(true) }
+
+// location returns where a voter of the metadata was found, if that was at another address.
+func (l *locator) location(voter image.Voter) (location, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, moved := l.moved[voter]
+	return at, moved
+}
+
+// run searches at the start, when the voters change or one is not reached, and until the metadata is right.
+func (l *locator) run() {
+	s := l.store
+	if s.options.Cluster == nil {
+		return
+	}
+	var searched []image.Voter
+	var last time.Time
+	pause, settled := locateInterval, true
+	for {
+		voters := s.Image().Voters
+		if !slices.Equal(voters, searched) || s.leader() == kafka.NoBroker {
+			pause = locateInterval
+		}
+		if time.Since(last) >= pause && (l.suspected.Swap(false) || !settled || !slices.Equal(voters, searched)) {
+			pause = min(2*pause, maxLocateInterval)
+			if settled = l.locate(s.running, voters); !settled {
+				l.storeOwn(voters)
+			}
+			searched, last = voters, time.Now()
+		} else if settled && time.Since(last) > 2*maxLocateInterval {
+			pause = locateInterval
+		}
+		select {
+		case <-time.After(locateInterval):
+		case <-s.stopping:
+			return
+		}
+	}
+}
+
+// locate searches once. It reports whether no voter is known to have moved, and this node is where it should be.
+func (l *locator) locate(ctx context.Context, voters []image.Voter) (settled bool) {
+	s := l.store
+	addresses := candidates(voters, s.options.Cluster.Voters)
+	responders, self := l.identify(ctx, addresses), s.self()
+	moved := map[image.Voter]location{}
+	settled = true
+	for _, voter := range voters {
+		isAt := func(address string) bool {
+			by, responds := responders[address]
+			if voter.ID == self.Node { // it always finds itself on loopback, where no other machine would
+				return by == self && (!isLoopback(address) || isLoopback(voter.Address))
+			}
+			return responds && by.Node == voter.ID && by.Cluster == self.Cluster
+		}
+		if len(addresses) == 0 || isAt(voter.Address) {
+			continue
+		}
+		at, known := l.location(voter)
+		_, taken := responders[at.address]
+		switch found := slices.IndexFunc(addresses, isAt); {
+		case known && isAt(at.address), known && found < 0 && !taken:
+			moved[voter] = at
+		case found >= 0:
+			moved[voter] = location{address: addresses[found], since: time.Now()}
+			s.options.Logger.Info("found a voter at another address", "voter", voter.ID, "address", addresses[found],
+				"previous", voter.Address)
+		case voter.ID == self.Node:
+			settled = false
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.moved = moved
+	return settled && len(moved) == 0
+}
+
+// candidates returns the addresses at which voters may be; none if the settings have them where the metadata does.
+func candidates(stored []image.Voter, settings []quorum.Voter) []string {
+	var addresses []string
+	for _, voter := range settings {
+		if !slices.Contains(stored, image.Voter(voter)) {
+			addresses = append(addresses, voter.Address)
+		}
+	}
+	if len(addresses) == 0 || len(stored) == 0 {
+		return nil
+	}
+	for _, voter := range stored {
+		if !slices.Contains(addresses, voter.Address) {
+			addresses = append(addresses, voter.Address)
+		}
+	}
+	return addresses
+}
+
+// identify returns who responds at each address, over new connections.
+func (l *locator) identify(ctx context.Context, addresses []string) map[string]peer.Identity {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	identities, errs := make([]peer.Identity, len(addresses)), make([]error, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() { identities[i], errs[i] = l.store.peers.Identify(ctx, address) })
+	}
+	asking.Wait()
+	responders := map[string]peer.Identity{}
+	for i, address := range addresses {
+		if errs[i] == nil {
+			responders[address] = identities[i]
+		}
+	}
+	return responders
+}
+
+// storeOwn puts this node's new address into the metadata, for the nodes whose settings do not have it.
+func (l *locator) storeOwn(voters []image.Voter) {
+	s := l.store
+	own := slices.IndexFunc(voters, func(voter image.Voter) bool { return voter.ID == s.options.NodeID })
+	if own < 0 {
+		return
+	}
+	at, moved := l.location(voters[own])
+	next := quorum.Voter{ID: s.options.NodeID, Address: at.address}
+	if !moved || !mayStore(next, time.Since(at.since), voters, s.options.Cluster.Voters) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.running, askTimeout)
+	defer cancel()
+	if !s.leaderWants(ctx) { // the command would also add a voter that was removed while it was down
+		return
+	}
+	if _, err := s.Propose(ctx, command.AlterVoters{Add: []command.Voter{command.Voter(next)}}); err != nil {
+		s.options.Logger.Debug("failed to store this voter's new address; retrying", "err", err)
+		return
+	}
+	s.options.Logger.Info("stored this voter's new address", "address", at.address, "previous", voters[own].Address)
+}
+
+// mayStore reports whether an address that has led to a voter for some time can be taken for its own.
+func mayStore(next quorum.Voter, known time.Duration, stored []image.Voter, settings []quorum.Voter) bool {
+	switch {
+	case slices.Contains(settings, next):
+		return true
+	case !slices.Contains(settings, quorum.Voter{ID: kafka.NoBroker, Address: next.Address}):
+		return false
+	case len(settings) == 1 && len(stored) > 1: // it may be a service that leads to any voter
+		return false
+	}
+	return known >= dnsLag || !slices.ContainsFunc(stored, func(v image.Voter) bool { return v.Address == next.Address })
+}
+
+// leaderWants reports whether the leader's metadata has this node among the voters.
+func (s *Store) leaderWants(ctx context.Context) bool {
+	if s.leads.Load() {
+		return s.isWanted()
+	}
+	leader := s.leaderToCall()
+	if leader.Address == "" {
+		return false
+	}
+	by, said, err := s.greet(ctx, leader.Address)
+	return err == nil && by.Node == said.leader && slices.Contains(voterIDs(said.wanted), s.options.NodeID)
+}
+
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.IsLoopback()
+}
