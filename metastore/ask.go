@@ -2,6 +2,7 @@ package metastore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,29 +31,40 @@ func (s *Store) duty(kind byte) Duty {
 // Ask has the controller answer a question, on whichever node leads the quorum. What the answer says has changed can be
 // seen here when it returns. After ErrUnknownOutcome the question may have been answered or not.
 func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (answer []byte, err error) {
-	try := func() applied { return s.askOnce(ctx, kind, question) }
-	var outcome applied
-	if s.options.Cluster == nil { // nobody else will lead
-		outcome = try()
-	} else {
-		outcome = s.untilLed(ctx, try)
+	outcome := s.askLeader(ctx, kind, question)
+	if err := s.reach(ctx, outcome.index); err != nil && outcome.err == nil { // a refusal holds wherever this node is
+		return nil, fmt.Errorf("%w: %w: %w", ErrUnknownOutcome, ErrBehind, err)
 	}
 	answer, _ = outcome.result.([]byte)
 	return answer, outcome.err
 }
 
-func (s *Store) askOnce(ctx context.Context, kind byte, question []byte) applied {
+// ErrBehind accompanies ErrUnknownOutcome if the controller has responded, but this node has not applied the result.
+var ErrBehind = errors.New("this node lags behind the metadata")
+
+// Ask is Store.Ask without the wait for this node to see what has changed.
+func (v ControllerView) Ask(ctx context.Context, kind byte, question []byte) (answer []byte, err error) {
+	outcome := v.askLeader(ctx, kind, question)
+	answer, _ = outcome.result.([]byte)
+	return answer, outcome.err
+}
+
+func (s *Store) askLeader(ctx context.Context, kind byte, question []byte) applied {
+	try := func() applied { return s.askOnce(ctx, kind, question) }
+	if s.options.Cluster == nil { // nobody else will lead
+		return try()
+	}
+	return s.untilLed(ctx, try)
+}
+
+func (s *Store) askOnce(ctx context.Context, kind byte, question []byte) (outcome applied) {
+	var index uint64
 	if s.leads.Load() {
-		_, outcome := s.answerQuestion(ctx, s.options.NodeID, kind, question)
-		return outcome
+		index, outcome = s.answerQuestion(ctx, s.options.NodeID, kind, question)
+	} else {
+		index, outcome = s.callLeader(ctx, callAsk, append([]byte{kind}, question...))
 	}
-	index, outcome := s.callLeader(ctx, callAsk, append([]byte{kind}, question...))
-	if index == 0 {
-		return outcome
-	}
-	if err := s.reach(ctx, index); err != nil && outcome.err == nil { // a refusal holds wherever this node is
-		return applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, err)}
-	}
+	outcome.index = index
 	return outcome
 }
 
@@ -66,7 +78,7 @@ func (s *Store) answerQuestion(ctx context.Context, from kafka.BrokerID, kind by
 		return 0, applied{err: fmt.Errorf("the controller does not answer questions of kind %q: %w", kind, ErrNotLeader)}
 	}
 	answer, err := duty(ctx, from, question)
-	return s.Image().Index, applied{result: answer, err: err}
+	return s.Latest().Index, applied{result: answer, err: err}
 }
 
 // LeaderHeard is when this node has last heard from another one that led the quorum; zero if it never has.

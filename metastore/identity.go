@@ -90,7 +90,7 @@ func (s *Store) Directory() kafka.UUID { return s.identity.Load().Directory }
 func (s *Store) self() peer.Identity {
 	identity := *s.identity.Load()
 	if identity.Cluster.IsZero() {
-		identity.Cluster = s.Image().ClusterID
+		identity.Cluster = s.Latest().ClusterID
 	}
 	return identity
 }
@@ -118,7 +118,7 @@ func (s *Store) isEmpty() bool {
 
 // voters are the nodes that ought to vote: those of the metadata or, as long as it has none, those of the settings.
 func (s *Store) voters() []quorum.Voter {
-	img := s.Image()
+	img := s.Latest()
 	if len(img.Voters) == 0 {
 		return s.listed()
 	}
@@ -152,7 +152,7 @@ func (s *Store) listed() []quorum.Voter {
 
 // knowsVoters tells whether it is known of each node that ought to vote which one it is.
 func (s *Store) knowsVoters() bool {
-	return len(s.Image().Voters) > 0 || len(s.listed()) == len(s.options.Cluster.Voters)
+	return len(s.Latest().Voters) > 0 || len(s.listed()) == len(s.options.Cluster.Voters)
 }
 
 // addressOf finds where a node listens; "" if nothing says so.

@@ -59,12 +59,12 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 		s.lostLeadership("leadership of the metadata quorum was lost before it began", "error", err)
 		return false
 	}
-	s.clock.lead(s.Image().ElapsedMs)
+	s.clock.lead(s.Latest().ElapsedMs)
 	s.metrics.leader.Set(1)
 	s.members.begin()
 	s.reign.Store(term)
 	s.options.Logger.Info("leads the metadata quorum",
-		"applied", s.Image().Index, "topics", s.Image().TopicCount(), "took", time.Since(start))
+		"applied", s.Latest().Index, "topics", s.Latest().TopicCount(), "took", time.Since(start))
 	s.leads.Store(true)
 	s.changed.raise()
 	return true
@@ -73,7 +73,7 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 // nameCluster puts the id under which the cluster was founded into the metadata.
 func (s *Store) nameCluster(quorum *raft.Raft) error {
 	id := s.identity.Load().Cluster
-	if id.IsZero() || !s.Image().ClusterID.IsZero() {
+	if id.IsZero() || !s.Latest().ClusterID.IsZero() {
 		return nil
 	}
 	for _, cmd := range []command.Command{FirstProducerID(), command.InitCluster{ClusterID: id}} {
@@ -82,7 +82,6 @@ func (s *Store) nameCluster(quorum *raft.Raft) error {
 			return err
 		}
 		outcome := future.Response().(*applied)
-		<-outcome.told
 		if outcome.err != nil {
 			return outcome.err
 		}
@@ -122,12 +121,9 @@ func (s *Store) lostLeadership(message string, args ...any) {
 	s.options.Logger.Log(context.Background(), level, message, args...)
 }
 
-// publishController tells the watchers who leads. The updates before it, and so all commands before the barrier, have
-// been told when it returns.
+// publishController tells the watchers who leads, after all commands before the barrier. It does not wait for them.
 func (s *Store) publishController(controller kafka.BrokerID) {
-	told := make(chan struct{})
-	s.watchers.updates <- update{controller: controller, told: told}
-	<-told
+	s.watchers.publish(update{controller: controller})
 }
 
 // ElapsedMs is the time that commands carry: milliseconds during which the cluster has been running, from the highest

@@ -19,7 +19,7 @@ func (s *Store) CheckLevel(name string, level int16) error {
 	if !s.leads.Load() {
 		return ErrNotLeader
 	}
-	raised, reports := s.Image().WithFeatureLevel(name, level), s.members.latest()
+	raised, reports := s.Latest().WithFeatureLevel(name, level), s.members.latest()
 	for _, server := range servers(running.GetConfiguration().Configuration()) {
 		report, heard := reports[server.Directory]
 		_, registered := raised.Broker(server.ID)

@@ -33,11 +33,10 @@ type machine struct {
 
 var _ raft.BatchingFSM = (*machine)(nil)
 
-// applied is what raft hands back for a command: its result, and a channel that is closed once every watcher knows.
+// applied is what raft hands back for a command.
 type applied struct {
 	result any
 	err    error
-	told   chan struct{}
 
 	index uint64 // in the log, once the command is answered
 	// proposing says that the error is one of getting the command into the log, not the state machine's.
@@ -73,7 +72,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		}
 		next = step.image
 		responses[i] = outcome
-		updates = append(updates, update{image: next, delta: step.delta, told: outcome.told})
+		updates = append(updates, update{image: next, delta: step.delta})
 		m.metrics.applied(entry)
 	}
 	if len(updates) == 0 {
@@ -98,7 +97,7 @@ func applyEntry(batch *state.Batch, before *image.Image, entry *raft.Log) (*tran
 		return nil, nil, err
 	}
 	step := &transition{batch: batch, image: before, index: entry.Index, delta: image.Delta{Index: entry.Index}}
-	outcome := &applied{told: make(chan struct{})}
+	outcome := &applied{}
 	outcome.result, outcome.err = step.apply(cmd)
 	if step.fault != nil {
 		return nil, nil, step.fault
@@ -116,9 +115,7 @@ func (m *machine) stop(err error) {
 // refuseAll answers commands that a stopped state machine gets: they are in the log, and will be applied some day.
 func (m *machine) refuseAll(responses []any) []any {
 	for i := range responses {
-		told := make(chan struct{})
-		close(told)
-		responses[i] = &applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, m.err), told: told}
+		responses[i] = &applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, m.err)}
 	}
 	return responses
 }
@@ -188,6 +185,6 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	}
 	m.image, m.behind = img, false
 	m.metrics.appliedIndex.Set(float64(img.Index))
-	m.emit(update{image: img, delta: image.Delta{Index: img.Index, Reset: true}, told: make(chan struct{})})
+	m.emit(update{image: img, delta: image.Delta{Index: img.Index, Reset: true}})
 	return nil
 }

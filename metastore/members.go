@@ -105,7 +105,7 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 // readable tells whether a node can read what this cluster writes. Levels that are not raised yet will be as soon as
 // somebody has joined.
 func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange) error {
-	img := m.store.Image()
+	img := m.store.Latest()
 	for _, own := range m.store.options.Cluster.Features {
 		if img.FeatureLevel(own.Name) == 0 {
 			img = img.WithFeatureLevel(own.Name, min(own.Max, command.Level1))
@@ -214,7 +214,7 @@ func carryOut(running *raft.Raft, change quorum.Change) error {
 
 // nameVoters puts the voters of the settings into the metadata when a node gets company for the first time.
 func (s *Store) nameVoters(ctx context.Context) error {
-	if len(s.Image().Voters) > 0 || !s.knowsVoters() {
+	if len(s.Latest().Voters) > 0 || !s.knowsVoters() {
 		return nil
 	}
 	return s.append(ctx, s.firstVoters()).err
@@ -239,7 +239,7 @@ func (m *members) state(ctx context.Context, configuration raft.Configuration) q
 	if s.knowsVoters() { // else others follow, and nobody gets or loses a vote
 		state.Wanted = voterIDs(s.voters())
 	}
-	for _, broker := range s.Image().Brokers {
+	for _, broker := range s.Latest().Brokers {
 		state.Registered = append(state.Registered, broker.ID)
 	}
 	present := map[kafka.BrokerID]kafka.UUID{}

@@ -57,7 +57,7 @@ func (s *Store) askNewest() (uint64, error) {
 
 // newestCommand is the index of the last command that is committed. Other nodes may have applied it before this one.
 func (s *Store) newestCommand() uint64 {
-	applied := s.Image().Index
+	applied := s.Latest().Index
 	for index := s.raft.Load().CommitIndex(); index > applied; index-- {
 		var entry raft.Log // of raft's own, most of the time: those are not applied
 		if s.log.GetLog(index, &entry) == nil && entry.Type == raft.LogCommand {

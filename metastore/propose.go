@@ -38,19 +38,41 @@ type flight struct {
 // that ends while the command is under way, the command may be applied or not; after any other error of Propose itself
 // it is not.
 func (s *Store) Propose(ctx context.Context, cmd command.Command) (any, error) {
+	outcome := s.commit(ctx, cmd)
+	if outcome.index == 0 || errors.Is(outcome.err, ErrUnknownOutcome) {
+		return outcome.result, outcome.err
+	}
+	stopping := s.stopping
+	if s.Latest().Index >= outcome.index {
+		stopping = nil // it is in the backlog, which is delivered even if the store stops
+	}
+	if err := s.watchers.await(ctx, stopping, func() bool { return s.Told() >= outcome.index }); err != nil {
+		return nil, fmt.Errorf("propose %s: %w: %w", cmd.Type(), ErrUnknownOutcome, err)
+	}
+	return outcome.result, outcome.err
+}
+
+// Propose is Store.Propose without the wait for the watchers. On the leader, Image has the command when it returns.
+func (v ControllerView) Propose(ctx context.Context, cmd command.Command) (any, error) {
+	outcome := v.commit(ctx, cmd)
+	return outcome.result, outcome.err
+}
+
+// commit returns when the leader has applied a command.
+func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
 	start := time.Now()
-	cmd = command.AtLevel(cmd, s.Image().FeatureLevel(command.Feature))
+	cmd = command.AtLevel(cmd, s.Latest().FeatureLevel(command.Feature))
 	// A command that this program could not read back would stop the state machine, here and at every restart.
 	data := command.Encode(cmd)
 	if _, err := command.Decode(data); err != nil {
-		return nil, fmt.Errorf("propose %s: %w", cmd.Type(), err)
+		return applied{err: fmt.Errorf("propose %s: %w", cmd.Type(), err)}
 	}
 	outcome := s.propose(ctx, cmd, data)
 	if outcome.proposing {
-		return nil, fmt.Errorf("propose %s: %w", cmd.Type(), outcome.err)
+		return applied{err: fmt.Errorf("propose %s: %w", cmd.Type(), outcome.err)}
 	}
 	s.metrics.proposed(start)
-	return outcome.result, outcome.err
+	return outcome
 }
 
 // propose tries until a leader has taken the command.
@@ -92,12 +114,7 @@ func (s *Store) proposeOnce(ctx context.Context, cmd command.Command, data []byt
 	if errors.Is(outcome.err, ErrStopped) { // it is the leader that stops: another one follows
 		return applied{err: ErrNotLeader}
 	}
-	if index == 0 {
-		return outcome
-	}
-	if err := s.reach(ctx, index); err != nil {
-		return applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, err), proposing: true}
-	}
+	outcome.index = index
 	return outcome
 }
 
@@ -109,7 +126,7 @@ func unanswered(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 }
 
-// append has this node, if it leads, append a command, and waits until it is applied and the watchers know.
+// append has this node, if it leads, append a command, and waits until it is applied.
 func (s *Store) append(ctx context.Context, cmd command.Command) applied {
 	if s.options.Cluster != nil {
 		cmd = command.At(cmd, s.ElapsedMs())
@@ -155,7 +172,6 @@ func (s *Store) outcome(future raft.ApplyFuture) applied {
 	switch {
 	case err == nil:
 		outcome := *future.Response().(*applied)
-		<-outcome.told
 		outcome.index = future.Index()
 		return outcome
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):

@@ -31,7 +31,7 @@ func (s *Store) Quorum(ctx context.Context) (image.Quorum, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumPatience)
 	defer cancel()
-	answer, err := s.Ask(ctx, askQuorum, nil)
+	answer, err := ControllerView{s}.Ask(ctx, askQuorum, nil)
 	if err != nil {
 		s.options.Logger.Warn("the leader of the metadata quorum does not tell how that is", "error", err)
 		own, err := s.ownQuorum()
@@ -182,7 +182,7 @@ func (s *Store) quorumToChange(ctx context.Context) (image.Quorum, error) {
 
 // alterVoters changes the voters of the metadata. If it has none yet, those of the settings are what is changed.
 func (s *Store) alterVoters(ctx context.Context, change command.AlterVoters) error {
-	if len(s.Image().Voters) == 0 {
+	if len(s.Latest().Voters) == 0 {
 		if _, err := s.Propose(ctx, s.firstVoters()); err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 func (s *Store) WaitReady(ctx context.Context) error {
 	for {
 		changed := s.changed.wait()
-		if s.isReady() {
+		if s.isReady() && s.AwaitWatchers(ctx) == nil {
 			return nil
 		}
 		var retry <-chan time.Time
@@ -93,6 +93,11 @@ func (s *Store) otherVoters(running *raft.Raft) (others []raft.ServerAddress, ne
 // same nobody else has led, and this node knows of every command that was acknowledged up to the first call.
 func (s *Store) Reign() (term uint64, err error) {
 	term = s.reign.Load()
+	ctx, cancel := context.WithTimeout(s.running, leaderPatience)
+	defer cancel()
+	if err := s.AwaitWatchers(ctx); err != nil {
+		return 0, fmt.Errorf("%w: its broker lags behind the metadata: %w", ErrNotLeader, err)
+	}
 	if err := s.ConfirmLeader(); err != nil {
 		return 0, err
 	}
@@ -129,17 +134,5 @@ func (s *Store) catchUp(ctx context.Context) error {
 
 // reach waits until the watchers know the command with an index.
 func (s *Store) reach(ctx context.Context, index uint64) error {
-	for {
-		advanced := s.watchers.advanced.wait()
-		if s.watchers.told.Load() >= index {
-			return nil
-		}
-		select {
-		case <-advanced:
-		case <-s.stopping:
-			return ErrStopped
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return s.watchers.await(ctx, s.stopping, func() bool { return s.Told() >= index })
 }

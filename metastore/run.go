@@ -33,7 +33,7 @@ func (s *Store) Run(ctx context.Context) error {
 	var telling, connecting sync.WaitGroup
 	telling.Go(s.watchers.run)
 	defer func() {
-		close(s.watchers.updates)
+		s.watchers.end()
 		telling.Wait()
 	}()
 	connecting.Go(s.peers.Run)

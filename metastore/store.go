@@ -148,7 +148,7 @@ func (s *Store) open() error {
 		db:      s.options.State,
 		image:   img,
 		metrics: s.metrics,
-		emit:    func(u update) { s.watchers.updates <- u },
+		emit:    s.watchers.publish,
 		fail:    s.fail,
 		behind:  s.restoreAtStart,
 	}

@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -13,27 +14,34 @@ type update struct {
 	image      *image.Image // nil if only the controller changed
 	delta      image.Delta
 	controller kafka.BrokerID // if image is nil
-	told       chan struct{}  // closed once every watcher has returned
+	number     uint64         // counts the published updates
 }
 
-// maxUpdates bounds how far the state machine may run ahead of the watchers.
-const maxUpdates = 256
+// maxUpdates bounds the backlog of watchers that are blocked, since each update keeps an image alive. A longer backlog
+// is replaced by the newest image, as if that had come by snapshot.
+const maxUpdates = 8192
 
-// watchers tells those who watch about each step, in order and from one goroutine: run's. Only that goroutine makes
-// the image that the store shows, so nobody sees an image that a watcher is told of later than a proposer.
+// watchers passes each step on in two stages. publish makes it the latest image, which the controller works with, and
+// never blocks. run then tells the broker's watchers, which may wait for a disk: in order and from one goroutine. Only
+// that goroutine makes the image that the store shows, so nobody sees an image that a watcher is told of later than a
+// proposer.
 type watchers struct {
-	updates chan update
-	added   chan struct{} // has room for one: somebody has joined
-	show    func(*image.Image)
+	work   chan struct{} // has room for one: there is an update, a new watcher, or the end
+	show   func(*image.Image)
+	latest atomic.Pointer[image.Image]
 
-	told     atomic.Uint64 // index of the last command that every watcher knows of
-	advanced signal        // told has grown
+	told      atomic.Uint64 // index of the last command that every watcher knows of
+	delivered atomic.Uint64 // number of the last update that every watcher knows of
+	advanced  signal        // delivered has grown
 
-	controller kafka.BrokerID // run's alone, as is the next
-	image      *image.Image   // as last shown
+	image *image.Image // as last shown; run's alone
 
-	mu   sync.Mutex // guards the field below
-	list []*watcher
+	mu        sync.Mutex // guards the fields below
+	list      []*watcher
+	prompt    []func(*image.Image, image.Delta) // called by publish
+	backlog   []update
+	published uint64
+	ended     bool
 }
 
 type watcher struct {
@@ -42,14 +50,10 @@ type watcher struct {
 }
 
 func newWatchers(first *image.Image, show func(*image.Image)) *watchers {
+	first = first.With(func(next *image.Image) { next.Controller = kafka.NoBroker })
 	show(first)
-	w := &watchers{
-		updates:    make(chan update, maxUpdates),
-		added:      make(chan struct{}, 1),
-		show:       show,
-		controller: kafka.NoBroker,
-		image:      first,
-	}
+	w := &watchers{work: make(chan struct{}, 1), show: show, image: first}
+	w.latest.Store(first)
 	w.told.Store(first.Index)
 	return w
 }
@@ -57,64 +61,142 @@ func newWatchers(first *image.Image, show func(*image.Image)) *watchers {
 // add has tell called with the whole image first and with each change after it.
 func (w *watchers) add(tell func(*image.Image, image.Delta)) {
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.list = append(w.list, &watcher{tell: tell})
-	w.mu.Unlock()
+	w.wake()
+}
+
+// addPrompt is add for the first stage.
+func (w *watchers) addPrompt(tell func(*image.Image, image.Delta)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.prompt = append(w.prompt, tell)
+	img := w.latest.Load()
+	tell(img, image.Delta{Index: img.Index, Reset: true})
+}
+
+func (w *watchers) wake() {
 	select {
-	case w.added <- struct{}{}:
+	case w.work <- struct{}{}:
 	default: // run has not seen the last one yet and will find both
 	}
 }
 
-// run tells the watchers until the updates end.
-func (w *watchers) run() {
-	w.prime()
-	for {
-		select {
-		case u, more := <-w.updates:
-			if !more {
-				return
-			}
-			w.deliver(u)
-			close(u.told)
-			w.told.Store(w.image.Index)
-			w.advanced.raise()
-		case <-w.added:
-			w.prime()
-		}
-	}
-}
-
-func (w *watchers) snapshot() []*watcher {
+// publish makes an update the latest image and queues it for the watchers.
+func (w *watchers) publish(u update) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.list[:len(w.list):len(w.list)]
+	if before := w.latest.Load(); u.image == nil {
+		u.image, u.delta = before, image.Delta{Index: before.Index, ControllerChanged: true}
+	} else {
+		u.controller = before.Controller
+	}
+	u.image = u.image.With(func(next *image.Image) { next.Controller = u.controller })
+	w.latest.Store(u.image)
+	if !u.delta.Empty() {
+		for _, tell := range w.prompt {
+			tell(u.image, u.delta)
+		}
+	}
+	if len(w.backlog) >= maxUpdates {
+		w.backlog, u.delta = nil, image.Delta{Index: u.image.Index, Reset: true}
+	}
+	w.published++
+	u.number = w.published
+	w.backlog = append(w.backlog, u)
+	w.wake()
 }
 
-// prime tells the watchers that know nothing yet of the present image.
-func (w *watchers) prime() {
-	for _, watcher := range w.snapshot() {
-		if !watcher.primed {
-			watcher.primed = true
-			watcher.tell(w.image, image.Delta{Index: w.image.Index, Reset: true})
+// end has run return once the backlog is delivered.
+func (w *watchers) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = true
+	w.wake()
+}
+
+// run tells the watchers until the updates end.
+func (w *watchers) run() {
+	for {
+		u, list, ended := w.next()
+		for _, watcher := range list {
+			if !watcher.primed {
+				watcher.primed = true
+				watcher.tell(w.image, image.Delta{Index: w.image.Index, Reset: true})
+			}
+		}
+		switch {
+		case u.image != nil:
+			w.deliver(u, list)
+		case ended:
+			return
+		default:
+			<-w.work
 		}
 	}
 }
 
-func (w *watchers) deliver(u update) {
-	if u.image == nil {
-		w.controller = u.controller
-		u.image = w.image
-		u.delta = image.Delta{Index: u.image.Index, ControllerChanged: true}
+// next takes the oldest update of the backlog, which is zero if there is none.
+func (w *watchers) next() (u update, list []*watcher, ended bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.backlog) > 0 {
+		u, w.backlog[0] = w.backlog[0], update{}
+		w.backlog = w.backlog[1:]
 	}
-	w.image = u.image.With(func(next *image.Image) { next.Controller = w.controller })
+	return u, w.list[:len(w.list):len(w.list)], w.ended
+}
+
+func (w *watchers) deliver(u update, list []*watcher) {
+	w.image = u.image
 	w.show(w.image)
-	for _, watcher := range w.snapshot() {
-		switch {
-		case !watcher.primed:
-			watcher.primed = true
-			watcher.tell(w.image, image.Delta{Index: w.image.Index, Reset: true})
-		case !u.delta.Empty():
+	if !u.delta.Empty() {
+		for _, watcher := range list {
 			watcher.tell(w.image, u.delta)
 		}
 	}
+	w.told.Store(w.image.Index)
+	w.delivered.Store(u.number)
+	w.advanced.raise()
 }
+
+// await returns when the watchers have reached a state. It gives up when stopping is closed, which may be nil.
+func (w *watchers) await(ctx context.Context, stopping <-chan struct{}, reached func() bool) error {
+	for {
+		advanced := w.advanced.wait()
+		if reached() {
+			return nil
+		}
+		select {
+		case <-advanced:
+		case <-stopping:
+			return ErrStopped
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// AwaitWatchers returns when Image is at least as new as Latest was at the call, and every watcher has dealt with it.
+func (s *Store) AwaitWatchers(ctx context.Context) error {
+	w := s.watchers
+	w.mu.Lock()
+	published := w.published
+	w.mu.Unlock()
+	return w.await(ctx, s.stopping, func() bool { return w.delivered.Load() >= published })
+}
+
+// Latest is the metadata with every command that this node has applied. It is ahead of Image while a watcher is busy,
+// so the broker may not serve yet what it says.
+func (s *Store) Latest() *image.Image { return s.watchers.latest.Load() }
+
+// ControllerView is the store as the controller uses it. Nothing in it waits for the watchers: the controller must
+// continue while the broker of its own node waits for a disk.
+type ControllerView struct{ *Store }
+
+// Image is Store.Latest.
+func (v ControllerView) Image() *image.Image { return v.Latest() }
+
+// Watch has tell called with the latest image (Delta.Reset), and then with each change before any proposer hears of it.
+// tell must not block.
+func (v ControllerView) Watch(tell func(*image.Image, image.Delta)) { v.watchers.addPrompt(tell) }

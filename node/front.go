@@ -60,6 +60,9 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.HTTP = f.httpListener
 	handlers := api.New(options)
 	b.Meta.Serve(askRequest, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
+		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
+			return nil, fmt.Errorf("%w: its broker lags behind the metadata: %w", metastore.ErrNotLeader, err)
+		}
 		return handlers.Carry(ctx, request)
 	})
 	f.server = server.New(b.Logger, b.Registerer, deps.Network, b.Live().Server, handlers.Dispatch)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -34,7 +35,8 @@ func newMembership(b *base.Base) *membership {
 		recalled = append(recalled, kafka.GroupMetadataTopic) // checkpoints have the offsets of groups
 	}
 	m.registrar = registration.NewRegistrar(registration.RegistrarOptions{
-		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: b.Meta, SessionTimeout: b.Config.Quorum.SessionTimeout,
+		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: metastore.ControllerView{Store: b.Meta},
+		SessionTimeout: b.Config.Quorum.SessionTimeout,
 		ControllerOnly: !isBroker(&b.Config), CarriedOut: func() uint64 { return m.member.CarriedOut() },
 		InternalTopics: []controller.InternalTopic{
 			internalReplicas(kafka.GroupMetadataTopic, b.Config.OffsetsTopic),
@@ -55,10 +57,10 @@ func newMembership(b *base.Base) *membership {
 	m.link = registration.NewLink(b.Meta, m.registrar)
 	m.member = registration.NewMember(registration.MemberOptions{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Incarnation: kafka.NewUUID(), Image: b.Meta.Image,
-		Told: b.Meta.Told, Controller: m.link,
+		Latest: b.Meta.Latest, Told: b.Meta.Told, Controller: m.link,
 		Registration:      func() (controller.Registration, error) { return b.Registration(m.listeners) },
 		HeartbeatInterval: b.Config.Quorum.HeartbeatInterval, MayBeLed: b.Meta.MayBeLed,
-		Registered: b.Logs.SetBrokerEpoch,
+		Registered: func(epoch int64) { b.Logs.SetBrokerEpoch(epoch) },
 		LogEnd: func(tp kafka.TopicPartition) (epoch kafka.LeaderEpoch, offset int64, found bool) {
 			log, err := b.Logs.Log(tp)
 			if err != nil {
@@ -98,10 +100,17 @@ func internalReplicas(topic string, cfg config.InternalTopicConfig) controller.I
 // farewellPatience bounds how long a broker that stops waits for the controller to take note.
 const farewellPatience = 5 * time.Second
 
-// run starts the controller's duties. It belongs in front of the logs: when they are stopped the broker has let go of
+// control starts the controller's duties. They do not wait for this node's broker, which has not opened its logs yet.
+func (m *membership) control(parts *lifecycle.Parts) {
+	view := metastore.ControllerView{Store: m.base.Meta}
+	view.Watch(m.registrar.Apply)
+	view.Watch(m.member.FollowController)
+	parts.Run("registrations", m.registrar.Run)
+}
+
+// run prepares the controlled shutdown. It belongs in front of the logs: when they are stopped the broker has let go of
 // its partitions, which the controller is told last.
 func (m *membership) run(parts *lifecycle.Parts) {
-	parts.Run("registrations", m.registrar.Run)
 	if !isBroker(&m.base.Config) || !m.base.Config.ControlledShutdown {
 		return
 	}

@@ -150,13 +150,18 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if !options.Config.Alone() {
 		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options, deps, meta) }
 	}
+	var membership *membership
+	options.Opening = func(b *base.Base) {
+		membership = newMembership(b)
+		membership.control(n.parts)
+	}
 	if n.base, err = base.Open(ctx, n.parts, options); err != nil {
 		return err
 	}
 	if n.history, err = openHistory(ctx, n.parts, n.base, deps); err != nil {
 		return err
 	}
-	n.partitions = newPartitions(n.parts, n.base, n.history, deps)
+	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
@@ -224,7 +229,7 @@ func (n *Node) Ready() error {
 	if !n.ready.Load() {
 		return errors.New("the node is starting or stopping")
 	}
-	if !isBroker(&n.base.Config) && n.base.Meta.Image().Controller == kafka.NoBroker {
+	if !isBroker(&n.base.Config) && n.base.Meta.Latest().Controller == kafka.NoBroker {
 		return errors.New("no node leads the metadata quorum")
 	}
 	return n.base.Trouble()

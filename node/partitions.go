@@ -52,8 +52,8 @@ type partitions struct {
 }
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.
-func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, deps Dependencies) *partitions {
-	p := &partitions{membership: newMembership(b)}
+func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membership, deps Dependencies) *partitions {
+	p := &partitions{membership: m}
 	p.directories = newDirectories(b, p.membership.member)
 	p.peers = newPeers(b, deps)
 	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)

@@ -48,7 +48,6 @@ func (n *Node) follow() {
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
 		n.front.metrics.Apply,
-		n.partitions.membership.registrar.Apply,
 		n.partitions.membership.member.Apply,
 	} {
 		n.base.Meta.Watch(apply)

@@ -44,6 +44,9 @@ func NewSessions(
 	return s
 }
 
+// SetOwn names the controller's own broker; kafka.NoBroker if none is running.
+func (s *Sessions) SetOwn(id kafka.BrokerID) { s.self = id }
+
 // Hear notes a sign of life.
 func (s *Sessions) Hear(id kafka.BrokerID, now int64) { s.heard[id] = max(s.heard[id], now) }
 

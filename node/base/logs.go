@@ -34,6 +34,9 @@ func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, 
 		return nil, err
 	}
 	b := &Base{Metadata: metadata, Heavy: options.newHeavy(parts)}
+	if options.Opening != nil {
+		options.Opening(b)
+	}
 	if err := b.openLogs(ctx, parts); err != nil {
 		return nil, err
 	}

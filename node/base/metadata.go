@@ -51,6 +51,8 @@ type Options struct {
 	// Waiting, if it is set, is called when the node begins to wait for its metadata, which may take until another node is
 	// started, and what it returns when that is over.
 	Waiting func(*metastore.Store) (end func())
+	// Opening, if it is set, is called when the metadata is up to date and the logs are not open yet, which may take long.
+	Opening func(*Base)
 }
 
 // Metadata are the databases of a node, open and up to date.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -30,6 +31,8 @@ type MemberOptions struct {
 	// Incarnation is drawn at each start of the process.
 	Incarnation kafka.UUID
 	Image       func() *image.Image
+	// Latest is ahead of Image while the broker waits for a disk; nil: it never is.
+	Latest func() *image.Image
 	// Told is the index of the last command that all parts of this node have carried out; nil: that of Image.
 	Told       func() uint64
 	Controller Controller
@@ -59,6 +62,9 @@ type Member struct {
 
 // NewMember makes a member that is not registered. Its Apply must watch the metadata, behind the partitions.
 func NewMember(options MemberOptions) *Member {
+	if options.Latest == nil {
+		options.Latest = options.Image
+	}
 	return &Member{options: options, again: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
@@ -74,12 +80,12 @@ func (m *Member) RegisteredIn(img *image.Image) bool {
 
 // CarriedOut is the index of the last command that the broker has carried out; 0 until it is registered.
 func (m *Member) CarriedOut() uint64 {
-	img := m.options.Image()
+	img := m.options.Latest()
 	switch {
 	case !m.RegisteredIn(img):
 		return 0
 	case m.options.Told == nil:
-		return img.Index
+		return m.options.Image().Index
 	}
 	return max(m.options.Told(), m.applied.Load())
 }
@@ -103,6 +109,13 @@ func (m *Member) Apply(img *image.Image, delta image.Delta) {
 	}
 	if delta.Reset || delta.ControllerChanged || delta.FeaturesChanged || len(delta.BrokersChanged) > 0 ||
 		awaited(img, &delta, m.options.NodeID) {
+		raise(m.wake)
+	}
+}
+
+// FollowController watches the latest metadata: a new controller needs heartbeats even while Apply is held up.
+func (m *Member) FollowController(_ *image.Image, delta image.Delta) {
+	if delta.ControllerChanged {
 		raise(m.wake)
 	}
 }
@@ -174,7 +187,7 @@ func (m *Member) registered(epoch int64) {
 }
 
 func (m *Member) beat(ctx context.Context) error {
-	img, phase := m.options.Image(), controller.Phase(m.phase.Load())
+	img, phase := m.options.Latest(), controller.Phase(m.phase.Load())
 	if broker, known := img.Broker(m.options.NodeID); phase == controller.Serving && img.Controller == m.options.NodeID &&
 		known && !broker.Fenced {
 		return nil // the controller need not tell itself that it is alive
@@ -191,7 +204,7 @@ func (m *Member) Run(ctx context.Context) error {
 	outdated := false // the registration
 	for {
 		var next <-chan time.Time
-		if img := m.options.Image(); img.Controller != m.options.NodeID || m.witness.Load() || outdated {
+		if img := m.options.Latest(); img.Controller != m.options.NodeID || m.witness.Load() || outdated {
 			next = time.After(m.options.HeartbeatInterval)
 		}
 		var err error
@@ -213,7 +226,7 @@ func (m *Member) Run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil:
+		case err == nil, errors.Is(err, metastore.ErrBehind):
 		case errors.Is(err, errReplaced):
 			return err
 		case errors.Is(err, kafka.DuplicateBrokerRegistration):

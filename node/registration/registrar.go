@@ -62,8 +62,8 @@ type Registrar struct {
 	leader      kafka.BrokerID // of the quorum
 	predecessor kafka.BrokerID // who led before
 	unsettled   unsettled
-	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for this node's own logs,
-	// and its slow disk must not look like the silence of all others.
+	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for the metadata disks,
+	// and a slow disk must not look like the silence of all brokers.
 	arrived map[kafka.BrokerID]int64
 }
 
@@ -195,12 +195,8 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		predecessor := r.predecessor
 		r.mu.Unlock()
 		heard := r.options.Metadata.LeaderHeard().Sub(r.begun).Milliseconds()
-		own := r.options.NodeID
-		if r.options.ControllerOnly {
-			own = kafka.NoBroker
-		}
 		r.sessions = controller.NewSessions(
-			img, own, r.options.SessionTimeout.Milliseconds(), r.now(), predecessor, heard)
+			img, r.own(img), r.options.SessionTimeout.Milliseconds(), r.now(), predecessor, heard)
 	}
 	if img.FeatureLevel(Feature) == 0 {
 		return nil
@@ -217,8 +213,18 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	return r.balance(img)
 }
 
+// own is the broker that needs no session because it runs in this process, or kafka.NoBroker. Until it has opened its
+// logs and registered, the registration of its previous process expires like any other, unless nobody could take over.
+func (r *Registrar) own(img *image.Image) kafka.BrokerID {
+	if r.options.ControllerOnly || len(img.Brokers) > 1 && r.options.CarriedOut() == 0 {
+		return kafka.NoBroker
+	}
+	return r.options.NodeID
+}
+
 // updateSessions tells the sessions what has happened while the registrar was busy.
 func (r *Registrar) updateSessions() {
+	r.sessions.SetOwn(r.own(r.options.Metadata.Image()))
 	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
 	r.mu.Lock()
 	defer r.mu.Unlock()
