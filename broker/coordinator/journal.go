@@ -32,6 +32,7 @@ type Bounds struct {
 	HighWatermark int64
 	End           int64 // the log end offset
 	Cleaned       int64 // below it the log cleaner may have removed tombstones
+	Replicated    bool  // another broker has a replica
 }
 
 // Journal is one partition of an internal topic while this broker leads it.

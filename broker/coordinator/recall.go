@@ -43,3 +43,18 @@ func (s *Shard) recall(ctx context.Context) error {
 	s.lost = false
 	return s.view.begin(s.journal.Bounds().Start) // so that nobody asks the next time
 }
+
+// markIntact appends the placeholder to an empty journal that is known not to be lost. Only this broker's view records
+// that knowledge, and any other leader would have to wait for Recall, which needs the bucket.
+func (s *Shard) markIntact() {
+	if s.role != leader || s.runtime.options.Recall == nil || s.view.applied > s.journal.Bounds().Start {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if bounds := s.journal.Bounds(); bounds.Replicated && bounds.Start == bounds.End {
+		if _, err := s.Append(nil, s.runtime.options.Placeholder); err != nil { // retried when the ISR changes
+			s.logger.Debug("failed to append the placeholder record", "err", err)
+		}
+	}
+}

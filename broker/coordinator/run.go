@@ -97,6 +97,7 @@ func (s *Shard) serve(ctx context.Context, loaded func()) error {
 		if err := s.takeReload(); err != nil {
 			return err
 		}
+		s.markIntact()
 		s.await(ctx)
 	}
 	return nil

@@ -28,6 +28,9 @@ type Options struct {
 	// Recall gives what is known from elsewhere of a journal that has lost its log; nil: nothing ever is. After an error
 	// it is asked again, and the journal is not served.
 	Recall func(ctx context.Context, partition int32) ([]Record, error)
+	// Placeholder is a record without effect. With Recall it is appended to a replicated journal that is empty, so that
+	// the next leader does not take the journal for a lost one.
+	Placeholder Record
 	// Lost ends the coordinator's state in memory: who waits for others there is answered NOT_COORDINATOR, timers end.
 	// The shard is locked, and refuses to append already. What waits by Await is not Lost's business.
 	Lost func(*Shard)
@@ -106,6 +109,9 @@ func (r *Runtime) Lead(partition int32, epoch kafka.LeaderEpoch, journal Journal
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if led, ok := r.shards[partition]; r.draining || ok && led.epoch == epoch {
+		if ok && r.options.Recall != nil && led.applied.Load() == 0 {
+			led.wakeUp() // it may have more replicas now, and need a placeholder
+		}
 		return
 	}
 	r.resign(partition)

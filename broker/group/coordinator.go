@@ -53,7 +53,7 @@ func New(options Options) *Coordinator {
 		Loaded: c.loaded, Lost: c.lost,
 	}
 	if options.Recall != nil {
-		runtime.Recall = c.recall
+		runtime.Recall, runtime.Placeholder = c.recall, placeholder()
 	}
 	c.runtime = coordinator.New(runtime)
 	return c

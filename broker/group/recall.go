@@ -10,6 +10,11 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
+// placeholder returns the tombstone of the group with the empty id. In an empty journal it deletes nothing.
+func placeholder() coordinator.Record {
+	return coordinator.Record{Key: records.Key{Kind: records.GroupMetadata}.Encode()}
+}
+
 // recall makes the records of a lost journal from the offsets that are known from elsewhere.
 func (c *Coordinator) recall(ctx context.Context, journal int32) ([]coordinator.Record, error) {
 	known, err := c.options.Recall(ctx, journal)

@@ -45,6 +45,10 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 		return NextFetch{Leader: kafka.NoBroker}, nil
 	}
 	next := NextFetch{Leader: state.leader, Epoch: state.epoch}
+	if p.log.AwaitsRecall() { // a fetch would bring it into the ISR of a quiet partition, whose next append it would block
+		return next, fmt.Errorf("%s cannot replicate until it has read its producer state from the object store: %w",
+			p.topicPartition, kafka.OffsetMovedToTieredStorage)
+	}
 	if err := p.mayProve(state); err != nil {
 		return next, err
 	}

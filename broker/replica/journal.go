@@ -45,6 +45,9 @@ func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64,
 	return appended.RequiredOffset, err
 }
 
+// Replicated reports whether the partition has a replica on another broker.
+func (j Journal) Replicated() bool { return j.state.Load().replicas > 1 }
+
 // Cleaned is the offset below which the log cleaner may have removed tombstones.
 func (j Journal) Cleaned() int64 {
 	if j.log == nil {

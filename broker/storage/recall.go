@@ -17,6 +17,9 @@ import (
 // The batches would have told it of leader epochs and producers. Without them a producer's retry would be stored twice,
 // and consumers could not compare epochs. So the log takes no records until the newest segment in the bucket has told.
 
+// AwaitsRecall reports whether the log rejects appends until it has read leader epochs and producers from the bucket.
+func (l *Log) AwaitsRecall() bool { return l.forgetful.Load() }
+
 // findForgotten finds out whether a log, which nobody else knows yet, lacks what came before it.
 func (l *Log) findForgotten() error {
 	if !l.env.recalls || len(l.segments) != 1 || l.segments[0].state.Size > 0 {

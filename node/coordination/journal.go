@@ -57,7 +57,7 @@ func (j journal) Bounds() coordinator.Bounds {
 	}
 	return coordinator.Bounds{
 		Start: log.LogStartOffset(), HighWatermark: log.HighWatermark(), End: log.EndOffset(),
-		Cleaned: j.Cleaned(),
+		Cleaned: j.Cleaned(), Replicated: j.Replicated(),
 	}
 }
 
