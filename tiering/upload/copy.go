@@ -159,7 +159,10 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	if err != nil {
 		return command.SegmentEntry{}, err
 	}
-	id, err := t.reserved.take(ctx, waiting)
+	var id kafka.UUID
+	if err = t.uploader.probe(ctx); err == nil {
+		id, err = t.reserved.take(ctx, waiting)
+	}
 	if err != nil {
 		free()
 		return command.SegmentEntry{}, err
@@ -175,7 +178,9 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	built.free = free
 	entry := built.object.Tail.Entry().WithOrigin(t.origin())
 	t.uploader.metrics.requests.WithLabelValues(t.partition.Name.Topic).Inc()
-	return entry, t.uploader.put(ctx, built)
+	err = t.uploader.put(ctx, built)
+	t.uploader.noteResult(ctx, err)
+	return entry, err
 }
 
 // commit makes an uploaded segment part of the log. Whatever keeps it from knowing what has become of the proposal, it

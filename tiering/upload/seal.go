@@ -62,6 +62,9 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState, run []command.Item) (
 	image.TierState, error,
 ) {
+	if err := t.uploader.probe(ctx); err != nil {
+		return tier, err
+	}
 	upload, err := t.reserveRewrite(ctx, run[0].Summary().BaseOffset)
 	if err != nil {
 		return tier, err
@@ -70,7 +73,9 @@ func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState,
 		ClusterID: t.options.ClusterID, Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, UploadID: upload,
 	}, t.partition.Name.Topic, t.origin(), run)
 	key := segment.KeyOfItem(t.options.ClusterID, t.partition.ID, reference).String()
-	if err := t.uploader.putSealed(ctx, key, data, reference.Checksum); err != nil {
+	err = t.uploader.putSealed(ctx, key, data, reference.Checksum)
+	t.uploader.noteResult(ctx, err)
+	if err != nil {
 		return tier, err
 	}
 	cmd := command.Seal{

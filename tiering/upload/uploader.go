@@ -81,6 +81,7 @@ type Uploader struct {
 	budget  *budget.Bytes
 	// rollAfter is the limit of that name.
 	rollAfter atomic.Int64
+	failures  atomic.Int64 // of uploads, since the last write that the bucket accepted
 }
 
 // New makes an uploader. It runs nothing: tasks do.
