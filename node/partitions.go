@@ -79,6 +79,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Served: func() { p.coordinators.LeadJournals() },
 	})
 	parts.OnStop(p.replicas.Drain)
+	h.tier.SetReplicas(p.replicas)
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)

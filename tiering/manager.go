@@ -104,6 +104,9 @@ func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command
 	m.uploader.OnCommit(committed)
 }
 
+// SetReplicas is called before Run, by a broker that may lead partitions with several replicas.
+func (m *Manager) SetReplicas(replicas upload.Replicas) { m.uploader.SetReplicas(replicas) }
+
 // Run copies, reads and collects until ctx ends.
 func (m *Manager) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)

@@ -34,6 +34,7 @@ type fetchPartition struct {
 	lastFetchedEpoch kafka.LeaderEpoch
 	cleaned          int64 // of a follower
 	logStartOffset   int64 // likewise
+	localStart       replica.LocalStart
 }
 
 // fetch is what the replica manager is asked for, once it is known which partition that is.
@@ -41,7 +42,7 @@ func (f *fetchPartition) fetch(p *replica.Partition, err error) replica.FetchPar
 	return replica.FetchPartition{
 		Partition: p, Err: err, Offset: f.offset, MaxBytes: int(f.maxBytes),
 		CurrentLeaderEpoch: max(f.leaderEpoch, kafka.NoLeaderEpoch), LastFetchedEpoch: f.lastFetchedEpoch,
-		Cleaned: f.cleaned, LogStartOffset: f.logStartOffset,
+		Cleaned: f.cleaned, LogStartOffset: f.logStartOffset, LocalStart: f.localStart,
 	}
 }
 
@@ -200,6 +201,7 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 				lastFetchedEpoch: kafka.LeaderEpoch(p.LastFetchedEpoch),
 				cleaned:          wire.Cleaned(&p.UnknownTags),
 				logStartOffset:   p.LogStartOffset,
+				localStart:       localStartOf(&p.UnknownTags),
 			})
 		}
 	}
@@ -374,4 +376,9 @@ func (c *sessionCache) Len() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.sessions)
+}
+
+func localStartOf(tags *kmsg.Tags) (start replica.LocalStart) {
+	start.Offset, start.Reported = wire.LocalStart(tags)
+	return start
 }

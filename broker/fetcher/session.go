@@ -156,6 +156,9 @@ func wish(partition int32, next replica.NextFetch, maxBytes int32) kmsg.FetchReq
 	one.CurrentLeaderEpoch, one.LastFetchedEpoch = int32(next.Epoch), int32(next.LastEpoch)
 	one.PartitionMaxBytes = maxBytes
 	wire.SetCleaned(&one.UnknownTags, next.Cleaned)
+	if next.LocalStart.Reported {
+		wire.SetLocalStart(&one.UnknownTags, next.LocalStart.Offset)
+	}
 	return one
 }
 

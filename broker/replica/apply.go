@@ -207,6 +207,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.noteLeader(previous, next)
 	p.noteRepaired(previous, next)
 	p.followTierStart(next)
+	p.refreshLocalStart(next)
 	if previous == nil || next.followers != nil || next.replicas < previous.replicas {
 		p.advance() // what was on disk at the start is as safe as it can be with an ISR of one
 	}

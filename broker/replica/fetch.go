@@ -223,6 +223,11 @@ func (f *Fetch) look() (cold []coldRead) {
 // read reads one partition. When a follower's fetch arrives it tells first how far the follower has come, so that the
 // answer has the high watermark that follows from that.
 func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (FetchResult, *coldRead) {
+	if f.params.Follower != nil && wanted.LocalStart.Reported && wanted.Err == nil {
+		if err := wanted.Partition.checkLocalStart(f.params.Follower.ID, wanted); err != nil {
+			return failed(err), nil
+		}
+	}
 	if f.params.Follower != nil && !f.noted && wanted.Err == nil {
 		if err := wanted.Partition.noteFetch(f.params.Follower, wanted); err != nil {
 			return failed(err), nil

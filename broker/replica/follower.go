@@ -18,6 +18,7 @@ type NextFetch struct {
 	Offset         int64
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
+	LocalStart     LocalStart
 	Cleaned        int64 // how far the log of a compacted partition is cleaned
 	// Throttled says that the replica shares the broker's limit with others, and Wait how long it has to rest first.
 	Throttled bool
@@ -45,6 +46,11 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 		return NextFetch{Leader: kafka.NoBroker}, nil
 	}
 	next := NextFetch{Leader: state.leader, Epoch: state.epoch}
+	if p.rereplicates.Load() {
+		if err := p.discardForRereplication(state); err != nil {
+			return next, err
+		}
+	}
 	if p.log.AwaitsRecall() { // a fetch would bring it into the ISR of a quiet partition, whose next append it would block
 		return next, fmt.Errorf("%s cannot replicate until it has read its producer state from the object store: %w",
 			p.topicPartition, kafka.OffsetMovedToTieredStorage)
@@ -58,7 +64,7 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 		}
 	}
 	next.Offset, next.LogStartOffset = p.log.EndOffset(), p.log.LogStartOffset()
-	next.LastEpoch = p.log.EpochAt(next.Offset - 1)
+	next.LastEpoch, next.LocalStart = p.log.EpochAt(next.Offset-1), p.localStart(state)
 	if next.Throttled = p.heldBack(state); next.Throttled && next.Offset < p.leaderHighWatermark.Load() {
 		next.Wait = p.manager.traffic.Follower.Wait()
 	}
@@ -78,6 +84,8 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	switch {
 	case errors.Is(answer.Err, kafka.OffsetOutOfRange), errors.Is(answer.Err, kafka.OffsetMovedToTieredStorage):
 		return p.beginAgain(log, epoch, answer)
+	case errors.Is(answer.Err, kafka.ReplicaNotAvailable) && p.rereplicate():
+		return nil
 	case answer.Err != nil:
 		return answer.Err
 	case answer.Diverging != nil:

@@ -19,6 +19,7 @@ type followers struct {
 	mu     sync.Mutex
 	ledger *insync.Ledger
 	starts map[kafka.BrokerID]int64 // of their logs
+	local  localStarts
 	over   bool
 }
 
@@ -172,6 +173,9 @@ func (p *Partition) noteFetch(from *Follower, f *FetchPartition) error {
 		p.commit(state.followers.tell(log, func(ledger *insync.Ledger, now time.Time) {
 			known = ledger.Fetched(from.ID, from.Epoch, f.Offset, now)
 			begins = known && state.followers.noteStart(from.ID, f.LogStartOffset)
+			if known && state.tier != nil {
+				state.followers.local.note(from.ID, f.LocalStart)
+			}
 		}))
 	}
 	if begins {

@@ -44,6 +44,9 @@ type Partition struct {
 	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
 	// manager's applying guards it.
 	narrowsBy int32
+
+	rereplicates      atomic.Bool // the log starts too late, and is discarded as soon as that is safe
+	reportsLocalStart bool        // as of the last image; the manager's applying guards it
 }
 
 // leadership is what the metadata says of a partition, as one value so that a reader never mixes two of them.

@@ -26,6 +26,7 @@ type FetchPartition struct {
 	Cleaned int64
 	// LogStartOffset is where the follower's log begins.
 	LogStartOffset int64
+	LocalStart     LocalStart
 
 	// Subscription is set for a partition of a session.
 	Subscription *Subscription
@@ -156,7 +157,8 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	switch {
 	case params.Follower != nil && errors.Is(err, kafka.OffsetOutOfRange):
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, outOfRange(log, params))), nil
-	case params.Follower != nil && errors.Is(err, storage.ErrNotLocal): // it asks the object store itself
+	case params.Follower != nil && errors.Is(err, storage.ErrNotLocal) &&
+		!f.Partition.isDisablingTier(f.Partition.state.Load()): // it starts at the remote end, unless that is deleted soon
 		return failed(fmt.Errorf("%s has offset %d in the object store only: %w",
 			f.Partition.topicPartition, f.Offset, kafka.OffsetMovedToTieredStorage)), nil
 	case local || errors.Is(err, storage.ErrNotLocal):

@@ -12,8 +12,8 @@ import (
 // replica, it leaves it the leadership, or elects it, although others could serve.
 func (p *Partition) resigns() bool {
 	log, err := p.usableLog()
-	if err == nil && log.Damage() == nil || p.state.Load().deleted {
-		return false
+	if deleted := p.state.Load().deleted; deleted || err == nil && log.Damage() == nil {
+		return !deleted && p.resignsToRereplicate()
 	}
 	img, own := p.manager.newest(), p.manager.options.BrokerID
 	spec, found := img.PartitionByID(p.id)

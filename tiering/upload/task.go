@@ -147,6 +147,9 @@ func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if t.uploader.replicas != nil {
+		t.uploader.replicas.RepairLocalStarts(t.partition.ID)
+	}
 	tier, err := t.openTier(ctx, log)
 	if err == nil {
 		tier, err = t.handOver(ctx, log, tier)
@@ -200,8 +203,8 @@ func (t *Task) openTier(ctx context.Context, log *storage.Log) (image.TierState,
 	return tier, nil
 }
 
-// empty takes what is remote out of a log whose remote storage was switched off: the log begins where the local one
-// does. Should retention, which still went by the old settings, have moved that on in between, the next round follows.
+// empty removes the remote segments from a log whose tiered storage was disabled. The log then starts where the local
+// logs of all replicas do. If retention, still with the old settings, moves that in between, the next round follows.
 func (t *Task) empty(ctx context.Context) error {
 	partition, found := t.options.Metadata.Image().PartitionByID(t.partition.ID)
 	if !found || partition.Epoch != t.partition.Epoch {
@@ -215,6 +218,12 @@ func (t *Task) empty(ctx context.Context) error {
 		return err
 	}
 	start, tier := log.LocalLogStartOffset(), partition.Tier
+	if len(partition.Replicas) > 1 {
+		var ready bool
+		if start, ready, err = t.uploader.replicas.PrepareEmptyTier(ctx, t.partition.ID); !ready {
+			return err
+		}
+	}
 	if tier == nil || tier.Segments == 0 && start <= tier.End {
 		return nil
 	}

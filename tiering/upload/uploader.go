@@ -31,6 +31,15 @@ type Metadata interface {
 	ElapsedMs() int64
 }
 
+// Replicas knows where the local logs of all replicas of a partition start, which the leader's own log does not show.
+type Replicas interface {
+	// PrepareEmptyTier returns the log start offset without remote segments, once every replica has all records from
+	// there on its disk. It is called repeatedly until then.
+	PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (start int64, ready bool, err error)
+	// RepairLocalStarts has replicas re-replicated whose local logs start above the remote end.
+	RepairLocalStarts(id kafka.TopicIDPartition)
+}
+
 // Events are told of what uploads do; each func is optional and must not block.
 type Events struct {
 	// Uploaded: the object is in the bucket and not yet part of the log.
@@ -75,10 +84,11 @@ type Limits struct {
 
 // Uploader makes the tasks of a broker and bounds what they do together.
 type Uploader struct {
-	options Options
-	metrics metrics
-	slots   queue // for uploads under way
-	budget  *budget.Bytes
+	options  Options
+	replicas Replicas
+	metrics  metrics
+	slots    queue // for uploads under way
+	budget   *budget.Bytes
 	// rollAfter is the limit of that name.
 	rollAfter atomic.Int64
 	failures  atomic.Int64 // of uploads, since the last write that the bucket accepted
@@ -96,6 +106,9 @@ func New(options Options) *Uploader {
 func (u *Uploader) OnCommit(committed func(tp kafka.TopicPartition, entry command.SegmentEntry)) {
 	u.options.Events.Committed = committed
 }
+
+// SetReplicas is called before the first task runs. Only partitions with several replicas need it.
+func (u *Uploader) SetReplicas(replicas Replicas) { u.replicas = replicas }
 
 // NewTask makes the task of a partition. random spreads its retries.
 func (u *Uploader) NewTask(partition Partition, settings Settings, random *rand.Rand) *Task {

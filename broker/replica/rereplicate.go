@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The local logs of a tiered partition start at different offsets. A replica that lacks records which the bucket does
+// not keep is re-replicated when its leader says so (localstarts.go). Like one with a corrupt log it resigns first, and
+// discards its log only when the partition no longer counts on it.
+
+// LocalStart is the local log start offset of a follower, if it reports one.
+type LocalStart struct {
+	Offset   int64
+	Reported bool
+}
+
+// neededFrom returns the offset from which every replica of a tiered partition must have the records on its disk.
+func (p *Partition) neededFrom(tier *image.TierState) int64 {
+	if p.Config().RemoteStorageEnable {
+		return tier.End
+	}
+	return tier.Start
+}
+
+// lacksRecords reports whether the local log starts too late.
+func (p *Partition) lacksRecords(state *leadership) bool {
+	return state.tier != nil && p.log.LocalLogStartOffset() > p.neededFrom(state.tier)
+}
+
+// isDisablingTier reports whether tiered storage is disabled and the partition still has remote segments.
+func (p *Partition) isDisablingTier(state *leadership) bool {
+	return state.tier != nil && state.tier.Segments > 0 && !p.Config().RemoteStorageEnable
+}
+
+// localStart returns what a follower reports. It reports nothing in normal operation, where the field would cost an
+// allocation for each fetch, nor once it has been told to re-replicate.
+func (p *Partition) localStart(state *leadership) LocalStart {
+	if p.rereplicates.Load() || !p.isDisablingTier(state) && !p.lacksRecords(state) {
+		return LocalStart{}
+	}
+	return LocalStart{Offset: p.log.LocalLogStartOffset(), Reported: true}
+}
+
+// refreshLocalStart has the fetcher send a new report after a change of the metadata. It needs the manager's applying.
+func (p *Partition) refreshLocalStart(state *leadership) {
+	before := p.reportsLocalStart
+	p.reportsLocalStart = state.leader != p.manager.options.BrokerID && p.localStart(state).Reported
+	if before || p.reportsLocalStart {
+		p.manager.led.note(p)
+	}
+}
+
+// rereplicate starts the re-replication of this replica, and reports whether its own metadata shows the need.
+func (p *Partition) rereplicate() bool {
+	if !p.lacksRecords(p.state.Load()) {
+		return false
+	}
+	p.rereplicates.Store(true)
+	p.offerResignation()
+	return true
+}
+
+// resignsToRereplicate reports whether the replica has to leave the ISR, or end the leader epoch in which it fetched.
+func (p *Partition) resignsToRereplicate() bool {
+	if !p.rereplicates.Load() || !p.lacksRecords(p.state.Load()) {
+		return false
+	}
+	img := p.manager.newest()
+	spec, found := img.PartitionByID(p.id)
+	switch {
+	case !found || !p.manager.registered(img):
+		return false
+	case spec.CountsOn(p.manager.options.BrokerID):
+		return hasSpareReplica(spec)
+	}
+	return p.manager.isReplaceable(spec) && int32(spec.Epoch) < p.unprovedFrom.Load()
+}
+
+// hasSpareReplica reports whether all replicas are in sync, and writes continue without one of them.
+func hasSpareReplica(spec *image.Partition) bool {
+	return len(spec.ISR) == len(spec.Replicas) && len(spec.ISR) > max(spec.Minimum(), 1)
+}
+
+// discardForRereplication empties the log once nobody relies on it. An error means that the replica must not fetch.
+func (p *Partition) discardForRereplication(state *leadership) error {
+	if !p.lacksRecords(state) {
+		p.rereplicates.Store(false)
+		return nil
+	}
+	spec, found := p.manager.newest().PartitionByID(p.id)
+	if !found || !p.manager.isReplaceable(spec) {
+		return nil
+	}
+	if spec.Epoch != state.epoch || int32(spec.Epoch) < p.unprovedFrom.Load() {
+		p.offerResignation()
+		return fmt.Errorf("%s is re-replicated in the next leader epoch: %w", p.topicPartition, kafka.FencedLeaderEpoch)
+	}
+	from := p.neededFrom(state.tier)
+	p.manager.options.Logger.Info("re-replicating a log that lacks records which tiered storage does not keep",
+		"partition", p.topicPartition.String(), "local start", p.log.LocalLogStartOffset(), "from", from)
+	if err := p.log.StartAs(state.epoch, from); err != nil {
+		return err
+	}
+	p.rereplicates.Store(false)
+	return nil
+}

@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// emptied is a partition whose remote segments an earlier release has deleted. Its log starts at offset 0.
+func emptied(epoch kafka.LeaderEpoch, isr ...kafka.BrokerID) *image.Image {
+	img := replicated(epoch, isr[0], 3-isr[0])
+	id := kafka.TopicIDPartition{ID: kafka.TopicID{1}}
+	spec, _ := img.PartitionByID(id)
+	spec.ISR = isr
+	return img.WithTier(id, &image.TierState{})
+}
+
+// withGap returns broker 1 with a local log that starts at offset 10, where the remote segments used to end.
+func withGap(t *testing.T) *Manager {
+	t.Helper()
+	m := onDisk(t, Options{BrokerID: 1})
+	m.follow(t, replicated(1, 2, 1).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+		&image.TierState{End: 10, Segments: 1}))
+	return m
+}
+
+func TestAReplicaDiscardsItsLogOnlyWhenNobodyReliesOnIt(t *testing.T) {
+	m := withGap(t)
+	p := m.follow(t, emptied(1, 2, 1))
+	if next, err := p.NextFetch(); err != nil || next.LocalStart != (LocalStart{Offset: 10, Reported: true}) {
+		t.Fatalf("the follower sends %+v, %v", next, err)
+	}
+	if err := p.TakeFetched(1, Fetched{Err: kafka.ReplicaNotAvailable}); err != nil || !p.resigns() {
+		t.Fatalf("the follower does not resign: %v", err)
+	}
+	if next, err := p.NextFetch(); err != nil || next.Offset != 10 || next.LocalStart.Reported {
+		t.Errorf("in the ISR it sends %+v, %v", next, err)
+	}
+	m.follow(t, emptied(1, 2))
+	if _, err := p.NextFetch(); err == nil || p.log.EndOffset() != 10 || !p.resigns() {
+		t.Errorf("while the leader remembers its fetches, its log ends at %d: %v", p.log.EndOffset(), err)
+	}
+	m.follow(t, emptied(2, 2))
+	if next, err := p.NextFetch(); err != nil || next.Offset != 0 || p.resigns() {
+		t.Errorf("in the next leader epoch it sends %+v, %v", next, err)
+	}
+}
+
+func TestAFollowerThatLacksCommittedRecordsDoesNotJoinTheISR(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	p := m.follow(t, emptied(1, 1))
+	for start, want := range map[int64]error{0: nil, 10: kafka.ReplicaNotAvailable} {
+		wanted := &FetchPartition{CurrentLeaderEpoch: 1, LocalStart: LocalStart{Offset: start, Reported: true}}
+		if err := p.checkLocalStart(2, wanted); !errors.Is(err, want) {
+			t.Errorf("a follower whose local log starts at %d gets %v", start, err)
+		}
+	}
+}
+
+func TestALeaderThatLacksRecordsResignsInsteadOfMovingTheLogStart(t *testing.T) {
+	m := withGap(t)
+	p := m.follow(t, emptied(2, 1, 2))
+	for _, fetched := range []bool{false, true} {
+		if fetched {
+			wanted := &FetchPartition{Offset: 10, CurrentLeaderEpoch: 2, LastFetchedEpoch: kafka.NoLeaderEpoch}
+			if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, ready, err := m.PrepareEmptyTier(t.Context(), p.id); ready || err != nil || p.resigns() != fetched {
+			t.Errorf("the follower has fetched: %v. Ready: %v, %v; the leader resigns: %v", fetched, ready, err, p.resigns())
+		}
+	}
+}
