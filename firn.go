@@ -53,6 +53,8 @@ type (
 	RecoverReport = restore.RecoverReport
 	// VoterState is a node that votes by the metadata log of the stopped one.
 	VoterState = restore.VoterState
+	// MetadataLog is the end of the metadata log of another node that is left.
+	MetadataLog = restore.MetadataLog
 	// MovedPartition is a partition that was on lost nodes only, and goes on elsewhere.
 	MovedPartition = restore.MovedPartition
 	// BehindPartition is a partition whose replicas in sync were all on lost nodes.

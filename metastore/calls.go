@@ -15,6 +15,9 @@ import (
 func (s *Store) answerCall(ctx context.Context, from peer.Identity, kind byte, request []byte) ([]byte, error) {
 	switch kind {
 	case callGreet:
+		if string(request) == positionRequest {
+			return s.encodePosition()
+		}
 		return s.greeting().encode(), nil
 	case callReport:
 		said, err := parseReport(request)

@@ -32,6 +32,8 @@ type Options struct {
 	// OnFatal is called, from any goroutine and possibly more than once, when a write has failed. The database is
 	// unusable from then on and the node must stop: what was written may or may not be there after a restart.
 	OnFatal func(error)
+	// ReadOnly opens a database that exists, and changes none of its files. It still takes the directory's lock.
+	ReadOnly bool
 }
 
 // DB is one Pebble database. Its methods may be called concurrently, but not after Close.
@@ -54,11 +56,13 @@ func Open(options Options) (*DB, error) {
 }
 
 func open(options Options) (*DB, error) {
-	if err := createMissing(options); err != nil {
-		return nil, err
-	}
-	if err := options.FS.RemoveAll(options.Dir + bulkSuffix); err != nil { // of a bulk that a crash cut short
-		return nil, err
+	if !options.ReadOnly {
+		if err := createMissing(options); err != nil {
+			return nil, err
+		}
+		if err := options.FS.RemoveAll(options.Dir + bulkSuffix); err != nil { // of a bulk that a crash cut short
+			return nil, err
+		}
 	}
 	if err := checkLogs(options.FS, options.Dir); err != nil {
 		return nil, err
@@ -86,6 +90,7 @@ func openPebble(options Options) (*DB, error) {
 	defer cache.Unref()
 	db, err := pebble.Open(options.Dir, &pebble.Options{
 		FS:                          markerLastFS{patient},
+		ReadOnly:                    options.ReadOnly,
 		Cache:                       cache,
 		FormatMajorVersion:          format,
 		MemTableSize:                memTableBytes,

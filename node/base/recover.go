@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/quorum"
+	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/lifecycle"
 )
@@ -52,4 +54,32 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 	}
 	parts.OnClose("the metadata store", recovery.Close)
 	return recovery, nil
+}
+
+// ReadOtherLog returns the end of the metadata log of a stopped node of a cluster. dir is that node's data directory or
+// its metadata directory. other is false if it is this node's own.
+func ReadOtherLog(options Options, dir string, cluster kafka.UUID) (log metastore.OtherLog, other bool, err error) {
+	log.Source = dir
+	if _, err := options.PebbleFS.Stat(path.Join(dir, "raft")); errors.Is(err, fs.ErrNotExist) {
+		log.Source = path.Join(dir, "metadata")
+	}
+	meta, err := storage.ReadMetaProperties(options.FS, log.Source)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return log, false, fmt.Errorf("there is no metadata in %s: give a node's data or metadata directory", dir)
+	case err != nil:
+		return log, false, err
+	case meta.ClusterID != cluster:
+		return log, false, fmt.Errorf("%s belongs to cluster %s, not to %s: leave it out", dir, meta.ClusterID, cluster)
+	case meta.NodeID == options.Config.NodeID:
+		return log, false, nil
+	}
+	log.Node = meta.NodeID
+	log.Position, err = metastore.ReadPosition(state.Options{
+		FS: options.PebbleFS, Dir: path.Join(log.Source, "raft"), Logger: options.Logger,
+	})
+	if err != nil {
+		err = fmt.Errorf("read the metadata log of node %d, which must be stopped: %w", meta.NodeID, err)
+	}
+	return log, true, err
 }

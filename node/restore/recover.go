@@ -28,6 +28,9 @@ type RecoverOptions struct {
 	// Others are the positions of the logs of other nodes that are left, as RecoverReport has them. If one of them is
 	// further, the node is refused.
 	Others []string
+	// Directories are the data or metadata directories of other stopped nodes, whose logs are compared with this node's.
+	// Running controllers are asked for theirs.
+	Directories []string
 }
 
 // RecoverReport is how a stopped node stands that may become the beginning of a new quorum.
@@ -45,6 +48,10 @@ type RecoverReport struct {
 	Moved []MovedPartition `json:"moved"`
 	// Behind are the partitions whose replicas in sync were all on lost nodes.
 	Behind []BehindPartition `json:"behind"`
+	// Logs are the metadata logs of the other nodes that are not lost.
+	Logs []MetadataLog `json:"logs"`
+	// Longest is the node with the longest log among this one and the Logs that are known. If they are equal it is Node.
+	Longest int32 `json:"longest"`
 }
 
 // BehindPartition is a partition that goes on with the longest log of some brokers, and with what the bucket has if it
@@ -109,7 +116,12 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		Node: int32(cfg.NodeID), Cluster: left.Image().ClusterID.String(), Position: left.End().String(),
 		Voters: []VoterState{}, Found: []FoundHistory{}, Moved: []MovedPartition{}, Behind: []BehindPartition{},
 	}
-	refusal := errors.Join(report.judgeVoters(left, left.Voters(ctx), options), judgeOthers(left.End(), others))
+	alive := report.judgeVoters(left, left.Voters(ctx), options)
+	logs, err := otherLogs(ctx, left, files, options)
+	if err != nil {
+		return nil, err
+	}
+	refusal := errors.Join(alive, report.judgeLogs(left.End(), logs), judgeOthers(left.End(), others))
 	if refusal != nil {
 		report.Refused = refusal.Error()
 		if options.Execute {

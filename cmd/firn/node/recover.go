@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,16 +26,17 @@ func RecoverCommand() *cobra.Command {
 		Short: "Plan how a cluster goes on that has lost most of its voters, and with --execute do it",
 		Long: "Bring a cluster back when the majority of its voters is lost for good, with their disks. One of the nodes\n" +
 			"that are left becomes the only voter; the others follow it.\n\n" +
-			"Without --execute the command changes nothing. It shows how far the metadata log of this node goes, and which\n" +
-			"voters answer:\n\n" +
-			"  1. Stop all nodes that are left.\n" +
-			"  2. Give the command on each of them, brokers too, with the settings of that node.\n" +
-			"  3. Compare the positions. TERM:INDEX is further than another if its term is higher or, with the same term,\n" +
-			"     its index. Give the command with --lost and --execute on the node that is furthest, and there only.\n" +
-			"  4. Start this node, and then the others. New nodes with the ids of the lost ones get their votes.\n\n" +
+			"Without --execute the command changes nothing. It compares the metadata log of this node with those of the\n" +
+			"controllers that run and of the directories in --dirs, and names the node with the longest:\n\n" +
+			"  1. Stop one of the nodes that are left, and run the command with its settings.\n" +
+			"  2. For each node whose log is not known, brokers too: stop it and add its directory to --dirs, or run the\n" +
+			"     command there and add its position (TERM:INDEX) to --others.\n" +
+			"  3. Run the command with --lost and --execute on the node with the longest log, and only there.\n" +
+			"  4. Start this node, then restart the others. New nodes with the ids of the lost ones get their votes.\n\n" +
 			"Never start the lost nodes again with their old disks: they would be a second cluster. Partitions that were on\n" +
 			"lost nodes only go on with what is in the object store. Those that are not copied there begin empty.",
 		Example: "  firn cluster recover --config server.properties\n" +
+			"  firn cluster recover --config server.properties --lost 1,2 --dirs /mnt/node4,/mnt/node5\n" +
 			"  firn cluster recover --config server.properties --lost 1,2 --others 7:1042,6:2000 --execute",
 		Args: cli.Takes(cobra.NoArgs),
 	}
@@ -41,6 +44,8 @@ func RecoverCommand() *cobra.Command {
 	options := firn.RecoverOptions{}
 	cmd.Flags().StringSliceVar(&options.Others, "others", nil,
 		"`POSITIONS` of the other nodes that are left; the command refuses if one is further")
+	cmd.Flags().StringSliceVar(&options.Directories, "dirs", nil,
+		"data or metadata `DIRECTORIES` of other stopped nodes, whose logs are compared with this node's")
 	lost := cmd.Flags().Int32Slice("lost", nil, "`IDS` of the nodes that are lost for good, with their disks")
 	cmd.Flags().BoolVar(&options.Execute, "execute", false,
 		"make this node the only voter; without this, only show how it stands")
@@ -79,6 +84,9 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 	if err := cli.Table(w, []string{"VOTER", "ADDRESS", "STATE"}, rows); err != nil {
 		return err
 	}
+	if err := r.writeLogs(w); err != nil {
+		return err
+	}
 	if len(r.Found) > 0 {
 		fmt.Fprintf(w, "\nThe object store has another history than the log says:\n")
 		rows = nil
@@ -110,6 +118,21 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", r.advice())
 	return err
+}
+
+// writeLogs compares the metadata logs of the nodes that are left.
+func (r *recoverResult) writeLogs(w io.Writer) error {
+	if len(r.Logs) == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "\nOf the metadata logs that are known, node %d has the longest:\n", r.Longest)
+	rows := [][]string{{fmt.Sprint(r.Node), "this node", r.Position}}
+	for _, log := range r.Logs {
+		rows = append(rows, []string{
+			fmt.Sprint(log.Node), cli.OrDash(log.Source), cmp.Or(log.Position, "not known: "+log.Reason),
+		})
+	}
+	return cli.Table(w, []string{"NODE", "SOURCE", "POSITION"}, rows)
 }
 
 // writeBehind says what else may be lost.
@@ -145,8 +168,13 @@ func (r *recoverResult) advice() string {
 	case r.Refused != "":
 		return "Do not recover this node: " + strings.ReplaceAll(r.Refused, "\n", "; ") + "."
 	}
-	return "Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.\n" +
-		"If they are lost for good, compare " + r.Position + " with all other nodes that are left, brokers too: the\n" +
-		"higher term (the first number) is further, and of the same term the higher index. If no node is further\n" +
-		"than this one, give the command again with --lost, which names the lost nodes, and --execute."
+	const start = "Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.\n"
+	if !slices.ContainsFunc(r.Logs, func(log firn.MetadataLog) bool { return log.Position == "" }) {
+		return start + "If they are lost for good, run the command again with --lost, which names the lost nodes, and\n" +
+			"--execute: no node that is left has a longer log."
+	}
+	return start +
+		"If they are lost for good, name them with --lost. A node whose log is not known may have a longer one:\n" +
+		"stop it and add its directory to --dirs, or run the command there and add its position to --others.\n" +
+		"Then run the command again with --execute."
 }

@@ -28,7 +28,10 @@ VOTER  ADDRESS  STATE
 What the lost nodes have done after 7:1042 is not known: changes of topics, settings and rights,
 and records that they have acknowledged without the nodes that are left, unless the object store has them.
 `
-	refused, executed := standing, standing
+	refused, executed, unsure := standing, standing, standing
+	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{
+		{Node: 4, Source: "/mnt/four", Position: "7:1040"}, {Node: 5, Reason: "it does not respond"},
+	}
 	refused.Refused = "the log of another node goes up to 8:1"
 	executed.Executed, executed.Found = true, []firn.FoundHistory{{Topic: "events", Partition: 4, Before: 900, End: 990}}
 	executed.Moved = []firn.MovedPartition{
@@ -41,9 +44,20 @@ and records that they have acknowledged without the nodes that are left, unless 
 	}{
 		{standing, voters + unknown + `
 Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
-If they are lost for good, compare 7:1042 with all other nodes that are left, brokers too: the
-higher term (the first number) is further, and of the same term the higher index. If no node is further
-than this one, give the command again with --lost, which names the lost nodes, and --execute.
+If they are lost for good, run the command again with --lost, which names the lost nodes, and
+--execute: no node that is left has a longer log.
+`},
+		{unsure, voters + `
+Of the metadata logs that are known, node 3 has the longest:
+NODE  SOURCE     POSITION
+3     this node  7:1042
+4     /mnt/four  7:1040
+5     -          not known: it does not respond
+` + unknown + `
+Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
+If they are lost for good, name them with --lost. A node whose log is not known may have a longer one:
+stop it and add its directory to --dirs, or run the command there and add its position to --others.
+Then run the command again with --execute.
 `},
 		{refused, voters + `
 Do not recover this node: the log of another node goes up to 8:1.
