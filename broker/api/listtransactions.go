@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/pattern"
 )
 
 // listTransactions serves ListTransactions v0–v2: the transactional ids that this broker coordinates. v1 filters by how
@@ -76,11 +77,10 @@ func newTransactionFilter(request *kmsg.ListTransactionsRequest, nowMs int64) (*
 		}
 	}
 	if text := request.TransactionalIDPattern; text != nil && *text != "" {
-		if _, err := regexp.Compile(*text); err != nil {
-			return nil, fmt.Errorf("the pattern %q is no regular expression: %s: %w", *text, err.Error(),
-				kafka.InvalidRegularExpression)
+		var err error
+		if f.pattern, err = pattern.CompileWhole(*text); err != nil {
+			return nil, fmt.Errorf("TransactionalIdPattern: %w: %w", err, kafka.InvalidRegularExpression)
 		}
-		f.pattern = regexp.MustCompile(`\A(?:` + *text + `)\z`)
 	}
 	return f, nil
 }

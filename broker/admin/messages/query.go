@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/pattern"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -19,8 +19,6 @@ const (
 	usualLimit, maxLimit = 50, 500
 	// maxPatternBytes and maxHeaderFilters bound the time that a record takes.
 	maxPatternBytes, maxHeaderFilters = 1024, 16
-	// maxPatternParts does so for a pattern with its repetitions written out, and bounds its memory.
-	maxPatternParts = 4 * maxPatternBytes
 	// maxPartitions keeps a cursor within what the listener takes as a URL.
 	maxPartitions = 20_000
 )
@@ -181,14 +179,14 @@ func (p *parameters) moment(name, text string, now time.Time) records.Border {
 
 func (p *parameters) filter() (filter records.Filter) {
 	regex, ignoreCase := p.flag("regex"), p.flag("ignore_case")
-	pattern := func(name, text string) *regexp.Regexp {
+	parse := func(name, text string) *regexp.Regexp {
 		compiled, err := compile(text, regex, ignoreCase)
 		if err != nil {
 			p.fail(name, "%w", err)
 		}
 		return compiled
 	}
-	filter.Key, filter.Value = pattern("key", p.text("key")), pattern("value", p.text("value"))
+	filter.Key, filter.Value = parse("key", p.text("key")), parse("value", p.text("value"))
 	headers := p.all("header")
 	if len(headers) > maxHeaderFilters {
 		p.fail("header", "a search has %d of them at most", maxHeaderFilters)
@@ -199,7 +197,7 @@ func (p *parameters) filter() (filter records.Filter) {
 		if key == "" {
 			p.fail("header", "%q has no name: give NAME or NAME=TEXT", text)
 		}
-		filter.Headers = append(filter.Headers, records.HeaderFilter{Key: key, Value: pattern("header", value)})
+		filter.Headers = append(filter.Headers, records.HeaderFilter{Key: key, Value: parse("header", value)})
 	}
 	return filter
 }
@@ -217,22 +215,7 @@ func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 	if ignoreCase {
 		text = "(?i)" + text
 	}
-	if parsed, err := syntax.Parse(text, syntax.Perl); err == nil && partsOf(parsed) > maxPatternParts {
-		return nil, errors.New("it repeats too much: take smaller numbers in {}, or * and +")
-	}
-	return regexp.Compile(text)
-}
-
-// partsOf is about how many steps a pattern may take for one byte.
-func partsOf(pattern *syntax.Regexp) int {
-	parts := 1
-	if pattern.Op == syntax.OpLiteral {
-		parts = len(pattern.Rune)
-	}
-	for _, sub := range pattern.Sub {
-		parts += partsOf(sub) * max(pattern.Min, pattern.Max, 1)
-	}
-	return parts
+	return pattern.Compile(text)
 }
 
 func (q *query) filters() bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/pattern"
 )
 
 // resolveInterval is at least between two times that regular expressions are matched with all topics, since the
@@ -17,18 +18,8 @@ const resolveInterval = 10 * time.Second
 
 // expression is a regular expression and the topics that it matches.
 type expression struct {
-	pattern *regexp.Regexp
-	topics  []string // ascending
-}
-
-// compile reads a regular expression in RE2's syntax, which is that of Go. It is for whole names, as in Kafka.
-func compile(regex string) (*regexp.Regexp, error) {
-	// First alone: "a)(b" is not to become valid by what is put around it.
-	if _, err := regexp.Compile(regex); err != nil {
-		return nil, fmt.Errorf("SubscribedTopicRegex %q is not an RE2 expression (%w): %w", regex, err,
-			kafka.InvalidRegularExpression)
-	}
-	return regexp.MustCompile(`\A(?:` + regex + `)\z`), nil
+	pattern *regexp.Regexp // nil: stored by an earlier release and above the limits; its topics are not refreshed
+	topics  []string       // ascending
 }
 
 // matches tells whether a topic was among those that the expression matched.
@@ -38,10 +29,10 @@ func (e *expression) matches(topic string) bool {
 }
 
 // match lists the topics whose names match. As in Kafka, the member whose request leads here must see them.
-func match(pattern *regexp.Regexp, topics Topics, sight machine.Sight) []string {
+func match(compiled *regexp.Regexp, topics Topics, sight machine.Sight) []string {
 	var matched []string
 	for name := range topics.Names() {
-		if pattern.MatchString(name) && (sight == nil || sight.SeesTopic(name)) {
+		if compiled.MatchString(name) && (sight == nil || sight.SeesTopic(name)) {
 			matched = append(matched, name)
 		}
 	}
@@ -55,11 +46,11 @@ func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error
 	if _, known := c.expressions[regex]; known || regex == "" {
 		return nil
 	}
-	pattern, err := compile(regex)
+	compiled, err := pattern.CompileWhole(regex) // for whole names, as in Kafka
 	if err != nil {
-		return err
+		return fmt.Errorf("SubscribedTopicRegex %.200q is rejected (%w): %w", regex, err, kafka.InvalidRegularExpression)
 	}
-	c.setExpression(regex, &expression{pattern: pattern, topics: match(pattern, topics, sight)})
+	c.setExpression(regex, &expression{pattern: compiled, topics: match(compiled, topics, sight)})
 	return nil
 }
 
@@ -71,6 +62,9 @@ func (c *change) refresh(topics Topics, sight machine.Sight) bool {
 	changed := false
 	for _, regex := range sortedKeys(c.expressions) {
 		e := c.expressions[regex]
+		if e.pattern == nil {
+			continue
+		}
 		if matched := match(e.pattern, topics, sight); !slices.Equal(matched, e.topics) {
 			c.setExpression(regex, &expression{pattern: e.pattern, topics: matched})
 			changed = true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/pattern"
 )
 
 // consumerProtocolType is the protocol type of all groups of this protocol.
@@ -188,7 +189,9 @@ func (m *member) subscribe(h Heartbeat) {
 	s.InstanceID = otherwise(request.InstanceID, s.InstanceID)
 	s.RackID = otherwise(request.RackID, s.RackID)
 	s.ServerAssignor = otherwise(request.ServerAssignor, s.ServerAssignor)
-	s.Regex = otherwise(request.SubscribedTopicRegex, s.Regex)
+	if regex := request.SubscribedTopicRegex; regex != nil {
+		s.Regex = new(pattern.CloseQuote(*regex)) // earlier releases cannot load a pattern that ends inside \Q
+	}
 	if request.RebalanceTimeoutMillis != -1 {
 		s.RebalanceTimeoutMs = request.RebalanceTimeoutMillis
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/internal/pattern"
 )
 
 // Replay takes over what a record of the group says. The records of a group come in any order in which that of a member
@@ -63,11 +64,8 @@ func (g *Group) replayExpression(regex string, value []byte) error {
 	if err := v.Parse(value); err != nil {
 		return err
 	}
-	pattern, err := compile(regex)
-	if err != nil {
-		return err
-	}
-	g.expressions[regex] = &expression{pattern: pattern, topics: nameSet(v.Topics)}
+	compiled, _ := pattern.CompileWhole(regex) // a pattern above the limits must not keep the group from loading
+	g.expressions[regex] = &expression{pattern: compiled, topics: nameSet(v.Topics)}
 	return nil
 }
 

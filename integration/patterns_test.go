@@ -1,0 +1,26 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestListTransactionsBoundsItsPattern(t *testing.T) {
+	run(t, 6, nil, func(s *scenario) {
+		s.createTopic("events", 1, nil)
+		must(t, s.transact(s.transactional("a"), kgo.TryCommit, "x"))
+		list := func(pattern string) *kmsg.ListTransactionsResponse {
+			request := kmsg.NewPtrListTransactionsRequest()
+			request.TransactionalIDPattern = &pattern
+			return rawTransactions{s, ""}.ask(2, request).(*kmsg.ListTransactionsResponse)
+		}
+		s.wantCode("a large pattern", list(strings.Repeat("a{1000}", 30)).ErrorCode, kerr.InvalidRegularExpression)
+		if listed := list(`\Qa`); len(listed.TransactionStates) != 1 {
+			t.Errorf("a pattern that ends inside a quote: %+v", listed)
+		}
+	})
+}
