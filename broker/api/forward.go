@@ -26,8 +26,8 @@ type Forwarder interface {
 
 // atController has the controller carry out a request that changes the cluster: one node decides about all of them on
 // what it knows, and its answer is the client's, byte for byte. Where this node leads the request is carried out here.
-// Without a leader the client hears that. If the controller may have carried the request out, but did not say so, the
-// connection ends without an answer.
+// Without a leader the client gets NOT_CONTROLLER. If the controller may have carried the request out but has not
+// responded, the client gets REQUEST_TIMED_OUT, as in Kafka.
 func (h *Handlers) atController(handle route) route {
 	return func(ctx context.Context, req *wire.Request) wire.Reply {
 		if h.options.Forwarder == nil || h.options.Metadata.Image().Controller == h.options.BrokerID || h.staysHere(req) {
@@ -44,10 +44,11 @@ func (h *Handlers) atController(handle route) route {
 				return response
 			}
 			h.logFailure("the controller has not answered a request", err)
-			if !errors.Is(err, kafka.NotController) {
-				return nil
+			reason := errNoResponse
+			if errors.Is(err, kafka.NotController) {
+				reason = errNoController
 			}
-			response, err := withoutController(request)
+			response, err := withoutController(request, reason)
 			if err != nil {
 				h.logFailure("a request for the controller was not answered", err)
 			}

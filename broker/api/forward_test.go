@@ -117,6 +117,16 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 	broker, forwarder := otherBroker(newTestNode(t, nil))
 	broker.createTopic("flights", 1)
 	forwarder.away = true
+	expectErrorForEachControllerAPI(t, broker, kafka.NotController)
+}
+
+func TestAForwardedRequestWithoutAResponseTimesOut(t *testing.T) {
+	broker, forwarder := otherBroker(newTestNode(t, nil))
+	forwarder.mute = true
+	expectErrorForEachControllerAPI(t, broker, kafka.RequestTimedOut)
+}
+
+func expectErrorForEachControllerAPI(t *testing.T, broker *testNode, want kafka.Errno) {
 	broker.handlers.options.Authorizer = acl.NewAuthorizer(acl.Policy{Enabled: true}, broker.meta.Image, nil)
 	name := "unknown"
 	requests := map[int16]kmsg.Request{
@@ -147,7 +157,7 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 		served, _ := wire.LookupAPI(key)
 		for version := served.ServedFrom; version <= served.Max; version++ {
 			answer := ask[kmsg.Response](broker, request, version)
-			if text := fmt.Sprintf("%+v", answer); !strings.Contains(text, "ErrorCode:41") {
+			if text := fmt.Sprintf("%+v", answer); !strings.Contains(text, fmt.Sprintf("ErrorCode:%d ", int16(want))) {
 				t.Errorf("%s version %d: %s", served.Name, version, text)
 			}
 		}
@@ -160,8 +170,8 @@ func TestARequestThatMayHaveBeenCarriedOutIsNotDoneAgain(t *testing.T) {
 	forwarder.mute = true
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "flights", NumPartitions: 1, ReplicationFactor: 1}}
-	if response := broker.send(request, 7).Finish(); response != nil {
-		t.Errorf("the answer is %q", flatten(t, response))
+	if got := ask[*kmsg.CreateTopicsResponse](broker, request, 7); kafka.Errno(got.Topics[0].ErrorCode) != kafka.RequestTimedOut {
+		t.Errorf("the response is %+v", got)
 	}
 	if _, exists := broker.meta.Image().Topic("flights"); !exists || forwarder.carried != 1 {
 		t.Errorf("the topic exists: %t; the request was carried out %d times", exists, forwarder.carried)

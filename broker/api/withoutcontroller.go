@@ -13,9 +13,13 @@ import (
 var errNoController = fmt.Errorf(
 	"nothing was changed: no node leads the metadata quorum, a majority of its voters must run: %w", kafka.NotController)
 
-// withoutController answers a forwarded request that found no controller. What this broker knows may be old, so it says
-// nothing about what the request names.
-func withoutController(forwarded []byte) (*wire.Response, error) {
+// errNoResponse is the error for a request that may have reached the controller.
+var errNoResponse = fmt.Errorf(
+	"the controller has not responded, so the change may have been applied: check, or retry: %w", kafka.RequestTimedOut)
+
+// withoutController responds with an error to a forwarded request that no controller has responded to. What this broker
+// knows may be old, so it says nothing about what the request names.
+func withoutController(forwarded []byte, reason error) (*wire.Response, error) {
 	req, _, err := parseForwarded(forwarded)
 	if err != nil {
 		return nil, err
@@ -24,9 +28,9 @@ func withoutController(forwarded []byte) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := refusal(request, errNoController)
+	body := refusal(request, reason)
 	if body == nil {
-		return nil, fmt.Errorf("%s has no answer without a controller: %w", kmsg.NameForKey(req.Key), errNoController)
+		return nil, fmt.Errorf("%s has no answer without a controller: %w", kmsg.NameForKey(req.Key), reason)
 	}
 	return wire.EncodeResponse(req.Version, req.CorrelationID, body), nil
 }
