@@ -112,6 +112,7 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 		addresses[i] = address
 		f.addresses = append(f.addresses, address.String())
 	}
+	f.server.Exempt(cfg.ExemptListener())
 	httpListener, err := f.network.Listen(ctx, cfg.HTTPListener)
 	if err != nil {
 		return errors.Join(fmt.Errorf("firn.http.listener: %w", err), f.server.Close())

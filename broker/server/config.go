@@ -50,6 +50,10 @@ type ConnectionLimits struct {
 	// MaxConnectionCreationRate bounds how many connections of all listeners are accepted a second
 	// (max.connection.creation.rate, unlimited); more wait to be accepted.
 	MaxConnectionCreationRate int
+	// MaxConnectionsPerListener and MaxConnectionCreationRatePerListener are additional limits for single listeners, by
+	// their names in upper case (listener.name.NAME.max.connections, listener.name.NAME.max.connection.creation.rate).
+	MaxConnectionsPerListener            map[string]int
+	MaxConnectionCreationRatePerListener map[string]int
 }
 
 // Defaults returns a configuration that serves.

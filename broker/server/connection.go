@@ -22,6 +22,7 @@ import (
 // bounded queue to a writer, which is started with the first of them. Reader and writer never send at the same time:
 // the reader only does while owed is zero, and only the reader makes it grow.
 type connection struct {
+	limits *listenerLimits // of its listener
 	server *Server
 	conn   net.Conn
 	// address is what the connection is counted under.

@@ -33,33 +33,19 @@ func (s *connectionSlots) change(limits ConnectionLimits) {
 // errAddressFull says that an address has as many connections as it may have.
 var errAddressFull = errors.New("the address has as many connections as it may have")
 
-// take counts a connection of the address, and waits while there are too many in all. It fails with errAddressFull or
-// because ctx has ended.
-func (s *connectionSlots) take(ctx context.Context, address string) error {
+// take counts a connection of the address until forget, or fails with errAddressFull.
+func (s *connectionSlots) take(address string) error {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	limit, ok := s.limits.MaxConnectionsPerIPOverrides[address]
 	if !ok {
 		limit = s.limits.MaxConnectionsPerIP
 	}
-	full := s.byAddress[address] >= limit
-	if !full {
-		s.byAddress[address]++
-	}
-	s.mu.Unlock()
-	if full {
+	if s.byAddress[address] >= limit {
 		return errAddressFull
 	}
-	if err := s.all.Enter(ctx); err != nil {
-		s.forget(address)
-		return err
-	}
+	s.byAddress[address]++
 	return nil
-}
-
-// giveBack returns what take took.
-func (s *connectionSlots) giveBack(address string) {
-	s.all.Leave()
-	s.forget(address)
 }
 
 func (s *connectionSlots) forget(address string) {

@@ -53,6 +53,7 @@ type Server struct {
 
 	mu          sync.Mutex // guards the fields below
 	listeners   []listener
+	limits      ConnectionLimits // for listeners that are opened later
 	connections map[*connection]struct{}
 	started     bool // Run has taken over the listeners
 	closed      bool
@@ -60,9 +61,10 @@ type Server struct {
 
 type listener struct {
 	net.Listener
-	name string
-	door *doorkeeper
-	tls  TLS // nil: plain
+	name   string
+	door   *doorkeeper
+	tls    TLS // nil: plain
+	limits *listenerLimits
 }
 
 // New makes a server that does nothing yet: Listen and Run do.
@@ -80,6 +82,7 @@ func New(
 		pacer:       newPacer(config.MaxConnectionCreationRate),
 		requests:    newMemory(config.MaxInFlightBytes),
 		answers:     newMemory(config.MaxInFlightBytes),
+		limits:      config.ConnectionLimits,
 		draining:    make(chan struct{}),
 		connections: make(map[*connection]struct{}),
 	}
@@ -100,7 +103,10 @@ func (s *Server) Listen(ctx context.Context, name, address string) (net.Addr, er
 	if s.closed || s.started {
 		return nil, errors.Join(errors.New("the server has been started or closed already"), opened.Close())
 	}
-	s.listeners = append(s.listeners, listener{opened, name, newDoorkeeper(s.logger, name, vfs.ShareOfFiles), nil})
+	s.listeners = append(s.listeners, listener{
+		Listener: opened, name: name, door: newDoorkeeper(s.logger, name, vfs.ShareOfFiles),
+		limits: newListenerLimits(name, s.limits),
+	})
 	return opened.Addr(), nil
 }
 
@@ -108,6 +114,12 @@ func (s *Server) Listen(ctx context.Context, name, address string) (net.Addr, er
 func (s *Server) SetConnectionLimits(limits ConnectionLimits) {
 	s.slots.change(limits)
 	s.pacer.change(limits.MaxConnectionCreationRate)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits = limits
+	for _, l := range s.listeners {
+		l.limits.change(limits)
+	}
 }
 
 // Close closes the listeners of a server that is not going to run. Run does it itself.
@@ -212,11 +224,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 	if s.turnsAway(ctx, l, accepted, address) {
 		return nil
 	}
-	err := s.pacer.wait(ctx)
-	if err == nil {
-		err = s.slots.take(ctx, address)
-	}
-	if err != nil {
+	if err := s.takeSlot(ctx, l.limits, address); err != nil {
 		if errors.Is(err, errAddressFull) {
 			s.metrics.refused.Inc()
 			s.warn("connection refused", "remote", accepted.RemoteAddr().String(), "reason", err)
@@ -225,7 +233,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 		return nil
 	}
 	c := newConnection(connections, s, l.name, accepted)
-	c.address = address
+	c.address, c.limits = address, l.limits
 	c.secure(l.tls)
 	c.metrics.opened.Inc()
 	c.metrics.open.Inc()
@@ -245,7 +253,7 @@ func (s *Server) serve(c *connection) {
 	}
 	defer s.serving.Done()
 	c.endSession()
-	s.slots.giveBack(c.address) // before the metric says so
+	s.releaseSlot(c.limits, c.address) // before the metric says so
 	c.metrics.open.Dec()
 	c.metrics.closed.Inc()
 	s.mu.Lock()

@@ -31,6 +31,9 @@ func (g *Gate) Enter(ctx context.Context) error {
 	}
 }
 
+// TryEnter takes a place if one is free, and reports whether it did.
+func (g *Gate) TryEnter() bool { return g.try() == nil }
+
 // try takes a place, or returns what to wait for.
 func (g *Gate) try() <-chan struct{} {
 	g.mu.Lock()

@@ -25,6 +25,9 @@ func LookupBroker(name string) (Setting, bool) {
 	if setting, ok := securedSetting(name); ok {
 		return setting, true
 	}
+	if setting, ok := listenerLimitSetting(name); ok {
+		return setting, true
+	}
 	return familySetting(name)
 }
 
@@ -143,7 +146,7 @@ func familySetting(name string) (Setting, bool) {
 	case ofMetadataTopic(name):
 		s.Doc = MetadataTopicDoc
 	case strings.HasPrefix(name, ListenerPrefix):
-		s.Doc = "Of the settings of one listener, only those of TLS and SASL have an effect."
+		s.Doc = "Of the settings of one listener, only those of TLS, SASL and the connection limits have an effect."
 		if strings.Contains(name, ".ssl.") || strings.Contains(name, ".sasl.") ||
 			strings.HasSuffix(name, ".principal.builder.class") {
 			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, refusedDoc, Password, true
@@ -239,7 +242,7 @@ func (s Setting) ValidateBroker(value string) error {
 		return err
 	}
 	value = strings.TrimSpace(value)
-	switch s.Name {
+	switch _, name := ListenerLimit(s.Name); name {
 	case "log.retention.ms", "log.retention.minutes", "log.retention.hours":
 		if n, _ := ParseLong(value); n == 0 {
 			return fmt.Errorf("invalid value %q for %s: must be at least 1, or -1 for no limit", value, s.Name)

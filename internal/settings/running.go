@@ -14,7 +14,7 @@ const leastConnections = 2
 // serving and the setting can be changed again. A configuration file may say less, since it can be edited.
 func NearestRunning(name, value string) string {
 	lowest := int64(1)
-	switch name {
+	switch _, setting := ListenerLimit(name); setting {
 	case "max.connections":
 		lowest = leastConnections
 	case "max.connection.creation.rate", "log.cleaner.threads":

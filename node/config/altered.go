@@ -30,6 +30,9 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 			}
 			field, known := fields[name]
 			if !known {
+				field, known = listenerLimitRow(&altered.Server.ConnectionLimits, name)
+			}
+			if !known {
 				continue
 			}
 			if err := field.set(value); err != nil {

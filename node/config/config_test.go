@@ -233,8 +233,8 @@ func TestAccepted(t *testing.T) {
 			func(c Config) bool { return c.Log.RetentionCheckInterval == longest }},
 		{"committed offsets that are kept for good", "offsets.retention.minutes=2147483647",
 			func(c Config) bool { return c.Groups.OffsetsRetention == longest }},
-		{"settings of the user's naming", "rsm.config.x=1 listener.name.a.max.connections=5", func(c Config) bool {
-			return noticesOf(c) == "accepted, without effect here: listener.name.a.max.connections, rsm.config.x"
+		{"settings of the user's naming", "rsm.config.x=1 listener.name.a.num.network.threads=5", func(c Config) bool {
+			return noticesOf(c) == "accepted, without effect here: listener.name.a.num.network.threads, rsm.config.x"
 		}},
 		{"no connections but for some", "max.connections.per.ip=0 max.connections.per.ip.overrides=h:5",
 			func(c Config) bool { return c.Server.MaxConnectionsPerIP == 0 }},

@@ -1,0 +1,45 @@
+package config
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// ExemptListener returns the listener that max.connections does not apply to, or "". As in Kafka it is the inter-broker
+// listener, if clients have another one. A node that no other node can join exempts none.
+func (c Config) ExemptListener() string {
+	if controller, _ := c.ControllerListener(); len(c.Listeners) < 2 || controller == nil && c.Alone() {
+		return ""
+	}
+	return c.Quorum.BrokerListener
+}
+
+// listenerLimitRow returns the row of a connection limit of one listener, if the name is that of one.
+func listenerLimitRow(limits *server.ConnectionLimits, name string) (row, bool) {
+	listener, setting := settings.ListenerLimit(name)
+	if listener == "" {
+		return row{}, false
+	}
+	field := &limits.MaxConnectionCreationRatePerListener
+	if setting == "max.connections" {
+		field = &limits.MaxConnectionsPerListener
+	}
+	return row{name, into(field, func(text string) (map[string]int, error) {
+		limit, err := integer[int](text)
+		changed := map[string]int{} // a copy: the configuration that is altered shares the map
+		maps.Copy(changed, *field)
+		changed[listener] = limit
+		return changed, err
+	})}, true
+}
+
+func (r *reader) listenerLimits(cfg *Config) {
+	for _, name := range slices.Sorted(maps.Keys(r.settings.values)) {
+		if row, ok := listenerLimitRow(&cfg.Server.ConnectionLimits, name); ok {
+			r.failAt(name, row.set(r.text(name)))
+		}
+	}
+}
