@@ -9,24 +9,23 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/keystore"
 )
 
 // Logins check who a caller at HOST:PORT says it is. They bound the work, delay a refusal and audit it.
 type Logins interface {
-	CheckPassword(ctx context.Context, remote, name, password string) (principal string, err error)
-	CheckToken(ctx context.Context, remote, token string) (principal string, err error)
+	PasswordTicket(ctx context.Context, remote, name, password string) (login.Ticket, error)
+	TokenTicket(ctx context.Context, remote, token string) (login.Ticket, error)
 }
 
 // Access says who may use the listener. With the zero value everybody may do everything.
 type Access struct {
 	// TLS has the listener's key, and the CAs of its clients; nil is plain HTTP.
 	TLS *keystore.Store
-	// Logins name the caller. If they are nil, its certificate does.
+	// Logins name the caller and open sessions. If they are nil, its certificate names it.
 	Logins Logins
-	// Tickets open sessions, for the same users; nil: there are none.
-	Tickets Tickets
 	// Authorizer judges callers, and so asks each for a login; nil allows everything.
 	Authorizer *acl.Authorizer
 	Audit      *audit.Log
@@ -36,13 +35,22 @@ type Access struct {
 	ReadOnly bool
 }
 
-// callerKey finds the audit.Who of a request in its context.
+// identity is the authenticated caller of a request.
+type identity struct {
+	audit.Who
+	// holds reports whether its session, password or token is still valid; nil if it has sent none.
+	holds func() bool
+}
+
+// callerKey finds the identity of a request in its context.
 type callerKey struct{}
 
-func callerOf(r *http.Request) audit.Who {
-	who, _ := r.Context().Value(callerKey{}).(audit.Who)
+func identityOf(r *http.Request) identity {
+	who, _ := r.Context().Value(callerKey{}).(identity)
 	return who
 }
+
+func callerOf(r *http.Request) audit.Who { return identityOf(r).Who }
 
 // admit lets only those through to a route's handler that have what it needs.
 func (s *Server) admit(route route) http.HandlerFunc {
@@ -62,6 +70,12 @@ func (s *Server) admit(route route) http.HandlerFunc {
 		}
 		if changes(r) && route.need != judgedByHandler { // which says more
 			s.caller(r).Audit("change asked for", "path", cutText(r.URL.RequestURI()))
+		}
+		if route.need != judgedByHandler && s.options.Access.NeedsLogin() { // those handlers check, or end within 30 s
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			cancelWhenInvalid(ctx, cancel, s.caller(r))
+			r = r.WithContext(ctx)
 		}
 		route.handler(w, r)
 	}
@@ -84,10 +98,10 @@ func cutText(text string) string { return text[:min(len(text), 1024)] }
 
 // identify finds out who calls. Where a login is needed nobody passes as User:ANONYMOUS: clusters whose nodes talk in
 // plain text make that a super user.
-func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
+func (s *Server) identify(r *http.Request) (who identity, err error) {
 	a := &s.options.Access
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
-	who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
+	who.Who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
 	if !a.NeedsLogin() && r.URL.Path != "/metrics" { // which comes here only if it is closed
 		return who, nil
 	}
@@ -97,14 +111,17 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 	switch err = s.checkCertificate(r); {
 	case err != nil:
 	case inSession:
-		who.Principal = current.Principal
-	case a.Tickets != nil && scheme == "" && s.secretOf(r) != "":
+		secret := s.secretOf(r)
+		who.Principal, who.holds = current.Principal, func() bool { _, found := s.sessions.Find(secret); return found }
+	case a.Logins != nil && scheme == "" && s.secretOf(r) != "":
 		return who, errSessionOver
 	case a.Logins != nil && basic:
-		who.Principal, err = a.Logins.CheckPassword(r.Context(), r.RemoteAddr, name, password)
+		ticket, err := a.Logins.PasswordTicket(r.Context(), r.RemoteAddr, name, password)
+		who.Principal, who.holds = ticket.Principal, ticket.Holds
 		return who, refusedLogin(err, refusedPassword)
 	case a.Logins != nil && strings.EqualFold(scheme, "Bearer"):
-		who.Principal, err = a.Logins.CheckToken(r.Context(), r.RemoteAddr, strings.TrimSpace(token))
+		ticket, err := a.Logins.TokenTicket(r.Context(), r.RemoteAddr, strings.TrimSpace(token))
+		who.Principal, who.holds = ticket.Principal, ticket.Holds
 		return who, refusedLogin(err, refusedToken)
 	case a.Logins != nil:
 		err = errors.New("this needs a login: a user's name and password, or a bearer token")
@@ -115,7 +132,7 @@ func (s *Server) identify(r *http.Request) (who audit.Who, err error) {
 			"firn.http.security.listener names")
 	}
 	if err != nil {
-		a.Audit.LoginFailed(who, auditName, "", err.Error())
+		a.Audit.LoginFailed(who.Who, auditName, "", err.Error())
 	}
 	return who, err
 }

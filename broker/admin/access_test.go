@@ -28,10 +28,6 @@ func (everyone) CheckPassword(_ context.Context, _, name, password string) (stri
 	return "User:" + name, nil
 }
 
-func (everyone) CheckToken(_ context.Context, _, token string) (string, error) {
-	return "User:" + token, nil
-}
-
 // upkeep has a pin and a finding of topic cold, and counts what it is asked to do.
 type upkeep struct {
 	fakeCleaner

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"context"
 	"net/http"
+	"time"
 
 	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
@@ -27,13 +29,27 @@ func (s *Server) consoleRoutes() []route {
 // caller is who has sent a request that was admitted.
 func (s *Server) caller(r *http.Request) *call.Caller {
 	a := &s.options.Access
-	var holds func() bool
-	if secret := s.secretOf(r); a.NeedsLogin() && a.Tickets != nil && r.Header.Get("Authorization") == "" {
-		holds = func() bool { _, found := s.sessions.Find(secret); return found }
+	who := identityOf(r)
+	holds := func() bool {
+		return (who.holds == nil || who.holds()) && (!a.NeedsLogin() || s.checkCertificate(r) == nil)
 	}
-	return call.NewCaller(callerOf(r), call.Rules{
+	return call.NewCaller(who.Who, call.Rules{
 		NodeID: s.options.NodeID, Authorizer: a.Authorizer, Audit: a.Audit, Kafka: s.options.Kafka, ReadOnly: a.readOnly(),
 	}, r.Pattern, holds)
+}
+
+// validityInterval is how long a call may continue after the credentials of its caller have become invalid.
+const validityInterval = time.Second
+
+// cancelWhenInvalid checks the credentials of a caller until ctx ends, and cancels the call once they are invalid.
+func cancelWhenInvalid(ctx context.Context, cancel context.CancelFunc, c *call.Caller) {
+	time.AfterFunc(validityInterval, func() {
+		if ctx.Err() != nil || c.Valid() != nil {
+			cancel()
+			return
+		}
+		cancelWhenInvalid(ctx, cancel, c)
+	})
 }
 
 func changes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/netip"
@@ -13,12 +12,6 @@ import (
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/broker/auth/login"
 )
-
-// Tickets are Logins that last.
-type Tickets interface {
-	PasswordTicket(ctx context.Context, remote, name, password string) (login.Ticket, error)
-	TokenTicket(ctx context.Context, remote, token string) (login.Ticket, error)
-}
 
 // maxLoginBytes has room for the largest token. Anybody may send a login.
 const maxLoginBytes = 160 << 10
@@ -55,7 +48,7 @@ func (s *Server) noLogin(r *http.Request) string {
 	switch a := &s.options.Access; {
 	case !a.NeedsLogin():
 		return "this listener asks for no login"
-	case a.Tickets == nil:
+	case a.Logins == nil:
 		return "this listener takes no password and no token: use a client certificate if it takes those, or have " +
 			"firn.http.security.listener name a listener with SASL"
 	case r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
@@ -131,10 +124,10 @@ func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 		return ticket, call.Refuse(http.StatusBadRequest, `a login is {"name":"…","password":"…"} or {"token":"…"}`)
 	}
 	if asked.Token != "" {
-		ticket, err = s.options.Access.Tickets.TokenTicket(r.Context(), r.RemoteAddr, asked.Token)
+		ticket, err = s.options.Access.Logins.TokenTicket(r.Context(), r.RemoteAddr, asked.Token)
 		err = refusedLogin(err, refusedToken)
 	} else {
-		ticket, err = s.options.Access.Tickets.PasswordTicket(r.Context(), r.RemoteAddr, asked.Name, asked.Password)
+		ticket, err = s.options.Access.Logins.PasswordTicket(r.Context(), r.RemoteAddr, asked.Name, asked.Password)
 		err = refusedLogin(err, refusedPassword)
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ func (p *page) expect(route, body string, status int, words string) {
 
 const alicesLogin = `{"name":"alice","password":"alice's"}`
 
-func withSessions() Access { return Access{Logins: everyone{}, Tickets: everyone{}, Closed: true} }
+func withSessions() Access { return Access{Logins: everyone{}, Closed: true} }
 
 func TestASessionLastsFromLoginToLogout(t *testing.T) {
 	p := newPage(t, withSessions())

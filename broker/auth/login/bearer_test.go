@@ -146,8 +146,8 @@ func TestS04S06WhichTokensPass(t *testing.T) {
 			t.Errorf("alice acts for admin: %d", got.ErrorCode)
 		}
 		i.config.Tokens.SubjectClaim = "name"
-		if principal, err := i.CheckToken(t.Context(), "", token(t, key, claims{"name": "bob"})); principal != "User:bob" {
-			t.Errorf("by another claim: %q, %v", principal, err)
+		if ticket, err := i.TokenTicket(t.Context(), "", token(t, key, claims{"name": "bob"})); ticket.Principal != "User:bob" {
+			t.Errorf("by another claim: %q, %v", ticket.Principal, err)
 		}
 	})
 }

@@ -191,7 +191,7 @@ func TestPasswordsOverHTTP(t *testing.T) {
 		expect("", "", ErrRefused, failureDelay)
 		d.has(credentialsOf(t, "bob", "new", access.ScramSHA512)...)
 		expect("bob", "old", ErrRefused, failureDelay)
-		if _, err := d.CheckToken(t.Context(), "", "token"); err != ErrRefused {
+		if _, err := d.TokenTicket(t.Context(), "", "token"); err != ErrRefused {
 			t.Errorf("a token without OAUTHBEARER: %v", err)
 		}
 	})

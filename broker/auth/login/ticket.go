@@ -44,13 +44,7 @@ func (l *Listener) PasswordTicket(ctx context.Context, remote, name, password st
 	}}, nil
 }
 
-// CheckToken is CheckPassword for a bearer token.
-func (l *Listener) CheckToken(ctx context.Context, remote, token string) (principal string, err error) {
-	ticket, err := l.TokenTicket(ctx, remote, token)
-	return ticket.Principal, err
-}
-
-// TokenTicket is CheckToken for a login that lasts.
+// TokenTicket is PasswordTicket for a bearer token.
 func (l *Listener) TokenTicket(ctx context.Context, remote, token string) (Ticket, error) {
 	const how = "HTTP Bearer"
 	if l.keys == nil {
