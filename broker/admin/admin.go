@@ -96,8 +96,8 @@ func New(options Options) *Server {
 	s.server = http.Server{
 		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, MaxHeaderBytes: maxHeaderBytes,
-		ConnState: s.noteHandshake,
-		ErrorLog:  slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
+		ConnState: s.connState, ConnContext: connContext,
+		ErrorLog: slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
 	}
 	return s
 }
@@ -110,7 +110,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		defer cancel()
 		stopped <- s.server.Shutdown(grace)
 	})
-	err := s.server.Serve(s.secured(listener))
+	err := s.server.Serve(s.secured(newLimitedListener(listener, s.options.Logger)))
 	if !errors.Is(err, http.ErrServerClosed) {
 		stop()
 		return fmt.Errorf("serve HTTP on %s: %w", listener.Addr(), err)

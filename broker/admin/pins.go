@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"slices"
@@ -58,7 +56,7 @@ func (s *Server) failPin(w http.ResponseWriter, err error) {
 func (s *Server) pin(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	wish, err := s.pinRequest(r, http.MaxBytesReader(w, r.Body, maxPinRequestBytes))
+	wish, err := s.pinRequest(r)
 	if err != nil {
 		s.failPin(w, err)
 		return
@@ -79,12 +77,14 @@ type pinWish struct {
 }
 
 // pinRequest reads what is to be pinned.
-func (s *Server) pinRequest(r *http.Request, body io.Reader) (wish pinWish, err error) {
+func (s *Server) pinRequest(r *http.Request) (wish pinWish, err error) {
+	if err := s.caller(r).NeedSome(r, access.Read, access.Topic); err != nil {
+		return wish, err
+	}
 	var request view.PinRequest
-	decoder := json.NewDecoder(body)
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&request); err != nil {
-		return wish, call.Refuse(http.StatusBadRequest, `read the request, which is JSON as {"topic":"events"}: %w`, err)
+	const fields = 3 // of the request itself
+	if err := call.ReadUpTo(r, &request, maxPinRequestBytes, command.MaxPinRanges+fields); err != nil {
+		return wish, fmt.Errorf(`a pin is requested as {"topic":"events"}: %w`, err)
 	}
 	if err := s.authorize(r, access.Read, acl.Topic(request.Topic)); err != nil {
 		return wish, err

@@ -10,12 +10,8 @@ import (
 	"github.com/firnlog/firn/broker/admin/view"
 )
 
-const (
-	// maxDocumentBytes has room for the offsets of a group in 25 000 partitions.
-	maxDocumentBytes = 4 << 20
-	// patience ends a call that answers with one document. The controller has as long for a change.
-	patience = 30 * time.Second
-)
+// patience ends a call that answers with one document. The controller has as long for a change.
+const patience = 30 * time.Second
 
 // Route is a call that needs a login wherever the listener asks for one. All but GET are refused where the listener
 // only reads. Rights are up to the handler.
@@ -44,19 +40,6 @@ func JSON[T any](answer func(r *http.Request, c *Caller) (T, error)) Handler {
 		_, _ = w.Write(append(text, '\n')) // a client that went away needs no answer
 		return nil
 	}
-}
-
-// Read reads the document of a request.
-func Read(r *http.Request, document any) error {
-	decoder := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxDocumentBytes))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(document); err != nil {
-		return Refuse(http.StatusBadRequest, "read the request, which is JSON as in docs/json-api.md: %w", err)
-	}
-	if decoder.More() {
-		return Refuse(http.StatusBadRequest, "the request goes on after its document: send one")
-	}
-	return nil
 }
 
 // Confirmed refuses a deletion unless the request repeats the name.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -14,6 +15,9 @@ import (
 
 // reset commits the very offsets that a plan has shown. All is checked first, so that it moves all or none.
 func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.Need(access.Describe, acl.Group(r.PathValue("group"))); err != nil {
+		return done, err
+	}
 	var asked view.Reset
 	if err := call.Read(r, &asked); err != nil {
 		return done, err

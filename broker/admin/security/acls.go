@@ -167,7 +167,10 @@ func (a *API) check(r *http.Request, c *call.Caller) (shown view.ACLDecision, er
 	return shown, nil
 }
 
-func readACLs(r *http.Request) (rules []access.ACL, err error) {
+func readACLs(r *http.Request, c *call.Caller) (rules []access.ACL, err error) {
+	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
+		return nil, err
+	}
 	var asked view.ACLChange
 	if err := call.Read(r, &asked); err != nil {
 		return nil, err
@@ -185,7 +188,7 @@ func readACLs(r *http.Request) (rules []access.ACL, err error) {
 }
 
 func addACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
-	rules, err := readACLs(r)
+	rules, err := readACLs(r, c)
 	if err != nil {
 		return done, err
 	}
@@ -210,7 +213,7 @@ func addACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
 }
 
 func removeACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
-	rules, err := readACLs(r)
+	rules, err := readACLs(r, c)
 	if err != nil {
 		return done, err
 	}

@@ -55,6 +55,9 @@ func (a *API) quotas(r *http.Request, c *call.Caller) (shown view.Quotas, err er
 }
 
 func setQuota(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.Need(access.AlterConfigs, acl.Cluster()); err != nil {
+		return done, err
+	}
 	var asked view.Quota
 	if err := call.Read(r, &asked); err != nil {
 		return done, err

@@ -10,6 +10,8 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -17,6 +19,9 @@ import (
 const changeTimeoutMs = 20_000
 
 func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.NeedSome(r, access.Create, access.Topic); err != nil {
+		return done, err
+	}
 	var asked view.NewTopic
 	if err := call.Read(r, &asked); err != nil {
 		return done, err
@@ -68,8 +73,11 @@ func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
 }
 
 func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) {
-	var asked view.MorePartitions
 	name := r.PathValue("topic")
+	if err := c.Need(access.Alter, acl.Topic(name)); err != nil {
+		return done, err
+	}
+	var asked view.MorePartitions
 	if err := cmp.Or(call.Read(r, &asked), notInternal(name)); err != nil {
 		return done, err
 	}

@@ -65,6 +65,9 @@ func originOf(source settings.Source) string {
 
 // alterSettings leaves the line in the audit log to the controller.
 func (a *API) alterSettings(r *http.Request, c *call.Caller) (shown view.TopicSettings, err error) {
+	if err := c.Need(access.AlterConfigs, acl.Topic(r.PathValue("topic"))); err != nil {
+		return shown, err
+	}
 	var asked view.SettingsChange
 	if err := call.Read(r, &asked); err != nil {
 		return shown, err

@@ -5,17 +5,18 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/gate"
 )
 
 const (
-	// hashesAtOnce leaves the other processors to clients, however many passwords strangers send.
-	hashesAtOnce = 1
+	// hashingTurn is held while a password is hashed. That leaves the other CPU cores to clients, however many passwords
+	// strangers send.
+	hashingTurn = ""
 	// checkedFor spares a page, or a command, the hashing for all its requests but the first.
 	checkedFor = time.Minute
 	// maxChecked is more users than use HTTP within that time.
@@ -35,8 +36,8 @@ func (l *Listener) CheckPassword(ctx context.Context, remote, name, password str
 			right = right || l.checked.has(credential, password)
 		}
 	}
-	for i := 0; i < len(credentials) && !right; i++ {
-		if right, err = l.checked.check(ctx, credentials[i], password); err != nil {
+	if !right && len(credentials) > 0 {
+		if right, err = l.checked.check(ctx, addressOf(remote), credentials, password); err != nil {
 			return "", err
 		}
 	}
@@ -66,14 +67,14 @@ func addressOf(remote string) netip.Addr {
 // so a change of it acts at once.
 type checkedPasswords struct {
 	key     []byte
-	hashing *gate.Gate
+	hashing turns
 
 	mu    sync.Mutex // guards the field below; a leaf
 	until map[string]time.Time
 }
 
 func newCheckedPasswords() *checkedPasswords {
-	return &checkedPasswords{key: []byte(rand.Text()), hashing: gate.New(hashesAtOnce), until: map[string]time.Time{}}
+	return &checkedPasswords{key: []byte(rand.Text()), until: map[string]time.Time{}}
 }
 
 func (c *checkedPasswords) mark(credential access.Credential, password string) string {
@@ -87,14 +88,22 @@ func (c *checkedPasswords) has(credential access.Credential, password string) bo
 	return time.Now().Before(c.until[mark])
 }
 
-func (c *checkedPasswords) check(ctx context.Context, credential access.Credential, password string) (bool, error) {
-	if err := c.hashing.Enter(ctx); err != nil {
+// check reports whether the password fits one of a user's credentials. Addresses take turns, and so do the users of one
+// address: a client that sends many wrong passwords waits for them itself.
+func (c *checkedPasswords) check(ctx context.Context, from netip.Addr, credentials []access.Credential, password string,
+) (bool, error) {
+	release, err := c.hashing.take(ctx, from.String()+"/"+credentials[0].User, from.String(), hashingTurn)
+	if err != nil {
 		return false, err
 	}
-	defer c.hashing.Leave()
+	defer release()
+	return slices.ContainsFunc(credentials, func(one access.Credential) bool { return c.fits(one, password) }), nil
+}
+
+func (c *checkedPasswords) fits(credential access.Credential, password string) bool {
 	derived, invalid := derive(credential, password)
 	if invalid != nil || !hmac.Equal(derived.StoredKey, credential.StoredKey) {
-		return false, nil
+		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,5 +111,5 @@ func (c *checkedPasswords) check(ctx context.Context, credential access.Credenti
 		clear(c.until)
 	}
 	c.until[c.mark(credential, password)] = time.Now().Add(checkedFor)
-	return true, nil
+	return true
 }

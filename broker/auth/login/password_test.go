@@ -184,9 +184,10 @@ func TestPasswordsOverHTTP(t *testing.T) {
 		d.has(credentialsOf(t, "bob", "old", access.ScramSHA512)...)
 		expect("alice", "plain-secret", nil, 0)
 		expect("bob", "old", nil, 0)
-		must(t, d.checked.hashing.Enter(t.Context()))
+		release, err := d.checked.hashing.take(t.Context(), hashingTurn)
+		must(t, err)
 		expect("bob", "old", nil, 0) // without hashing
-		d.checked.hashing.Leave()
+		release()
 		expect("carol", "old", ErrRefused, failureDelay)
 		expect("", "", ErrRefused, failureDelay)
 		d.has(credentialsOf(t, "bob", "new", access.ScramSHA512)...)

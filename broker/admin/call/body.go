@@ -1,0 +1,137 @@
+package call
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+const (
+	// maxDocumentBytes and maxDocumentElements have room for the offsets of a group in 25 000 partitions.
+	maxDocumentBytes, maxDocumentElements = 4 << 20, 50_000
+	// byteCost and elementCost estimate the memory that a byte and an element of a body take until it is decoded.
+	byteCost, elementCost = 4, 256
+	// smallBodyBytes cost so little that a body may be decoded to find the resource to authorize.
+	smallBodyBytes = 16 << 10
+	// maxDepth is deeper than any request of the API.
+	maxDepth = 32
+)
+
+// Meter charges memory to a request until it ends, or rejects it.
+type Meter interface {
+	Charge(bytes int64) error
+}
+
+type meterKey struct{}
+
+// WithMeter returns a context whose requests charge their bodies to a meter.
+func WithMeter(ctx context.Context, meter Meter) context.Context {
+	return context.WithValue(ctx, meterKey{}, meter)
+}
+
+func charge(ctx context.Context, cost int) error {
+	if meter, ok := ctx.Value(meterKey{}).(Meter); ok {
+		return meter.Charge(int64(cost))
+	}
+	return nil
+}
+
+// Read decodes the body of a request. Authorize the caller first.
+func Read(r *http.Request, document any) error {
+	return ReadUpTo(r, document, maxDocumentBytes, maxDocumentElements)
+}
+
+// ReadUpTo is Read with other limits.
+func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) error {
+	const malformed = "read the request, which is JSON as in docs/json-api.md: %w"
+	body := &meteredBody{request: r, body: http.MaxBytesReader(nil, r.Body, maxBytes)}
+	text, err := io.ReadAll(body)
+	if body.rejected != nil {
+		return body.rejected
+	}
+	if err != nil {
+		return Refuse(http.StatusBadRequest, malformed, err)
+	}
+	elements, tooDeep := countElements(text)
+	if elements > maxElements || tooDeep {
+		return Refuse(http.StatusBadRequest, "the request has more than %d elements or %d levels: split it into several",
+			maxElements, maxDepth)
+	}
+	if err := charge(r.Context(), elements*elementCost); err != nil {
+		return err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(document); err != nil {
+		return Refuse(http.StatusBadRequest, malformed, err)
+	}
+	if decoder.More() {
+		return Refuse(http.StatusBadRequest, "the request goes on after its document: send one")
+	}
+	return nil
+}
+
+// meteredBody charges the bytes of a body as they arrive.
+type meteredBody struct {
+	request  *http.Request
+	body     io.Reader
+	rejected error
+}
+
+// Read implements io.Reader.
+func (b *meteredBody) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	if b.rejected = charge(b.request.Context(), n*byteCost); b.rejected != nil {
+		return 0, b.rejected
+	}
+	return n, err
+}
+
+// countElements counts the elements of arrays and the members of objects, without the members of objects in arrays:
+// those are fields of a struct, and take no memory of their own. It stops at a string that the decoder will reject.
+func countElements(text []byte) (elements int, tooDeep bool) {
+	var open [maxDepth + 2]byte // the brackets around the position, from index 2
+	top := 1
+	for at := 0; at < len(text); at++ {
+		switch c := text[at]; c {
+		case '"':
+			end := jsonscan.SkipString(text, at)
+			if end == jsonscan.Invalid {
+				return elements, false
+			}
+			at = end - 1
+		case ']', '}':
+			top = max(top-1, 1)
+		case '[', '{':
+			if top++; top == len(open) {
+				return elements, true
+			}
+			open[top] = c
+			fallthrough
+		case ',':
+			if open[top] == '[' || open[top-1] != '[' {
+				elements++
+			}
+		}
+	}
+	return elements, false
+}
+
+// NeedSome authorizes a request whose body names the resource, before the body is read. It rejects a large body unless
+// the caller has the permission on some resource of the type, or on the cluster for Create. A small body is left to the
+// check of its resource, whose denial names it.
+func (c *Caller) NeedSome(r *http.Request, operation access.Operation, kind access.ResourceType) error {
+	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes || c.rules.Authorizer.AllowsSome(c.Who, operation, kind) {
+		return nil
+	}
+	if operation == access.Create {
+		return c.Need(operation, acl.Cluster())
+	}
+	return c.Need(operation, access.Resource{Type: kind, Name: access.Wildcard})
+}

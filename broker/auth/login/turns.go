@@ -1,0 +1,55 @@
+package login
+
+import (
+	"context"
+	"sync"
+)
+
+// turns lets one caller at a time hold each key, in the order of arrival. Its zero value is ready.
+type turns struct {
+	mu    sync.Mutex // guards the field below, and turn.callers; a leaf
+	byKey map[string]*turn
+}
+
+type turn struct {
+	held    chan struct{}
+	callers int // that hold it or wait for it
+}
+
+// take waits for the keys one after the other. Its error is that of ctx.
+func (t *turns) take(ctx context.Context, keys ...string) (release func(), err error) {
+	if len(keys) == 0 {
+		return func() {}, nil
+	}
+	held := t.count(keys[0], 1)
+	select {
+	case held <- struct{}{}:
+		var releaseOthers func()
+		if releaseOthers, err = t.take(ctx, keys[1:]...); err == nil {
+			return func() { releaseOthers(); <-held; t.count(keys[0], -1) }, nil
+		}
+		<-held
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	t.count(keys[0], -1)
+	return nil, err
+}
+
+// count changes the number of callers of a key, which is forgotten with the last one.
+func (t *turns) count(key string, change int) chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byKey == nil {
+		t.byKey = map[string]*turn{}
+	}
+	one := t.byKey[key]
+	if one == nil {
+		one = &turn{held: make(chan struct{}, 1)}
+		t.byKey[key] = one
+	}
+	if one.callers += change; one.callers == 0 {
+		delete(t.byKey, key)
+	}
+	return one.held
+}

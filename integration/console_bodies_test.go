@@ -1,0 +1,30 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/broker/admin/view"
+)
+
+func TestRequestBodiesAreAuthorizedBeforeTheyAreDecodedAndBounded(t *testing.T) {
+	withLogins(t, func(g *guarded, root *visitor) {
+		g.createTopic("events", 1, nil)
+		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
+		g.sleep(time.Second)
+		alice := g.logIn(1, "alice", "hush-a")
+		malformed := strings.Repeat(" ", 20<<10) + "?" // decoding it gives 400
+		for _, route := range []string{
+			"POST /acls", "DELETE /acls", "PUT /quotas", "PUT /users/bob", "POST /pins", "POST /topics",
+			"POST /topics/events/partitions", "PATCH /topics/events/settings", "POST /groups/g/reset",
+			"POST /messages/events", "POST /messages/events/replay",
+		} {
+			alice.calls(route, malformed, 403)
+			root.calls(route, malformed, 400)
+		}
+		many := strings.Repeat("{},", 100_010) + "{}]}"
+		root.calls("POST /acls", `{"acls":[`+many, 400, "elements")
+		root.calls("POST /pins", `{"topic":"events","partitions":[`+many, 400, "elements")
+	})
+}
