@@ -231,7 +231,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/importer/tablefile", may: "tiering/export/columns", never: "net github.com/spf13"},
 	{
 		packages: "cmd/firn/importer", may: "cmd/firn/importer/tablefile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
-		testsMay: "firntest cmd/firn/consume",
+		testsMay: "firntest cmd/firn/consume cmd/firn/group",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli balance/..."},
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign balance"},

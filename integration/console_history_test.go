@@ -97,7 +97,7 @@ func TestTheRestoreThatIsShownIsTheOneThatHappens(t *testing.T) {
 			{Group: "behind", Topic: "events", Committed: 7, Restored: 7},
 		})
 		expectEqual(t, "the command", sees[view.RestorePreview](v, "/restore?topic=events").Command,
-			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", sharedStore, c.clusterID().Hex(), dataDir))
+			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", sharedStore, sees[view.Overview](v, "/overview").ClusterID, dataDir))
 		v.calls("GET /restore?topic=none", nil, 200, "not in the newest checkpoint")
 
 		newest := preview.Checkpoints[0].Key

@@ -150,6 +150,9 @@ func (t topicLag) plus(other topicLag) topicLag {
 func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	committed := map[groupPartition]int64{}
 	err := c.groups.EachOffset(func(one group.Committed) {
+		if kafka.IsImportPosition(one.Group) {
+			return
+		}
 		at := groupPartition{kafka.Text(one.Group), one.TopicPartition}
 		if known, ok := committed[at]; !ok || one.Offset < known {
 			committed[at] = one.Offset

@@ -79,6 +79,17 @@ type Progress struct {
 	Offsets, Bytes int64 // looked at, read
 	Found          int64 // handed over, or left out by a Tail
 	At             int64 // timestamp of the record that was looked at last; it has a meaning once there are Offsets
+	// The batches that were looked at have sampleBytes for sampleOffsets. Bytes and Offsets do not have that ratio: a
+	// page reads whole batches and uses few of their records.
+	sampleBytes, sampleOffsets int64
+}
+
+// EstimateBytes estimates the size of a number of offsets; −1 if no batch has been looked at.
+func (p Progress) EstimateBytes(offsets int64) int64 {
+	if p.sampleBytes == 0 || p.sampleOffsets <= 0 {
+		return -1
+	}
+	return int64(min(float64(p.sampleBytes)/float64(p.sampleOffsets)*float64(offsets), 1<<62))
 }
 
 // Hit is a record that matches. It is valid during the call that hands it over.

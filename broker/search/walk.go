@@ -78,6 +78,7 @@ func (w *walker) beginAborted(aborted []Aborted, batch record.Batch) []Aborted {
 func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next int64, stopped bool, err error) {
 	w := &s.walker
 	if batch.BaseOffset() >= span.End {
+		s.progress.sampleOffsets += span.End - span.Start // a gap
 		return span.End, false, nil
 	}
 	w.records.MaxDecompressed = maxDecompressed
@@ -87,6 +88,8 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 	if err := w.records.Reset(batch); err != nil {
 		return span.Start, false, err
 	}
+	s.progress.sampleBytes += int64(len(batch))
+	s.progress.sampleOffsets += batch.NextOffset() - min(batch.BaseOffset(), span.Start)
 	w.begin(batch, span.Partition)
 	shown := s.Markers
 	if !batch.IsControl() {

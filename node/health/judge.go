@@ -40,13 +40,20 @@ func Judge(facts *Facts, sight Sight) view.Health {
 	if len(j.findings) > 0 && j.findings[0].Severity != view.Notice {
 		health.Status = j.findings[0].Severity
 	}
-	health.Summary = summary(&health)
+	health.Summary = j.summary(&health)
 	return health
 }
 
-func summary(health *view.Health) string {
+// summary counts topics and partitions as the overview and the list of topics do, without the internal ones.
+func (j *judge) summary(health *view.Health) string {
+	topics, partitions := 0, 0
+	for topic := range j.Image.Topics() {
+		if !topic.Internal && j.survey.sees(topic.Name) {
+			topics, partitions = topics+1, partitions+len(topic.Partitions)
+		}
+	}
 	size := fmt.Sprintf("%d of %s, %s, %s", health.BrokersAnswering, counted(health.Brokers, "broker"),
-		counted(health.Topics, "topic"), counted(health.Partitions, "partition"))
+		counted(topics, "topic"), counted(partitions, "partition"))
 	worst := 0
 	for _, finding := range health.Findings {
 		if finding.Severity == health.Status {

@@ -25,6 +25,8 @@ func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 				continue
 			case !offset.TopicID.IsZero() && offset.TopicID != topic.ID: // of an earlier topic of that name
 				continue
+			case kafka.IsImportPosition(group.Name) && topic.comesBackEmpty(): // the import starts again at its first row
+				continue
 			}
 			restored.Offsets = append(restored.Offsets, p.clamp(group.Name, topic, offset))
 		}
@@ -34,13 +36,22 @@ func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 	}
 }
 
+func (t *Topic) comesBackEmpty() bool {
+	for i := range t.Partitions {
+		if t.Partitions[i].End > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) checkpoint.Offset {
 	partition := &topic.Partitions[offset.Partition]
 	partition.LeaderEpoch = max(partition.LeaderEpoch, offset.LeaderEpoch)
 	if !topic.Tiered {
 		offset.LeaderEpoch = kafka.NoLeaderEpoch // its log begins anew
 	}
-	if offset.Offset <= partition.End {
+	if offset.Offset <= partition.End || kafka.IsImportPosition(group) {
 		return offset
 	}
 	p.plan.Clamps = append(p.plan.Clamps, Clamp{

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -63,11 +64,14 @@ func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *surve
 				continue
 			}
 			log := logs.Of(topic.ID, at.Partition)
+			lag := log.Lag(at.Offset)
+			if kafka.IsImportPosition(group.Name) {
+				lag = -1
+			}
 			one.partitions = append(one.partitions, view.GroupPartition{
-				Topic: at.Topic, Partition: at.Partition, Committed: at.Offset, Start: log.Start, End: log.End,
-				Lag: log.Lag(at.Offset),
+				Topic: at.Topic, Partition: at.Partition, Committed: at.Offset, Start: log.Start, End: log.End, Lag: lag,
 			})
-			if one.Lag += max(log.Lag(at.Offset), 0); at.Offset >= 0 {
+			if one.Lag += max(lag, 0); at.Offset >= 0 {
 				topics[at.Topic] = true
 			}
 		}

@@ -167,7 +167,9 @@ func (r *reading) progress() view.SearchProgress {
 		progress.At = done.At
 	}
 	if done.Offsets > 0 && r.total > 0 {
-		progress.TotalBytes = int64(min(float64(done.Bytes)*(float64(r.total)/float64(done.Offsets)), 1<<62))
+		if progress.TotalBytes = done.Bytes; done.Offsets < r.total {
+			progress.TotalBytes = done.EstimateBytes(r.total)
+		}
 	}
 	if elapsed := time.Since(r.began); elapsed > 0 {
 		progress.BytesPerSecond = int64(float64(done.Bytes) / elapsed.Seconds())

@@ -99,7 +99,7 @@ func compareGroups(plan *planning.Plan, present []survey.Group, counts func(grou
 		if !found {
 			one = view.RestoreGroup{Group: at.group, Topic: at.topic, Partition: at.partition, Committed: -1, Restored: -1}
 		}
-		if how(&one); counts(at.group, at.topic) {
+		if how(&one); counts(at.group, at.topic) && !kafka.IsImportPosition(at.group) {
 			rows[at] = one
 		}
 	}

@@ -157,7 +157,7 @@ func (a *API) command(img *image.Image, topics []string) string {
 	if a.options.Store != "" {
 		words = append(words, "--store", call.ShellWord(a.options.Store))
 	}
-	words = append(words, "--cluster", img.ClusterID.Hex(), "--data-dir", call.ShellWord(a.options.DataDir))
+	words = append(words, "--cluster", img.ClusterID.String(), "--data-dir", call.ShellWord(a.options.DataDir))
 	for _, topic := range topics {
 		words = append(words, "--topic", call.ShellWord(topic))
 	}

@@ -9,7 +9,7 @@ import (
 func TestAShellReadsTheCommandAsItIsMeant(t *testing.T) {
 	api := New(Options{Store: "s3://logs/a?endpoint=http://127.0.0.1:9000&region=eu", DataDir: "/data/it's here"})
 	const want = `firn restore --store 's3://logs/a?endpoint=http://127.0.0.1:9000&region=eu' ` +
-		`--cluster 00000000000000000000000000000000 --data-dir '/data/it'\''s here' --topic a.b`
+		`--cluster AAAAAAAAAAAAAAAAAAAAAA --data-dir '/data/it'\''s here' --topic a.b`
 	if got := api.command(image.Empty(), []string{"a.b"}); got != want {
 		t.Error(got)
 	}

@@ -100,6 +100,7 @@ func (l *Look) Offsets(ctx context.Context) []Group { return l.groups(ctx, group
 
 func (l *Look) groups(ctx context.Context, question groupsQuestion) []Group {
 	all := slices.Concat(askAll[[]Group](ctx, l, askGroups, question)...)
+	all = slices.DeleteFunc(all, func(group Group) bool { return kafka.IsImportPosition(group.Name) })
 	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name }) // of two coordinators
 }

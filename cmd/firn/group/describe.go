@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // The types of groups whose members read as consumers: those of the classic protocol, and of KIP-848's.
@@ -169,7 +170,7 @@ func (g *groupDescription) addPartitions(client *cli.Session) error {
 		topics.Add(topic)
 	}
 	var offsets cli.TopicOffsets
-	if len(topics) > 0 { // no names would mean all topics
+	if len(topics) > 0 && !kafka.IsImportPosition(g.Group) { // no names would mean all topics
 		offsets = cli.ListStartsAndEnds(client, topics.Topics())
 	}
 	g.Partitions = groupPartitions(committed, owners, offsets)

@@ -11,11 +11,13 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const (
 	// namePrefix begins the group and the transactional id of each input, so that one ACL covers them.
-	namePrefix      = "firn-import-"
+	namePrefix      = kafka.ImportPrefix
 	positionVersion = 1
 	// sumBytes is how much of a file has one checksum in its fingerprint.
 	sumBytes = 256 << 10

@@ -1,0 +1,10 @@
+package kafka
+
+import "strings"
+
+// ImportPrefix begins the group and the transactional id in which `firn import` keeps its position in an input.
+const ImportPrefix = "firn-import-"
+
+// IsImportPosition reports whether a group holds the position of an import. Its committed offset is a row of a file,
+// not an offset of the partition, so it has no lag and cannot be compared with the end of a log.
+func IsImportPosition(group string) bool { return strings.HasPrefix(group, ImportPrefix) }
