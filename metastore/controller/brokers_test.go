@@ -111,6 +111,8 @@ func (p *play) step() {
 		p.apply(command.ChangePartitions{Changes: Reassign(p.img, p.sessions)})
 	case "move":
 		p.move()
+	case "confirm":
+		p.apply(command.ChangePartitions{Changes: Confirm(p.img, p.sessions)})
 	case "replace":
 		p.apply(command.ChangePartitions{Changes: Replace(p.img)})
 	case "testify":

@@ -156,6 +156,9 @@ func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 	if len(due) > 0 {
 		return 0, true // the new image may ask for more
 	}
+	if !r.options.ControllerOnly && r.sessions.Awaits(r.options.NodeID) {
+		return retryPause, true // its own broker sends no heartbeats
+	}
 	expiry, some := r.sessions.NextExpiry(img)
 	wait := time.Duration(max(0, expiry-r.now())) * time.Millisecond
 	if some && r.options.BalanceInterval > 0 {
@@ -265,6 +268,9 @@ func (r *Registrar) settle() []command.Command {
 		if changes = controller.Replace(img, only...); len(changes) > 0 {
 			r.options.Logger.Warn("replicas whose log directory is lost are copied anew", "partitions", len(changes))
 		}
+	}
+	if len(changes) == 0 {
+		changes = controller.Confirm(img, r.sessions, only...)
 	}
 	if len(changes) == 0 {
 		changes = controller.Reassign(img, r.sessions, only...)
