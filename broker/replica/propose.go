@@ -186,13 +186,14 @@ func (m *Manager) watchFollowers(ctx context.Context) {
 	}
 }
 
-// learnBrokers takes over which brokers serve.
+// learnBrokers takes over which brokers serve, and their racks, which decide whether a leader flushes.
 func (m *Manager) learnBrokers(img *image.Image) {
 	m.tellFollowers(func(p *Partition) func(*insync.Ledger, time.Time) {
 		spec, found := img.PartitionByID(p.id)
 		if !found {
 			return nil
 		}
+		p.flushByPlaces(spec)
 		standing := standing(img, spec)
 		return func(ledger *insync.Ledger, now time.Time) { ledger.Learn(standing, now) }
 	})

@@ -63,6 +63,9 @@ func Admit(img *image.Image, sessions *Sessions, now int64, r Registration) (com
 	shown := evidenceOf(before, &r)
 	sessions.starting[r.ID] = admitted.Fenced && shown >= sameBoot
 	admitted.Changes = followBroker(img, sessions, broker, shown)
+	if known && (rackOf(before) != rackOf(&image.Broker{Rack: r.Rack}) || before.Flush != image.Flush(r.Flush)) {
+		admitted.Changes = announce(img, sessions, r.ID, admitted.Changes)
+	}
 	return admitted, nil
 }
 
