@@ -65,7 +65,7 @@ func (s *Store) form(ctx context.Context) error {
 // service leads each node to itself alone as long as it does not know the others, and each would begin a cluster.
 func (s *Store) mayLeadElsewhere() bool {
 	voters := s.options.Cluster.Voters
-	return len(voters) == 1 && voters[0].ID == kafka.NoBroker
+	return len(voters) == 1 && voters[0].ID == kafka.NoBroker && s.options.Cluster.OwnAddress == ""
 }
 
 // begin founds a cluster with this node as its sole voter. The others follow its log and then get their votes, as they

@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 
@@ -28,6 +29,8 @@ type Cluster struct {
 	Features []command.FeatureRange
 	// Owner is the cluster that the log directories belong to; zero: to none yet.
 	Owner kafka.UUID
+	// OwnAddress is where others reach this node if the settings say that the only address in Voters is its own.
+	OwnAddress string
 }
 
 // Keys of our own in the stable space of the raft database. They lie beside log and vote, so that a node that loses
@@ -143,7 +146,9 @@ func (s *Store) listed() []quorum.Voter {
 			if !known {
 				continue
 			}
-			voter.ID = id
+			if voter.ID = id; id == s.options.NodeID {
+				voter.Address = cmp.Or(s.options.Cluster.OwnAddress, voter.Address)
+			}
 		}
 		voters = append(voters, voter)
 	}

@@ -28,7 +28,7 @@ func (o Options) cluster(ctx context.Context, guard func(listener string) channe
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	cluster.Directory = meta.DirectoryID
+	cluster.Directory, cluster.OwnAddress = meta.DirectoryID, o.Config.OwnServer()
 	if cluster.Owner, err = o.logOwner(); err != nil || listener == nil {
 		return cluster, err
 	}

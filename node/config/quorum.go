@@ -67,6 +67,19 @@ func (c Config) Alone() bool {
 	return len(q.Servers) == 0
 }
 
+// OwnServer returns the address at which other nodes reach this controller, if controller.quorum.bootstrap.servers has
+// one entry and that is an address of this node; else "".
+func (c Config) OwnServer() string {
+	q := c.Quorum
+	switch {
+	case q.Listener == nil || len(q.Voters) > 0 || len(q.Servers) != 1 || !c.leadsHere(q.Servers[0]):
+		return ""
+	case q.Listener.Advertised != nil:
+		return q.Listener.Advertised.String()
+	}
+	return q.Servers[0]
+}
+
 // CheckQuorum tells what keeps this node out of the cluster that its settings describe; nil if they count on no others.
 func (c Config) CheckQuorum() error {
 	if c.Alone() {
