@@ -173,9 +173,13 @@ func (s *Store) RemoveVoter(ctx context.Context, id kafka.BrokerID, directory ka
 
 // quorumToChange is the quorum as it stands. A node that listens to no other has none that could change.
 func (s *Store) quorumToChange(ctx context.Context) (image.Quorum, error) {
-	if s.options.Cluster == nil {
-		return image.Quorum{}, fmt.Errorf("this node is alone: set controller.quorum.voters on it to let others join: %w",
+	if s.options.Misconfigured != nil {
+		return image.Quorum{}, fmt.Errorf("other nodes cannot join this one: %w: %w", s.options.Misconfigured,
 			kafka.UnsupportedVersion)
+	}
+	if s.options.Cluster == nil {
+		return image.Quorum{}, fmt.Errorf("this node is alone: set controller.quorum.voters on it, with an address that "+
+			"other machines can reach, to let others join: %w", kafka.UnsupportedVersion)
 	}
 	return s.Quorum(ctx)
 }

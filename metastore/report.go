@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -50,11 +49,11 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	s := r.store
 	ctx, cancel := context.WithTimeout(s.running, askTimeout)
 	defer cancel()
-	leader, foreign := r.findLeader(ctx)
+	leader, cause := r.findLeader(ctx)
 	s.leaderFound.Store(&leader)
 	if leader.Address == "" {
 		s.locator.suspect()
-		s.waitsFor("nobody leads the quorum" + foreign)
+		s.waitsFor("nobody leads the quorum" + cause)
 		return false
 	}
 	message := reportMessage{lastIndex: running.LastIndex(), features: s.options.Cluster.Features}
@@ -89,6 +88,10 @@ func (r *reporter) unheard(running *raft.Raft) string {
 		return ""
 	}
 	id, at := r.store.options.NodeID, ""
+	if r.store.options.Cluster.Listener == nil && r.store.isWanted() {
+		return fmt.Sprintf("node %d is a voter, but has no controller listener: add controller to its process.roles and "+
+			"the listener to its listeners, or run `firn cluster remove-voter %d`", id, id)
+	}
 	if address := r.store.addressOf(id); address != "" {
 		at = " at " + address
 	}
@@ -98,59 +101,42 @@ func (r *reporter) unheard(running *raft.Raft) string {
 
 // findLeader finds the leader: by raft or, as long as that has heard from none, by asking the voters, all at once:
 // those whose machines are off do not answer in time. All that the metadata has may be gone, and the settings name new
-// ones. Without a leader it says who is of another cluster.
-func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, foreign string) {
+// ones. Without a leader it returns the cause, if that is known.
+func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, cause string) {
 	s := r.store
 	if leader := s.leader(); leader != kafka.NoBroker && leader != s.options.NodeID {
 		return quorum.Voter{ID: leader, Address: s.addressOf(leader)}, ""
 	}
+	var responses []response
+	for _, voter := range slices.Concat(s.voters(), s.options.Cluster.Voters) {
+		if voter.ID != s.options.NodeID &&
+			!slices.ContainsFunc(responses, func(other response) bool { return other.address == voter.Address }) {
+			responses = append(responses, response{address: voter.Address})
+		}
+	}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	var asking sync.WaitGroup
-	var found atomic.Pointer[quorum.Voter]
-	var refused atomic.Pointer[string]
-	asked := map[string]bool{}
-	for _, voter := range slices.Concat(s.voters(), s.options.Cluster.Voters) {
-		if voter.ID == s.options.NodeID || asked[voter.Address] {
-			continue
-		}
-		asked[voter.Address] = true
+	for i := range responses {
 		asking.Go(func() {
-			leader, err := r.leaderBy(ctx, voter.Address)
-			var refusal *peer.Refusal
-			if leader.Address != "" {
-				found.Store(&leader)
+			got := &responses[i]
+			got.by, got.said, got.err = s.greet(ctx, got.address)
+			if r.checkCluster(got.err); got.leader().Address != "" {
 				enough()
-			} else if errors.As(err, &refusal) && refusal.Reason == peer.AnotherCluster {
-				text := fmt.Sprintf(", and node %d at %s is of another cluster than this node: the one that is to join the "+
-					"other must start on empty directories", refusal.By.Node, voter.Address)
-				refused.Store(&text)
 			}
 		})
 	}
 	asking.Wait()
-	if leader := found.Load(); leader != nil {
-		return *leader, ""
-	}
-	if text := refused.Load(); text != nil {
-		return quorum.Voter{}, *text
-	}
-	return quorum.Voter{}, ""
-}
-
-// leaderBy asks one node where the leader is.
-func (r *reporter) leaderBy(ctx context.Context, address string) (quorum.Voter, error) {
-	_, said, err := r.store.greet(ctx, address)
-	r.checkCluster(err)
-	if err != nil || said.leader == kafka.NoBroker {
-		return quorum.Voter{}, err
-	}
-	for _, wanted := range said.wanted {
-		if wanted.ID == said.leader {
-			return quorum.Voter(wanted), nil
+	for _, got := range responses {
+		if leader := got.leader(); leader.Address != "" {
+			return leader, ""
 		}
 	}
-	return quorum.Voter{}, nil
+	// Nodes that start together all wait for a moment.
+	if cause = foreignCause(responses); cause == "" && time.Since(r.begun) >= quietFor {
+		cause = s.leaderlessCause(responses)
+	}
+	return quorum.Voter{}, cause
 }
 
 // checkCluster stops a node that has joined a cluster of which it has nothing yet, and which has been replaced by

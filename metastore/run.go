@@ -136,6 +136,9 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 	}
 	switch {
 	case votes == 1 && own:
+	case s.options.Misconfigured != nil:
+		return fmt.Errorf("the metadata in %s is shared with other nodes, which this node cannot join: %w", s.options.Dir,
+			s.options.Misconfigured)
 	case s.options.Cluster == nil:
 		return fmt.Errorf("the metadata in %s is shared with other nodes, and the settings name none: set "+
 			"controller.quorum.voters and the controller's listener as they were", s.options.Dir)

@@ -41,6 +41,8 @@ type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: metrics go nowhere
 	Cluster    *Cluster              // nil: the node is alone
+	// Misconfigured is why Cluster is nil although the settings name other nodes; nil if they name none.
+	Misconfigured error
 
 	recovering bool   // for a Recovery: the store does not run
 	tuning     tuning // of tests; the zero value: as usual

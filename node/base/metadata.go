@@ -80,6 +80,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := options.refuse(); err != nil {
 		return nil, err
 	}
+	misconfigured := options.Config.CheckQuorum()
 	var err error
 	if options.Config, err = options.alone(); err != nil {
 		return nil, err
@@ -105,7 +106,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	}
 	m.Meta, err = metastore.Open(metastore.Options{
 		FS: raft.FS, Dir: raft.Dir, NodeID: cfg.NodeID, State: m.State,
-		Logger: options.Logger, Registerer: options.Registerer, Cluster: cluster,
+		Logger: options.Logger, Registerer: options.Registerer, Cluster: cluster, Misconfigured: misconfigured,
 	})
 	if err != nil {
 		if cluster != nil && cluster.Listener != nil {

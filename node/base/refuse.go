@@ -24,7 +24,7 @@ func (o Options) alone() (config.Config, error) {
 		for _, dir := range append([]string{o.Config.MetadataDir}, o.Config.LogDirs...) {
 			// What else is wrong with it is told when it is opened.
 			if _, missing := storage.ReadMetaProperties(o.FS, dir); !errors.Is(missing, fs.ErrNotExist) {
-				o.Logger.Warn("goes on by itself: no cluster can be formed with the settings of other nodes", "err", err)
+				o.Logger.Warn("ignoring the other nodes in the settings: no cluster can be formed with them", "err", err)
 				return o.Config.Apart(), nil
 			}
 		}
