@@ -170,7 +170,7 @@ func (f forwarder) Forward(ctx context.Context, request []byte) ([]byte, error) 
 func apiOptions(b *base.Base, p *partitions) api.Options {
 	return api.Options{
 		Forwarder: forwarder{b.Meta}, Audit: b.Audit, Authorizer: b.Authorizer, Questions: p.questions,
-		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas,
+		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
 		Joiner:   p.coordinators.Joiner(),

@@ -71,6 +71,8 @@ type Options struct {
 	Quorum         Quorum
 	// HTTP is the HTTP listener of this node; nil: no client is told of it.
 	HTTP func() httpaddr.Listener
+	// MetadataAge is for how long this node has been without a controller; nil: never.
+	MetadataAge func() time.Duration
 	// Features are those of ours that this program knows, beside Kafka's.
 	Features []command.FeatureRange
 	// Layers are the broker's settings with their origin, those altered at run time from the image included.

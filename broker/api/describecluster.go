@@ -66,7 +66,11 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 		h.options.HTTP().For(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).Tell(resp)
 	}
 	if brokerinfo.Asked(&request.UnknownTags) {
-		brokerinfo.Status{Broker: h.options.BrokerID}.AddTo(resp)
+		status := brokerinfo.Status{Broker: h.options.BrokerID}
+		if h.options.MetadataAge != nil {
+			status.MetadataAge = h.options.MetadataAge()
+		}
+		status.AddTo(resp)
 	}
 	return now(req, resp)
 }

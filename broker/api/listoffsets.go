@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -115,6 +116,9 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 		return answer
 	}
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
+	if brokerinfo.Asked(&request.UnknownTags) {
+		brokerinfo.AddFollowers(&answer, followersOf(p))
+	}
 	return answer
 }
 

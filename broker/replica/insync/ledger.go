@@ -41,6 +41,8 @@ type follower struct {
 	// it the follower has caught up with that moment.
 	fetched   time.Time
 	leaderEnd int64
+	// advanced is when its log end last changed, or its registration did.
+	advanced time.Time
 }
 
 // Ledger is what the leader of a partition knows of its followers. There is one for each leadership.
@@ -96,7 +98,9 @@ func (l *Ledger) Learn(standing Standing, now time.Time) {
 		if at := slices.IndexFunc(before, func(f follower) bool { return f.ID == replica.ID }); at >= 0 {
 			f = before[at]
 		}
-		f.Replica = replica
+		if f.Replica != replica || f.advanced.IsZero() {
+			f.Replica, f.advanced = replica, now
+		}
 		switch was, is := l.inSync(&f), slices.Contains(standing.ISR, replica.ID); {
 		case is && !was:
 			f.caughtUp = now
@@ -145,6 +149,9 @@ func (l *Ledger) Fetched(broker kafka.BrokerID, epoch, offset int64, now time.Ti
 		f.caughtUp = now
 	case f.leaderEnd != unknown && offset >= f.leaderEnd && f.fetched.After(f.caughtUp):
 		f.caughtUp = f.fetched
+	}
+	if offset != f.end {
+		f.advanced = now
 	}
 	f.end, f.fetched, f.leaderEnd = offset, now, l.end
 	l.commit(now)

@@ -1,0 +1,20 @@
+package api
+
+import (
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/brokerinfo"
+)
+
+// followersOf returns the lag of a partition's followers for ListOffsets.
+func followersOf(p *replica.Partition) (followers []brokerinfo.Follower) {
+	for _, lag := range p.FollowerLags() {
+		follower := brokerinfo.Follower{
+			Broker: int32(lag.Follower), EndOffset: lag.EndOffset, Records: lag.Records, Millis: -1,
+		}
+		if lag.Time >= 0 {
+			follower.Millis = lag.Time.Milliseconds()
+		}
+		followers = append(followers, follower)
+	}
+	return followers
+}

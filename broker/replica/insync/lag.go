@@ -1,0 +1,46 @@
+package insync
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Lag is how far a follower is behind the end of the leader's log.
+type Lag struct {
+	Follower kafka.BrokerID
+	InSync   bool
+	// EndOffset is that of the follower's log; −1 before its first fetch under this leader epoch.
+	EndOffset int64
+	// Records are the offsets that it lacks. Before its first fetch, only those count that are not committed.
+	Records int64
+	// Time has passed since it last had all the leader's records; 0 if it lacks none, −1 if it never had them.
+	Time time.Duration
+	// Idle has passed since it last fetched new records or had them all.
+	Idle time.Duration
+	// CaughtUp says that its log is long enough for the ISR.
+	CaughtUp bool
+}
+
+// Lags returns the lag of each follower.
+func (l *Ledger) Lags(now time.Time) []Lag {
+	lags := make([]Lag, len(l.followers))
+	for i := range l.followers {
+		f := &l.followers[i]
+		lag := Lag{
+			Follower: f.ID, InSync: l.inSync(f), EndOffset: f.end, Records: max(l.end-f.end, 0),
+			CaughtUp: f.end >= l.committed && f.end >= l.begin,
+		}
+		if f.end == unknown {
+			lag.Records = l.end - l.committed
+		}
+		if f.end < l.end {
+			lag.Time, lag.Idle = now.Sub(f.caughtUp), min(now.Sub(f.caughtUp), now.Sub(f.advanced))
+			if f.caughtUp.IsZero() {
+				lag.Time = -1
+			}
+		}
+		lags[i] = lag
+	}
+	return lags
+}

@@ -1,0 +1,42 @@
+package brokerinfo
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const followerSize = 28 // node id, log end offset, records, milliseconds
+
+// Follower is how far a follower is behind the end of its leader's log, as the leader measures it.
+type Follower struct {
+	Broker    int32
+	EndOffset int64 // −1 if it has not fetched from this leader
+	Records   int64
+	Millis    int64 // since it last had all records; −1 if it never had
+}
+
+// AddFollowers puts the followers of a partition into a ListOffsets response.
+func AddFollowers(partition *kmsg.ListOffsetsResponseTopicPartition, followers []Follower) {
+	var value []byte
+	for _, f := range followers {
+		value = binary.BigEndian.AppendUint32(value, uint32(f.Broker))
+		for _, number := range [...]int64{f.EndOffset, f.Records, f.Millis} {
+			value = binary.BigEndian.AppendUint64(value, uint64(number))
+		}
+	}
+	if value != nil {
+		partition.UnknownTags.Set(tag, value)
+	}
+}
+
+// FollowersIn returns what AddFollowers was given.
+func FollowersIn(partition *kmsg.ListOffsetsResponseTopicPartition) (followers []Follower) {
+	for rest := field(&partition.UnknownTags); len(rest) >= followerSize; rest = rest[followerSize:] {
+		followers = append(followers, Follower{
+			Broker: int32(binary.BigEndian.Uint32(rest)), EndOffset: int64(binary.BigEndian.Uint64(rest[4:])),
+			Records: int64(binary.BigEndian.Uint64(rest[12:])), Millis: int64(binary.BigEndian.Uint64(rest[20:])),
+		})
+	}
+	return followers
+}
