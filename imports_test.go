@@ -163,7 +163,7 @@ var imports = []importRow{
 		packages: "node/report",
 		may: "broker/admin broker/admin/view broker/replica broker/storage compaction metastore metastore/command " +
 			"metastore/image tiering tiering/segment tiering/verify broker/lag broker/group node/base node/health " +
-			"tiering/checkpoint tiering/marker",
+			"tiering/checkpoint tiering/marker broker/fetcher",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

@@ -45,7 +45,7 @@ func (c *cluster) send(id int, method, path, document string) (status int, body 
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
 	}}
-	request := try(http.NewRequestWithContext(c.context(), method, "http://"+host(id)+":9644"+path,
+	request := try(http.NewRequestWithContext(c.context(), method, "http://"+c.httpLogin+host(id)+":9644"+path,
 		strings.NewReader(document))).orFail(c.t)
 	answer, err := client.Do(request)
 	if err != nil {

@@ -48,6 +48,7 @@ type cluster struct {
 	bucketFault *objectstore.Fault
 	// wrongAddresses are where nodes connect in place of some addresses; see swapBrokerAddresses.
 	wrongAddresses atomic.Pointer[map[string]string]
+	httpLogin      string // USER:PASSWORD@ for HTTP requests; empty: none
 }
 
 // member is a node, whether it runs or not.

@@ -25,11 +25,12 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		tier:       &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta, Nodes: nodes},
 		compaction: report.Compaction{Cleaner: p.cleaner, Brokers: p.questions},
-		health:     &report.Health{Nodes: nodes, Cordoned: controller.Cordoned},
+		health:     &report.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: b.Config.Quorum.BrokerListener},
 	}
 	r.watch = &report.Watch{
 		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,
 		Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
+		Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded,
 	}
 	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
 	p.questions.Serve(report.LogsQuestion, ask.JSONDuty(r.leaders.AnswerLogs))

@@ -18,6 +18,10 @@ type Facts struct {
 	Reports []Report
 	Older   []kafka.BrokerID
 	Silent  map[kafka.BrokerID]string
+	// Rejecting are the brokers on which this node lacks the permission to request a report.
+	Rejecting []kafka.BrokerID
+	// BrokerListener is inter.broker.listener.name.
+	BrokerListener string
 	// Cordoned brokers are being emptied.
 	Cordoned []kafka.BrokerID
 }
@@ -40,6 +44,15 @@ type Report struct {
 	Verified Verified
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
 	StuckGroups, Rebalancing []Trouble
+
+	// MetadataAge is the time since it last heard from the controller; 0 while it is in contact.
+	MetadataAge time.Duration
+	// Followers are those that lag behind it as a leader, and FetchFailures its own failures as a follower.
+	Followers     []Follower
+	FetchFailures []FetchFailure
+	// Partitions that it leads and that have kept clients waiting for a while: they reject writes, are not loaded by
+	// their coordinator, or have an open transaction.
+	Unavailable, Coordinators, OpenTransactions []Trouble
 }
 
 // Disk is a log directory, or that of the metadata if it is on another volume.

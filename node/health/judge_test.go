@@ -89,7 +89,7 @@ func TestWhatIsSaid(t *testing.T) {
 			"Brokers 2 and 3 do not answer node 1 (refused), so their disks"},
 		{func(f *Facts) { f.topic("a", 1, leaderless) }, "critical partitions_offline", "1 partition of topic a has no leader: nobody can read or write it."},
 		{func(f *Facts) { f.topic("a", 1, func(p *image.Partition) { p.ISR = brokers{1} }) }, "critical partitions_below_min_isr",
-			"`firn topic describe a` shows their lag"},
+			"`firn topic describe a` shows their lag. If it does not shrink"},
 		{func(f *Facts) { f.Reports[1].Unwritable = "no space" }, "critical metadata_unwritable", "Node 2 cannot write the metadata to disk (no space)."},
 		{func(f *Facts) { f.Reports[1].Disks[0] = Disk{Path: "/d", Failed: true, Reason: "I/O"} }, "warning directories_failed", "Directory /d on node 2 has failed (I/O)."},
 		{func(f *Facts) { f.Reports[0].Disks[0].Free, f.Reports[2].Disks[0].Free = 1<<30+9, 1<<20 }, "critical disks_full",

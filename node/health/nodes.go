@@ -43,7 +43,7 @@ func (j *judge) quorum() {
 	if !led {
 		j.find("quorum_without_leader", view.Critical, &subject{count: 1, brokers: voters},
 			fmt.Sprintf("Node %d finds no leader of the metadata quorum: topics cannot be changed, and no partition gets a "+
-				"new leader. What follows is what this node knew last.", j.Node),
+				"new leader. What follows is what this node knew last%s.", j.Node, j.ownMetadataAge()),
 			fmt.Sprintf("Start a majority of the %s, and check that this node reaches them. If most are lost for good, "+
 				"`firn cluster recover` goes on with the others.", ids("voter", voters)))
 		return
@@ -84,6 +84,9 @@ func (j *judge) brokers() {
 			"If {it has|they have} just died, others take over in a few seconds. Else check the network between the nodes, "+
 				"and `inter.broker.listener.name`.")
 	}
+	j.staleMetadata()
+	j.addresses()
+	j.fetches()
 }
 
 func (j *judge) metadata() {

@@ -119,6 +119,8 @@ func (j *judge) partitions() {
 	s = &j.survey.underReplicated
 	j.find("partitions_under_replicated", view.Warning, s,
 		s.of("partition")+" {has|have} replicas that are not in sync, on "+ids("broker", s.brokers)+".", j.bringBack(s))
+	j.stalledReplication()
+	j.stalls()
 }
 
 // bringBack says how the replicas of a subject come into sync.
@@ -127,7 +129,7 @@ func (j *judge) bringBack(s *subject) string {
 	if len(down) > 0 {
 		return "Start " + ids("broker", down) + "."
 	}
-	return "Wait while they catch up: `firn topic describe " + s.topics.first("TOPIC") + "` shows their lag."
+	return j.catchUpAdvice(s)
 }
 
 // The settings of a throttle: a topic's name the replicas, a broker's the rates.

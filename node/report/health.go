@@ -23,6 +23,8 @@ const HealthQuestion byte = 'H'
 type Health struct {
 	Nodes    *Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
+	// BrokerListener is inter.broker.listener.name.
+	BrokerListener string
 
 	gathering singleflight.Group // callers who come together share the questions
 }
@@ -39,7 +41,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	ctx, cancel := context.WithTimeout(ctx, ask.Patience)
 	defer cancel()
 	meta := h.Nodes.Metadata
-	facts := &health.Facts{Node: h.Nodes.Self, Silent: map[kafka.BrokerID]string{}}
+	facts := &health.Facts{Node: h.Nodes.Self, BrokerListener: h.BrokerListener, Silent: map[kafka.BrokerID]string{}}
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		var err error
@@ -62,6 +64,8 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 		case !alive || errors.Is(err, ask.ErrFenced):
 		case errors.Is(err, context.DeadlineExceeded):
 			facts.Silent[answer.Broker] = "nothing came within " + ask.Patience.String()
+		case errors.Is(err, kafka.ClusterAuthorizationFailed):
+			facts.Silent[answer.Broker], facts.Rejecting = err.Error(), append(facts.Rejecting, answer.Broker)
 		default:
 			facts.Silent[answer.Broker] = err.Error()
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/replica"
@@ -34,6 +35,8 @@ const (
 type Watch struct {
 	Base        *base.Base
 	Replicas    *replica.Manager
+	Fetcher     *fetcher.Fetcher
+	Unloaded    func() []kafka.TopicPartition // of the coordinators
 	Groups      *group.Coordinator
 	Leaders     *Leaders
 	Cleaner     *compaction.Cleaner
@@ -54,8 +57,9 @@ type Watch struct {
 
 	mu       sync.Mutex // guards the fields below
 	free     map[string]health.History
-	seen     health.Report // of the last look
-	bucketAt time.Time     // when the object store answered last
+	seen     health.Report       // of the last look
+	bucketAt time.Time           // when the object store answered last
+	stalled  map[stall]time.Time // since when each has been seen
 }
 
 // owedUpload is an offset up to which the bucket ought to have had a partition since some time.
@@ -75,12 +79,16 @@ type position struct {
 func (w *Watch) Run(ctx context.Context) error {
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
+	often := time.NewTicker(stallInterval)
+	defer often.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
 			w.look(time.Now())
+		case <-often.C:
+			w.noteStalls(time.Now())
 		}
 	}
 }

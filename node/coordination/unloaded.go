@@ -1,0 +1,13 @@
+package coordination
+
+import "github.com/firnlog/firn/internal/kafka"
+
+// Unloaded returns the partitions of the coordinators' topics that this broker leads and has not loaded yet.
+func (c *Coordinators) Unloaded() (partitions []kafka.TopicPartition) {
+	for i := range c.journals {
+		for _, partition := range c.journals[i].runtime.Unloaded() {
+			partitions = append(partitions, kafka.TopicPartition{Topic: c.journals[i].topic, Partition: partition})
+		}
+	}
+	return partitions
+}

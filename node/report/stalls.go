@@ -1,0 +1,82 @@
+package report
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/health"
+)
+
+const (
+	// A stall is reported once it has been seen for stallAfter, which is at most 25 s after it has begun.
+	stallInterval = 10 * time.Second
+	stallAfter    = 15 * time.Second
+)
+
+// stall is a state of a partition led here that keeps clients waiting.
+type stall struct {
+	kind      stallKind
+	partition kafka.TopicPartition
+	offset    int64 // at which an open transaction holds back consumers
+}
+
+type stallKind int
+
+const (
+	rejectsWrites stallKind = iota
+	coordinatorLoads
+	transactionOpen
+)
+
+// stalls returns those that exist now, with their reasons.
+func (w *Watch) stalls() map[stall]string {
+	found, img := map[stall]string{}, w.Base.Meta.Image()
+	for _, partition := range w.Replicas.Partitions() {
+		tp := partition.TopicPartition()
+		if spec, exists := img.PartitionByID(partition.ID()); !exists || spec.Leader != w.Base.Config.NodeID {
+			continue
+		}
+		log, err := partition.Log()
+		if err == nil {
+			err = log.CheckAppend()
+			if stable := log.LastStableOffset(); stable < log.HighWatermark() {
+				found[stall{transactionOpen, tp, stable}] = ""
+			}
+		}
+		if err == nil {
+			err = partition.CheckLeader(kafka.NoLeaderEpoch)
+		}
+		if err != nil {
+			found[stall{kind: rejectsWrites, partition: tp}] = reasonOf(err)
+		}
+	}
+	for _, tp := range w.Unloaded() {
+		found[stall{kind: coordinatorLoads, partition: tp}] = ""
+	}
+	return found
+}
+
+// noteStalls remembers since when each stall has been seen.
+func (w *Watch) noteStalls(now time.Time) {
+	found, since := w.stalls(), map[stall]time.Time{}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for one := range found {
+		carry(w.stalled, since, one, now)
+	}
+	w.stalled = since
+}
+
+// reportStalls adds the stalls that have lasted, and still exist.
+func (w *Watch) reportStalls(report *health.Report) {
+	found, sums := w.stalls(), [...]troubles{rejectsWrites: {}, coordinatorLoads: {}, transactionOpen: {}}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for one, reason := range found {
+		if since, seen := w.stalled[one]; seen && time.Since(since) >= stallAfter {
+			sums[one.kind].add(health.Trouble{Name: one.partition.Topic, For: time.Since(since), Reason: reason})
+		}
+	}
+	report.Unavailable, report.Coordinators = sums[rejectsWrites].list(), sums[coordinatorLoads].list()
+	report.OpenTransactions = sums[transactionOpen].list()
+}
