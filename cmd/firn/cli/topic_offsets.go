@@ -10,8 +10,8 @@ import (
 // take −4 and −5 for times.
 const (
 	listOffsetsKey         = 2
-	localStartSinceVersion = 8
-	lastTieredSinceVersion = 9
+	LocalStartSinceVersion = 8
+	LastTieredSinceVersion = 9
 )
 
 // ListedOffsets are the answers of one kind of ListOffsets. Missing ones stay unknown: a description is worth having
@@ -37,11 +37,11 @@ type TopicOffsets struct {
 func ListTopicOffsets(client *Session, topics []string) TopicOffsets {
 	offsets := ListStartsAndEnds(client, topics)
 	version := client.listOffsetsVersion()
-	if version >= localStartSinceVersion {
+	if version >= LocalStartSinceVersion {
 		local, _ := client.Admin.ListLocalLogStartOffsets(client.Ctx, topics...)
 		offsets.LocalStart = ListedOffsets(local)
 	}
-	if version >= lastTieredSinceVersion {
+	if version >= LastTieredSinceVersion {
 		tiered, _ := client.Admin.ListLatestRemoteOffsets(client.Ctx, topics...)
 		offsets.LastTiered = ListedOffsets(tiered)
 	}
@@ -63,7 +63,7 @@ func (s *Session) listOffsetsVersion() int16 {
 	if err != nil || len(brokers) == 0 {
 		return 0
 	}
-	lowest := int16(lastTieredSinceVersion)
+	lowest := int16(LastTieredSinceVersion)
 	for _, broker := range brokers {
 		highest, ok := broker.KeyMaxVersion(listOffsetsKey)
 		if !ok {

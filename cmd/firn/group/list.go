@@ -12,6 +12,7 @@ import (
 // groupList is what `group list` found, by name.
 type groupList struct {
 	Groups []listedGroup `json:"groups"`
+	Notes  []string      `json:"notes"` // why groups may be missing
 }
 
 type listedGroup struct {

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// listPatience is how long one broker that says nothing holds up the groups of the others.
-	listPatience = 5 * time.Second
 	// takeOverPatience is longer than a cluster with the default broker.session.timeout.ms takes to replace a dead
 	// broker; takeOverPause lies between two tries.
 	takeOverPatience = 15 * time.Second
@@ -49,12 +47,14 @@ func listAll(client *cli.Session, types, states []string) (*groupList, error) {
 		if found.answered == 0 && found.gap != nil {
 			return nil, fmt.Errorf("list groups: %w", found.gap)
 		}
-		list := &groupList{Groups: []listedGroup{}}
+		list := &groupList{Groups: []listedGroup{}, Notes: []string{}}
 		for _, name := range cli.SortedKeys(found.groups) {
 			list.Groups = append(list.Groups, found.groups[name])
 		}
 		if found.gap != nil {
-			return list, cli.Partial(fmt.Errorf("groups may be missing: %w", found.gap))
+			err := fmt.Errorf("groups may be missing: %w", found.gap)
+			list.Notes = append(list.Notes, err.Error())
+			return list, cli.Partial(err)
 		}
 		return list, nil
 	}
@@ -72,14 +72,18 @@ func listOnce(client *cli.Session, types, states []string) listing {
 	var mu sync.Mutex // guards found
 	for _, broker := range before.Brokers {
 		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(client.Ctx, listPatience)
+			ctx, cancel := context.WithTimeout(client.Ctx, cli.BrokerTimeout)
 			defer cancel()
 			request := kmsg.NewPtrListGroupsRequest()
 			request.TypesFilter, request.StatesFilter = types, states
 			response, err := request.RequestWith(ctx, client.Broker(int(broker.NodeID)))
+			outdated := err == nil && len(before.Brokers) > 1 && !agrees(ctx, client.Broker(int(broker.NodeID)), before)
 			mu.Lock()
 			defer mu.Unlock()
-			found.add(broker.NodeID, response, err)
+			if found.add(broker.NodeID, response, err); outdated {
+				found.gap = cmp.Or(found.gap, fmt.Errorf("broker %d has other metadata about their coordinators; "+
+					"`firn cluster health` says why", broker.NodeID))
+			}
 		})
 	}
 	asking.Wait()
@@ -118,23 +122,9 @@ func (l *listing) add(broker int32, response *kmsg.ListGroupsResponse, err error
 	}
 }
 
-// askSeeds asks the brokers that the user has named, and then any: the client's own choice may be the silent one.
-func askSeeds(client *cli.Session, request kmsg.Request) (kmsg.Response, error) {
-	for _, seed := range client.SeedBrokers() {
-		ctx, cancel := context.WithTimeout(client.Ctx, listPatience)
-		response, err := seed.Request(ctx, request)
-		if cancel(); err == nil {
-			return response, nil
-		}
-	}
-	return client.Request(client.Ctx, request)
-}
-
 // journals describes the brokers, and the topic that keeps the groups.
 func journals(client *cli.Session) (*kmsg.MetadataResponse, error) {
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{{Topic: new(kafka.GroupMetadataTopic)}}
-	response, err := askSeeds(client, request)
+	response, err := client.AskSeeds(journalsRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +132,22 @@ func journals(client *cli.Session) (*kmsg.MetadataResponse, error) {
 	return metadata, cli.MissingAnswer(len(metadata.Topics) == 1)
 }
 
+func journalsRequest() *kmsg.MetadataRequest {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: new(kafka.GroupMetadataTopic)}}
+	return request
+}
+
+// agrees reports whether a broker knows the same coordinators. One that has not learned that it is a coordinator lists
+// no groups, without an error.
+func agrees(ctx context.Context, broker kmsg.Requestor, known *kmsg.MetadataResponse) bool {
+	own, err := journalsRequest().RequestWith(ctx, broker)
+	return err == nil && len(own.Topics) == 1 && slices.Equal(leaders(own), leaders(known))
+}
+
 // leaders are those of the journals, by partition; −1 is none.
 func leaders(metadata *kmsg.MetadataResponse) (ids []int32) {
-	partitions := metadata.Topics[0].Partitions
+	partitions := slices.Clone(metadata.Topics[0].Partitions)
 	slices.SortFunc(partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
 	})
@@ -158,7 +161,7 @@ func leaders(metadata *kmsg.MetadataResponse) (ids []int32) {
 func downBroker(client *cli.Session) error {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
-	if response, err := askSeeds(client, request); err == nil {
+	if response, err := client.AskSeeds(request); err == nil {
 		for _, broker := range response.(*kmsg.DescribeClusterResponse).Brokers {
 			if broker.IsFenced {
 				return fmt.Errorf("broker %d is down, and to see whether others have taken over you need Describe on the "+

@@ -52,9 +52,11 @@ type partitionDescription struct {
 	Offline     []int32 `json:"offline_replicas"`
 	Start       *int64  `json:"start_offset"`
 	End         *int64  `json:"end_offset"`
-	LocalStart  *int64  `json:"local_start_offset"`
-	TieredEnd   *int64  `json:"tiered_end_offset"`
-	Error       string  `json:"error,omitempty"`
+	// LogEnd is the end of the leader's log. The records from End up to it are not committed yet.
+	LogEnd     *int64 `json:"log_end_offset"`
+	LocalStart *int64 `json:"local_start_offset"`
+	TieredEnd  *int64 `json:"tiered_end_offset"`
+	Error      string `json:"error,omitempty"`
 
 	Followers []followerDescription `json:"followers"`
 	// Adding and Removing are the replicas that come and go while the partition moves.
@@ -88,7 +90,7 @@ func describeCommand() *cobra.Command {
 }
 
 func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (*topicDescriptions, error) {
-	topics, err := client.Admin.ListTopics(client.Ctx, names...)
+	topics, brokers, err := topicMetadata(client, names)
 	if err != nil {
 		return nil, fmt.Errorf("describe topics: %w", err)
 	}
@@ -105,15 +107,16 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 	if len(known) == 0 {
 		return nil, cli.Failures("topic", len(names), failed)
 	}
-	configs, err := topicConfigs(client, known)
+	configs, err := brokers.topicConfigs(known)
 	if err != nil {
 		return nil, fmt.Errorf("describe the settings of %s: %w", strings.Join(known, ", "), err)
 	}
-	offsets := cli.ListTopicOffsets(client, known)
-	replicas := askReplicas(client, topics)
-	isFirn := sync.OnceValue(func() bool { return isFirn(client) })
+	leaders := askLeaders(brokers, topics)
+	replicas := askReplicas(brokers, topics, leaders)
+	isFirn := sync.OnceValue(func() bool { return isFirn(brokers) })
 	for _, name := range known {
-		topic := describeTopic(topics[name], offsets)
+		topic := describeTopic(topics[name], leaders.offsets)
+		topic.Notes = append(topic.Notes, brokers.notes(&topic)...)
 		replicas.complete(&topic)
 		resource, err := configs.On(name, nil)
 		if err == nil {
@@ -130,7 +133,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}
 		topic.Notes = append(topic.Notes, topic.syncNotes()...)
-		if note := cappedNote(client, &topic); note != "" {
+		if note := cappedNote(brokers, &topic); note != "" {
 			topic.Notes = append(topic.Notes, note)
 		}
 		described.Topics = append(described.Topics, topic)
@@ -139,26 +142,6 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		return described, failed[0] // Failures would have the error take the place of the partitions
 	}
 	return described, cli.Failures("topic", len(names), failed)
-}
-
-// topicConfigs has a missing right as the error of its topic. kadm gives up the whole answer for one.
-func topicConfigs(client *cli.Session, names []string) (kadm.ResourceConfigs, error) {
-	configs, err := client.Admin.DescribeTopicConfigs(client.Ctx, names...)
-	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return configs, err
-	}
-	if len(names) == 1 {
-		return kadm.ResourceConfigs{{Name: names[0], Err: err}}, nil
-	}
-	configs = nil
-	for one := range slices.Chunk(names, 1) {
-		found, err := topicConfigs(client, one)
-		if err != nil {
-			return nil, err
-		}
-		configs = append(configs, found...)
-	}
-	return configs, nil
 }
 
 func describeTopic(detail kadm.TopicDetail, offsets cli.TopicOffsets) topicDescription {
@@ -243,18 +226,17 @@ func (t *topicDescription) syncNotes() (notes []string) {
 const firnSetting = "firn.log.flush.policy"
 
 // isFirn tells whether the cluster is firn's: its brokers describe a setting that Kafka does not know.
-func isFirn(client *cli.Session) bool {
-	_, known := brokerSetting(client, firnSetting)
+func isFirn(brokers *brokerStates) bool {
+	_, known := brokerSetting(brokers, firnSetting)
 	return known
 }
 
 // brokerSetting asks a broker for one of its settings; false if it does not have it.
-func brokerSetting(client *cli.Session, name string) (value string, known bool) {
-	metadata, err := client.Admin.BrokerMetadata(client.Ctx)
-	if err != nil || len(metadata.Brokers) == 0 {
+func brokerSetting(brokers *brokerStates, name string) (value string, known bool) {
+	if len(brokers.responding) == 0 {
 		return "", false
 	}
-	broker := metadata.Brokers[0].NodeID
+	client, broker := brokers.client, brokers.responding[0]
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType = kmsg.ConfigResourceTypeBroker
@@ -276,7 +258,7 @@ func brokerSetting(client *cli.Session, name string) (value string, known bool) 
 }
 
 // cappedNote says that a topic of a coordinator has fewer replicas than its setting asks for; empty if it has as many.
-func cappedNote(client *cli.Session, topic *topicDescription) string {
+func cappedNote(brokers *brokerStates, topic *topicDescription) string {
 	setting, ok := map[string]string{
 		kafka.GroupMetadataTopic:    "offsets.topic.replication.factor",
 		kafka.TransactionStateTopic: "transaction.state.log.replication.factor",
@@ -284,7 +266,7 @@ func cappedNote(client *cli.Session, topic *topicDescription) string {
 	if !ok {
 		return ""
 	}
-	value, _ := brokerSetting(client, setting)
+	value, _ := brokerSetting(brokers, setting)
 	if asked, err := strconv.Atoi(value); err != nil || asked <= topic.Replicas {
 		return ""
 	}

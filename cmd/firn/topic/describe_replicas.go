@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,6 +21,8 @@ const (
 	// debuggingReplica is the replica id by which a tool asks a replica about its own log, whether it leads or not.
 	debuggingReplica = -2
 	latestTimestamp  = -1
+	// stalledAfter is the lag of an in-sync follower that is worth a note.
+	stalledAfter = 5 * time.Second
 )
 
 // followerDescription is a replica that does not lead. A null means that a broker did not say.
@@ -27,7 +30,9 @@ type followerDescription struct {
 	Broker int32  `json:"broker"`
 	InSync bool   `json:"in_sync"`
 	End    *int64 `json:"log_end_offset"`
-	Lag    *int64 `json:"lag"` // offsets below the end of the partition that it lacks
+	Lag    *int64 `json:"lag"` // offsets of the leader's log that it lacks
+	// LagMs is the time since it last had all of the leader's log.
+	LagMs *int64 `json:"lag_ms"`
 }
 
 type replicaKey struct {
@@ -37,13 +42,15 @@ type replicaKey struct {
 
 // replicaFacts are what followers and the controller know of some topics.
 type replicaFacts struct {
-	ends  map[replicaKey]int64
-	moves kadm.ListPartitionReassignmentsResponses // none for a user without Describe on the cluster
+	leaders leaderFacts
+	ends    map[replicaKey]int64
+	moves   kadm.ListPartitionReassignmentsResponses // none for a user without Describe on the cluster
 }
 
 // askReplicas asks all followers side by side. It comes after the ends of the partitions were listed, so that records
 // which arrive meanwhile do not count as lag.
-func askReplicas(client *cli.Session, topics kadm.TopicDetails) replicaFacts {
+func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leaderFacts) replicaFacts {
+	client := brokers.client
 	ctx, cancel := context.WithTimeout(client.Ctx, extraPatience)
 	defer cancel()
 	followed := map[int32]kadm.TopicsSet{}
@@ -55,7 +62,7 @@ func askReplicas(client *cli.Session, topics kadm.TopicDetails) replicaFacts {
 			}
 		}
 	})
-	facts := replicaFacts{ends: map[replicaKey]int64{}}
+	facts := replicaFacts{leaders: *leaders, ends: map[replicaKey]int64{}}
 	if len(followed) == 0 { // a partition that moves has several replicas
 		return facts
 	}
@@ -63,8 +70,12 @@ func askReplicas(client *cli.Session, topics kadm.TopicDetails) replicaFacts {
 	var mu sync.Mutex // guards facts.ends
 	asking.Go(func() { facts.moves, _ = client.Admin.ListPartitionReassignments(ctx, topics.TopicsSet()) })
 	for broker, partitions := range followed {
+		if slices.Contains(brokers.silent, broker) {
+			continue
+		}
 		asking.Go(func() {
-			response, err := ownEndsRequest(partitions).RequestWith(ctx, client.Broker(int(broker)))
+			request := offsetsRequest(partitions, debuggingReplica, latestTimestamp)
+			response, err := request.RequestWith(ctx, client.Broker(int(broker)))
 			if err != nil {
 				return
 			}
@@ -83,15 +94,15 @@ func askReplicas(client *cli.Session, topics kadm.TopicDetails) replicaFacts {
 	return facts
 }
 
-func ownEndsRequest(partitions kadm.TopicsSet) *kmsg.ListOffsetsRequest {
+func offsetsRequest(partitions kadm.TopicsSet, replica int32, timestamp int64) *kmsg.ListOffsetsRequest {
 	request := kmsg.NewPtrListOffsetsRequest()
-	request.ReplicaID = debuggingReplica
+	request.ReplicaID = replica
 	for name, numbers := range partitions {
 		topic := kmsg.NewListOffsetsRequestTopic()
 		topic.Topic = name
 		for number := range numbers {
 			partition := kmsg.NewListOffsetsRequestTopicPartition()
-			partition.Partition, partition.Timestamp = number, latestTimestamp
+			partition.Partition, partition.Timestamp = number, timestamp
 			topic.Partitions = append(topic.Partitions, partition)
 		}
 		request.Topics = append(request.Topics, topic)
@@ -109,20 +120,15 @@ func (f replicaFacts) complete(topic *topicDescription) {
 		if len(p.Adding)+len(p.Removing) > 0 {
 			moving++
 		}
-		p.Followers = []followerDescription{}
+		p.Followers, p.LogEnd = []followerDescription{}, f.leaders.logEnds.Of(topic.Topic, p.Partition)
 		for _, broker := range p.Replicas {
-			if broker == p.Leader {
-				continue
+			if broker != p.Leader {
+				p.Followers = append(p.Followers, f.follower(topic.Topic, p, broker))
 			}
-			follower := followerDescription{Broker: broker, InSync: slices.Contains(p.ISR, broker)}
-			if end, told := f.ends[replicaKey{topic.Topic, p.Partition, broker}]; told {
-				follower.End = &end
-				if p.End != nil {
-					follower.Lag = new(max(*p.End-end, 0))
-				}
-			}
-			p.Followers = append(p.Followers, follower)
 		}
+	}
+	if note := topic.stalledNote(); note != "" {
+		topic.Notes = append(topic.Notes, note)
 	}
 	if moving > 0 {
 		topic.Replicas = len(topic.Partitions[0].Replicas) - len(topic.Partitions[0].Removing)
@@ -131,13 +137,60 @@ func (f replicaFacts) complete(topic *topicDescription) {
 	}
 }
 
-// lagText has the lag of each follower, as BROKER:OFFSETS.
+// follower describes one follower as its leader measures it. If the leader does not, the two logs are compared.
+func (f replicaFacts) follower(topic string, p *partitionDescription, broker int32) followerDescription {
+	follower := followerDescription{Broker: broker, InSync: slices.Contains(p.ISR, broker)}
+	key := replicaKey{topic, p.Partition, broker}
+	if end, told := f.ends[key]; told {
+		follower.End = &end
+		if leaderEnd := cmp.Or(p.LogEnd, p.End); leaderEnd != nil {
+			follower.Lag = new(max(*leaderEnd-end, 0))
+		}
+	}
+	measured, told := f.leaders.followers[key]
+	if told && measured.EndOffset >= 0 {
+		follower.End, follower.Lag = cmp.Or(follower.End, &measured.EndOffset), &measured.Records
+	}
+	if told && measured.Millis >= 0 {
+		follower.LagMs = &measured.Millis
+	}
+	return follower
+}
+
+func (f *followerDescription) lagTime() time.Duration {
+	if f.LagMs == nil {
+		return 0
+	}
+	return time.Duration(*f.LagMs) * time.Millisecond
+}
+
+// stalledNote counts the partitions whose high watermark waits for an in-sync follower; empty if there are none.
+func (t *topicDescription) stalledNote() string {
+	stalled := 0
+	for i := range t.Partitions {
+		if slices.ContainsFunc(t.Partitions[i].Followers, func(f followerDescription) bool {
+			return f.InSync && f.lagTime() >= stalledAfter
+		}) {
+			stalled++
+		}
+	}
+	if stalled == 0 {
+		return ""
+	}
+	return cli.Counted(stalled, "partition") + " with in-sync replicas that lag behind the leader: acks=all and consumers " +
+		"wait for them; see `firn cluster health`"
+}
+
+// lagText has the lag of each follower, as BROKER:OFFSETS, or BROKER:OFFSETS/TIME from a second on.
 func (p *partitionDescription) lagText() string {
 	texts := make([]string, len(p.Followers))
 	for i, follower := range p.Followers {
 		lag := "?"
 		if follower.Lag != nil {
 			lag = cli.Decimal(*follower.Lag)
+		}
+		if lasted := follower.lagTime(); lasted >= time.Second {
+			lag += "/" + lasted.Round(time.Second).String()
 		}
 		texts[i] = fmt.Sprintf("%d:%s", follower.Broker, lag)
 	}

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
 )
 
 func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
@@ -28,6 +31,34 @@ func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
 		"of 3 replicas each\nnote: 1 partition on the move: `firn reassign status` shows how far\n\n",
 		" END LAG MOVE\n", " 100 2:0,4:60,3:0 +4,-3\n", " 7 1:0,3:? -\n",
 	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}
+
+// The high watermark stands still when followers do, so it says nothing about their lag.
+func TestLagIsMeasuredAgainstTheLeadersLog(t *testing.T) {
+	topic := topicDescription{Topic: "t", Replicas: 3, Partitions: []partitionDescription{
+		{Partition: 0, Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, End: new(int64(100))},
+		{Partition: 1, Leader: 2, Replicas: []int32{2, 1}, ISR: []int32{2, 1}, End: new(int64(7))}, // an older broker
+	}}
+	replicaFacts{
+		ends: map[replicaKey]int64{{"t", 0, 2}: 100, {"t", 1, 1}: 7},
+		leaders: leaderFacts{
+			logEnds: cli.ListedOffsets{"t": {0: {Offset: 150}, 1: {Offset: 9}}},
+			followers: map[replicaKey]brokerinfo.Follower{
+				{"t", 0, 2}: {EndOffset: 100, Records: 50, Millis: 15_200},
+				{"t", 0, 3}: {EndOffset: 149, Records: 1, Millis: 2},
+			},
+		},
+	}.complete(&topic)
+	var out strings.Builder
+	if err := topic.WriteText(&out, false); err != nil {
+		t.Fatal(err)
+	}
+	got := singleSpaced(out.String())
+	for _, want := range []string{"note: 1 partition with in-sync replicas that lag", " 100 2:50/15s,3:1\n", " 7 1:2\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -1,0 +1,169 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
+)
+
+// brokerStates says which brokers a description can rely on. A broker that is down stays in the metadata until the
+// controller fences it, and for ever if there is no controller.
+type brokerStates struct {
+	client     *cli.Session
+	responding []int32                 // in order
+	silent     []int32                 // listed in the metadata, and not responding
+	stale      map[int32]time.Duration // the age of the metadata of those that have lost the controller
+}
+
+// probeBrokers contacts all brokers at once.
+func probeBrokers(client *cli.Session, brokers []kmsg.MetadataResponseBroker) *brokerStates {
+	ctx, cancel := context.WithTimeout(client.Ctx, cli.BrokerTimeout)
+	defer cancel()
+	states := &brokerStates{client: client, stale: map[int32]time.Duration{}}
+	var probing sync.WaitGroup
+	var mu sync.Mutex // guards states
+	for _, broker := range brokers {
+		probing.Go(func() {
+			age, err := probeBroker(ctx, client.Broker(int(broker.NodeID)))
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				states.silent = append(states.silent, broker.NodeID)
+				return
+			}
+			if states.responding = append(states.responding, broker.NodeID); age > 0 {
+				states.stale[broker.NodeID] = age
+			}
+		})
+	}
+	probing.Wait()
+	slices.Sort(states.responding)
+	slices.Sort(states.silent)
+	return states
+}
+
+// probeBroker returns the age of a broker's metadata; 0 if that is current, or the broker does not report it.
+func probeBroker(ctx context.Context, broker kmsg.Requestor) (time.Duration, error) {
+	metadata := kmsg.NewPtrMetadataRequest()
+	metadata.Topics = []kmsg.MetadataRequestTopic{}
+	if _, err := broker.Request(ctx, metadata); err != nil {
+		return 0, err
+	}
+	request := kmsg.NewPtrDescribeClusterRequest()
+	brokerinfo.Ask(&request.UnknownTags)
+	var status brokerinfo.Status
+	if response, err := request.RequestWith(ctx, broker); err == nil { // older Kafka brokers lack this API
+		status, _ = brokerinfo.StatusIn(response)
+	}
+	return status.MetadataAge, nil
+}
+
+// request sends a request about the metadata: to the seeds, or to a broker with current metadata if some have lost the
+// controller.
+func (b *brokerStates) request(request kmsg.Request) (kmsg.Response, error) {
+	current := slices.IndexFunc(b.responding, func(id int32) bool { return b.stale[id] == 0 })
+	if len(b.stale) == 0 || current < 0 {
+		return b.client.AskSeeds(request)
+	}
+	return b.client.Broker(int(b.responding[current])).RetriableRequest(b.client.Ctx, request)
+}
+
+// notes say what a description lacks, and what in it may be out of date.
+func (b *brokerStates) notes(topic *topicDescription) (notes []string) {
+	for _, id := range b.silent {
+		led, followed := 0, 0
+		for i := range topic.Partitions {
+			if p := &topic.Partitions[i]; p.Leader == id {
+				led++
+			} else if slices.Contains(p.Replicas, id) {
+				followed++
+			}
+		}
+		if led > 0 {
+			notes = append(notes, fmt.Sprintf("broker %d is not responding: the offsets and lag of %s that it leads are "+
+				"missing", id, cli.Counted(led, "partition")))
+		} else if followed > 0 {
+			notes = append(notes, fmt.Sprintf("broker %d is not responding: it is a follower of %s", id,
+				cli.Counted(followed, "partition")))
+		}
+	}
+	for _, id := range b.responding {
+		if age := b.stale[id]; age > 0 {
+			consequence := "its clients may get outdated leaders"
+			if len(b.stale) == len(b.responding) {
+				consequence = "the leaders and ISRs shown may be out of date"
+			}
+			notes = append(notes, fmt.Sprintf("broker %d has not heard from the controller for %v: %s; see "+
+				"`firn cluster health`", id, age.Round(time.Second), consequence))
+		}
+	}
+	return notes
+}
+
+// topicMetadata returns the newest metadata of some topics that can be had, and the state of the brokers.
+func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *brokerStates, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := client.AskSeeds(request)
+	if err != nil {
+		return nil, nil, err
+	}
+	states := probeBrokers(client, response.(*kmsg.MetadataResponse).Brokers)
+	if len(states.stale) > 0 {
+		if response, err = states.request(request); err != nil {
+			return nil, nil, err
+		}
+	}
+	topics := kadm.TopicDetails{}
+	for _, topic := range response.(*kmsg.MetadataResponse).Topics {
+		if topic.Topic == nil {
+			continue
+		}
+		detail := kadm.TopicDetail{
+			Topic: *topic.Topic, ID: topic.TopicID, IsInternal: topic.IsInternal, Partitions: kadm.PartitionDetails{},
+			Err: kerr.ErrorForCode(topic.ErrorCode),
+		}
+		for _, p := range topic.Partitions {
+			detail.Partitions[p.Partition] = kadm.PartitionDetail{
+				Topic: detail.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
+				ISR: p.ISR, OfflineReplicas: p.OfflineReplicas, Err: kerr.ErrorForCode(p.ErrorCode),
+			}
+		}
+		topics[detail.Topic] = detail
+	}
+	return topics, states, nil
+}
+
+// topicConfigs returns the settings of topics, with an error for each topic that has one.
+func (b *brokerStates) topicConfigs(names []string) (kadm.ResourceConfigs, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		request.Resources = append(request.Resources,
+			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+	}
+	response, err := b.request(request)
+	if err != nil {
+		return nil, err
+	}
+	var all kadm.ResourceConfigs
+	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
+		one := kadm.ResourceConfig{Name: resource.ResourceName, Err: kerr.ErrorForCode(resource.ErrorCode)}
+		for _, config := range resource.Configs {
+			one.Configs = append(one.Configs,
+				kadm.Config{Key: config.Name, Value: config.Value, Sensitive: config.IsSensitive, Source: config.Source})
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
