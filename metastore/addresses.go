@@ -63,7 +63,7 @@ func (l *locator) run() {
 	var last time.Time
 	pause, settled := locateInterval, true
 	for {
-		voters := s.Image().Voters
+		voters := s.Latest().Voters
 		if !slices.Equal(voters, searched) || s.leader() == kafka.NoBroker {
 			pause = locateInterval
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -31,6 +32,8 @@ type Cluster struct {
 	Owner kafka.UUID
 	// OwnAddress is where others reach this node if the settings say that the only address in Voters is its own.
 	OwnAddress string
+	// DiskTimeout is how long a write may take before this node suspends its part in the quorum; 0: for ever.
+	DiskTimeout time.Duration
 }
 
 // Keys of our own in the stable space of the raft database. They lie beside log and vote, so that a node that loses
@@ -189,7 +192,7 @@ func (s *Store) addressOfDirectory(directory kafka.UUID) string {
 // leader tells which node leads the quorum, as far as this one knows; kafka.NoBroker if it knows of none.
 func (s *Store) leader() kafka.BrokerID {
 	running := s.raft.Load()
-	if running == nil {
+	if running == nil || s.suspended.Load() { // raft hears nothing then, and may believe that it still leads
 		return kafka.NoBroker
 	}
 	_, id := running.LeaderWithID()

@@ -32,6 +32,12 @@ func (s *Store) follow(quorum *raft.Raft, leadership <-chan bool) {
 			} else if s.takeOver(quorum) {
 				told = s.options.NodeID
 			}
+		case <-s.suspension:
+			if s.suspended.Load() && s.leads.Load() {
+				s.stepDown()
+			} else if !s.suspended.Load() && !s.leads.Load() && quorum.State() == raft.Leader && s.takeOver(quorum) {
+				told = s.options.NodeID // nobody has replaced it meanwhile
+			}
 		case <-observations: // one may have been dropped behind it, so it only says: look
 		case <-s.stopping:
 			return

@@ -86,6 +86,8 @@ func (s *Store) serve(
 	parts.Go(func() { s.follow(quorum, leadership) })
 	parts.Go(func() { s.report(quorum) })
 	parts.Go(s.members.run)
+	parts.Go(func() { s.watchDisk(quorum, transport) })
+	parts.Go(func() { s.yield(quorum) })
 	parts.Go(s.locator.run)
 	parts.Go(func() { s.watchLog(quorum) })
 	defer parts.Wait()

@@ -79,6 +79,11 @@ type Store struct {
 	locator     locator
 	newest      newest
 
+	sick       atomic.Bool   // see SetSick
+	stalled    atomic.Bool   // a write to the metadata disk hangs
+	suspended  atomic.Bool   // stalled, and other voters can go on without this node
+	suspension chan struct{} // has room for one: suspended has changed
+
 	shown     atomic.Pointer[image.Image]
 	proposals chan *proposal
 	running   context.Context // ends when stopping is closed
@@ -100,14 +105,15 @@ type Store struct {
 // without a log is given one with this node as its only voter. Nothing runs before Run.
 func Open(options Options) (*Store, error) {
 	s := &Store{
-		options:   options,
-		metrics:   newMetrics(options.Registerer),
-		found:     make(map[string]kafka.BrokerID),
-		proposals: make(chan *proposal),
-		stopping:  make(chan struct{}),
-		failed:    make(chan error, 1),
-		newest:    newest{asking: make(chan struct{}, 1)},
-		tuning:    options.tuning,
+		options:    options,
+		metrics:    newMetrics(options.Registerer),
+		found:      make(map[string]kafka.BrokerID),
+		proposals:  make(chan *proposal),
+		suspension: make(chan struct{}, 1),
+		stopping:   make(chan struct{}),
+		failed:     make(chan error, 1),
+		newest:     newest{asking: make(chan struct{}, 1)},
+		tuning:     options.tuning,
 	}
 	if s.tuning == (tuning{}) {
 		s.tuning = defaultTuning()

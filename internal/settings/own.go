@@ -24,6 +24,9 @@ func ownRows() []row {
 			"Partitions above which /metrics leaves out the series of single partitions."},
 		{"firn.log.dirs.reserve.bytes", Long, "268435456", ReadOnly, atLeast(0), Acts,
 			"Free bytes of a log directory's disk below which produce requests are turned away."},
+		{"firn.disk.timeout.ms", Int, "5000", ReadOnly, atLeast(1000), Acts,
+			"Milliseconds that one disk operation may take before a node of a cluster counts as sick and hands over what it " +
+				"leads."},
 		{"firn.record.validation", String, "full", ReadOnly, oneOf("full", "header"), Acts,
 			"Whether the records inside a compressed batch are checked, or its header and checksum only."},
 		{"firn.socket.max.requests.in.flight", Int, "15", ReadOnly, between(1, 100000), Acts,

@@ -61,6 +61,8 @@ type Broker struct {
 	// written by then is still there as long as it runs.
 	Boot  kafka.UUID
 	Flush Flush
+	// Sickness is set by the controller, and ends with the registration.
+	Sickness Sickness
 }
 
 // Flush says when a broker's log waits for the disk; see command.Flush.

@@ -70,6 +70,9 @@ var errBusy = errors.New("raft is not taking messages: it may be waiting for its
 // hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they start a new
 // term. Raft handles one heartbeat and one other message at a time, so no more than two wait without a deadline.
 func (t *Transport) hand(rpc raft.RPC) (any, error) {
+	if t.suspended.Load() {
+		return nil, errSuspended
+	}
 	answers := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
 	requests, beating := t.requests, t.beating

@@ -36,6 +36,7 @@ type Transport struct {
 	beating  chan struct{} // has room for one: the heartbeat that raft is handling
 	acks     Acks
 
+	suspended atomic.Bool
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
 
@@ -129,6 +130,9 @@ func (t *Transport) put(target raft.ServerAddress, l *lane) error {
 
 // call sends a message and waits for the answer.
 func (t *Transport) call(target raft.ServerAddress, kind byte, request, response any) error {
+	if t.suspended.Load() {
+		return unreachableIfSuspended(errSuspended)
+	}
 	l, err := t.lane(target)
 	if err != nil {
 		return err
@@ -138,7 +142,7 @@ func (t *Transport) call(target raft.ServerAddress, kind byte, request, response
 	if !answered {
 		return errors.Join(err, l.conn.Close())
 	}
-	return errors.Join(err, t.put(target, l))
+	return errors.Join(unreachableIfSuspended(err), t.put(target, l))
 }
 
 // exchange sends a message with what follows it, and reads the answer. It tells whether there was one: it may be an

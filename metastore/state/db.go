@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/firnlog/firn/internal/stall"
 )
 
 // Sizes that keep an idle node small: a memtable starts at a fraction of its bound, and the cache fills on demand.
@@ -43,6 +45,7 @@ type DB struct {
 	fatal   *fatalError
 	trouble *trouble
 	bulks   atomic.Int64 // how many there have been
+	writes  stall.Watch
 }
 
 // Open opens the database, or creates it. A directory that is in use by another process is refused, and so is one
@@ -125,6 +128,9 @@ func (db *DB) Flush() error {
 	return db.write(func() error { return db.pebble.LogData(nil, pebble.Sync) })
 }
 
+// Writes tracks the writes in progress, whatever they wait for: a sync, space, or a flush of the memtables.
+func (db *DB) Writes() *stall.Watch { return &db.writes }
+
 // Space gives access to one key space.
 func (db *DB) Space(space Space) *Keyspace { return &Keyspace{db: db, space: space} }
 
@@ -134,6 +140,7 @@ func (db *DB) write(write func() error) (err error) {
 	if err := db.fatal.err(); err != nil {
 		return err
 	}
+	defer db.writes.Begin().End()
 	defer func() {
 		if reason := recover(); reason != nil {
 			db.fatal.wedged.Store(true)

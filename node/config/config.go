@@ -155,6 +155,8 @@ type LogConfig struct {
 	// ReserveBytes is the free space below which produce requests are turned away (firn.log.dirs.reserve.bytes,
 	// 256 MiB).
 	ReserveBytes int64
+	// DiskTimeout is how long one disk operation may take before the node counts as sick (firn.disk.timeout.ms, 5 s).
+	DiskTimeout time.Duration
 	// HeaderOnlyValidation leaves the records inside batches unchecked (firn.record.validation=header, false).
 	HeaderOnlyValidation bool
 	// RetentionCheckInterval is the time between two runs of retention (log.retention.check.interval.ms, 5 min).

@@ -1,0 +1,36 @@
+package image
+
+// Sickness is why a running broker must not lead or be in an ISR while others can. The numbers are stored.
+type Sickness uint8
+
+// The kinds of sickness.
+const (
+	Healthy Sickness = iota
+	// SlowDisk: an operation on one of its disks has exceeded firn.disk.timeout.ms.
+	SlowDisk
+	// FullDisk: one of its disks has no space beyond the reserve.
+	FullDisk
+	// Unreachable: its heartbeats arrive, but its followers cannot reach it.
+	Unreachable
+)
+
+// String returns the cause, for log lines and messages.
+func (s Sickness) String() string {
+	switch s {
+	case Healthy:
+		return "none"
+	case SlowDisk:
+		return "a disk hangs or is very slow"
+	case FullDisk:
+		return "a disk is full"
+	case Unreachable:
+		return "other brokers cannot reach it"
+	}
+	return "unknown"
+}
+
+// Sick reports whether the broker is registered and sick.
+func (b *Broker) Sick() bool { return b != nil && b.Sickness != Healthy }
+
+// BarsSick reports whether sick replicas must stay out of the ISR. They may join one that is too small to commit.
+func (p *Partition) BarsSick() bool { return len(p.ISR) >= p.Minimum() }

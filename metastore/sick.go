@@ -1,0 +1,115 @@
+package metastore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
+)
+
+const (
+	// transferRetry is the backoff after a leadership transfer that has failed.
+	transferRetry = 5 * time.Second
+	// transferPause is how long a node that has given leadership away keeps it if it gets it back. Voters that are all
+	// sick would else pass it around.
+	transferPause = time.Minute
+)
+
+// Clustered reports whether other nodes can share the metadata with this one.
+func (s *Store) Clustered() bool { return s.options.Cluster != nil }
+
+// DiskStalled reports whether a write to the metadata disk has been in progress for longer than Cluster.DiskTimeout.
+func (s *Store) DiskStalled() bool { return s.stalled.Load() }
+
+// SetSick says whether this node should leave the leadership of the quorum to a healthy voter.
+func (s *Store) SetSick(sick bool) { s.sick.Store(sick) }
+
+// watchDisk takes this node out of the quorum while its metadata disk is stalled. It never calls into raft's main loop,
+// which may be the one that hangs. A sole voter stays, since nobody could replace it.
+func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
+	if s.options.Cluster == nil || s.options.Cluster.DiskTimeout == 0 {
+		return
+	}
+	for s.pause(stall.Interval) {
+		stalled := max(s.db.Writes().Sample(), s.options.State.Writes().Sample()) >= s.options.Cluster.DiskTimeout
+		s.stalled.Store(stalled)
+		suspended := stalled && len(s.fellowVoters(running)) > 0
+		if s.suspended.Swap(suspended) == suspended {
+			continue
+		}
+		transport.Suspend(suspended)
+		if suspended {
+			s.options.Logger.Warn("suspended this node's part in the metadata quorum: a write to the metadata disk hangs",
+				"timeout", s.options.Cluster.DiskTimeout)
+		} else {
+			s.options.Logger.Info("resumed this node's part in the metadata quorum")
+		}
+		select {
+		case s.suspension <- struct{}{}:
+		default: // follow has not seen the last change yet, and will find the present state
+		}
+	}
+}
+
+func (s *Store) pause(wait time.Duration) (running bool) {
+	select {
+	case <-time.After(wait):
+		return true
+	case <-s.stopping:
+		return false
+	}
+}
+
+func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
+	return slices.DeleteFunc(servers(running.GetConfiguration().Configuration()), func(server quorum.Server) bool {
+		return !server.Votes || server.ID == s.options.NodeID
+	})
+}
+
+// yield transfers the leadership of the quorum while this node is a poor controller, until the store stops.
+func (s *Store) yield(running *raft.Raft) {
+	if s.options.Cluster == nil {
+		return
+	}
+	for wait, attempts := stall.Interval, 0; s.pause(wait); {
+		wait = stall.Interval
+		successors, reason := s.successors(running)
+		if len(successors) == 0 {
+			continue
+		}
+		next := successors[attempts%len(successors)]
+		attempts++
+		s.options.Logger.Warn("transferring leadership of the metadata quorum", "to", next.ID, "reason", reason)
+		wait = transferPause
+		err := running.LeadershipTransferToServer(serverID(next.ID), peer.DirectoryAddress(next.Directory)).Error()
+		if err != nil {
+			s.options.Logger.Warn("failed to transfer leadership of the metadata quorum", "to", next.ID, "err", err)
+			wait = transferRetry
+		}
+	}
+}
+
+// successors returns the voters that would be better controllers than this node, if it leads, and why.
+func (s *Store) successors(running *raft.Raft) (voters []quorum.Server, reason string) {
+	if !s.isReady() {
+		return nil, ""
+	}
+	voters, reports, img := s.fellowVoters(running), s.members.latest(), s.Latest()
+	silent := func(voter quorum.Server) bool { return time.Since(reports[voter.Directory].at) >= silentAfter }
+	heard := func(voter quorum.Server) bool { return !silent(voter) }
+	if s.members.leadsFor() >= silentAfter && !slices.ContainsFunc(voters, heard) {
+		// Raft works over the leader's own connections. Heartbeats do not, so it would fence every other broker.
+		return voters, "no other voter can connect to this node"
+	}
+	if !s.sick.Load() {
+		return nil, ""
+	}
+	return slices.DeleteFunc(voters, func(voter quorum.Server) bool {
+		broker, _ := img.Broker(voter.ID)
+		return silent(voter) || !reports[voter.Directory].caughtUp || broker.Sick()
+	}), "this node is sick"
+}
