@@ -18,6 +18,8 @@ func (t *transition) applyDecision(cmd command.Command) (result any, refusal err
 		return t.admitBroker(cmd)
 	case command.ChangeBroker:
 		return nil, t.changeBroker(cmd)
+	case command.SetSickness:
+		return nil, t.setSickness(cmd)
 	case command.ChangePartitions:
 		return t.changePartitions(cmd.Changes), nil
 	case command.UnregisterBroker:
@@ -73,6 +75,18 @@ func (t *transition) changeBroker(cmd command.ChangeBroker) error {
 	}
 	changed := *broker
 	changed.Fenced, changed.Stopping = cmd.State.Fenced, cmd.State.Stopping
+	t.setBroker(&changed)
+	t.changePartitions(cmd.Changes)
+	return nil
+}
+
+func (t *transition) setSickness(cmd command.SetSickness) error {
+	broker, known := t.image.Broker(cmd.ID)
+	if !known || broker.Epoch != cmd.Epoch {
+		return fmt.Errorf("broker %d has no registration with epoch %d: %w", cmd.ID, cmd.Epoch, kafka.StaleBrokerEpoch)
+	}
+	changed := *broker
+	changed.Sickness = image.Sickness(cmd.Sickness)
 	t.setBroker(&changed)
 	t.changePartitions(cmd.Changes)
 	return nil

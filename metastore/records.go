@@ -16,6 +16,7 @@ const (
 	recordVersion  = 1
 	recordVersion2 = 2
 	recordVersion3 = 3
+	recordVersion4 = 4
 )
 
 // parseRecord reads a value of the first version with read, which takes the fields behind the version.
@@ -55,6 +56,8 @@ func parseNumber(what string, value []byte) (int64, error) {
 func encodeBroker(broker *image.Broker) []byte {
 	version := byte(recordVersion)
 	switch {
+	case broker.Sick():
+		version = recordVersion4
 	case !broker.Boot.IsZero() || broker.Flush != 0:
 		version = recordVersion3
 	case broker.Fenced || broker.Stopping || len(broker.Features) > 0:
@@ -83,11 +86,15 @@ func encodeBroker(broker *image.Broker) []byte {
 	if version == recordVersion2 {
 		return dst
 	}
-	return append(append(dst, broker.Boot[:]...), byte(broker.Flush))
+	dst = append(append(dst, broker.Boot[:]...), byte(broker.Flush))
+	if version == recordVersion3 {
+		return dst
+	}
+	return append(dst, byte(broker.Sickness))
 }
 
 func parseBroker(id kafka.BrokerID, value []byte) (*image.Broker, error) {
-	return parseVersions("a broker", value, recordVersion3, func(c *command.Cursor, version uint8) *image.Broker {
+	return parseVersions("a broker", value, recordVersion4, func(c *command.Cursor, version uint8) *image.Broker {
 		broker := &image.Broker{
 			ID:          id,
 			Epoch:       c.Int64(),
@@ -101,6 +108,9 @@ func parseBroker(id kafka.BrokerID, value []byte) (*image.Broker, error) {
 		}
 		if version > recordVersion2 {
 			broker.Boot, broker.Flush = c.UUID(), image.Flush(c.Uint8())
+		}
+		if version > recordVersion3 {
+			broker.Sickness = image.Sickness(c.Uint8())
 		}
 		return broker
 	})

@@ -51,7 +51,7 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 	case command.AlterQuotas:
 		return nil, t.alterQuotas(cmd)
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
-		command.SetFeatureLevel, command.WantReplicas:
+		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
 		return t.applyDecision(cmd)
 	default:
 		return t.applyTier(cmd)

@@ -85,7 +85,7 @@ func standing(img *image.Image, spec *image.Partition) insync.Standing {
 	for _, id := range spec.Replicas {
 		replica := insync.Replica{ID: id, Epoch: -1, Barred: true}
 		if broker, known := img.Broker(id); known {
-			replica.Epoch, replica.Barred = broker.Epoch, broker.Fenced || broker.Stopping
+			replica.Epoch, replica.Barred = broker.Epoch, broker.Fenced || broker.Stopping || broker.Sick() && spec.BarsSick()
 		}
 		s.Replicas = append(s.Replicas, replica)
 	}

@@ -44,6 +44,7 @@ const (
 	TypeAlterACLs           Type = 33
 	TypeAlterCredentials    Type = 34
 	TypeAlterQuotas         Type = 35
+	TypeSetSickness         Type = 40
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -84,6 +85,7 @@ func (t Type) String() string {
 		TypeAlterACLs:           "alter_acls",
 		TypeAlterCredentials:    "alter_credentials",
 		TypeAlterQuotas:         "alter_quotas",
+		TypeSetSickness:         "set_sickness",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -210,6 +212,8 @@ func readClusterBody(kind Type, version uint8, c *Cursor) Command {
 		return readChangeBroker(c, version)
 	case TypeChangePartitions:
 		return readChangePartitions(c, version)
+	case TypeSetSickness:
+		return readSetSickness(c)
 	case TypeUnregisterBroker:
 		return UnregisterBroker{ID: c.Broker()}
 	case TypeSetFeatureLevel:

@@ -12,5 +12,6 @@ type SafetyFix struct {
 func SafetyFixes() []SafetyFix {
 	return []SafetyFix{
 		// One line for each fix: {Level2, "a replica that ... can ..."},
+		{Level2, "a broker whose disk hangs or is full, or that its followers cannot reach, keeps leading its partitions"},
 	}
 }

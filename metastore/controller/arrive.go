@@ -64,7 +64,7 @@ func (s *situation) rest(p *image.Partition, gone []kafka.BrokerID) *image.Parti
 	}
 	if slices.Contains(gone, p.Leader) {
 		_, staying := able(s.Image, &next, next.ISR)
-		next.Leader = leaderOf(&next, staying)
+		next.Leader = leaderOf(&next, preferHealthy(s.Image, staying))
 		next.Witnesses = union(next.Witnesses, next.ISR, next.Eligible)
 	}
 	return &next

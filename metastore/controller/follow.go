@@ -61,7 +61,7 @@ func (s *situation) decide(before *image.Partition) (command.PartitionChange, bo
 	p := s.withdraw(before)
 	if p == before && slices.Contains(p.ISR, p.Leader) && !slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
 		serves, stays := standing(s.Image, p, id)
-		return !serves || !stays
+		return !serves || !stays || isSick(s.Image, id)
 	}) {
 		return command.PartitionChange{}, false // as almost all are: a large cluster is looked at without an allocation
 	}
@@ -96,12 +96,13 @@ func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	switch {
 	case vouched(p, p.Restarted): // the other replicas were probably killed too, and must not commit without these
 	case len(staying) > 0:
-		change.ISR, change.Leader = s.keepStarting(isr, staying), leaderOf(p, staying)
+		change.Leader = leaderOf(p, preferHealthy(s.Image, staying))
+		change.ISR = s.keepStarting(isr, withoutSick(s.Image, p, staying, change.Leader))
 	case len(serving) > 0: // they lead until they have stopped
 		change.ISR, change.Leader = s.keepStarting(isr, serving), leaderOf(p, serving)
 	default:
 		if _, others := able(s.Image, p, trusted.Eligible); len(others) > 0 {
-			change.Leader = leaderOf(p, others)
+			change.Leader = leaderOf(p, preferHealthy(s.Image, others))
 			change.ISR = []kafka.BrokerID{change.Leader}
 		}
 	}

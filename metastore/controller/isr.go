@@ -128,6 +128,8 @@ func checkEntry(img *image.Image, p *image.Partition, member command.ISRMember) 
 		return fmt.Errorf("broker %d is away: %w", member.ID, kafka.IneligibleReplica)
 	case broker.Stopping:
 		return fmt.Errorf("broker %d is about to stop: %w", member.ID, kafka.IneligibleReplica)
+	case broker.Sick() && p.BarsSick():
+		return fmt.Errorf("broker %d is sick (%s): %w", member.ID, broker.Sickness, kafka.IneligibleReplica)
 	case broker.Epoch != member.Epoch && !breakage.StaleISR:
 		return fmt.Errorf("broker %d has been registered again with epoch %d, after %d: %w",
 			member.ID, broker.Epoch, member.Epoch, kafka.IneligibleReplica)

@@ -28,8 +28,10 @@ func (Placement) Place(
 		return nil, err
 	}
 	var serving, away []*image.Broker
-	for _, broker := range uncordoned(img, int(replicationFactor)) {
-		if leads(broker) {
+	candidates := uncordoned(img, int(replicationFactor))
+	allSick := !slices.ContainsFunc(candidates, isHealthy)
+	for _, broker := range candidates {
+		if leads(broker) && (allSick || !broker.Sick()) {
 			serving = append(serving, broker)
 		} else {
 			away = append(away, broker)

@@ -38,6 +38,7 @@ func NewLink(quorum Quorum, registrar *Registrar) Link {
 	quorum.Serve(askBeat, registrar.answerBeat)
 	quorum.Serve(askISR, registrar.answerISR)
 	quorum.Serve(askTestify, registrar.answerTestify)
+	quorum.Serve(askStatus, registrar.answerStatus)
 	return Link{quorum: quorum}
 }
 

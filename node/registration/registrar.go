@@ -56,7 +56,8 @@ type Registrar struct {
 	sessions *controller.Sessions
 	// testimonies are forgotten with the sessions: witnesses say again what they have.
 	testimonies controller.Testimonies
-	balanced    time.Time // the last look at the balance of leaders
+	statuses    controller.Statuses // likewise
+	balanced    time.Time           // the last look at the balance of leaders
 
 	mu          sync.Mutex     // guards the fields below
 	leader      kafka.BrokerID // of the quorum
@@ -193,6 +194,7 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	}
 	if r.sessions == nil {
 		r.testimonies, r.balanced = controller.Testimonies{}, time.Now()
+		r.statuses = controller.Statuses{}
 		r.unsettle(everything()) // the one before may have left something undone
 		r.mu.Lock()
 		predecessor := r.predecessor
@@ -209,6 +211,10 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		broker, _ := img.Broker(expired[0]) // what follows from the next one is decided with this one gone
 		r.options.Logger.Warn("a broker is silent and leads nothing until it is back", "broker", broker.ID)
 		return []command.Command{controller.ChangeState(img, r.sessions, broker, command.BrokerState{Fenced: true})}
+	}
+	if cmd := r.statuses.Reachability(img, r.sessions, r.now()); cmd != nil {
+		r.logSickness(cmd)
+		return []command.Command{cmd}
 	}
 	if due := r.settle(); len(due) > 0 {
 		return due

@@ -1,0 +1,209 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A sick broker keeps running and sending heartbeats. It gives up only what a healthy in-sync replica can take over, so
+// sickness never leaves a partition without a leader, and never shrinks an ISR below min.insync.replicas.
+
+// Status is what a broker reports while something is wrong with it or with a peer.
+type Status struct {
+	ID       kafka.BrokerID
+	Epoch    int64          // of its registration
+	Sickness image.Sickness // of its own disks
+	// Unreachable are the brokers that do not respond to it.
+	Unreachable []Peer
+	// Led are the partitions that it believes it leads.
+	Led []Leadership
+}
+
+// Peer is one registration of a broker.
+type Peer struct {
+	ID    kafka.BrokerID
+	Epoch int64
+}
+
+// Leadership says who leads a partition in a leader epoch.
+type Leadership struct {
+	Partition kafka.TopicIDPartition
+	Leader    kafka.BrokerID
+	Epoch     kafka.LeaderEpoch
+}
+
+// Verdict is the response to a Status. It tells a broker what it cannot learn from the metadata log while its disk
+// hangs or the log does not reach it.
+type Verdict struct {
+	Sickness image.Sickness
+	Fenced   bool
+	// Needed says that a sick broker has to go on serving, because the others are sick too.
+	Needed bool
+	// Successors lead those partitions of Status.Led that the broker has lost.
+	Successors []Leadership
+}
+
+// Judge returns the verdict on a status that the image already reflects.
+func Judge(img *image.Image, status *Status) Verdict {
+	broker, known := img.Broker(status.ID)
+	if !known {
+		return Verdict{Fenced: true}
+	}
+	verdict := Verdict{Sickness: broker.Sickness, Fenced: broker.Fenced}
+	verdict.Needed = !slices.ContainsFunc(img.Brokers, isHealthy)
+	for _, led := range status.Led {
+		switch p, found := img.PartitionByID(led.Partition); {
+		case !found:
+		case p.Leader != status.ID && p.Epoch > led.Epoch:
+			verdict.Successors = append(verdict.Successors, Leadership{led.Partition, p.Leader, p.Epoch})
+		case p.Leader == status.ID && len(p.Replicas) > 1 && len(healthy(img, p.Replicas)) == 0:
+			verdict.Needed = true
+		}
+	}
+	return verdict
+}
+
+func isHealthy(broker *image.Broker) bool { return leads(broker) && !broker.Sick() }
+
+// healthy returns those of some brokers that run, stay and are not sick.
+func healthy(img *image.Image, ids []kafka.BrokerID) []kafka.BrokerID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id kafka.BrokerID) bool {
+		broker, known := img.Broker(id)
+		return !known || !isHealthy(broker)
+	})
+}
+
+func isSick(img *image.Image, id kafka.BrokerID) bool {
+	broker, _ := img.Broker(id)
+	return broker.Sick()
+}
+
+// preferHealthy returns the healthy ones of some candidates for leadership, or all if none is.
+func preferHealthy(img *image.Image, candidates []kafka.BrokerID) []kafka.BrokerID {
+	if some := healthy(img, candidates); len(some) > 0 {
+		return some
+	}
+	return candidates
+}
+
+// withoutSick takes sick followers out of an ISR, as long as the rest can commit.
+func withoutSick(img *image.Image, p *image.Partition, isr []kafka.BrokerID, leader kafka.BrokerID) []kafka.BrokerID {
+	if isSick(img, leader) {
+		return isr // all are
+	}
+	for _, id := range slices.Backward(isr) {
+		if len(isr) > p.Minimum() && isSick(img, id) {
+			isr = besides(isr, id)
+		}
+	}
+	return isr
+}
+
+// statusLifetime is how many milliseconds a status counts. Brokers repeat it twice a second.
+const statusLifetime = 3000
+
+// Statuses are the last ones of the brokers. Like the sessions they live on the controller only.
+type Statuses map[kafka.BrokerID]heardStatus
+
+type heardStatus struct {
+	at          int64
+	unreachable map[Peer]int64 // since when each has been reported
+}
+
+// Take notes a status, and returns the command that it calls for, or nil.
+func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *Status) (command.Command, error) {
+	broker, known := img.Broker(status.ID)
+	switch {
+	case img.FeatureLevel(command.Feature) < command.Level2:
+		return nil, fmt.Errorf("a broker status needs level %d of %s: %w", command.Level2, command.Feature,
+			kafka.UnsupportedVersion)
+	case !known || broker.Epoch != status.Epoch:
+		return nil, fmt.Errorf("broker %d has no registration with epoch %d: %w", status.ID, status.Epoch,
+			kafka.StaleBrokerEpoch)
+	case status.Sickness > image.FullDisk:
+		return nil, fmt.Errorf("a broker cannot report sickness %d: %w", status.Sickness, kafka.InvalidRequest)
+	}
+	heard := heardStatus{at: now, unreachable: map[Peer]int64{}}
+	for _, peer := range status.Unreachable {
+		if since, reported := s.reported(status.ID, peer, now); reported {
+			heard.unreachable[peer] = since
+		} else {
+			heard.unreachable[peer] = now
+		}
+	}
+	s[status.ID] = heard
+	if broker.Sickness == status.Sickness || broker.Sickness == image.Unreachable && status.Sickness == image.Healthy {
+		return nil, nil
+	}
+	return setSickness(img, sessions, broker, status.Sickness), nil
+}
+
+func (s Statuses) reported(by kafka.BrokerID, peer Peer, now int64) (since int64, reported bool) {
+	since, reported = s[by].unreachable[peer]
+	return since, reported && now < s[by].at+statusLifetime
+}
+
+// Reachability returns the command for one broker that has become unreachable or reachable again, or nil.
+func (s Statuses) Reachability(img *image.Image, sessions *Sessions, now int64) command.Command {
+	for _, broker := range img.Brokers {
+		switch {
+		case broker.Fenced:
+		case broker.Sickness == image.Healthy && s.lostByFollowers(img, sessions, broker, now):
+			return setSickness(img, sessions, broker, image.Unreachable)
+		case broker.Sickness == image.Unreachable && s.reachedByAll(img, broker, now):
+			return setSickness(img, sessions, broker, image.Healthy)
+		}
+	}
+	return nil
+}
+
+// lostByFollowers reports whether all healthy in-sync followers of a broker cannot reach it, and the controller has
+// heard from it since. A broker that is silent altogether has its full session.
+func (s Statuses) lostByFollowers(img *image.Image, sessions *Sessions, broker *image.Broker, now int64) bool {
+	confirmed := map[kafka.BrokerID]bool{}
+	for by := range s {
+		since, reported := s.reported(by, Peer{broker.ID, broker.Epoch}, now)
+		if reported && (broker.ID == sessions.self || sessions.heard[broker.ID] > since) {
+			confirmed[by] = true
+		}
+	}
+	if len(confirmed) == 0 {
+		return false
+	}
+	followed := false
+	for _, p := range among(img, nil) {
+		if p.Leader != broker.ID {
+			continue
+		}
+		for _, id := range p.ISR {
+			if follower, known := img.Broker(id); id != broker.ID && known && isHealthy(follower) {
+				if !confirmed[id] {
+					return false
+				}
+				followed = true
+			}
+		}
+	}
+	return followed
+}
+
+// reachedByAll reports whether every healthy broker has recently sent a status that does not name a broker.
+func (s Statuses) reachedByAll(img *image.Image, broker *image.Broker, now int64) bool {
+	return !slices.ContainsFunc(img.Brokers, func(other *image.Broker) bool {
+		heard, known := s[other.ID]
+		_, reported := heard.unreachable[Peer{broker.ID, broker.Epoch}]
+		return isHealthy(other) && (!known || now >= heard.at+statusLifetime || reported)
+	})
+}
+
+func setSickness(img *image.Image, sessions *Sessions, broker *image.Broker, next image.Sickness) command.Command {
+	changed := *broker
+	changed.Sickness = next
+	return command.SetSickness{
+		ID: broker.ID, Epoch: broker.Epoch, Sickness: uint8(next), Changes: followBroker(img, sessions, &changed, proven),
+	}
+}

@@ -1,0 +1,99 @@
+package registration
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// askStatus carries a controller.Status. It needs command.Level2.
+const askStatus byte = 'S'
+
+// SendStatus reports a broker's status to the controller. The quorum should be a metastore.ControllerView: a sick node
+// may never apply what follows from its status.
+func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (controller.Verdict, error) {
+	response, err := quorum.Ask(ctx, askStatus, encodeStatus(status))
+	if err != nil {
+		return controller.Verdict{}, err
+	}
+	c := command.NewCursor(response)
+	verdict := controller.Verdict{
+		Sickness: image.Sickness(c.Uint8()), Fenced: c.Bool(), Needed: c.Bool(), Successors: readLeaderships(&c),
+	}
+	if err := c.Finish(); err != nil {
+		return controller.Verdict{}, fmt.Errorf("the controller's response to a broker status: %w", err)
+	}
+	return verdict, nil
+}
+
+func encodeStatus(status *controller.Status) []byte {
+	dst := binary.AppendVarint([]byte{questionVersion}, int64(status.ID))
+	dst = append(binary.AppendVarint(dst, status.Epoch), byte(status.Sickness))
+	dst = binary.AppendUvarint(dst, uint64(len(status.Unreachable)))
+	for _, peer := range status.Unreachable {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(peer.ID)), peer.Epoch)
+	}
+	return appendLeaderships(dst, status.Led)
+}
+
+func readStatus(c *command.Cursor) controller.Status {
+	const minPeerBytes = 2 // two numbers
+	status := controller.Status{ID: c.Broker(), Epoch: c.Int64(), Sickness: image.Sickness(c.Uint8())}
+	for range c.Count(minPeerBytes) {
+		status.Unreachable = append(status.Unreachable, controller.Peer{ID: c.Broker(), Epoch: c.Int64()})
+	}
+	status.Led = readLeaderships(c)
+	return status
+}
+
+func appendLeaderships(dst []byte, all []controller.Leadership) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(all)))
+	for _, one := range all {
+		dst = command.AppendPartition(dst, one.Partition)
+		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(one.Leader)), int64(one.Epoch))
+	}
+	return dst
+}
+
+func readLeaderships(c *command.Cursor) (all []controller.Leadership) {
+	const minBytes = 16 + 3 // topic id and three numbers
+	for range c.Count(minBytes) {
+		all = append(all, controller.Leadership{Partition: c.Partition(), Leader: c.Broker(), Epoch: c.LeaderEpoch()})
+	}
+	return all
+}
+
+func (r *Registrar) answerStatus(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
+	status, err := parseQuestion(question, readStatus)
+	if err != nil {
+		return nil, err
+	}
+	_, err = r.ask(ctx, status.ID, func(img *image.Image) (command.Command, error) {
+		cmd, err := r.statuses.Take(img, r.sessions, r.now(), &status)
+		r.logSickness(cmd)
+		return cmd, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	verdict := controller.Judge(r.options.Metadata.Image(), &status)
+	response := command.AppendBool(command.AppendBool([]byte{byte(verdict.Sickness)}, verdict.Fenced), verdict.Needed)
+	return appendLeaderships(response, verdict.Successors), nil
+}
+
+// logSickness logs a command that sets a broker's sickness; cmd may be nil.
+func (r *Registrar) logSickness(cmd command.Command) {
+	switch set, ok := cmd.(command.SetSickness); {
+	case !ok:
+	case image.Sickness(set.Sickness) == image.Healthy:
+		r.options.Logger.Info("a broker is healthy again and may rejoin ISRs", "broker", set.ID)
+	default:
+		r.options.Logger.Warn("a broker is sick: healthy in-sync replicas take over its partitions", "broker", set.ID,
+			"cause", image.Sickness(set.Sickness).String(), "partitions", len(set.Changes))
+	}
+}
