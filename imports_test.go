@@ -182,6 +182,10 @@ var imports = []importRow{
 		testsMay: "metastore/quorum metastore/state", // with several real metastores
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
+	{
+		packages: "node/selfcheck", may: "metastore/command metastore/controller metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "node/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{

@@ -48,7 +48,7 @@ func TestHealthFollowsBrokersThatGoAndComeBack(t *testing.T) {
 				t.Error(said)
 			}
 		}
-		c.expectHealth(gone[0], "quorum_without_leader", "brokers_silent", "replication_failing")
+		c.expectHealth(gone[0], "brokers_isolated", "quorum_without_leader", "brokers_silent", "replication_failing")
 		c.heal()
 		c.sleep(time.Minute)
 		c.expectHealth(gone[0])

@@ -46,6 +46,7 @@ type cluster struct {
 	says            io.Writer // gets what the nodes log
 	// bucketFault is what happens to all that nodes ask of the bucket; see breakBucket.
 	bucketFault *objectstore.Fault
+	firewall    firewall
 	// wrongAddresses are where nodes connect in place of some addresses; see swapBrokerAddresses.
 	wrongAddresses atomic.Pointer[map[string]string]
 	httpLogin      string // USER:PASSWORD@ for HTTP requests; empty: none
@@ -65,6 +66,7 @@ type member struct {
 	run       *nodeRun               // nil: it does not run
 	ahead     *atomic.Int64          // of the true time, by its wall clock, in nanoseconds
 	slow      *atomic.Int64          // a sync of its disks takes so much longer, in nanoseconds
+	hung      *hungDisks             // nil: its disks cannot hang
 	features  []command.FeatureRange // of an older release; nil: this one's
 }
 
@@ -235,6 +237,9 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 	if c.syncs > 0 {
 		metadata = slowSyncs(metadata, c.syncs)
 	}
+	if m.hung != nil {
+		files, metadata = m.hung.wrap(files, metadata)
+	}
 	bucket := c.bucket
 	if m.store != sharedStore {
 		bucket = m.disks.bucket
@@ -246,7 +251,8 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 	logger := slog.New(slog.NewTextHandler(m.run, &slog.HandlerOptions{Level: slog.LevelInfo}))
 	return firn.Dependencies{
 		Logger: logger.With("on", host(m.id)), FS: files, PebbleFS: metadata,
-		Network: staleNames{c.network.Host(host(m.id)), &c.wrongAddresses}, Bucket: asOpened(m.bucket), Features: m.features,
+		Network: firewalled{staleNames{c.network.Host(host(m.id)), &c.wrongAddresses}, &c.firewall},
+		Bucket:  asOpened(m.bucket), Features: m.features,
 		Boot: [16]byte{byte(m.id), byte(m.powerCuts), 1},
 		Now:  func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) },
 	}

@@ -57,7 +57,7 @@ type condition interface {
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network}
 	options := apiOptions(b, p)
-	options.HTTP = f.httpListener
+	options.HTTP, options.Routes = f.httpListener, p.monitor.Routes
 	handlers := api.New(options)
 	b.Meta.Serve(askRequest, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -85,12 +85,16 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		pins.Store = b.Config.ObjectStore
 	}
 	f.survey = newSurvey(b, h, p, deps)
+	var inSync func() error
+	if isBroker(&b.Config) {
+		inSync = p.catchUp.Err
+	}
 	f.admin = admin.New(admin.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta, Logs: b.Logs.Log,
 		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
 		Compaction: p.reports.compaction, Tier: tier, Health: p.reports.health,
 		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
-		Access: httpAccess(b), Console: console.New(deps.Console),
+		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
 		Routes: append(screenRoutes(b, h, p, tier, pins), messageRoutes(b, deps.Network)...),
 		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})

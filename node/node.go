@@ -162,6 +162,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		return err
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
+	n.partitions.checkSelf(n.base, func() { n.front.server.Disconnect() })
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
@@ -172,6 +173,9 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		return err
 	}
 	n.base.RunBallast(n.parts)
+	if n.base.Disks != nil {
+		n.parts.Run("self-check", n.partitions.monitor.Run)
+	}
 	n.ready.Store(true)
 	took := time.Since(begun).Round(time.Millisecond)
 	if !isBroker(&n.base.Config) {
@@ -232,7 +236,10 @@ func (n *Node) Ready() error {
 	if !isBroker(&n.base.Config) && n.base.Meta.Latest().Controller == kafka.NoBroker {
 		return errors.New("no node leads the metadata quorum")
 	}
-	return n.base.Trouble()
+	if _, alive := n.base.Meta.Latest().Alive(n.base.Config.NodeID); isBroker(&n.base.Config) && !alive {
+		return errors.New("the controller has fenced this broker")
+	}
+	return errors.Join(n.partitions.monitor.Ready(), n.base.Trouble())
 }
 
 // brokerState is that of Ready, in the words of the metrics.

@@ -23,6 +23,7 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/node/peers"
 	"github.com/firnlog/firn/node/rebalance"
+	"github.com/firnlog/firn/node/selfcheck"
 	"github.com/firnlog/firn/node/upkeep"
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering"
@@ -49,6 +50,8 @@ type partitions struct {
 	directories *directories
 	reports     reports
 	rebalancer  *rebalance.Rebalancer
+	monitor     *selfcheck.Monitor
+	catchUp     *selfcheck.CatchUp
 }
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.

@@ -30,7 +30,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	r.watch = &report.Watch{
 		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,
 		Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
-		Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded,
+		Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
 	}
 	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
 	p.questions.Serve(report.LogsQuestion, ask.JSONDuty(r.leaders.AnswerLogs))

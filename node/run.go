@@ -48,6 +48,7 @@ func (n *Node) follow() {
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
 		n.front.metrics.Apply,
+		n.partitions.catchUp.Apply,
 		n.partitions.membership.member.Apply,
 	} {
 		n.base.Meta.Watch(apply)

@@ -53,6 +53,8 @@ type Options struct {
 	Pins Pins
 	// Ready says why the broker cannot serve, or nil.
 	Ready func() error
+	// InSync says which replicas have not been in sync since the broker started, or nil. It may be nil.
+	InSync func() error
 	// Console serves the files of the web console; nil leaves it out.
 	Console http.Handler
 	// Profiles mounts net/http/pprof (firn.http.pprof).
@@ -121,9 +123,18 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 // healthz answers as long as the process does.
 func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok") }
 
-// readyz answers 200 only while the broker can serve clients.
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
-	if err := s.options.Ready(); err != nil {
+// readyz answers 200 only while the broker can serve clients; with replicas=in-sync only once it has caught up, too.
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	replicas, inSync := r.URL.Query()["replicas"]
+	if inSync && (len(replicas) > 1 || replicas[0] != "in-sync") {
+		writeText(w, http.StatusBadRequest, "the only value of replicas is in-sync")
+		return
+	}
+	err := s.options.Ready()
+	if err == nil && inSync && s.options.InSync != nil {
+		err = s.options.InSync()
+	}
+	if err != nil {
 		writeText(w, http.StatusServiceUnavailable, err.Error())
 		return
 	}

@@ -49,6 +49,9 @@ type Options struct {
 	Audit *audit.Log
 	// Forwarder reaches the controller where that may be another node; nil: this node is alone.
 	Forwarder Forwarder
+	// Routes returns the image by which clients are told who leads while the broker cannot follow the metadata, else nil.
+	// rejected is that of the connection. It may be nil.
+	Routes func(rejected bool) *image.Image
 	// Questions answers other brokers; nil: no question is known.
 	Questions Questions
 	// Quotas measures what clients take; nil: nobody is limited.

@@ -300,7 +300,7 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 	switch answer.ErrorCode {
 	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch:
 		if c.version >= fetchLeaderHintsFrom {
-			state := c.handlers.namedPartition(wanted.topic, wanted.id, wanted.partition)
+			state := c.handlers.namedPartition(c.conn, wanted.topic, wanted.id, wanted.partition)
 			answer.CurrentLeader = c.hints.hint(c.handlers, c.conn, state)
 		}
 	case kafka.UnknownServerError, kafka.KafkaStorageError:

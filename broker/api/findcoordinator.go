@@ -137,7 +137,11 @@ func (h *Handlers) coordinator(conn *wire.Conn, key string, topic *image.Topic, 
 	answer.ErrorMessage = &noMessage // as Kafka answers a success
 	if failed == nil {
 		partition := kafka.CoordinatorPartition(key, int32(len(topic.Partitions)))
-		broker, alive := h.options.Metadata.Image().Alive(topic.Partitions[partition].Leader)
+		img, leader := h.leaders(conn), topic.Partitions[partition].Leader
+		if p, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID, Partition: partition}); found {
+			leader = p.Leader
+		}
+		broker, alive := img.Alive(leader)
 		if alive {
 			answer.NodeID = int32(broker.ID)
 			answer.Host, answer.Port = h.address(broker, conn)

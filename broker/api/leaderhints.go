@@ -25,7 +25,7 @@ func (l *leaderHints) hint(h *Handlers, conn *wire.Conn, state *image.Partition)
 	}
 	known := func(e wire.Endpoint) bool { return e.ID == state.Leader }
 	if !slices.ContainsFunc(l.endpoints, known) {
-		for _, broker := range h.options.Metadata.Image().AliveBrokers() {
+		for _, broker := range h.leaders(conn).AliveBrokers() {
 			if broker.ID == state.Leader {
 				l.endpoints = append(l.endpoints, h.endpoint(broker, conn))
 			}
@@ -46,12 +46,23 @@ func (h *Handlers) endpoint(broker *image.Broker, conn *wire.Conn) wire.Endpoint
 
 // namedPartition finds a partition as requests name it: by its topic's id or, if that is zero, by the name. Nil if
 // there is none.
-func (h *Handlers) namedPartition(name string, id kafka.TopicID, partition int32) (found *image.Partition) {
-	img := h.options.Metadata.Image()
+func (h *Handlers) namedPartition(conn *wire.Conn, name string, id kafka.TopicID, partition int32,
+) (found *image.Partition) {
+	img := h.leaders(conn)
 	if id.IsZero() {
 		found, _ = img.Partition(kafka.TopicPartition{Topic: name, Partition: partition})
 	} else {
 		found, _ = img.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: partition})
 	}
 	return found
+}
+
+// leaders returns the image by which a client is told who leads.
+func (h *Handlers) leaders(conn *wire.Conn) *image.Image {
+	if h.options.Routes != nil {
+		if img := h.options.Routes(conn.Rejected.Load()); img != nil {
+			return img
+		}
+	}
+	return h.options.Metadata.Image()
 }

@@ -26,32 +26,32 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	if namesIDsTooEarly(request) {
 		return now(req, refusedMetadata(request))
 	}
-	brokers := h.brokers(h.options.Metadata.Image().AliveBrokers(), req.Conn)
-	c, failed := h.caller(req), map[string]int16{}
+	brokers := h.brokers(h.leaders(req.Conn).AliveBrokers(), req.Conn)
+	c, conn, failed := h.caller(req), req.Conn, map[string]int16{}
 	missing := h.missingTopics(c, request, failed)
 	if len(missing.Topics) == 0 {
-		return now(req, h.metadataResponse(c, request, brokers, failed))
+		return now(req, h.metadataResponse(c, conn, request, brokers, failed))
 	}
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if h.options.Metadata.CatchUp(ctx) != nil {
-			return h.metadataResponse(c, request, brokers, failed) // nobody can create them; the others are not to wait
+			return h.metadataResponse(c, conn, request, brokers, failed) // nobody can create them; the others are not to wait
 		}
 		for _, created := range h.createAll(ctx, c, missing).Topics {
 			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) { // else it is unknown, and clients ask again
 				failed[created.Topic] = created.ErrorCode
 			}
 		}
-		return h.metadataResponse(c, request, brokers, failed)
+		return h.metadataResponse(c, conn, request, brokers, failed)
 	})
 }
 
 // metadataResponse answers from the newest image. failed holds what became of topics that should have been created.
-func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, brokers []kmsg.MetadataResponseBroker,
-	failed map[string]int16,
+func (h *Handlers) metadataResponse(c caller, conn *wire.Conn, request *kmsg.MetadataRequest,
+	brokers []kmsg.MetadataResponseBroker, failed map[string]int16,
 ) *kmsg.MetadataResponse {
-	img := h.options.Metadata.Image()
+	img := h.leaders(conn)
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.Brokers = brokers
 	clusterID := img.ClusterID.String()

@@ -220,6 +220,9 @@ func (c *produceCall) fail(answer *wire.ProducePartitionResponse, p *replica.Par
 	if errors.Is(err, replica.ErrNoSpace) {
 		c.refused++
 	}
+	if errors.Is(err, replica.ErrIsolated) {
+		c.conn.Rejected.Store(true)
+	}
 	code, message := fail(err)
 	answer.ErrorCode = kafka.Errno(code)
 	answer.BaseOffset, answer.LogAppendTime, answer.LogStartOffset = -1, -1, logStartFor(p, err)
@@ -281,7 +284,8 @@ func (c *produceCall) hintLeaders() {
 		topic := &c.response.Topics[i]
 		for j := range topic.Partitions {
 			if p := &topic.Partitions[j]; p.ErrorCode == kafka.NotLeaderOrFollower {
-				p.CurrentLeader = hints.hint(c.handlers, c.conn, c.handlers.namedPartition(topic.Name, topic.ID, p.Partition))
+				state := c.handlers.namedPartition(c.conn, topic.Name, topic.ID, p.Partition)
+				p.CurrentLeader = hints.hint(c.handlers, c.conn, state)
 			}
 		}
 	}

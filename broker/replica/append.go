@@ -124,6 +124,9 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 
 // checkInsyncReplicas refuses acks=all when too few replicas are in sync.
 func (p *Partition) checkInsyncReplicas(state *leadership) error {
+	if p.isolated.Load() {
+		return ErrIsolated
+	}
 	if state.isr < state.minimum {
 		return fmt.Errorf("%s has %d replicas in sync and needs %d: %w",
 			p.topicPartition, state.isr, state.minimum, kafka.NotEnoughReplicas)

@@ -80,6 +80,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if m.options.ChangeISR != nil {
 		workers.Go(func() { m.askForISRs(ctx) })
 		workers.Go(func() { m.watchFollowers(ctx) })
+		workers.Go(func() { m.wakeWaiting(ctx) })
 	}
 	if m.options.ReadByRack {
 		workers.Go(func() { m.watchTouch(ctx) })

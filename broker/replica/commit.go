@@ -63,6 +63,8 @@ func (item CommitItem) err(expired bool) error {
 		return nil // even if the disk has failed since
 	case err != nil:
 		return err
+	case item.Partition.isolated.Load():
+		return ErrIsolated
 	case state.isr < state.minimum:
 		return kafka.NotEnoughReplicasAppended // nothing is committed until others have caught up
 	case expired:

@@ -81,6 +81,9 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 	if params.MinBytes <= 0 {
 		params.MinBytes, params.MaxWait = 1, 0 // who is content with nothing wants what there is at once
 	}
+	if params.Follower != nil {
+		m.fetches.of(params.Follower.ID).Add(1)
+	}
 	f := &Fetch{manager: m, params: params, partitions: partitions, results: scratch[:0]}
 	if params.Session != nil {
 		params.Session.waiting.Add(1)

@@ -84,6 +84,9 @@ type Manager struct {
 	counts    map[kafka.TopicID]*topicCounts // used by Apply only
 	totals    topicCounts                    // of all topics, those that are gone included
 
+	fetches      fetchCounts
+	steppedAside chan struct{} // a token when waiting requests have to look again
+
 	isrChanges isrChanges
 	traffic    quota.Traffic
 
@@ -121,6 +124,7 @@ func NewManager(options Options) *Manager {
 		byID:      map[kafka.TopicIDPartition]*Partition{},
 		image:     image.Empty(),
 	}
+	m.steppedAside = make(chan struct{}, 1)
 	close(m.settled)
 	if options.Registerer != nil {
 		options.Registerer.MustRegister(newCollector(m, options.MaxPartitionSeries),

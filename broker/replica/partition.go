@@ -41,6 +41,8 @@ type Partition struct {
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
 	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes
+	superseded          atomic.Int32 // a leader epoch in which another broker leads, whatever state says
+	isolated            atomic.Bool  // acks=all is rejected; see Manager.Isolate
 	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
 	// manager's applying guards it.
 	narrowsBy int32
@@ -126,7 +128,7 @@ func (p *Partition) leading(requested kafka.LeaderEpoch) (*storage.Log, *leaders
 	switch {
 	case err != nil:
 		return nil, state, err
-	case state.leader != p.manager.options.BrokerID:
+	case state.leader != p.manager.options.BrokerID, int32(state.epoch) < p.superseded.Load():
 		return nil, state, kafka.NotLeaderOrFollower
 	}
 	if err := p.checkEpoch(state, requested); err != nil {

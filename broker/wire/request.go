@@ -43,6 +43,8 @@ type Conn struct {
 	SendHeld func()
 	// Rights and Quotas are where the authorizer and the quotas remember what they have looked up for this connection.
 	Rights, Quotas atomic.Value
+	// Rejected says that records of this client were rejected because the broker is cut off from its cluster.
+	Rejected atomic.Bool
 
 	software    atomic.Pointer[Software]
 	principal   atomic.Pointer[string]

@@ -89,6 +89,8 @@ func rename(oldName, newName string) error {
 
 // ReadFromDisk is File.ReadAt for bytes that were not found in memory.
 func ReadFromDisk(file File, p []byte, off int64) (int, error) {
+	file, operation := beginOn(file)
+	defer operation.End()
 	system, ok := file.(osFile)
 	if !ok || len(p) == 0 {
 		return file.ReadAt(p, off)
@@ -109,6 +111,8 @@ func ReadFromDisk(file File, p []byte, off int64) (int, error) {
 // WriteBack hands a range of a file to the disk and waits until that has taken it. It makes nothing durable. Its error
 // is that of a failed sync, and no later sync repeats it.
 func WriteBack(file File, position, length int64) error {
+	file, operation := beginOn(file)
+	defer operation.End()
 	system, ok := file.(osFile)
 	if !ok {
 		return nil

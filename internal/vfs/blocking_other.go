@@ -15,7 +15,11 @@ func remove(name string) error { return os.Remove(name) }
 func rename(oldName, newName string) error { return os.Rename(oldName, newName) }
 
 // ReadFromDisk is File.ReadAt.
-func ReadFromDisk(file File, p []byte, off int64) (int, error) { return file.ReadAt(p, off) }
+func ReadFromDisk(file File, p []byte, off int64) (int, error) {
+	file, operation := beginOn(file)
+	defer operation.End()
+	return file.ReadAt(p, off)
+}
 
 // WriteBack leaves everything to the sync.
 func WriteBack(File, int64, int64) error { return nil }

@@ -23,6 +23,7 @@ type Base struct {
 	*Metadata
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // of all parts
+	Disks *Disks        // nil on a node that nobody can join
 	// leftIn is the broker epoch of the last stop if that was a clean one, else −1 or controller.Truncated.
 	leftIn int64
 }
@@ -52,7 +53,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		dirs[i] = storage.Directory{Path: dir}
 	}
 	logs, err := storage.NewManager(storage.ManagerOptions{
-		FS: m.FS, Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy,
+		FS: b.watchDisks(), Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy,
 		Store: m.State.Space(state.SpaceStorage), SyncStore: m.State.Flush,
 		Policy: m.FlushPolicy(), ReserveBytes: m.Config.Log.ReserveBytes,
 		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full,

@@ -70,7 +70,9 @@ func (j *judge) disks() {
 			func(d *Disk) string { return "has failed" + because(d.Reason) },
 			"Repair or replace the disk, then restart the broker. Its log says what has happened."},
 		{"disks_full", view.Critical, func(d *Disk) bool { return d.Total > 0 && d.Free < d.Reserve+largeBatch },
-			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: producers are refused" }, relief},
+			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: producers are refused" },
+			"Free space on that disk or enlarge it. If firn's own logs fill it, shorten `retention.ms` or " +
+				"`local.retention.ms` of large topics."},
 		{"disks_nearly_full", view.Warning, func(d *Disk) bool { return d.Total > 0 && d.Free < 2*d.Reserve },
 			func(d *Disk) string {
 				return "has " + size(d.Free) + " free, and at " + size(d.Reserve) + " producers are refused"

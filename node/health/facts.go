@@ -32,6 +32,7 @@ type Report struct {
 	Release string
 	// Unwritable is why it cannot write its metadata; empty if it can.
 	Unwritable   string
+	Self         Self
 	Disks        []Disk
 	Certificates []Certificate
 	Bytes        int64 // of its logs

@@ -34,6 +34,7 @@ const (
 // moves and groups that stand still. It forgets that at a restart.
 type Watch struct {
 	Base        *base.Base
+	Self        func() health.Self
 	Replicas    *replica.Manager
 	Fetcher     *fetcher.Fetcher
 	Unloaded    func() []kafka.TopicPartition // of the coordinators

@@ -125,6 +125,11 @@ func (f *HTTPFlag) Ready(ctx context.Context) error {
 	return f.use(ctx, func(c httpapi.Client) error { return c.Ready(ctx) })
 }
 
+// InSync is Ready for a node that must also have caught up since it started.
+func (f *HTTPFlag) InSync(ctx context.Context) error {
+	return f.use(ctx, func(c httpapi.Client) error { return c.InSync(ctx) })
+}
+
 // use makes a call with the client that the flags and the client properties describe.
 func (f *HTTPFlag) use(ctx context.Context, call func(httpapi.Client) error) error {
 	cfg, err := f.config.load()

@@ -82,16 +82,21 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 
 // Ready asks the listener whether its node serves clients; the error tells why not. A bare loopback address is asked in
 // whichever way it speaks, so that the health check of a container needs no settings.
-func (c Client) Ready(ctx context.Context) error {
+func (c Client) Ready(ctx context.Context) error { return c.ready(ctx, "/readyz") }
+
+// InSync is Ready for a node that must also have caught up since it started.
+func (c Client) InSync(ctx context.Context) error { return c.ready(ctx, "/readyz?replicas=in-sync") }
+
+func (c Client) ready(ctx context.Context, path string) error {
 	c.Authorization = nil
-	got, err := c.exchange(ctx, http.MethodGet, "/readyz", nil)
+	got, err := c.exchange(ctx, http.MethodGet, path, nil)
 	address, _ := netip.ParseAddrPort(c.Address) // a name or a URL is no loopback address
 	if address.Addr().IsLoopback() && (errors.Is(err, errWantsTLS) || errors.Is(err, errHasNoTLS)) {
 		c.TLS = nil
 		if errors.Is(err, errWantsTLS) {
 			c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // plain text was asked for, and no secret is sent
 		}
-		got, err = c.exchange(ctx, http.MethodGet, "/readyz", nil)
+		got, err = c.exchange(ctx, http.MethodGet, path, nil)
 	}
 	switch {
 	case err != nil:

@@ -24,8 +24,14 @@ func HealthcheckCommand() *cobra.Command {
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddNodeFlag(cmd)
+	inSync := cmd.Flags().Bool("in-sync", false,
+		"also require that the node's replicas have been in sync since it started; for rolling restarts")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*health, error) {
-		if err := server.Ready(cmd.Context()); err != nil {
+		check := server.Ready
+		if *inSync {
+			check = server.InSync
+		}
+		if err := check(cmd.Context()); err != nil {
 			return nil, err
 		}
 		return &health{Ready: true}, nil

@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A broker whose disk hangs, or that is cut off, cannot follow the metadata and would go on acting as a leader. The
+// methods here end that without Apply. They take no lock of a log, since a write that hangs holds it.
+
+// ErrIsolated rejects acks=all on a leader that has lost both the controller and its in-sync followers.
+var ErrIsolated = fmt.Errorf("this broker is cut off from the controller and from the in-sync followers: %w",
+	kafka.NotLeaderOrFollower)
+
+// fetchCounts counts the fetch requests of other brokers. Brokers that share a counter pass for active while one is.
+type fetchCounts [64]atomic.Uint32
+
+func (c *fetchCounts) of(broker kafka.BrokerID) *atomic.Uint32 { return &c[uint(broker)%uint(len(c))] }
+
+// FetchesBy returns a number that changes with each fetch request of a follower.
+func (m *Manager) FetchesBy(follower kafka.BrokerID) uint32 { return m.fetches.of(follower).Load() }
+
+// Led returns the leader epoch of each partition that this broker leads, as far as it has applied the metadata.
+func (m *Manager) Led() map[kafka.TopicIDPartition]kafka.LeaderEpoch {
+	led := map[kafka.TopicIDPartition]kafka.LeaderEpoch{}
+	for _, p := range m.Partitions() {
+		if state := p.state.Load(); state.leader == m.options.BrokerID {
+			led[p.id] = state.epoch
+		}
+	}
+	return led
+}
+
+// Supersede ends this broker's leadership of a partition in all epochs before one in which another broker leads. It
+// reports whether that was news.
+func (m *Manager) Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) bool {
+	p, err := m.PartitionByID(id)
+	if err != nil || p.superseded.Load() >= int32(epoch) {
+		return false
+	}
+	p.superseded.Store(int32(epoch))
+	m.wakeSoon()
+	return true
+}
+
+// Isolate rejects acks=all for the partitions whose in-sync followers are all silent, and accepts it for the others. It
+// returns the likely new leader of each one that rejects. Internal topics are left to their coordinators.
+func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID {
+	img, own := m.newest(), m.options.BrokerID
+	successors := map[kafka.TopicIDPartition]kafka.BrokerID{}
+	for _, p := range m.Partitions() {
+		spec, found := img.PartitionByID(p.id)
+		isolated := found && spec.Leader == own && len(spec.ISR) > 1 && !kafka.IsInternalTopic(p.topicPartition.Topic) &&
+			!slices.ContainsFunc(spec.ISR, func(id kafka.BrokerID) bool { return id != own && !silent(id) })
+		if was := p.isolated.Swap(isolated); isolated && !was {
+			m.wakeSoon()
+		}
+		if isolated { // the controller elects the first replica that is in sync
+			successors[p.id] = spec.Replicas[slices.IndexFunc(spec.Replicas, func(id kafka.BrokerID) bool {
+				return id != own && slices.Contains(spec.ISR, id)
+			})]
+		}
+	}
+	return successors
+}
+
+func (m *Manager) wakeSoon() {
+	select {
+	case m.steppedAside <- struct{}{}:
+	default: // it will be seen together with the one before
+	}
+}
+
+// wakeWaiting completes the requests that wait for a partition from which this broker has stepped aside, until ctx ends.
+// It has its own goroutine, because a fetch that looks again may wait for the disk.
+func (m *Manager) wakeWaiting(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.steppedAside:
+			m.WakeAll()
+		}
+	}
+}

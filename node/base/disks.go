@@ -1,0 +1,112 @@
+package base
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// Disks watches the log directories and the metadata directory of a node that belongs to a cluster.
+type Disks struct {
+	metadata *Metadata
+	fs       vfs.FS // marks the operations in dirs
+	dirs     []watchedDirectory
+}
+
+type watchedDirectory struct {
+	path  string
+	watch *stall.Watch
+}
+
+// watchDisks returns the file system for the logs. A node that nobody can join has nothing to hand over, and gets the
+// plain one.
+func (b *Base) watchDisks() vfs.FS {
+	if !b.Meta.Clustered() {
+		return b.FS
+	}
+	b.Disks = &Disks{metadata: b.Metadata}
+	for _, dir := range b.Config.LogDirs {
+		b.Disks.dirs = append(b.Disks.dirs, watchedDirectory{path: path.Clean(dir), watch: &stall.Watch{}})
+	}
+	b.Disks.fs = vfs.NewWatched(b.FS, b.Disks.watchOf)
+	return b.Disks.fs
+}
+
+func (d *Disks) watchOf(name string) *stall.Watch {
+	name = path.Clean(name)
+	for _, dir := range d.dirs {
+		if rest, below := strings.CutPrefix(name, dir.path); below && (rest == "" || rest[0] == '/') {
+			return dir.watch
+		}
+	}
+	return nil
+}
+
+// Stalled returns which directory has an operation in progress for longer than the timeout, or nil. One goroutine calls
+// it every stall.Interval. It does not touch a disk.
+func (d *Disks) Stalled(timeout time.Duration) error {
+	var stalled []string
+	if d.metadata.Meta.DiskStalled() {
+		stalled = append(stalled, d.metadata.Config.MetadataDir)
+	}
+	for _, dir := range d.dirs {
+		if dir.watch.Sample() >= timeout {
+			stalled = append(stalled, dir.path)
+		}
+	}
+	if len(stalled) == 0 {
+		return nil
+	}
+	return fmt.Errorf("a disk operation in %s took longer than %v (firn.disk.timeout.ms)", stalled[0], timeout)
+}
+
+const (
+	// largeBatch is what a disk must have beyond its reserve to accept the appends of producers and followers.
+	largeBatch = 2 << 20
+	// leastReserve stands in where firn.log.dirs.reserve.bytes is 0.
+	leastReserve = 16 << 10
+)
+
+// Full returns which directory has no space for records, or nil. A node that was full needs a quarter of the reserve
+// on top, so that it does not come and go with every segment. It may wait for a disk.
+func (d *Disks) Full(wasFull bool) error {
+	m := d.metadata
+	if m.full() {
+		return fmt.Errorf("the disk of %s has been full and has too little space yet", m.Config.MetadataDir)
+	}
+	if err := m.Trouble(); vfs.Full(err) {
+		return err
+	}
+	reserve := max(m.Config.Log.ReserveBytes, leastReserve)
+	needed := reserve + min(reserve/8, largeBatch)
+	if wasFull {
+		needed = reserve + reserve/4
+	}
+	for _, dir := range slices.Concat(m.Config.LogDirs, []string{m.Config.MetadataDir}) {
+		// An error is no lack of space: a directory that fails is taken offline by the logs.
+		if space, err := d.fs.Space(dir); err == nil && space.FreeBytes < needed {
+			return fmt.Errorf("%s has %d bytes free and needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
+		}
+	}
+	return nil
+}
+
+// Probe writes to every disk and waits for it. A sick node has little traffic, and must not pass for healthy because
+// it is idle.
+func (d *Disks) Probe() error {
+	errs := []error{d.metadata.State.Flush()}
+	for _, dir := range d.dirs {
+		file, err := d.fs.OpenReadWrite(path.Join(dir.path, LockName))
+		if err == nil {
+			err = errors.Join(file.Truncate(0), file.Sync(), file.Close()) // the file is empty; its inode changes
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/health"
+	"github.com/firnlog/firn/node/registration"
+	"github.com/firnlog/firn/node/selfcheck"
+)
+
+// checkSelf makes the parts that decide on the node's readiness. disconnect closes the connections of all clients.
+func (p *partitions) checkSelf(b *base.Base, disconnect func()) {
+	p.catchUp = selfcheck.NewCatchUp(b.Config.NodeID, p.membership.member.RegisteredIn)
+	p.monitor = selfcheck.New(selfcheck.Options{
+		Logger: b.Logger, NodeID: b.Config.NodeID, IsBroker: isBroker(&b.Config), BrokerEpoch: p.membership.member.Epoch,
+		Metadata: b.Meta, Disks: b.Disks, Replicas: p.replicas, DiskTimeout: b.Config.Log.DiskTimeout,
+		SessionTimeout: b.Config.Quorum.SessionTimeout, FetchWait: b.Config.Followers.MaxWait,
+		Overdue: p.fetcher.Unreachable, Ping: p.ping, Disconnect: disconnect,
+		SendStatus: func(ctx context.Context, status *controller.Status) (controller.Verdict, error) {
+			return registration.SendStatus(ctx, metastore.ControllerView{Store: b.Meta}, status)
+		},
+	})
+}
+
+// self is what the node's self-check has found, for the health report.
+func (p *partitions) self() health.Self {
+	sickness, cause := p.monitor.Sickness()
+	self := health.Self{Sickness: sickness, Isolated: p.monitor.Isolated()}
+	if cause != nil {
+		self.Detail = cause.Error()
+	}
+	return self
+}
+
+// ping sends a request to a broker over a new connection. ctx must have a deadline.
+func (p *partitions) ping(ctx context.Context, broker kafka.BrokerID) error {
+	line, err := p.peers.Open(ctx, broker)
+	if err != nil {
+		return err
+	}
+	defer line.Close()
+	deadline, _ := ctx.Deadline()
+	_, err = line.Send(ctx, context.WithoutCancel(ctx), kmsg.NewPtrApiVersionsRequest(), time.Until(deadline))
+	return err
+}

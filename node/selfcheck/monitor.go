@@ -1,0 +1,168 @@
+package selfcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Metadata is what the monitor needs of the metastore.
+type Metadata interface {
+	Latest() *image.Image
+	// LeaderHeard is when this node has last heard from another one that led the quorum.
+	LeaderHeard() time.Time
+	SetSick(sick bool)
+}
+
+// Disks are those of the node; see base.Disks.
+type Disks interface {
+	Stalled(timeout time.Duration) error
+	Full(wasFull bool) error
+	Probe() error
+}
+
+// Replicas are those of the broker; see replica.Manager.
+type Replicas interface {
+	FetchesBy(follower kafka.BrokerID) uint32
+	Led() map[kafka.TopicIDPartition]kafka.LeaderEpoch
+	Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) bool
+	Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID
+}
+
+// Options are what a Monitor is made of. All fields are needed.
+type Options struct {
+	Logger   *slog.Logger
+	NodeID   kafka.BrokerID
+	IsBroker bool
+	// BrokerEpoch is that of this broker's registration.
+	BrokerEpoch func() int64
+	Metadata    Metadata
+	Disks       Disks
+	Replicas    Replicas
+	// DiskTimeout is firn.disk.timeout.ms, SessionTimeout broker.session.timeout.ms, and FetchWait
+	// replica.fetch.wait.max.ms.
+	DiskTimeout, SessionTimeout, FetchWait time.Duration
+	// Overdue returns the leaders that have owed this broker a fetch response for some time.
+	Overdue func(atLeast time.Duration) []kafka.BrokerID
+	// Ping sends a request to a broker over a new connection.
+	Ping       func(ctx context.Context, broker kafka.BrokerID) error
+	SendStatus func(ctx context.Context, status *controller.Status) (controller.Verdict, error)
+	// Disconnect closes the connections of all clients.
+	Disconnect func()
+}
+
+// Monitor checks one node. Whatever may block has a goroutine of its own, so that the others go on.
+type Monitor struct {
+	options Options
+	routes  atomic.Pointer[routes] // nil while the broker's own image is good enough
+
+	mu    sync.Mutex // guards the field below; a leaf
+	found findings
+}
+
+// findings are what the monitor's goroutines have found. Slices are replaced, never changed.
+type findings struct {
+	slow, full error // why a disk is sick
+	// unreachable are the peers whose last ping has failed, and reached is when one has last succeeded.
+	unreachable []controller.Peer
+	reached     time.Time
+	// verdict is the controller's last one, and heard when this node has last been in contact with a controller.
+	verdict controller.Verdict
+	heard   time.Time
+	// lonely says that neither the controller nor a follower has been heard for a while, and isolated that no peer responds
+	// either.
+	lonely, isolated bool
+}
+
+// New makes a monitor that finds nothing wrong before Run.
+func New(options Options) *Monitor { return &Monitor{options: options} }
+
+func (m *Monitor) findings() findings {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.found
+}
+
+func (m *Monitor) note(change func(*findings)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(&m.found)
+}
+
+// disk returns the sickness of the node's disks and its cause. A write that waits for space looks slow, too.
+func (f *findings) disk() (image.Sickness, error) {
+	switch {
+	case f.full != nil:
+		return image.FullDisk, f.full
+	case f.slow != nil:
+		return image.SlowDisk, f.slow
+	}
+	return image.Healthy, nil
+}
+
+// Run checks the node until ctx ends.
+func (m *Monitor) Run(ctx context.Context) error {
+	m.note(func(f *findings) { f.heard = time.Now() })
+	checks := []func(context.Context){(&diskTimer{Monitor: m}).check, m.checkSpace}
+	if m.options.IsBroker {
+		checks = append(checks, newContacts(m).check, m.pingPeers, (&reporter{Monitor: m}).report)
+	}
+	var running sync.WaitGroup
+	for _, check := range checks {
+		running.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(stall.Interval):
+				}
+				if img := m.options.Metadata.Latest(); len(img.Brokers) > 1 || len(img.Voters) > 1 {
+					check(ctx)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return nil
+}
+
+// Sickness returns what is wrong with the node's disks, with the details.
+func (m *Monitor) Sickness() (image.Sickness, error) {
+	found := m.findings()
+	return found.disk()
+}
+
+// Isolated reports whether the broker reaches neither the controller nor any other broker.
+func (m *Monitor) Isolated() bool { return m.findings().isolated }
+
+// Ready returns why the node cannot serve, or nil. A sick broker is ready until others have taken over from it, and
+// stays ready if they cannot: a load balancer without any broker would help nobody.
+func (m *Monitor) Ready() error {
+	found, img := m.findings(), m.options.Metadata.Latest()
+	sickness, cause := found.disk()
+	switch {
+	case found.isolated:
+		return errors.New("the broker is cut off: it reaches neither the controller nor any other broker")
+	case found.verdict.Fenced:
+		return errors.New("the controller has fenced this broker")
+	case found.verdict.Sickness != image.Healthy && !found.verdict.Needed:
+		if cause == nil {
+			return fmt.Errorf("the broker is sick: %s", found.verdict.Sickness)
+		}
+	case !m.options.IsBroker && cause != nil && img.Controller != m.options.NodeID:
+	case sickness == image.SlowDisk && img.FeatureLevel(command.Feature) < command.Level2: // nobody will take over
+	default:
+		return nil
+	}
+	return fmt.Errorf("the node is sick: %s: %w", sickness, cause)
+}

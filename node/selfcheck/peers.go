@@ -1,0 +1,123 @@
+package selfcheck
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// fetchTimeout is the time without a fetch, or without its response, after which a peer is in doubt. With pingTimeout
+// and a heartbeat it is shorter than a session.
+func (m *Monitor) fetchTimeout() time.Duration {
+	return max(m.options.SessionTimeout/3, 2*m.options.FetchWait)
+}
+
+func (m *Monitor) pingTimeout() time.Duration { return m.options.SessionTimeout / 4 }
+
+// contacts notices when the broker is cut off, and keeps the routes up to date.
+type contacts struct {
+	*Monitor
+	followers map[kafka.BrokerID]follower
+	rejecting int // partitions that reject acks=all
+}
+
+type follower struct {
+	fetches uint32
+	silent  time.Duration // counted in checks, so that a suspended process does not blame its peers
+}
+
+func newContacts(m *Monitor) *contacts { return &contacts{Monitor: m} }
+
+func (c *contacts) check(context.Context) {
+	img := c.options.Metadata.Latest()
+	followed := c.countFetches(img)
+	heard := c.options.Metadata.LeaderHeard()
+	if img.Controller == c.options.NodeID {
+		heard = time.Now()
+	}
+	var before, found findings
+	c.note(func(f *findings) {
+		before = *f
+		if heard.After(f.heard) {
+			f.heard = heard
+		}
+		lost, session := time.Since(f.heard), c.options.SessionTimeout
+		f.lonely = !followed && lost >= session/2
+		f.isolated = f.lonely && lost >= session && len(f.unreachable) > 0 && time.Since(f.reached) >= session/2
+		found = *f
+	})
+	if found.isolated && !before.isolated {
+		c.options.Logger.Error("this broker is cut off: it reaches neither the controller nor any other broker")
+	} else if before.isolated && !found.isolated {
+		c.options.Logger.Info("this broker is no longer cut off")
+	}
+	c.route(img, &found, c.isolate(time.Since(found.heard) >= c.options.SessionTimeout))
+}
+
+// countFetches reports whether any broker still fetches from this one.
+func (c *contacts) countFetches(img *image.Image) (followed bool) {
+	next := make(map[kafka.BrokerID]follower, len(img.Brokers))
+	for _, broker := range img.Brokers {
+		now := follower{fetches: c.options.Replicas.FetchesBy(broker.ID)}
+		if before, known := c.followers[broker.ID]; known && before.fetches == now.fetches {
+			now.silent = before.silent + stall.Interval
+		}
+		next[broker.ID] = now
+		followed = followed || now.silent < c.fetchTimeout()
+	}
+	c.followers = next
+	return followed
+}
+
+// isolate gives up the partitions whose in-sync followers are silent, but only without a controller: that would take
+// the followers out of the ISR, or this broker.
+func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka.BrokerID {
+	if !lostController && c.rejecting == 0 {
+		return nil
+	}
+	successors := c.options.Replicas.Isolate(func(id kafka.BrokerID) bool {
+		return lostController && c.followers[id].silent >= c.fetchTimeout()
+	})
+	if len(successors) > c.rejecting {
+		c.options.Logger.Warn("rejecting acks=all and sending producers to other brokers: lost the controller and the "+
+			"in-sync followers", "partitions", len(successors))
+	}
+	c.rejecting = len(successors)
+	return successors
+}
+
+// pingPeers finds out whether the brokers that are in doubt respond. A fetch may be late for many reasons; a broker that
+// does not respond on a new connection either is unreachable.
+func (m *Monitor) pingPeers(ctx context.Context) {
+	img, lonely := m.options.Metadata.Latest(), m.findings().lonely
+	overdue := m.options.Overdue(m.fetchTimeout())
+	ctx, cancel := context.WithTimeout(ctx, m.pingTimeout())
+	defer cancel()
+	var pinging sync.WaitGroup
+	failed := make([]bool, len(img.Brokers))
+	for i, broker := range img.Brokers {
+		inDoubt := lonely || broker.Sickness == image.Unreachable || slices.Contains(overdue, broker.ID)
+		if !inDoubt || broker.Fenced || broker.ID == m.options.NodeID {
+			continue
+		}
+		pinging.Go(func() {
+			if failed[i] = m.options.Ping(ctx, broker.ID) != nil; !failed[i] {
+				m.note(func(f *findings) { f.reached = time.Now() })
+			}
+		})
+	}
+	pinging.Wait()
+	var unreachable []controller.Peer
+	for i, broker := range img.Brokers {
+		if failed[i] {
+			unreachable = append(unreachable, controller.Peer{ID: broker.ID, Epoch: broker.Epoch})
+		}
+	}
+	m.note(func(f *findings) { f.unreachable = unreachable })
+}
