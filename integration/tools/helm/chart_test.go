@@ -191,8 +191,10 @@ func checkPod(t *testing.T, set *apps.StatefulSet) {
 		}
 	}
 	node := pod.Containers[0]
-	for probe, path := range map[*core.Probe]string{node.StartupProbe: "/readyz", node.LivenessProbe: "/healthz", node.ReadinessProbe: "/readyz"} {
-		if probe.HTTPGet.Path != path || !hasPort(set, probe.HTTPGet.Port.String()) {
+	for probe, path := range map[*core.Probe]string{
+		node.StartupProbe: "/readyz", node.LivenessProbe: "/healthz", node.ReadinessProbe: "/readyz?replicas=in-sync",
+	} {
+		if probe.HTTPGet.Path != path || probe.SuccessThreshold > 1 || !hasPort(set, probe.HTTPGet.Port.String()) {
 			t.Errorf("a probe asks %+v, want %s", probe.HTTPGet, path)
 		}
 	}

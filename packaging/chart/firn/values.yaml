@@ -48,8 +48,8 @@ resources:
   limits:
     memory: 1Gi
 
-# A pod counts as ready when it has served for so long. In that time it catches up, before an update or an eviction
-# takes the next one.
+# A pod is ready once its replicas are in sync. An update waits so much longer before it takes the next pod; clients do
+# not wait.
 settleSeconds: 30
 # With OnDelete, a pod is updated when you delete it.
 updateStrategy: RollingUpdate

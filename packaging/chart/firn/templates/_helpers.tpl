@@ -81,3 +81,15 @@ podAntiAffinity:
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* With podManagementPolicy Parallel, Kubernetes starts an update even while another pod is down. */}}
+{{- define "firn.checkUpgrade" -}}
+{{- if and .Release.IsUpgrade (eq .Values.updateStrategy "RollingUpdate") -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "firn.name" .) -}}
+{{- $ready := dig "status" "readyReplicas" 0 . | int -}}
+{{- if lt $ready (int .spec.replicas) -}}
+{{- fail (printf "only %d of %d pods are ready, and a rolling update would stop another one: wait for them, or upgrade with --set updateStrategy=OnDelete and delete the pods yourself, those that are down first" $ready (int .spec.replicas)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

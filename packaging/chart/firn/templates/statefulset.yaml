@@ -1,4 +1,5 @@
 {{- include "firn.check" . -}}
+{{- include "firn.checkUpgrade" . -}}
 {{- $name := include "firn.name" . -}}
 {{- $host := printf "$(POD_NAME).%s" (include "firn.domain" .) -}}
 {{- $service := printf "%s.%s" $name .Release.Namespace -}}
@@ -16,6 +17,11 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: {{ .Values.updateStrategy }}
+    {{- if eq .Values.updateStrategy "RollingUpdate" }}
+    # Counts pods that are down for other reasons too. Needs the feature gate MaxUnavailableStatefulSet.
+    rollingUpdate: {maxUnavailable: 1}
+    {{- end }}
+  minReadySeconds: {{ .Values.settleSeconds }}
   selector:
     matchLabels: {{- include "firn.selector" . | nindent 6 }}
   template:
@@ -143,12 +149,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Unlike minReadySeconds, this holds back evictions as well.
+          # Updates and evictions wait until a restarted pod has caught up.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ .Values.probeScheme }}}
+            httpGet: {path: "/readyz?replicas=in-sync", port: http, scheme: {{ .Values.probeScheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
-            successThreshold: {{ add1 (div (add .Values.settleSeconds 4) 5) }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/firn}
             {{- if $askNode }}
