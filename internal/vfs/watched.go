@@ -80,6 +80,16 @@ func (f *watchedFile) SyncData() error {
 	return f.File.SyncData()
 }
 
+// ReadResident implements residency, as does Resident. Neither waits for the disk.
+func (f *watchedFile) ReadResident(p []byte, off int64) (int, error) {
+	return ReadResident(f.File, p, off)
+}
+
+func (f *watchedFile) Resident(position, size int64) bool {
+	known, ok := f.File.(residency)
+	return !ok || known.Resident(position, size)
+}
+
 // beginOn marks the start of an operation on a file that may be watched, and returns the file behind the watch.
 func beginOn(file File) (File, stall.Operation) {
 	if watched, ok := file.(*watchedFile); ok {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,9 +13,9 @@ import (
 
 // Disks watches the log directories and the metadata directory of a node that belongs to a cluster.
 type Disks struct {
-	metadata *Metadata
-	fs       vfs.FS // marks the operations in dirs
-	dirs     []watchedDirectory
+	base *Base
+	fs   vfs.FS // marks the operations in dirs
+	dirs []watchedDirectory
 }
 
 type watchedDirectory struct {
@@ -30,7 +29,7 @@ func (b *Base) watchDisks() vfs.FS {
 	if !b.Meta.Clustered() {
 		return b.FS
 	}
-	b.Disks = &Disks{metadata: b.Metadata}
+	b.Disks = &Disks{base: b}
 	for _, dir := range b.Config.LogDirs {
 		b.Disks.dirs = append(b.Disks.dirs, watchedDirectory{path: path.Clean(dir), watch: &stall.Watch{}})
 	}
@@ -40,24 +39,36 @@ func (b *Base) watchDisks() vfs.FS {
 
 func (d *Disks) watchOf(name string) *stall.Watch {
 	name = path.Clean(name)
+	var innermost watchedDirectory
 	for _, dir := range d.dirs {
-		if rest, below := strings.CutPrefix(name, dir.path); below && (rest == "" || rest[0] == '/') {
-			return dir.watch
+		rest, below := strings.CutPrefix(name, dir.path)
+		if below && (rest == "" || rest[0] == '/') && len(dir.path) > len(innermost.path) {
+			innermost = dir
 		}
 	}
-	return nil
+	return innermost.watch
+}
+
+// serving returns the log directories that have not failed. One that has is offline, and no reason to be sick.
+func (d *Disks) serving() (paths []string) {
+	for _, dir := range d.base.Logs.Directories() {
+		if dir.Err == nil {
+			paths = append(paths, dir.Path)
+		}
+	}
+	return paths
 }
 
 // Stalled returns which directory has an operation in progress for longer than the timeout, or nil. One goroutine calls
 // it every stall.Interval. It does not touch a disk.
 func (d *Disks) Stalled(timeout time.Duration) error {
 	var stalled []string
-	if d.metadata.Meta.DiskStalled() {
-		stalled = append(stalled, d.metadata.Config.MetadataDir)
+	if d.base.Meta.DiskStalled() {
+		stalled = append(stalled, d.base.Config.MetadataDir)
 	}
-	for _, dir := range d.dirs {
-		if dir.watch.Sample() >= timeout {
-			stalled = append(stalled, dir.path)
+	for _, dir := range d.serving() {
+		if d.watchOf(dir).Sample() >= timeout {
+			stalled = append(stalled, dir)
 		}
 	}
 	if len(stalled) == 0 {
@@ -76,7 +87,7 @@ const (
 // Full returns which directory has no space for records, or nil. A node that was full needs a quarter of the reserve
 // on top, so that it does not come and go with every segment. It may wait for a disk.
 func (d *Disks) Full(wasFull bool) error {
-	m := d.metadata
+	m := d.base
 	if m.full() {
 		return fmt.Errorf("the disk of %s has been full and has too little space yet", m.Config.MetadataDir)
 	}
@@ -88,7 +99,7 @@ func (d *Disks) Full(wasFull bool) error {
 	if wasFull {
 		needed = reserve + reserve/4
 	}
-	for _, dir := range slices.Concat(m.Config.LogDirs, []string{m.Config.MetadataDir}) {
+	for _, dir := range append(d.serving(), m.Config.MetadataDir) {
 		// An error is no lack of space: a directory that fails is taken offline by the logs.
 		if space, err := d.fs.Space(dir); err == nil && space.FreeBytes < needed {
 			return fmt.Errorf("%s has %d bytes free and needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
@@ -100,9 +111,9 @@ func (d *Disks) Full(wasFull bool) error {
 // Probe writes to every disk and waits for it. A sick node has little traffic, and must not pass for healthy because
 // it is idle.
 func (d *Disks) Probe() error {
-	errs := []error{d.metadata.State.Flush()}
-	for _, dir := range d.dirs {
-		file, err := d.fs.OpenReadWrite(path.Join(dir.path, LockName))
+	errs := []error{d.base.State.Flush()}
+	for _, dir := range d.serving() {
+		file, err := d.fs.OpenReadWrite(path.Join(dir, LockName))
 		if err == nil {
 			err = errors.Join(file.Truncate(0), file.Sync(), file.Close()) // the file is empty; its inode changes
 		}
