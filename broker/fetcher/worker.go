@@ -283,6 +283,9 @@ func fetched(one *kmsg.FetchResponseTopicPartition) replica.Fetched {
 	if one.ErrorCode != 0 {
 		answer.Err = kafka.Errno(one.ErrorCode)
 	}
+	for _, start := range wire.EpochStarts(&one.UnknownTags) {
+		answer.Epochs = append(answer.Epochs, storage.EpochEntry(start))
+	}
 	if one.DivergingEpoch.EndOffset >= 0 {
 		answer.Diverging = &storage.EpochEndOffset{
 			Epoch: kafka.LeaderEpoch(one.DivergingEpoch.Epoch), EndOffset: one.DivergingEpoch.EndOffset,

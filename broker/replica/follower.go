@@ -33,6 +33,8 @@ type Fetched struct {
 	HighWatermark  int64
 	LogStartOffset int64
 	Cleaned        int64 // how far all other replicas are
+	// Epochs say where leader epochs start, if compaction may have removed their first records.
+	Epochs []storage.EpochEntry
 	// Diverging is set instead of records where the leader's log is another than the follower's: the newest epoch that
 	// both may have, and where it ends in the leader's.
 	Diverging *storage.EpochEndOffset
@@ -90,9 +92,11 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 		return answer.Err
 	case answer.Diverging != nil:
 		return p.cut(log, epoch, *answer.Diverging)
+	case p.hasUnprovenTail(log, epoch, answer):
+		return p.dropUnprovenTail(log, epoch)
 	case len(answer.Records) > 0:
 		p.chargeFetched(len(answer.Records))
-		if err := p.appendFetched(log, epoch, answer); err != nil {
+		if err := p.appendWithEpochs(log, epoch, answer); err != nil {
 			return err
 		}
 		if p.groupCommit() {

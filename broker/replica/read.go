@@ -43,6 +43,8 @@ type FetchResult struct {
 	LogStartOffset   int64
 	// Cleaned tells a follower how far all other replicas of a compacted partition are cleaned.
 	Cleaned int64
+	// Epochs tell a follower of a compacted partition where the leader epochs of the records start.
+	Epochs []storage.EpochEntry
 	// AtEnd says that the reader has all it may have.
 	AtEnd bool
 	// Referral, if there is one, has the consumer ask ReadReplica.
@@ -110,6 +112,7 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	result = borders(log)
 	if params.Follower != nil && f.Partition.Config().CleanupCompact {
 		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
+		result.Epochs = epochsAhead(log, f)
 	}
 	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
 		diverging, differs := divergence(log, f)

@@ -41,6 +41,8 @@ type FetchPartitionResponse struct {
 	DivergingEpoch *EpochEndOffset
 	// Cleaned is how far all replicas are cleaned but that of the follower that has asked (v12 and later); 0 says nothing.
 	Cleaned int64
+	// EpochStarts tell a follower of a compacted partition where leader epochs start (v12 and later).
+	EpochStarts []EpochStart
 	// CurrentLeader is set with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH when the leader is known (v12 and later).
 	CurrentLeader *Leader
 }
@@ -163,6 +165,9 @@ func (e *fetchEncoder) partitionTags(p *FetchPartitionResponse) {
 	if p.Cleaned > 0 {
 		count++
 	}
+	if len(p.EpochStarts) > 0 {
+		count++
+	}
 	e.uvarint(count)
 	if p.DivergingEpoch != nil {
 		e.tag(0, 4+8+1)
@@ -176,6 +181,9 @@ func (e *fetchEncoder) partitionTags(p *FetchPartitionResponse) {
 	if p.Cleaned > 0 {
 		e.tag(cleanedTag, 8)
 		e.int64(p.Cleaned)
+	}
+	if len(p.EpochStarts) > 0 {
+		e.epochStarts(p.EpochStarts)
 	}
 }
 

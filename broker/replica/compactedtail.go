@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"errors"
+	"sort"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Compaction may remove the first batches of a leader epoch. A follower that went by the batches alone would believe
+// that the epoch before lasted longer, and as a leader would report no divergence for the uncommitted tail of a former
+// leader. So a leader sends the start offsets with the records. Replicas that copied a log under an earlier release
+// lack them, so a follower also fetches its uncommitted tail again.
+
+// maxEpochsAhead bounds the epochs in a response. The newest are sent: a former leader returns with a recent epoch.
+const maxEpochsAhead = 256
+
+// epochsAhead returns the leader epochs from a follower's fetch offset on, unless it has reached the current one.
+func epochsAhead(log *storage.Log, f *FetchPartition) []storage.EpochEntry {
+	if f.LastFetchedEpoch >= f.CurrentLeaderEpoch {
+		return nil
+	}
+	epochs := log.Epochs()
+	next := sort.Search(len(epochs), func(i int) bool { return epochs[i].StartOffset > f.Offset })
+	return epochs[max(next-1, len(epochs)-maxEpochsAhead, 0):]
+}
+
+// appendWithEpochs appends the records of a response, and starts their epochs where the leader does.
+func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) error {
+	from := log.EndOffset()
+	err := p.appendFetched(log, epoch, response)
+	if len(response.Epochs) == 0 {
+		return err
+	}
+	return errors.Join(err, log.AdoptEpochs(epoch, from, response.Epochs)) // some batches may have been appended
+}
+
+// hasUnprovenTail reports whether a compacted log ends with records of an earlier epoch that are not known to be
+// committed. Only a replica that lacks committed records can be affected, because only those are compacted. It is
+// neither in sync nor eligible, so no election relies on its tail.
+func (p *Partition) hasUnprovenTail(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) bool {
+	end := log.EndOffset()
+	return response.HighWatermark > end && p.knownCommitted() < end && p.Config().CleanupCompact &&
+		log.LatestEpoch() < epoch
+}
+
+// knownCommitted returns the follower's high watermark, or the leader's last one if a flush holds its own back. Records
+// that are no longer local are committed, too.
+func (p *Partition) knownCommitted() int64 {
+	return max(p.log.HighWatermark(), p.leaderHighWatermark.Load(), p.log.LocalLogStartOffset())
+}
+
+func (p *Partition) dropUnprovenTail(log *storage.Log, epoch kafka.LeaderEpoch) error {
+	to := p.knownCommitted()
+	p.manager.options.Logger.Info("truncating a compacted follower log to its high watermark to fetch the rest again",
+		"partition", p.topicPartition.String(), "end", log.EndOffset(), "to", to)
+	return log.TruncateAs(epoch, to)
+}

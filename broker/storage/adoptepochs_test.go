@@ -1,0 +1,26 @@
+package storage
+
+import (
+	"slices"
+	"testing"
+)
+
+// A follower whose log ended at 10 has copied batches of epoch 1, of epoch 4 from 30 on and of epoch 5 from 40 to 50.
+func TestAFollowerAdoptsTheEpochStartsOfItsLeader(t *testing.T) {
+	own := []EpochEntry{{1, 0}, {4, 30}, {5, 40}}
+	for name, c := range map[string]struct{ leaders, want []EpochEntry }{
+		"the same":              {own, own},
+		"first batches removed": {[]EpochEntry{{1, 0}, {4, 12}, {5, 35}}, []EpochEntry{{1, 0}, {4, 12}, {5, 35}}},
+		"a whole epoch removed": {[]EpochEntry{{2, 10}, {4, 20}}, []EpochEntry{{1, 0}, {2, 10}, {4, 20}, {5, 40}}},
+		"only the newest":       {[]EpochEntry{{5, 35}, {6, 50}}, []EpochEntry{{1, 0}, {4, 30}, {5, 35}}},
+		"before the fetch":      {[]EpochEntry{{4, 5}}, []EpochEntry{{1, 0}, {4, 10}, {5, 40}}},
+		"against a batch":       {[]EpochEntry{{5, 25}}, own},
+		"against the last one":  {[]EpochEntry{{6, 45}}, own},
+	} {
+		epochs := leaderEpochs{entries: slices.Clone(own)}
+		changed := epochs.adopt(c.leaders, 10, 50)
+		if !slices.Equal(epochs.entries, c.want) || changed == slices.Equal(own, c.want) {
+			t.Errorf("%s: %v, changed: %t; want %v", name, epochs.entries, changed, c.want)
+		}
+	}
+}

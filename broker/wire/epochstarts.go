@@ -1,0 +1,45 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The leader of a compacted partition tells a follower in the Fetch response where leader epochs start. It is a tagged
+// field of firn's own, a sequence of epoch (int32) and start offset (int64), which earlier releases ignore.
+const (
+	epochStartsTag = 10_001
+	epochStartSize = 4 + 8
+)
+
+// EpochStart is a leader epoch and the offset of its first record, which compaction may have removed.
+type EpochStart struct {
+	Epoch       kafka.LeaderEpoch
+	StartOffset int64
+}
+
+func (e *fetchEncoder) epochStarts(starts []EpochStart) {
+	e.tag(epochStartsTag, len(starts)*epochStartSize)
+	for _, start := range starts {
+		e.int32(int32(start.Epoch))
+		e.int64(start.StartOffset)
+	}
+}
+
+// EpochStarts reads the field from the response for a partition.
+func EpochStarts(tags *kmsg.Tags) (starts []EpochStart) {
+	if tags.Len() == 0 {
+		return nil
+	}
+	tags.Each(func(tag uint32, value []byte) {
+		for ; tag == epochStartsTag && len(value) >= epochStartSize; value = value[epochStartSize:] {
+			starts = append(starts, EpochStart{
+				Epoch: kafka.LeaderEpoch(binary.BigEndian.Uint32(value)), StartOffset: int64(binary.BigEndian.Uint64(value[4:])),
+			})
+		}
+	})
+	return starts
+}
