@@ -93,7 +93,9 @@ func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte)
 	if index > 0 {
 		w.tracker.order(index)
 	}
-	if len(reports) == 0 {
+	// A broker that becomes the controller while it reports receives its own report. It writes its own offsets from now
+	// on, and the report would replace newer ones.
+	if len(reports) == 0 || from == w.options.BrokerID {
 		return nil, nil
 	}
 	term, err := w.options.Quorum.Reign()

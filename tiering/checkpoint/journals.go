@@ -108,6 +108,7 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image, report *report) error {
 	ref := &report.ref
 	if report.term != w.term || !leads(img, report.from, ref.number, report.epoch) || d.refs[ref.shardID].id == ref.id {
+		w.tracker.forget(*report)
 		return nil
 	}
 	key := ref.key(w.options.ClusterID)
@@ -116,6 +117,7 @@ func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image, report 
 	case errors.Is(err, objectstore.ErrNotFound):
 		w.options.Logger.Warn("offsets of groups that a broker has written are not in the object store", "broker",
 			report.from, "journal", ref.number, "key", key)
+		w.tracker.forget(*report)
 		return nil
 	case err != nil:
 		return fmt.Errorf("look for the offsets of groups that broker %d has written: %w", report.from, err)

@@ -135,6 +135,15 @@ func (t *tracker) report(report report) {
 	t.reported[report.ref.number] = report
 }
 
+// forget removes a report, unless a newer one has replaced it.
+func (t *tracker) forget(report report) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.reported[report.ref.number] == report {
+		delete(t.reported, report.ref.number)
+	}
+}
+
 func (t *tracker) reports() []report {
 	t.mu.Lock()
 	defer t.mu.Unlock()

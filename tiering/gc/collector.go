@@ -163,6 +163,9 @@ const minWait = 10 * time.Millisecond
 // round deletes what is due and tells how long it is until the next piece is.
 func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if c.options.Metadata.Image().Controller != c.options.BrokerID {
+		c.setWaits(Waits{}) // a former controller's counts are stale
+		c.metrics.pending.Set(0)
+		c.metrics.pins.Set(0)
 		return c.options.Interval, nil
 	}
 	if c.term, err = c.reign(); err != nil {
