@@ -27,7 +27,12 @@ func (l *Log) abortedTransactions(start, end int64) (found []AbortedTransaction,
 		return nil, err
 	}
 	for i, settled := 0, false; i < len(views) && !settled; i++ {
-		found, settled, err = views[i].collectAborted(found, start, end)
+		before := found
+		found, settled, err = views[i].collectAborted(before, start, end)
+		if isBadIndex(err) && views[i].maps != nil {
+			views[i].distrustIndexes()
+			found, settled, err = views[i].collectAborted(before, start, end)
+		}
 		if err == errSegmentRemoved {
 			return nil, err
 		}
@@ -69,5 +74,5 @@ func (v *segmentView) collectAborted(into []AbortedTransaction, start, end int64
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	found, settled = collectAborted(into, v.aborted, start, end)
-	return found, settled, nil
+	return found, settled, v.checkAborted()
 }

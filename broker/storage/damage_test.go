@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"strings"
 	"testing"
@@ -12,31 +11,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
-
-// TestFaultInAMapTakesTheDirectoryOffline cuts an index file under its map: the kernel answers a look-up with a signal.
-func TestFaultInAMapTakesTheDirectoryOffline(t *testing.T) {
-	l := onRealFiles(t, Config{SegmentBytes: 1 << 30})
-	for range 2000 { // an index of several pages
-		appendBatch(t, l, batchOf(1, 1000), 0, 1)
-	}
-	if err := errors.Join(l.Roll(), l.Flush()); err != nil {
-		t.Fatal(err)
-	}
-	req := ReadRequest{Offset: 1900, MaxBytes: 100, AtLeastOne: true, UpTo: 2000}
-	result, err := l.Read(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	result.Region.Release()
-	if err := os.Truncate(segmentPath(l.folder().path(), 0, offsetIndexSuffix), 0); err != nil {
-		t.Fatal(err)
-	}
-	_, err = l.Read(req)
-	var fault *faultError
-	if !errors.As(err, &fault) || kafka.CodeOf(err) != kafka.KafkaStorageError || l.dir().err() == nil {
-		t.Fatalf("%v; directory: %v", err, l.dir().err())
-	}
-}
 
 // verified is a partition's folder with two sealed segments and an active one.
 func verified(t *testing.T) *disk {

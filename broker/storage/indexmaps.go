@@ -37,7 +37,10 @@ func (s *segmentMaps) open() (*indexMaps, error) {
 		reason = err
 	}
 	if err := segment.remakeIndexes(reason); err != nil {
-		return nil, err
+		if err == errSegmentRemoved {
+			return nil, err
+		}
+		return nil, &rebuildError{err}
 	}
 	segment.rebuildIndexes.Store(false)
 	return segment.mapIndexes()
@@ -188,6 +191,31 @@ type faultError struct{ cause any }
 
 // Error prints the fault.
 func (e *faultError) Error() string { return fmt.Sprintf("reading a mapped index failed: %v", e.cause) }
+
+// isBadIndex reports whether a lookup failed because of an index file, which a rebuild replaces. If the cause of a
+// fault is the disk, the rebuild fails, too.
+func isBadIndex(err error) bool {
+	_, fault := errors.AsType[*faultError](err)
+	return fault || err == errIndexMismatch
+}
+
+// rebuildError is a failure to rebuild the indexes of a segment.
+type rebuildError struct{ err error }
+
+// Error prints the cause.
+func (e *rebuildError) Error() string { return "rebuild the indexes: " + e.err.Error() }
+
+// Unwrap returns the cause.
+func (e *rebuildError) Unwrap() error { return e.err }
+
+// checkAborted detects a transaction index that was truncated within its last page, where a map reads as zeros and does
+// not fault: aborted records would be served as committed.
+func (v *segmentView) checkAborted() error {
+	if n := len(v.aborted) / txnEntrySize; v.maps != nil && n > 0 && txnEntryAt(v.aborted, n-1).LastOffset == 0 {
+		return errIndexMismatch
+	}
+	return nil
+}
 
 // recoverFault turns a memory fault into an error; any other panic goes on. It is deferred after SetPanicOnFault.
 func recoverFault(err *error) {

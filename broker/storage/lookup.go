@@ -63,7 +63,7 @@ func (l *Log) viewForTimestamp(offset, timestamp int64) (segmentView, bool, erro
 
 func (v *segmentView) offsetForTimestamp(timestamp, startOffset int64) (TimestampOffset, bool, error) {
 	found, ok, err := v.tryOffsetForTimestamp(timestamp, startOffset)
-	if err == errIndexMismatch && v.maps != nil {
+	if isBadIndex(err) && v.maps != nil {
 		v.distrustIndexes()
 		found, ok, err = v.tryOffsetForTimestamp(timestamp, startOffset)
 	}

@@ -206,7 +206,7 @@ func (v *segmentView) releaseIndexes() {
 // read answers a request from this segment. io.EOF means that it has no batch at or after the offset.
 func (v *segmentView) read(req ReadRequest, offset int64, resident bool) (ReadResult, error) {
 	result, err := v.tryRead(req, offset, resident)
-	if err == errIndexMismatch && v.maps != nil {
+	if isBadIndex(err) && v.maps != nil {
 		v.distrustIndexes()
 		result, err = v.tryRead(req, offset, resident)
 	}
@@ -368,23 +368,27 @@ func (v *segmentView) lastWithin(scan *batchScan, first batchPlace, endPosition,
 
 // distrustIndexes has the indexes made anew from the log: they point to where no such batch is.
 func (v *segmentView) distrustIndexes() {
-	fresh := &resource[*indexMaps]{}
-	if v.segment.maps.CompareAndSwap(v.maps, fresh) {
-		v.segment.rebuildIndexes.Store(true)
-		v.segment.env.maps.remove(v.maps)
-	}
+	v.segment.dropMaps(v.maps)
 	v.maps = v.segment.maps.Load()
+}
+
+// dropMaps has the next lookup rebuild the indexes, unless other maps have replaced these already.
+func (s *segment) dropMaps(maps *resource[*indexMaps]) {
+	if maps != nil && s.maps.CompareAndSwap(maps, &resource[*indexMaps]{}) {
+		s.rebuildIndexes.Store(true)
+		s.env.maps.remove(maps)
+	}
 }
 
 // readError judges an error of a read. Damage is remembered: the segment answers with it from now on and is not
 // uploaded, while the rest of the log serves.
 func (l *Log) readError(segment *segment, err error) error {
 	var corrupt *CorruptError
-	var fault *faultError
+	var rebuild *rebuildError
 	switch {
 	case segment.folder != l.folder(): // the log has left that disk
-	case errors.As(err, &fault):
-		return l.dir().fail(err)
+	case isBadIndex(err):
+		segment.dropMaps(segment.maps.Load()) // for the caller's retry
 	case errors.As(err, &corrupt) && segment.damage.CompareAndSwap(nil, corrupt):
 		l.env.logger.Error("a segment is corrupt; its records are not served",
 			"partition", l.topicPartition.String(), "error", err)
@@ -392,6 +396,8 @@ func (l *Log) readError(segment *segment, err error) error {
 	case errors.Is(err, fs.ErrNotExist) && segment.missing.CompareAndSwap(false, true):
 		l.env.logger.Error("a segment is missing", "partition", l.topicPartition.String(), "error", err)
 		l.reportDamage()
+	case errors.As(err, &rebuild):
+		err = l.dir().judge(err)
 	}
 	return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
 }

@@ -138,6 +138,9 @@ func (r *SegmentReader) Aborted() ([]AbortedTransaction, error) {
 func (r *SegmentReader) aborted() (aborted []AbortedTransaction, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
+	if err := r.view.checkAborted(); err != nil {
+		return nil, err
+	}
 	return ParseTransactionIndex(r.view.aborted)
 }
 

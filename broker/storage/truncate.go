@@ -70,7 +70,7 @@ type truncation struct {
 }
 
 // planTruncate finds out what will be left, by reading the segment that is cut.
-func (l *Log) planTruncate(offset int64) (*truncation, error) {
+func (l *Log) planTruncate(offset int64) (_ *truncation, err error) {
 	l.mu.Lock()
 	at := l.segmentIndex(offset)
 	view := l.viewOf(at)
@@ -79,7 +79,12 @@ func (l *Log) planTruncate(offset int64) (*truncation, error) {
 	if err := view.acquire(); err != nil {
 		return nil, err
 	}
-	defer view.release()
+	defer func() {
+		view.release()
+		if isBadIndex(err) {
+			view.segment.dropMaps(view.maps) // for the follower's retry
+		}
+	}()
 	scan := l.env.scan()
 	place, err := view.seek(scan, offset)
 	l.env.put(scan)
@@ -112,7 +117,7 @@ func (v *segmentView) keepAborted(left *segment, endOffset int64) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	left.indexes.aborted = slices.Clone(v.aborted[:findAborted(v.aborted, endOffset)*txnEntrySize])
-	return nil
+	return v.checkAborted()
 }
 
 // prefix is the segment as it will be when its file is cut.

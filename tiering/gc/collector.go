@@ -75,6 +75,7 @@ type Collector struct {
 	lapseAt int64               // elapsed time of the next LapseReservations
 	claimed bool                // the claim was found to hold in this round
 	term    uint64              // in which the node leads whose metadata this round goes by
+	skipped skipped             // in this round
 
 	mu     sync.Mutex // guards the field below
 	status Status
@@ -175,7 +176,7 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if err := c.lapse(ctx, now); err != nil {
 		return 0, err
 	}
-	c.claimed = false
+	c.claimed, c.skipped = false, skipped{}
 	r, err := c.rule(now)
 	if err != nil {
 		return 0, err
@@ -190,7 +191,7 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 		}
 		next = min(next, dueAt)
 	}
-	return time.Duration(next-now) * time.Millisecond, nil
+	return time.Duration(next-now) * time.Millisecond, c.skipped.err()
 }
 
 // rule is what holds in this round.

@@ -28,12 +28,12 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 		return 0, err
 	}
 	for _, piece := range work.expired {
-		if err := c.deleteExpired(ctx, piece); err != nil {
+		if err := c.skip(ctx, c.deleteExpired(ctx, piece)); err != nil {
 			return 0, err
 		}
 	}
 	for tp, lapsed := range work.lapsed {
-		if err := c.deleteLapsed(ctx, tp, lapsed); err != nil {
+		if err := c.skip(ctx, c.deleteLapsed(ctx, tp, lapsed)); err != nil {
 			return 0, err
 		}
 	}
@@ -44,25 +44,44 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 // deleteRemoved deletes objects whose keys follow from what is known of them. What is left of a topic that is deleted
 // by now goes with the topic.
 func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage) error {
-	for len(removed) > 0 {
-		batch := removed[:min(len(removed), maxBatch)]
-		removed = removed[len(batch):]
-		var keys []string
-		objects := make([]command.CollectedObject, len(batch))
-		for i, piece := range batch {
-			objects[i] = piece.Object()
-			if key, known := c.keyOf(piece); known {
-				keys = append(keys, key)
+	for batch := range slices.Chunk(removed, maxBatch) {
+		err := c.deleteBatch(ctx, batch)
+		if err == nil {
+			continue
+		}
+		if c.allFail(ctx) {
+			return err
+		}
+		// One partition's prefix must not keep the objects of the others in the bucket.
+		byPartition := map[kafka.TopicIDPartition][]command.Garbage{}
+		for _, piece := range batch {
+			byPartition[piece.Partition] = append(byPartition[piece.Partition], piece)
+		}
+		for _, pieces := range byPartition {
+			if len(byPartition) > 1 {
+				err = c.deleteBatch(ctx, pieces)
 			}
-		}
-		if err := c.delete(ctx, keys); err != nil {
-			return err
-		}
-		if err := c.propose(ctx, command.Collected{Objects: objects}); err != nil {
-			return err
+			if err := c.skip(ctx, err); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+func (c *Collector) deleteBatch(ctx context.Context, batch []command.Garbage) error {
+	var keys []string
+	objects := make([]command.CollectedObject, len(batch))
+	for i, piece := range batch {
+		objects[i] = piece.Object()
+		if key, known := c.keyOf(piece); known {
+			keys = append(keys, key)
+		}
+	}
+	if err := c.delete(ctx, keys); err != nil {
+		return err
+	}
+	return c.propose(ctx, command.Collected{Objects: objects})
 }
 
 func (c *Collector) keyOf(piece command.Garbage) (key string, known bool) {

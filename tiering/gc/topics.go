@@ -32,7 +32,10 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 			continue // a checkpoint or the end of a pin lets it go, not time
 		}
 		if err := c.deleteTopic(ctx, topic); err != nil {
-			return 0, err
+			if err := c.skip(ctx, err); err != nil {
+				return 0, err
+			}
+			continue
 		}
 		if quiet > r.nowMs {
 			nextMs = min(nextMs, quiet)

@@ -110,7 +110,7 @@ func minioCredentials(transport http.RoundTripper) fetchCredentials {
 	return func(ctx context.Context) (credentials, error) {
 		providers := []miniocredentials.Provider{
 			&miniocredentials.EnvMinio{}, &miniocredentials.EnvAWS{},
-			&miniocredentials.FileMinioClient{}, &miniocredentials.FileAWSCredentials{},
+			&miniocredentials.FileMinioClient{}, &profileProvider{},
 		}
 		elsewhere := os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") + os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") +
 			os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
@@ -126,6 +126,9 @@ func minioCredentials(transport http.RoundTripper) fetchCredentials {
 			}
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				failures = err // the last one is that of the role, which is the one that may come back
+			}
+			if failures != nil && ctx.Err() != nil {
+				break // the others would only report the timeout
 			}
 		}
 		if failures != nil {

@@ -1,0 +1,37 @@
+package gc
+
+import (
+	"context"
+	"fmt"
+)
+
+// skipped counts the items that a round failed to collect. The next round tries them again.
+type skipped struct {
+	count int
+	first error
+}
+
+func (s skipped) err() error {
+	if s.count <= 1 {
+		return s.first
+	}
+	return fmt.Errorf("%d items failed, the first with: %w", s.count, s.first)
+}
+
+// skip records the failure of one item, so that the round continues with the others. It returns the error if they would
+// all fail.
+func (c *Collector) skip(ctx context.Context, err error) error {
+	if err == nil || c.allFail(ctx) {
+		return err
+	}
+	if c.skipped.count++; c.skipped.first == nil {
+		c.skipped.first = err
+	}
+	return nil
+}
+
+// allFail reports whether the node is not the controller, does not own the bucket, or cannot reach it.
+func (c *Collector) allFail(ctx context.Context) bool {
+	c.claimed = false // reading the claim again shows whether the bucket responds
+	return ctx.Err() != nil || c.checkReign() != nil || c.checkClaim(ctx) != nil
+}
