@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	mathrand "math/rand/v2"
@@ -39,7 +41,7 @@ type history struct {
 
 // openHistory opens the bucket and makes the parts, which run once there are partitions.
 func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (*history, error) {
-	bucket, err := openBucket(ctx, parts, b.Config, deps, b.Heavy)
+	bucket, err := openOwnBucket(ctx, parts, b, deps)
 	if err != nil {
 		return nil, err
 	}
@@ -94,18 +96,41 @@ func newProof(b *base.Base, bucket objectstore.Bucket) *marker.Proof {
 func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
 	objectstore.Bucket, error,
 ) {
-	return openBucket(ctx, parts, cfg, deps, nil)
+	return openBucket(ctx, parts, cfg, deps, nil, false)
+}
+
+// openedKey holds the digest of the URL that the node has opened last. The URL itself may have a password.
+const openedKey = "opened"
+
+// openOwnBucket opens the node's object store. Only the first start with a URL creates the root of a file:// bucket.
+func openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (
+	objectstore.Bucket, error,
+) {
+	if deps.Bucket != nil {
+		return deps.Bucket, nil
+	}
+	notes, digest := b.State.Space(state.SpaceVerify), sha256.Sum256([]byte(b.Config.ObjectStore))
+	opened, err := notes.Get([]byte(openedKey))
+	if err != nil {
+		return nil, err
+	}
+	reopen := bytes.Equal(opened, digest[:])
+	bucket, err := openBucket(ctx, parts, b.Config, deps, b.Heavy, reopen)
+	if err != nil || reopen {
+		return bucket, err
+	}
+	return bucket, notes.Set([]byte(openedKey), digest[:])
 }
 
 func openBucket(
-	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, budget *heavy.Budget,
+	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, budget *heavy.Budget, reopen bool,
 ) (objectstore.Bucket, error) {
 	if deps.Bucket != nil {
 		return deps.Bucket, nil
 	}
 	deps = deps.withDefaults()
 	store, err := objectstore.Open(ctx, cfg.ObjectStore, objectstore.Dependencies{
-		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(), Heavy: budget,
+		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(), Heavy: budget, Reopen: reopen,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("firn.object.store: %w", err)

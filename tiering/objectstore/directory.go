@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,12 +45,16 @@ var _ Bucket = (*Directory)(nil)
 
 // NewDirectory opens the bucket in a folder, which is made if it is missing, and removes what crashed writers left.
 func NewDirectory(fsys vfs.FS, dir string) (*Directory, error) {
-	d := &Directory{fs: fsys, dir: dir, writers: map[string]chan struct{}{}, users: map[string]int{},
-		durable: map[string]struct{}{}}
+	d := newDirectory(fsys, dir)
 	if err := d.open(); err != nil {
 		return nil, fmt.Errorf("open the bucket in %s: %w", dir, err)
 	}
 	return d, nil
+}
+
+func newDirectory(fsys vfs.FS, dir string) *Directory {
+	return &Directory{fs: fsys, dir: dir, writers: map[string]chan struct{}{}, users: map[string]int{},
+		durable: map[string]struct{}{}}
 }
 
 func (d *Directory) open() error {
@@ -69,10 +74,10 @@ func (d *Directory) open() error {
 		if err != nil {
 			return err
 		}
-		d.scratch, d.lock = scratch, lock
 		if err := d.fs.MkdirAll(scratch); err != nil {
 			return errors.Join(err, lock.Close())
 		}
+		d.scratch, d.lock = scratch, lock
 		return nil
 	}
 	return fmt.Errorf("%d others use it already", maxOpeners)
@@ -179,6 +184,9 @@ func (d *Directory) name() string { return "file://" + strings.TrimSuffix(d.dir,
 // failure maps what a file system answers to what a store answers. Whatever is not the caller's or the operator's fault
 // (a full or failing disk, too many open files) may be over later.
 func (d *Directory) failure(operation Operation, key string, cause error) error {
+	if errors.Is(cause, fs.ErrNotExist) {
+		cause = cmp.Or(d.checkRoot(), cause)
+	}
 	kind := ErrUnavailable
 	switch {
 	case errors.Is(cause, context.Canceled), errors.Is(cause, context.DeadlineExceeded), errors.Is(cause, errBody):

@@ -25,6 +25,9 @@ func (d *Directory) List(ctx context.Context, prefix, startAfter string, visit f
 		}
 		return d.failure(OpList, prefix, err)
 	}
+	if err := d.checkRoot(); err != nil { // without the root, any listing is empty
+		return d.failure(OpList, prefix, err)
+	}
 	return nil
 }
 

@@ -28,6 +28,9 @@ func (d *Directory) Put(ctx context.Context, key string, body io.ReaderAt, size 
 	if err := checkPut(OpPut, d.name(), key, size); err != nil {
 		return err
 	}
+	if err := d.ensureOpen(ctx); err != nil {
+		return d.failure(OpPut, key, err)
+	}
 	temp, err := d.writeAside(ctx, body, size, options)
 	if err != nil {
 		return d.failure(OpPut, key, err)
@@ -57,6 +60,9 @@ func (d *Directory) PutIfAbsent(ctx context.Context, key string, data []byte) (b
 
 // putIfAbsent looks and writes while it owns the key within this process and the lock among processes.
 func (d *Directory) putIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error) {
+	if err := d.ensureOpen(ctx); err != nil {
+		return false, err
+	}
 	releaseOthers, err := d.claim(ctx, conditionalWriter)
 	if err != nil {
 		return false, err
@@ -172,6 +178,9 @@ func (d *Directory) makeFolders(folders []string) error {
 	if known == len(folders) {
 		return nil
 	}
+	if err := d.checkRoot(); err != nil {
+		return err
+	}
 	if err := d.fs.MkdirAll(d.path(folders[len(folders)-1])); err != nil {
 		return err
 	}
@@ -209,6 +218,9 @@ func (d *Directory) Delete(ctx context.Context, keys ...string) error {
 	changed := map[string]struct{}{} // parents of removed objects
 	for _, key := range keys {
 		removed, err := d.remove(ctx, key)
+		if err == nil && !removed {
+			err = d.checkRoot()
+		}
 		if err != nil {
 			return d.failure(OpDelete, key, err)
 		}

@@ -45,12 +45,19 @@ type Dependencies struct {
 	Transport http.RoundTripper
 	// Heavy paces the files of a file:// bucket, and the store's own transport. It may be nil.
 	Heavy *heavy.Budget
+	// Reopen says that this store has been opened before. The root of a file:// bucket is then not created: while it is
+	// missing, the store is unreachable.
+	Reopen bool
 }
 
 // Open makes the store that a URL names and probes it. A store that cannot be reached is no error: it is probed again
 // by Run, and until then every operation fails with ErrUnavailable. A store that answers but cannot be used is one.
 func Open(ctx context.Context, text string, deps Dependencies) (*Store, error) {
-	store, err := open(ctx, text, deps, NewDirectory)
+	directory := NewDirectory
+	if deps.Reopen {
+		directory = reopenDirectory
+	}
+	store, err := open(ctx, text, deps, directory)
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +141,7 @@ func (s *Store) openDirectory(location *url.URL, fsys vfs.FS, open func(vfs.FS, 
 		return nil, err
 	}
 	s.place, s.label, s.closer = directory.name(), directory.name(), directory
+	s.directory = directory
 	return directory, nil
 }
 

@@ -39,6 +39,8 @@ type Store struct {
 	traffic *traffic    // nil likewise
 	closer  io.Closer   // nil if there is nothing to close
 	probed  atomic.Bool // the store has shown that it does what is asked of it
+
+	directory *Directory // nil if the bucket is another kind
 }
 
 // String says where the store is.
@@ -113,6 +115,11 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	if s.s3 != nil {
 		if err := s.s3.ensureBucket(ctx, s.folder, patience, s.logger); err != nil {
 			return err
+		}
+	}
+	if s.directory != nil { // without retries, which would delay the start
+		if err := s.directory.checkRoot(); err != nil {
+			return s.directory.failure(OpList, "", err)
 		}
 	}
 	key, content := fmt.Sprintf("probe/%016x", s.retrier.random()), []byte("firn was here")

@@ -1,0 +1,55 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// opener is claimed while a Directory is opened after its root has returned.
+const opener = ".open"
+
+// reopenDirectory opens a bucket that has been opened before, and never creates its root. While the root is missing,
+// every operation fails with ErrUnavailable.
+func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
+	if d := newDirectory(fsys, dir); d.checkRoot() != nil {
+		return d, nil
+	}
+	return NewDirectory(fsys, dir)
+}
+
+// checkRoot returns an error if the root is gone, or is as empty as the mount point of a volume that is not mounted.
+// Objects written there would be hidden when the volume returns.
+func (d *Directory) checkRoot() error {
+	scratch := path.Join(d.dir, scratchFolder)
+	if _, err := d.fs.Stat(scratch); !errors.Is(err, fs.ErrNotExist) {
+		return nil // the operation itself reports other failures
+	}
+	names, err := d.fs.List(d.dir)
+	readOnly := d.writers == nil
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0 && !readOnly {
+		return fmt.Errorf("the directory %s is missing or empty: mount or restore it; if its objects are lost for good, "+
+			"create %s and restart the node", d.dir, scratch)
+	}
+	return nil
+}
+
+// ensureOpen prepares for writes a Directory whose root was missing at the start.
+func (d *Directory) ensureOpen(ctx context.Context) error {
+	release, err := d.claim(ctx, opener)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if d.lock != nil {
+		return nil
+	}
+	if err := d.checkRoot(); err != nil {
+		return err
+	}
+	return d.open()
+}
