@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -19,7 +20,7 @@ func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartiti
 	}
 	s := situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
-	directories := newDirectories(img)
+	directories, leaders := newDirectories(img), preferredLeaders{}
 	for topic, at := range among(img, only) {
 		p, wanted := at.Partition, int(topic.ReplicationFactor)
 		change, arrived := s.arrive(at)
@@ -36,6 +37,9 @@ func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartiti
 			change = keep(p)
 			change.Adding, change.Replicas = added, slices.Concat(p.Replicas, added)
 			change.Directories = slices.Concat(p.Directories, placed.Directories)
+			if len(p.Replicas) == 1 { // after a restore, or on a single node, one broker is preferred for everything
+				leaders.choose(at.ID.ID, &change)
+			}
 		}
 		change.Partition = at.ID
 		changes = append(changes, change)
@@ -62,4 +66,27 @@ func more(img *image.Image, p *image.Partition, turn, wanted int) []kafka.Broker
 	first := turn % len(others)
 	others = slices.Concat(others[first:], others[:first])
 	return spread(nil, racks, others, min(wanted-len(p.Replicas), len(others)))
+}
+
+// preferredLeaders counts the partitions for which a broker was chosen: of each topic, and of all under the zero id.
+type preferredLeaders map[topicBroker]int
+
+type topicBroker struct {
+	topic  kafka.TopicID
+	broker kafka.BrokerID
+}
+
+// choose puts first the replica that is preferred for the fewest partitions of the topic, and then of all topics. The
+// leader stays until the next preferred leader election.
+func (l preferredLeaders) choose(topic kafka.TopicID, change *command.PartitionChange) {
+	chosen := slices.MinFunc(change.Replicas, func(a, b kafka.BrokerID) int {
+		return cmp.Or(l[topicBroker{topic, a}]-l[topicBroker{topic, b}], l[topicBroker{broker: a}]-l[topicBroker{broker: b}])
+	})
+	l[topicBroker{topic, chosen}]++
+	l[topicBroker{broker: chosen}]++
+	i := slices.Index(change.Replicas, chosen)
+	change.Replicas[0], change.Replicas[i] = change.Replicas[i], change.Replicas[0]
+	if len(change.Directories) == len(change.Replicas) {
+		change.Directories[0], change.Directories[i] = change.Directories[i], change.Directories[0]
+	}
 }
