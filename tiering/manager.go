@@ -115,6 +115,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	group.Go(func() error { m.reader.Run(ctx); return nil })
 	if m.options.Cache != nil {
 		group.Go(func() error { return m.options.Cache.Run(ctx) })
+		group.Go(func() error { m.sweepCache(ctx); return nil })
 	}
 	group.Go(func() error { m.collector.Run(ctx); return nil })
 	return group.Wait()

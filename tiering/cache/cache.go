@@ -79,6 +79,7 @@ type Cache struct {
 // entry is a file.
 type entry struct {
 	id       ID
+	origin   Origin
 	number   uint32 // names the file
 	size     int64
 	sum      uint32
@@ -221,7 +222,7 @@ func (c *Cache) remove(e *entry) {
 		err = nil
 	}
 	if err == nil {
-		err = c.options.Store.Delete(keyOf(e.id))
+		err = errors.Join(c.options.Store.Delete(keyOf(e.id)), c.options.Store.Delete(originKeyOf(e.id)))
 	}
 	if err != nil { // the next start tries again
 		c.failed("remove a file of the cache", err)

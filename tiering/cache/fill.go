@@ -101,7 +101,7 @@ func (r *Reservation) Cancel() {
 
 // Fill writes the file and tells whether it is there. It waits for the disk: what the system has taken and cannot write
 // must not be answered later.
-func (r *Reservation) Fill(data []byte) bool {
+func (r *Reservation) Fill(data []byte, origin Origin) bool {
 	if r == nil {
 		return false
 	}
@@ -112,11 +112,14 @@ func (r *Reservation) Fill(data []byte) bool {
 		c.failed("number a file", err)
 		return false
 	}
-	next := &entry{id: r.id, number: number, size: int64(len(data)), verified: true}
+	next := &entry{id: r.id, origin: origin, number: number, size: int64(len(data)), verified: true}
 	for step := range c.options.Heavy.Steps(data) {
 		next.sum = crc32.Update(next.sum, castagnoli, step)
 	}
 	err = c.write(next, data)
+	if err == nil {
+		err = c.options.Store.Set(originKeyOf(next.id), origin.encode())
+	}
 	if err == nil {
 		err = c.options.Store.Set(keyOf(next.id), next.encode())
 	}

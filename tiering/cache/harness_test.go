@@ -174,7 +174,7 @@ func (n *node) want(id ID, size int) (how string, err error) {
 			return "from the disk", nil
 		}
 	}
-	if n.cache.Reserve(id, int64(size)).Fill(content(id, size)) {
+	if n.cache.Reserve(id, int64(size)).Fill(content(id, size), Origin{}) {
 		return "downloaded and kept", nil
 	}
 	return "downloaded", nil

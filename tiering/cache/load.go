@@ -78,7 +78,7 @@ func (c *Cache) load() error {
 			return err
 		}
 	}
-	if err := c.numbers.load(found); err != nil {
+	if err := errors.Join(c.loadOrigins(found), c.numbers.load(found)); err != nil {
 		return err
 	}
 	if c.options.Bytes == 0 {

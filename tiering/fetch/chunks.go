@@ -266,7 +266,7 @@ func (c *chunks) fetch(o *object, next *chunk, ticket *ticket) {
 		keep.Cancel()
 		return
 	}
-	if keep.Fill(data) {
+	if keep.Fill(data, cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset}) {
 		c.written(next)
 	}
 	c.release(next)

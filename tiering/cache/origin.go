@@ -1,0 +1,93 @@
+package cache
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Origin locates an object in a manifest.
+type Origin struct {
+	Partition kafka.TopicIDPartition
+	EndOffset int64
+}
+
+// originKey is the prefix of the origins, which are kept beside the entries because earlier releases read only those.
+const originKey = "p"
+
+const originBytes = 16 + 4 + 8
+
+func originKeyOf(id ID) []byte { return append([]byte(originKey), keyOf(id)[len(entryKey):]...) }
+
+func (o Origin) encode() []byte {
+	value := append(make([]byte, 0, originBytes), o.Partition.ID[:]...)
+	value = binary.BigEndian.AppendUint32(value, uint32(o.Partition.Partition))
+	return binary.BigEndian.AppendUint64(value, uint64(o.EndOffset))
+}
+
+// loadOrigins gives the entries their origins, and deletes origins without an entry. An entry that an earlier release
+// has written keeps the zero origin, which is in no manifest.
+func (c *Cache) loadOrigins(entries []*entry) error {
+	byKey := make(map[string]*entry, len(entries))
+	for _, e := range entries {
+		byKey[string(originKeyOf(e.id))] = e
+	}
+	var stale [][]byte
+	err := c.options.Store.Scan([]byte(originKey), func(key, value []byte) error {
+		e := byKey[string(key)]
+		if e == nil || len(value) != originBytes {
+			stale = append(stale, bytes.Clone(key))
+			return nil
+		}
+		copy(e.origin.Partition.ID[:], value)
+		e.origin.Partition.Partition = int32(binary.BigEndian.Uint32(value[16:]))
+		e.origin.EndOffset = int64(binary.BigEndian.Uint64(value[20:]))
+		return nil
+	})
+	for _, key := range stale {
+		err = errors.Join(err, c.options.Store.Delete(key))
+	}
+	return err
+}
+
+// Object is an object of which the cache has chunks.
+type Object struct {
+	Upload kafka.UUID
+	Origin
+}
+
+// Objects returns the objects of which the cache has chunks.
+func (c *Cache) Objects() map[Object]struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	objects := map[Object]struct{}{}
+	for _, e := range c.known {
+		objects[Object{e.id.Upload, e.origin}] = struct{}{}
+	}
+	return objects
+}
+
+// Drop deletes the chunks of some objects. A chunk that is being read is deleted when it is released.
+func (c *Cache) Drop(objects map[Object]struct{}) {
+	if len(objects) == 0 {
+		return
+	}
+	var idle []*entry
+	c.mu.Lock()
+	for _, e := range c.known {
+		if _, found := objects[Object{e.id.Upload, e.origin}]; !found {
+			continue
+		}
+		e.dropped = true
+		c.forget(e)
+		if e.refs == 0 {
+			idle = append(idle, e)
+		}
+	}
+	c.mu.Unlock()
+	for _, e := range idle {
+		c.remove(e)
+	}
+}
