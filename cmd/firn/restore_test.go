@@ -27,6 +27,7 @@ func TestARestoreSaysWhatIsWrong(t *testing.T) {
 			cli.ExitFailed, "there is no checkpoint"},
 		{"restore --cluster x", cli.ExitUsage, "--cluster"},
 		{"restore --take-over x", cli.ExitUsage, "--take-over"},
+		{"restore --rewind-groups yesterday", cli.ExitUsage, "--rewind-groups"},
 		{"restore topic", cli.ExitUsage, "firn restore"},
 		{"restore --store ftp://x --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "not the URL of an object store"},
 	} {

@@ -26,6 +26,13 @@ type RestoreReport struct {
 	Credentials int `json:"credentials,omitempty"`
 	Quotas      int `json:"quotas,omitempty"`
 	ACLsLeftOut int `json:"acls_left_out,omitempty"` // of the old cluster, where topics are added to another
+
+	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if one of them has
+	// no records in the bucket, so that no time is certain.
+	CompleteUntil string         `json:"complete_until"`
+	GroupsRewound bool           `json:"groups_rewound"`
+	RewoundTo     string         `json:"rewound_to"` // time of the checkpoint with the offsets; "": the log starts
+	Rewinds       []RestoreClamp `json:"rewinds"`
 }
 
 // RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.
@@ -47,9 +54,10 @@ type RestoredPartition struct {
 	Bytes         int64    `json:"bytes"`
 	LeaderEpoch   int32    `json:"leader_epoch"`
 	Damaged       []string `json:"damaged_objects"`
+	CompleteUntil string   `json:"complete_until"` // later records, if there were any, are lost; "": none comes back
 }
 
-// RestoreClamp is a committed offset that is moved back, since what comes back ends before it.
+// RestoreClamp is a committed offset that is moved back: what comes back ends before it, or groups are rewound.
 type RestoreClamp struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
@@ -64,6 +72,7 @@ func newReport(from *plan.Plan) *RestoreReport {
 		CheckpointAt: time.UnixMilli(from.Checkpoint.WrittenAt).UTC().Format(time.RFC3339),
 		Damaged:      from.Damaged, Topics: []RestoredTopic{}, Clamps: []RestoreClamp{}, NotCommitted: []string{},
 		Groups: len(from.Groups), NextProducerID: from.NextProducerID,
+		CompleteUntil: timeText(from.CompleteUntil), RewoundTo: timeText(from.RewoundAt), Rewinds: []RestoreClamp{},
 	}
 	if report.Damaged == nil {
 		report.Damaged = []string{}
@@ -77,7 +86,18 @@ func newReport(from *plan.Plan) *RestoreReport {
 	for _, clamp := range from.Clamps {
 		report.Clamps = append(report.Clamps, RestoreClamp(clamp))
 	}
+	for _, rewind := range from.Rewinds {
+		report.Rewinds = append(report.Rewinds, RestoreClamp(rewind))
+	}
 	return report
+}
+
+// timeText formats ms since 1970, rounded down; 0 is no time.
+func timeText(ms int64) string {
+	if ms == 0 {
+		return ""
+	}
+	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
 func restoredTopic(topic *plan.Topic) RestoredTopic {
@@ -93,6 +113,7 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 		restored.Partitions = append(restored.Partitions, RestoredPartition{
 			Partition: int32(i), Start: p.Start, End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
 			Found: p.Found, Bytes: p.Bytes, LeaderEpoch: int32(p.LeaderEpoch), Damaged: damaged,
+			CompleteUntil: timeText(p.CompleteUntil),
 		})
 	}
 	return restored

@@ -30,6 +30,10 @@ type RestoreOptions struct {
 	DryRun bool
 	// TakeOver is a cluster that has taken over Cluster and never came to life: it is put in its place.
 	TakeOver kafka.UUID
+	// RewindGroups moves committed offsets back to what they were at RewindTo or, if that is zero, at the time up to
+	// which every partition is complete. Groups then process again the records whose results may be lost.
+	RewindGroups bool
+	RewindTo     time.Time
 }
 
 // ParseClusterID reads the id of a cluster, in hexadecimal as in the bucket's keys, or as Kafka prints it.
@@ -65,7 +69,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	report = newReport(r.plan)
 	r.reportAccess(report)
-	report.DryRun = options.DryRun
+	report.DryRun, report.GroupsRewound = options.DryRun, options.RewindGroups
 	report.NotCommitted = r.notCommitted
 	if !options.DryRun {
 		report.Cluster = r.cluster.Hex()
@@ -144,6 +148,7 @@ func mayLead(cfg config.Config) error {
 func (r *restoration) makePlan(ctx context.Context) (err error) {
 	r.plan, err = plan.MakePlan(ctx, plan.Options{
 		Bucket: r.bucket, Cluster: r.options.Cluster, Topics: r.options.Topics,
+		RewindGroups: r.options.RewindGroups, RewindTo: r.options.RewindTo,
 	})
 	return err
 }

@@ -81,19 +81,16 @@ func named(roots []*Root) map[kafka.UUID]bool {
 	return ids
 }
 
-// clean deletes all checkpoints but the newest ones, with the shards that none of those names. It comes after a new
+// clean deletes the checkpoints that need not stay, with the shards that none of those names. It comes after a new
 // checkpoint is durable, and a failure leaves no more than a few small objects for the next start to find.
 func (w *Writer) clean(ctx context.Context) error {
 	if err := w.sweep(ctx); err != nil {
 		return err
 	}
 	keys := w.orphans
-	surplus := max(len(w.roots)-kept, 0)
-	if !w.needsUnguarded() {
-		surplus = max(surplus, w.unguarded())
-	}
-	used := named(w.roots[surplus:])
-	for _, root := range w.roots[:surplus] {
+	staying, surplus := w.thin()
+	used := named(staying)
+	for _, root := range surplus {
 		keys = append(keys, root.Key()) // before its shards: there is no moment at which it is there and they are not
 		for _, ref := range root.shards {
 			if !used[ref.id] {
@@ -113,6 +110,6 @@ func (w *Writer) clean(ctx context.Context) error {
 		}
 		keys = keys[len(some):]
 	}
-	w.orphans, w.roots = nil, w.roots[surplus:]
+	w.orphans, w.roots = nil, staying
 	return nil
 }

@@ -10,10 +10,7 @@ import (
 // back to it: a consumer would else wait for offsets that are given to other records. One below the start stays, as the
 // consumer's own rule for lost offsets knows what to do. One whose time is over by now would be gone.
 func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
-	topics := map[string]*Topic{}
-	for i := range p.plan.Topics {
-		topics[p.plan.Topics[i].Name] = &p.plan.Topics[i]
-	}
+	topics := p.topicsByName()
 	for _, group := range groups {
 		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs}
 		for _, offset := range group.Offsets {
@@ -43,6 +40,14 @@ func (t *Topic) comesBackEmpty() bool {
 		}
 	}
 	return true
+}
+
+func (p *planner) topicsByName() map[string]*Topic {
+	topics := map[string]*Topic{}
+	for i := range p.plan.Topics {
+		topics[p.plan.Topics[i].Name] = &p.plan.Topics[i]
+	}
+	return topics
 }
 
 func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) checkpoint.Offset {

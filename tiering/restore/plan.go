@@ -26,6 +26,10 @@ type Options struct {
 	Bucket  objectstore.Bucket
 	Cluster kafka.UUID // zero: the one cluster in the bucket that nobody has taken over
 	Topics  []string   // by name; none: the whole cluster
+	// RewindGroups moves committed offsets back to what they were at RewindTo or, if that is zero, at the plan's
+	// CompleteUntil.
+	RewindGroups bool
+	RewindTo     time.Time
 }
 
 // Plan is what would come back.
@@ -39,6 +43,11 @@ type Plan struct {
 	Access         checkpoint.Access
 	Clamps         []Clamp
 	NextProducerID int64 // the first one that a new producer may get
+
+	// CompleteUntil is the earliest CompleteUntil of the partitions with remote storage; 0 if there are none.
+	CompleteUntil int64
+	Rewinds       []Clamp // committed offsets that RewindGroups moves back
+	RewoundAt     int64   // when the checkpoint was written that they come from; 0: they go to the log start
 }
 
 // Topic is a topic as it would come back.
@@ -68,6 +77,9 @@ type Partition struct {
 	Epochs        []storage.EpochEntry // from the log start on
 	Producers     []byte               // Kafka's .snapshot file, as of End; nil if there are none
 	Damaged       []string             // objects that cannot be read
+	// CompleteUntil is the time, in ms since 1970, before which no record is lost. Later ones may be lost, or the partition
+	// was idle: the bucket does not tell. It is 0 if no segment comes back.
+	CompleteUntil int64
 }
 
 // Clamp is a committed offset that is past what comes back.
@@ -127,6 +139,14 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		return nil, err
 	}
 	p.addGroups(read.Groups, time.Now().UnixMilli())
+	if err := p.findCompleteUntil(); err != nil {
+		return nil, err
+	}
+	if options.RewindGroups {
+		if err := p.rewindGroups(ctx, options.RewindTo); err != nil {
+			return nil, err
+		}
+	}
 	p.finish()
 	return p.plan, nil
 }

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +27,7 @@ type restoreFlags struct {
 	topics   []string
 	dryRun   bool
 	takeOver string
+	rewind   string
 }
 
 // RestoreCommand is `firn restore`.
@@ -38,7 +41,9 @@ func RestoreCommand() *cobra.Command {
 			"that the old cluster is stopped for good.\n\n" +
 			"The command refuses directories that hold data. Only with --topic it adds topics to a node, which must be\n" +
 			"stopped. Records that were not uploaded are lost. If an offset was committed past the uploaded records, the\n" +
-			"command moves it back and lists it. Topics without remote.storage.enable come back empty.",
+			"command moves it back and lists it. Topics without remote.storage.enable come back empty.\n\n" +
+			"Partitions end at different times, so a transaction may come back in part, and a group may be ahead of the\n" +
+			"results that it wrote. With --rewind-groups, groups process those records again.",
 		Example: "  firn restore --store 's3://bucket/prefix' --dry-run\n" +
 			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn\n" +
 			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn --topic events",
@@ -52,6 +57,9 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "restore nothing, show the topics and offsets that would return")
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
 		"replace an earlier restore, of cluster `ID`, that was never started")
+	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",
+		"restore committed offsets as they were at `TIME`: RFC 3339, or complete for the time up to which every "+
+			"partition is complete")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*restoreResult, error) {
 		cfg, options, err := flags.load(cmd)
 		if err != nil {
@@ -78,6 +86,13 @@ func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOption
 		}
 		*flag.to = id
 	}
+	if options.RewindGroups = f.rewind != ""; options.RewindGroups && f.rewind != "complete" {
+		var err error
+		if options.RewindTo, err = time.Parse(time.RFC3339, f.rewind); err != nil {
+			return firn.Config{}, options, cli.UsageError(cmd, fmt.Errorf(
+				"--rewind-groups: %q is neither complete nor a time such as 2026-01-31T10:00:00Z", f.rewind))
+		}
+	}
 	if f.store != "" {
 		f.node.set = append(f.node.set, "firn.object.store="+f.store)
 	}
@@ -96,11 +111,12 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 		fmt.Fprintf(w, "A newer checkpoint was passed over: %s.\n", damaged)
 	}
 	fmt.Fprintln(w)
-	if err := cli.Table(w, []string{"TOPIC", "PARTITION", "OFFSETS", "SEGMENTS", "BYTES", "NEWER THAN CHECKPOINT"},
-		r.partitionRows()); err != nil {
+	header := []string{"TOPIC", "PARTITION", "OFFSETS", "SEGMENTS", "BYTES", "NEWER THAN CHECKPOINT", "COMPLETE UNTIL"}
+	if err := cli.Table(w, header, r.partitionRows()); err != nil {
 		return err
 	}
 	r.writeDamage(w)
+	r.writeCompleteness(w)
 	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
 	if r.ACLs+r.Credentials+r.Quotas > 0 {
 		fmt.Fprintf(w, "%s, %s, %s. ACLs and logins act only with the security settings of the old cluster.\n",
@@ -112,14 +128,12 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	}
 	if len(r.Clamps) > 0 {
 		fmt.Fprintf(w, "%s past the end of what comes back:\n", cli.Counted(len(r.Clamps), "offset"))
-		var rows [][]string
-		for _, c := range r.Clamps {
-			rows = append(rows, []string{c.Group, c.Topic, strconv.Itoa(int(c.Partition)), cli.Decimal(c.Committed),
-				cli.Decimal(c.Restored)})
-		}
-		if err := cli.Table(w, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "MOVED BACK TO"}, rows); err != nil {
+		if err := writeMovedOffsets(w, r.Clamps); err != nil {
 			return err
 		}
+	}
+	if err := r.writeRewinds(w); err != nil {
+		return err
 	}
 	for _, refused := range r.NotCommitted {
 		fmt.Fprintf(w, "Not committed: %s.\n", refused)
@@ -143,7 +157,7 @@ func (r *restoreResult) partitionRows() [][]string {
 				offsets = fmt.Sprintf("none, from %d on", p.End)
 			}
 			rows = append(rows, []string{topic.Name, strconv.Itoa(int(p.Partition)), offsets, cli.Decimal(p.Segments),
-				cli.ByteSize(p.Bytes), strconv.Itoa(p.Found)})
+				cli.ByteSize(p.Bytes), strconv.Itoa(p.Found), cmp.Or(p.CompleteUntil, "-")})
 		}
 	}
 	return rows
@@ -157,4 +171,43 @@ func (r *restoreResult) writeDamage(w io.Writer) {
 			}
 		}
 	}
+}
+
+func (r *restoreResult) writeCompleteness(w io.Writer) {
+	if r.CompleteUntil == "" {
+		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
+			"in the bucket.")
+	} else {
+		fmt.Fprintf(w, "\nEvery partition with remote storage is complete until %s.\n", r.CompleteUntil)
+	}
+	fmt.Fprintln(w, "Partitions end at different times, so a transaction may come back in part.")
+}
+
+func (r *restoreResult) writeRewinds(w io.Writer) error {
+	if !r.GroupsRewound {
+		if r.Offsets > 0 {
+			fmt.Fprintln(w, "WARNING: groups may be ahead of the results that they wrote, and will not process those records\n"+
+				"again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions\n"+
+				"that end earlier were idle.")
+		}
+		return nil
+	}
+	target := "the checkpoint of " + r.RewoundTo
+	if r.RewoundTo == "" {
+		target = "the log start, because no checkpoint is old enough"
+	}
+	fmt.Fprintf(w, "%s rewound to %s.\n", cli.Counted(len(r.Rewinds), "offset"), target)
+	if len(r.Rewinds) == 0 {
+		return nil
+	}
+	return writeMovedOffsets(w, r.Rewinds)
+}
+
+func writeMovedOffsets(w io.Writer, moved []firn.RestoreClamp) error {
+	var rows [][]string
+	for _, c := range moved {
+		rows = append(rows, []string{c.Group, c.Topic, strconv.Itoa(int(c.Partition)), cli.Decimal(c.Committed),
+			cli.Decimal(c.Restored)})
+	}
+	return cli.Table(w, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "MOVED BACK TO"}, rows)
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn"
@@ -13,7 +14,8 @@ func TestARestoreIsReported(t *testing.T) {
 		From: "aa", Cluster: "bb", CheckpointAt: "2026-01-02T03:04:05Z", Checkpoint: 77, Damaged: []string{"x is damaged"},
 		Topics: []firn.RestoredTopic{
 			{Name: "events", Tiered: true, Partitions: []firn.RestoredPartition{
-				{Start: 10, End: 50, Segments: 3, Bytes: 2048, Found: 2, Damaged: []string{"y is damaged"}},
+				{Start: 10, End: 50, Segments: 3, Bytes: 2048, Found: 2, Damaged: []string{"y is damaged"},
+					CompleteUntil: "2026-01-02T03:00:00Z"},
 				{Partition: 1, Start: 7, End: 7},
 			}},
 			{Name: "local", Partitions: []firn.RestoredPartition{{}}},
@@ -28,16 +30,22 @@ func TestARestoreIsReported(t *testing.T) {
 	want := `Restored 2 topics of cluster aa, as of the checkpoint of 2026-01-02T03:04:05Z (index 77) and what was uploaded since.
 A newer checkpoint was passed over: x is damaged.
 
-TOPIC   PARTITION  OFFSETS            SEGMENTS  BYTES    NEWER THAN CHECKPOINT
-events  0          10–50              3         2.0 KiB  2
-events  1          none, from 7 on    0         0 B      0
-local   0          not in the bucket  0         0 B      0
+TOPIC   PARTITION  OFFSETS            SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
+events  0          10–50              3         2.0 KiB  2                      2026-01-02T03:00:00Z
+events  1          none, from 7 on    0         0 B      0                      -
+local   0          not in the bucket  0         0 B      0                      -
 events-0: y is damaged.
+
+There is no time up to which every partition is known to be complete: some have no records in the bucket.
+Partitions end at different times, so a transaction may come back in part.
 
 2 committed offsets of 1 group.
 1 offset past the end of what comes back:
 GROUP  TOPIC   PARTITION  COMMITTED  MOVED BACK TO
 g      events  0          60         50
+WARNING: groups may be ahead of the results that they wrote, and will not process those records
+again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions
+that end earlier were idle.
 Not committed: g: has members.
 
 It is cluster bb now, made in 1.2 s: start it with ` + "`firn serve`" + ` and the same settings.
@@ -49,5 +57,23 @@ It is cluster bb now, made in 1.2 s: start it with ` + "`firn serve`" + ` and th
 	data, err := json.Marshal((*restoreResult)(report))
 	if err != nil || json.Unmarshal(data, &back) != nil || back["clamps"].([]any)[0].(map[string]any)["restored_offset"] != 50.0 {
 		t.Errorf("as JSON: %s, %v", data, err)
+	}
+}
+
+func TestRewoundGroupsAreReported(t *testing.T) {
+	report := &restoreResult{
+		CompleteUntil: "2026-01-02T03:00:00Z", GroupsRewound: true, RewoundTo: "2026-01-02T02:59:00Z", Offsets: 1,
+		Rewinds: []firn.RestoreClamp{{Group: "g", Topic: "events", Committed: 60, Restored: 20}},
+	}
+	var out bytes.Buffer
+	if err := report.WriteText(&out); err != nil || strings.Contains(out.String(), "WARNING") {
+		t.Fatalf("%v:\n%s", err, &out)
+	}
+	for _, want := range []string{
+		"complete until 2026-01-02T03:00:00Z", "1 offset rewound to the checkpoint of 2026-01-02T02:59:00Z", "60         20",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, &out)
+		}
 	}
 }

@@ -1,0 +1,60 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Records reach the bucket up to an hour later than committed offsets do (firn.tier.roll.ms). A restore that rewinds
+// groups needs the offsets of that time, so some older checkpoints stay: the last one of each period.
+const (
+	olderPeriod = 30 * time.Minute
+	olderKept   = 6
+)
+
+// thin splits the checkpoints into those that stay and those that are deleted, both oldest first.
+func (w *Writer) thin() (staying, surplus []*Root) {
+	first := 0
+	if !w.needsUnguarded() {
+		first = w.unguarded()
+	}
+	period := func(i int) int64 { return w.roots[i].WrittenAt / olderPeriod.Milliseconds() }
+	for i, root := range slices.Backward(w.roots) {
+		if i >= first && (len(staying) < kept || len(staying) < kept+olderKept && period(i) != period(i+1)) {
+			staying = append(staying, root)
+		} else {
+			surplus = append(surplus, root)
+		}
+	}
+	slices.Reverse(staying)
+	slices.Reverse(surplus)
+	return staying, surplus
+}
+
+// ReadBefore reads the newest readable checkpoint that was written before a time, in ms since 1970. It returns ErrNone
+// if there is none. The objects that its manifests name may have been deleted.
+func ReadBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, before int64) (*Checkpoint, error) {
+	keys, err := listRoots(ctx, bucket, cluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, object := range slices.Backward(keys) {
+		root, err := readRoot(ctx, bucket, cluster, object)
+		if err == nil && root.WrittenAt < before {
+			var read *Checkpoint
+			if read, err = readAt(ctx, bucket, cluster, object); err == nil {
+				return read, nil
+			}
+		}
+		if _, corrupt := errors.AsType[*CorruptError](err); err != nil && !corrupt {
+			return nil, fmt.Errorf("read an older checkpoint of cluster %s: %w", cluster.Hex(), err)
+		}
+	}
+	return nil, ErrNone
+}

@@ -1,0 +1,105 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// findCompleteUntil determines the time up to which each partition with remote storage is complete, and all of them.
+func (p *planner) findCompleteUntil() error {
+	earliest := int64(math.MaxInt64)
+	for i := range p.plan.Topics {
+		topic := &p.plan.Topics[i]
+		config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
+		if err != nil {
+			return fmt.Errorf("topic %s: %w", topic.Name, err)
+		}
+		if !config.RemoteStorageEnable {
+			continue
+		}
+		for j := range topic.Partitions {
+			partition := &topic.Partitions[j]
+			partition.CompleteUntil = partition.completeUntil()
+			earliest = min(earliest, partition.CompleteUntil)
+		}
+	}
+	if earliest != math.MaxInt64 {
+		p.plan.CompleteUntil = earliest
+	}
+	return nil
+}
+
+// completeUntil returns when the last record that comes back was written. Either time of a segment may be too late: the
+// producer sets the timestamps, and a follower that catches up appends later than its leader did.
+func (p *Partition) completeUntil() int64 {
+	if len(p.Items) == 0 {
+		return 0
+	}
+	last := p.Items[len(p.Items)-1].Summary()
+	if last.MaxTimestamp < 0 || last.LastAppendedAt < 0 {
+		return max(last.MaxTimestamp, last.LastAppendedAt, 0)
+	}
+	return min(last.MaxTimestamp, last.LastAppendedAt)
+}
+
+// committedKey identifies a committed offset.
+type committedKey struct {
+	group, topic string
+	topicID      kafka.TopicID
+	partition    int32
+}
+
+func keyOf(group string, offset *checkpoint.Offset) committedKey {
+	return committedKey{group, offset.Topic, offset.TopicID, offset.Partition}
+}
+
+// rewindGroups moves each committed offset back to what it was in the last checkpoint before a time, or else to the log
+// start. The timestamps of the records are of no use: a group that lags processes old records late.
+func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
+	before := p.plan.CompleteUntil
+	if !to.IsZero() {
+		before = to.UnixMilli()
+	}
+	older := map[committedKey]checkpoint.Offset{}
+	switch read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before); {
+	case err == nil:
+		p.plan.RewoundAt = read.Root.WrittenAt
+		for _, group := range read.Groups {
+			for _, offset := range group.Offsets {
+				older[keyOf(group.Name, &offset)] = offset
+			}
+		}
+	case !errors.Is(err, checkpoint.ErrNone):
+		return err
+	}
+	topics := p.topicsByName()
+	for _, group := range p.plan.Groups {
+		if kafka.IsImportPosition(group.Name) { // a row of a file, not an offset
+			continue
+		}
+		for i := range group.Offsets {
+			offset := &group.Offsets[i]
+			start := topics[offset.Topic].Partitions[offset.Partition].Start
+			target, found := older[keyOf(group.Name, offset)]
+			if !found || target.Offset < start { // out of range, a consumer might reset to the end
+				target = checkpoint.Offset{Offset: start, LeaderEpoch: kafka.NoLeaderEpoch}
+			}
+			if target.Offset >= offset.Offset {
+				continue
+			}
+			p.plan.Rewinds = append(p.plan.Rewinds, Clamp{
+				Group: group.Name, Topic: offset.Topic, Partition: offset.Partition, Committed: offset.Offset,
+				Restored: target.Offset,
+			})
+			offset.Offset, offset.LeaderEpoch, offset.Metadata = target.Offset, target.LeaderEpoch, target.Metadata
+		}
+	}
+	return nil
+}
