@@ -42,6 +42,7 @@ type environment struct {
 	bigScans     sync.Pool // of *batchScan, for recovery
 	remote       func(id kafka.TopicIDPartition) (RemoteRange, bool)
 	assigned     func(id kafka.TopicIDPartition) kafka.UUID
+	expected     func(id kafka.TopicIDPartition) kafka.UUID
 	recalls      bool          // logs are told of what came before them
 	recall       chan struct{} // a token when one has to be told
 }

@@ -55,6 +55,9 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 		}
 		result.Clean = result.Clean && dir.wasClean && dir.err() == nil
 	}
+	if err := m.adoptDisplaced(); err != nil {
+		return result, err
+	}
 	other := func(dir *directory) bool { return dir.leftIn != m.dirs[0].leftIn }
 	if result.Clean && !slices.ContainsFunc(m.dirs, other) {
 		result.LeftIn = m.dirs[0].leftIn
@@ -161,7 +164,7 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 			return "", err
 		}
 	}
-	if err := l.open(dir.wasClean && (saved == nil || saved.note == nil), saved); err != nil {
+	if err := l.open(dir.wasClean && (saved == nil || saved.note == nil), m.displacementOf(l), saved); err != nil {
 		if dirErr := dir.err(); dirErr != nil {
 			err = dirErr
 		}

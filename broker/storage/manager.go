@@ -45,6 +45,9 @@ type ManagerOptions struct {
 	// Assigned is the id of the directory in which a partition belongs where it lies in two: it has begun anew while the
 	// other one was lost. Nil, or zero, says that nobody knows.
 	Assigned func(id kafka.TopicIDPartition) kafka.UUID
+	// Expected is the id of the directory that the metadata names, at any feature level. A log that Load finds only in
+	// another one is served there. Nil says that nobody knows.
+	Expected func(id kafka.TopicIDPartition) kafka.UUID
 	// Deleted tells whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not put
 	// aside. Nil says that nobody knows.
 	Deleted func(id kafka.TopicIDPartition) bool
@@ -186,6 +189,7 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 		maps:      newOpenCache[*indexMaps](cmp.Or(opts.MaxOpenIndexes, defaultOpenIndexes)),
 		remote:    opts.Remote,
 		assigned:  opts.Assigned,
+		expected:  opts.Expected,
 		recalls:   opts.Recalls,
 		recall:    make(chan struct{}, 1),
 	}

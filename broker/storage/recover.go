@@ -27,6 +27,7 @@ import (
 type recovery struct {
 	log       *Log
 	clean     bool
+	displaced displacement
 	saved     savedState
 	states    map[int64]segmentState
 	producers []savedProducers
@@ -52,7 +53,7 @@ type segmentFile struct {
 
 // open brings a log from disk into service. Nobody else knows it yet. saved is what the state database has of it;
 // without anything there, all is read from the files.
-func (l *Log) open(clean bool, saved *savedLog) error {
+func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 	if saved == nil {
 		saved = &savedLog{}
 	}
@@ -60,9 +61,9 @@ func (l *Log) open(clean bool, saved *savedLog) error {
 		return saved.err
 	}
 	r := &recovery{
-		log: l, clean: clean, saved: saved.state, states: saved.segments, producers: saved.producers,
+		log: l, clean: clean && displaced == inPlace, saved: saved.state, states: saved.segments, producers: saved.producers,
 		savedEpochs: saved.epochs, lastEpoch: kafka.NoLeaderEpoch, now: time.Now().UnixMilli(),
-		unindexedFrom: math.MaxInt64,
+		unindexedFrom: math.MaxInt64, displaced: displaced,
 	}
 	l.epochsSaved = saved.epochs != nil
 	l.loadCleaned(saved)

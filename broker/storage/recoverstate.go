@@ -24,6 +24,9 @@ func (r *recovery) putInService() error {
 	if err := r.loadEpochs(start); err != nil {
 		return err
 	}
+	if err := r.checkDisplaced(start); err != nil {
+		return err
+	}
 	if err := r.loadProducers(); err != nil {
 		return err
 	}

@@ -62,6 +62,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		MaxOpenIndexes:     maxOpenSegments,
 		Remote:             m.remoteRange,
 		Assigned:           m.assignedDirectory,
+		Expected:           m.expectedDirectory,
 		Deleted:            m.wasDeleted,
 		Recalls:            true,
 		Logger:             logger, Registerer: m.Registerer,
@@ -166,9 +167,16 @@ func (m *Metadata) remoteRange(id kafka.TopicIDPartition) (storage.RemoteRange, 
 // assignedDirectory tells the log manager in which directory a partition belongs. At level 0 none ever begins anew in
 // another one.
 func (m *Metadata) assignedDirectory(id kafka.TopicIDPartition) kafka.UUID {
-	img := m.Meta.Image()
-	partition, found := img.PartitionByID(id)
-	if !found || img.FeatureLevel(command.Feature) == 0 {
+	if m.Meta.Image().FeatureLevel(command.Feature) == 0 {
+		return kafka.UUID{}
+	}
+	return m.expectedDirectory(id)
+}
+
+// expectedDirectory returns the directory that the metadata names for this broker's replica of a partition.
+func (m *Metadata) expectedDirectory(id kafka.TopicIDPartition) kafka.UUID {
+	partition, found := m.Meta.Image().PartitionByID(id)
+	if !found {
 		return kafka.UUID{}
 	}
 	return partition.Directory(m.Config.NodeID)

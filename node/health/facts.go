@@ -41,6 +41,8 @@ type Report struct {
 	// Troubles of its logs.
 
 	Offline, SetAside, Uploads, StuckMoves []Trouble
+	// Search is nil if the node has not looked for records of partitions without a leader.
+	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.
 	Verified Verified
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.

@@ -106,10 +106,7 @@ func (s *survey) inOneRack(replicas []kafka.BrokerID) bool {
 func (j *judge) partitions() {
 	s := &j.survey.offline
 	j.find("partitions_offline", view.Critical, s,
-		s.of("partition")+" {has|have} no leader: nobody can read or write {it|them}.",
-		"Start or repair "+ids("broker", s.brokers)+", where the replicas are. If those with all records are lost for good, "+
-			"`firn topic alter "+s.topics.first("TOPIC")+" -c unclean.leader.election.enable=true` lets another replica lead, "+
-			"and gives up what it lacks.")
+		s.of("partition")+" {has|have} no leader: nobody can read or write {it|them}.", j.offlineAdvice(s))
 	s = &j.survey.belowMinimum
 	j.find("partitions_below_min_isr", view.Critical, s,
 		s.of("partition")+" {has|have} fewer replicas in sync than `min.insync.replicas`: acks=all is refused, and "+

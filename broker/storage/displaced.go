@@ -1,0 +1,116 @@
+package storage
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// An operator may move a partition directory to another log directory while the broker is stopped. The log is served
+// where it is, and the metadata is made to name that directory (KIP-858). An old copy must not be taken for it.
+
+// expectedDirectory returns the id of the directory in which a log should be; zero if that is not known.
+func (m *Manager) expectedDirectory(id kafka.TopicIDPartition) kafka.UUID {
+	m.mu.Lock()
+	var note *moveNote
+	if mv := m.moves[id]; mv != nil {
+		note = mv.note
+	}
+	m.mu.Unlock()
+	switch {
+	case note != nil:
+		return note.in
+	case m.env.expected != nil:
+		return m.env.expected(id)
+	}
+	return kafka.UUID{}
+}
+
+// displacement says how a log that was found in an unexpected directory is checked.
+type displacement uint8
+
+const (
+	inPlace displacement = iota
+	// moved: the expected directory serves and lacks the log.
+	moved
+	// movedOrCopied: the expected directory does not serve, and may hold a newer copy.
+	movedOrCopied
+)
+
+func (m *Manager) displacementOf(l *Log) displacement {
+	switch expected := m.expectedDirectory(l.partition()); {
+	case expected.IsZero() || expected == l.dir().id:
+		return inPlace
+	case m.serving(expected) != nil:
+		return moved
+	}
+	return movedOrCopied
+}
+
+// checkDisplaced rejects a log in an unexpected directory that is not the one that the state database describes. That
+// it reaches the flushed offset has been checked.
+func (r *recovery) checkDisplaced(start int64) error {
+	saved := r.saved
+	diverges := saved.FlushedOffset > start && saved.FlushedEpoch != kafka.NoLeaderEpoch &&
+		r.log.epochs.at(saved.FlushedOffset-1) != saved.FlushedEpoch
+	if r.displaced != inPlace && diverges || r.displaced == movedOrCopied && r.end < saved.HighWatermark {
+		return fmt.Errorf("it is an old copy, not the log that this broker had last, up to offset %d: put that log, or "+
+			"the log directory that holds it, back", max(saved.FlushedOffset, saved.HighWatermark))
+	}
+	return nil
+}
+
+// adoptDisplaced has RunMoves tell the metadata where the displaced logs are. The note need not be durable: until the
+// metadata knows, each start finds the same.
+func (m *Manager) adoptDisplaced() error {
+	for _, l := range m.Logs() {
+		if m.displacementOf(l) == inPlace {
+			continue
+		}
+		id, dir := l.partition(), l.dir()
+		if err := m.env.setHome(l.keys, dir.id); err != nil {
+			return err
+		}
+		note := &moveNote{topic: l.topicPartition.Topic, in: dir.id, other: m.expectedDirectory(id)}
+		m.mu.Lock()
+		m.moveOf(id, l.topicPartition).note = note
+		m.mu.Unlock()
+		m.env.logger.Info("found a partition in another log directory than expected; it is served there",
+			"partition", l.topicPartition.String(), "directory", dir.path)
+	}
+	return nil
+}
+
+// FindUnserved searches the log directories for records of some partitions that no log serves: in a log that could
+// not be opened, or in one that was renamed. It returns one path for each partition that has any.
+func (m *Manager) FindUnserved(wanted map[kafka.TopicPartition]kafka.TopicID) map[kafka.TopicPartition]string {
+	found := map[kafka.TopicPartition]string{}
+	for _, dir := range m.dirs {
+		if dir.err() != nil {
+			continue // its disk may hang; the failure is reported
+		}
+		names, _ := m.env.direct.List(dir.path) // watchFolders reports a failure
+		for _, name := range names {
+			plain := name
+			if strings.HasSuffix(name, strayFolderSuffix) || strings.HasSuffix(name, damagedFolderSuffix) {
+				plain = name[:max(0, strings.LastIndexByte(name, '.'))]
+			}
+			tp, _ := parseFolderName(plain)
+			id, isWanted := wanted[tp]
+			if !isWanted {
+				continue
+			}
+			folder := path.Join(dir.path, name)
+			if l, err := m.Log(tp); err == nil && l.folder().path() == folder {
+				continue
+			}
+			if owner, err := readPartitionMetadata(m.env.direct, folder); (err != nil || owner == id) &&
+				hasRecords(m.env.direct, folder) {
+				found[tp] = folder
+			}
+		}
+	}
+	return found
+}

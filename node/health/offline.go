@@ -1,0 +1,43 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Search is the result of a broker's search of its log directories for records of partitions without a leader.
+type Search struct {
+	// Found are records that the broker does not serve. The reason is their path.
+	Found []Trouble
+}
+
+// offlineAdvice is the next step for partitions without a leader. It names an unclean election, which discards
+// records, only after every broker with a replica has searched all its log directories in vain.
+func (j *judge) offlineAdvice(offline *subject) string {
+	const lost = "see \"When a disk is lost\" in docs/cluster.md."
+	found := j.topicsWith(func(r *Report) []Trouble {
+		if r.Search == nil {
+			return nil
+		}
+		return r.Search.Found
+	})
+	if found.count > 0 {
+		return "Do not run an unclean election yet: records of " + found.topics.text("topic") + " are on the disks of " +
+			ids("broker", found.brokers) + " and are not served" + because(found.example.Reason) +
+			". The broker's log says why, and `firn log verify PATH` checks them. To give them up, " + lost
+	}
+	unsearched := slices.DeleteFunc(slices.Clone(offline.brokers), func(id kafka.BrokerID) bool {
+		return slices.ContainsFunc(j.Reports, func(r Report) bool {
+			return r.Node == id && r.Search != nil && !slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.Failed })
+		})
+	})
+	if len(unsearched) > 0 {
+		return "Start or repair " + ids("broker", unsearched) + ", whose disks may hold the only copy of some records. " +
+			"If these disks are lost for good, " + lost
+	}
+	return "Check that no disk of " + ids("broker", offline.brokers) + " is unmounted or missing from `log.dirs`: " +
+		"their log directories hold no other copy. If the records are lost for good, `firn topic alter " +
+		offline.topics.first("TOPIC") + " -c unclean.leader.election.enable=true` lets another replica lead, and " +
+		"gives up what it lacks."
+}

@@ -1,0 +1,31 @@
+package report
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/health"
+)
+
+// search looks on this broker's disks for records of the partitions that have no leader.
+func (w *Watch) search() *health.Search {
+	wanted := map[kafka.TopicPartition]kafka.TopicID{}
+	for topic := range w.Base.Meta.Image().Topics() {
+		for i, p := range topic.Partitions {
+			if p.Leader == kafka.NoBroker {
+				wanted[kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}] = topic.ID
+			}
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	paths, found := w.Base.Logs.FindUnserved(wanted), troubles{}
+	byPath := func(a, b kafka.TopicPartition) int { return strings.Compare(paths[a], paths[b]) }
+	for _, tp := range slices.SortedFunc(maps.Keys(paths), byPath) {
+		found.add(health.Trouble{Name: tp.Topic, Reason: paths[tp]})
+	}
+	return &health.Search{Found: found.list()}
+}
