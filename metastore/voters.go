@@ -33,6 +33,7 @@ func (t *transition) alterVoters(cmd command.AlterVoters) error {
 	slices.SortFunc(voters, func(a, b image.Voter) int { return cmp.Compare(a.ID, b.ID) })
 	t.image = t.image.With(func(next *image.Image) { next.Voters = voters })
 	t.batch.Set(state.SpaceMetadata, []byte{keyVoters}, encodeVoters(voters))
+	t.delta.VotersChanged = true
 	return nil
 }
 

@@ -126,6 +126,7 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	if err := f.membership.join(ctx, parts, addresses); err != nil {
 		return errors.Join(err, f.server.Close(), httpListener.Close())
 	}
+	f.base.PublishSettings(ctx, parts)
 	parts.Run("traffic", f.survey.Run)
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)

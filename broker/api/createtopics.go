@@ -165,10 +165,10 @@ func (h *Handlers) placeTopic(
 	}
 	partitions, replicas := asked.NumPartitions, asked.ReplicationFactor
 	if partitions == -1 {
-		partitions = h.options.DefaultPartitions
+		partitions = agreed(h, "num.partitions", h.options.DefaultPartitions)
 	}
 	if replicas == -1 {
-		replicas = h.options.DefaultReplicationFactor
+		replicas = agreed(h, "default.replication.factor", h.options.DefaultReplicationFactor)
 		if possible := int16(len(img.Brokers)); replicas > possible && remembersReplicas(img) {
 			topic.ReplicationFactor, replicas = replicas, possible
 		}

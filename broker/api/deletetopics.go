@@ -144,7 +144,7 @@ func (h *Handlers) deleteTopic(ctx context.Context, img *image.Image, asked *kms
 	answer.Topic, answer.TopicID = asked.Topic, asked.TopicID
 	topic, err := findTopic(img, asked)
 	switch {
-	case !h.options.DeleteTopicEnable:
+	case !agreed(h, "delete.topic.enable", h.options.DeleteTopicEnable):
 		err = fmt.Errorf("topics cannot be deleted here: delete.topic.enable is false: %w", kafka.TopicDeletionDisabled)
 	case asked.Topic != nil && !kafka.TopicID(asked.TopicID).IsZero():
 		err = fmt.Errorf("give either a topic's name or its id: %w", kafka.InvalidRequest)

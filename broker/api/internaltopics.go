@@ -116,7 +116,7 @@ func (h *Handlers) makeInternalTopic(ctx context.Context, name string) (*image.T
 func remembersReplicas(img *image.Image) bool { return img.FeatureLevel(command.Feature) > 0 }
 
 func (h *Handlers) newInternalTopic(img *image.Image, name string) (command.NewTopic, error) {
-	asked := h.options.InternalTopics[name]
+	asked := h.internalTopic(img, name)
 	replicas := min(asked.ReplicationFactor, int16(len(img.AliveBrokers())))
 	wanted := replicas
 	topic := command.NewTopic{Name: name, Internal: true, Configs: maps.Clone(asked.Configs)}

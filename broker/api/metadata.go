@@ -169,7 +169,8 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 }
 
 func (h *Handlers) createsTopics(request *kmsg.MetadataRequest) bool {
-	return h.options.AutoCreateTopics && (request.Version < 4 || request.AllowAutoTopicCreation) && !asksForAll(request)
+	return (request.Version < 4 || request.AllowAutoTopicCreation) && !asksForAll(request) &&
+		agreed(h, "auto.create.topics.enable", h.options.AutoCreateTopics)
 }
 
 func (h *Handlers) metadataFor(img *image.Image, asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {

@@ -23,7 +23,7 @@ func (h *Handlers) tierNewTopic(img *image.Image, configs map[string]string) {
 		configs[remoteStorage] = settings.Canonical(settings.Boolean, value)
 		return
 	}
-	if !h.options.RemoteStorageDefault {
+	if !h.remoteStorageDefault() {
 		return
 	}
 	configs[remoteStorage] = tieredByDefault
@@ -54,7 +54,7 @@ func (h *Handlers) tierAlteredTopic(before map[string]string, ops []command.Conf
 		ops[i].Value = &value
 	case h.isTieredByDefault(before):
 		return slices.Delete(ops, i, i+1)
-	case h.options.RemoteStorageDefault && settings.CheckTopicChange(before, withOps(before, ops), broker) != nil:
+	case h.remoteStorageDefault() && settings.CheckTopicChange(before, withOps(before, ops), broker) != nil:
 		value := tieredByDefault
 		ops[i].Value = &value
 	}
@@ -63,7 +63,7 @@ func (h *Handlers) tierAlteredTopic(before map[string]string, ops []command.Conf
 
 // isTieredByDefault tells whether a topic has remote storage for no other reason than that the broker gives it.
 func (h *Handlers) isTieredByDefault(configs map[string]string) bool {
-	return h.options.RemoteStorageDefault && configs[remoteStorage] == tieredByDefault
+	return h.remoteStorageDefault() && configs[remoteStorage] == tieredByDefault
 }
 
 // topicSettings lists the settings of a topic. What the broker has given it is no setting of its own: a tool that

@@ -36,6 +36,8 @@ type Entry struct {
 
 // BrokerLayers is what is set for one broker, the strongest first.
 type BrokerLayers struct {
+	// Agreed has the cluster's value of each setting for which the layers below would give another: see Cluster.Apply.
+	Agreed map[string]string
 	// Dynamic is what was altered at run time for this broker.
 	Dynamic map[string]string
 	// DynamicDefault is what was altered at run time for all brokers.
@@ -50,7 +52,7 @@ type BrokerLayers struct {
 
 // Lookup answers a setting's value and whether somebody has set it. It is the BrokerLookup of ResolveTopic.
 func (l BrokerLayers) Lookup(name string) (value string, explicit bool) {
-	for _, layer := range []map[string]string{l.Dynamic, l.DynamicDefault} {
+	for _, layer := range []map[string]string{l.Agreed, l.Dynamic, l.DynamicDefault} {
 		if value, ok := layer[name]; ok {
 			return value, true
 		}
@@ -165,6 +167,7 @@ func (l BrokerLayers) synonyms(name string, names []string) []Synonym {
 			return value, ok
 		}
 	}
+	add(StaticBroker, from(l.Agreed))
 	add(DynamicBroker, from(l.Dynamic))
 	add(DynamicDefaultBroker, from(l.DynamicDefault))
 	add(StaticBroker, l.static)

@@ -26,6 +26,7 @@ type Delta struct {
 	GroupConfigsChanged []string
 	TierChanged         []kafka.TopicIDPartition
 	BrokersChanged      []kafka.BrokerID
+	VotersChanged       bool
 	FeaturesChanged     bool
 	CheckpointWritten   bool // to the bucket, by the tier
 	ControllerChanged   bool
@@ -45,5 +46,5 @@ func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten &&
 		len(d.TopicsCreated) == 0 && len(d.TopicsDeleted) == 0 && len(d.PartitionsChanged) == 0 &&
 		len(d.ConfigsChanged) == 0 && len(d.GroupConfigsChanged) == 0 && len(d.TierChanged) == 0 &&
-		len(d.BrokersChanged) == 0 && !d.AccessChanged()
+		len(d.BrokersChanged) == 0 && !d.VotersChanged && !d.AccessChanged()
 }

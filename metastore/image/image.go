@@ -307,8 +307,10 @@ func (i *Image) PartitionByID(tp kafka.TopicIDPartition) (*Partition, bool) {
 // map is nil if there are none, and must not be changed.
 func (i *Image) BrokerConfig(name string) map[string]string { return i.brokerConfigs[name] }
 
-// BrokerConfigNames yields the names that have dynamic settings, in order.
-func (i *Image) BrokerConfigNames() []string { return slices.Sorted(maps.Keys(i.brokerConfigs)) }
+// BrokerConfigNames yields the names that have dynamic settings, in order. Those of StaticConfigName are left out.
+func (i *Image) BrokerConfigNames() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.brokerConfigs)), isStaticConfigName)
+}
 
 // GroupConfig gives the settings of a group. The map is nil if there are none, and must not be changed.
 func (i *Image) GroupConfig(group string) map[string]string { return i.groupConfigs[group] }

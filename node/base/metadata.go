@@ -69,6 +69,7 @@ type Metadata struct {
 	current atomic.Bool                   // Meta has caught up with the cluster
 	ballast *state.Ballast                // nil if nothing is reserved
 	live    atomic.Pointer[config.Config] // with what was altered at run time
+	layers  atomic.Pointer[imageLayers]   // the last result of Layers, which is called for every topic
 }
 
 // LockName is the file in a directory that a process holds a lock on while it uses the directory.

@@ -10,8 +10,27 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-// Layers are the broker's settings by an image: those it was started with, below those altered at run time.
+// imageLayers are the layers for one image.
+type imageLayers struct {
+	image  *image.Image
+	layers settings.BrokerLayers
+}
+
+// Layers are the broker's settings by an image: those it was started with, below those altered at run time, below the
+// values that the nodes of a cluster agree on.
 func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
+	if len(img.Voters) == 0 {
+		return m.ownLayers(img)
+	}
+	last := m.layers.Load()
+	if last == nil || last.image != img {
+		last = &imageLayers{image: img, layers: img.Settings().Apply(m.ownLayers(img), m.isBroker())}
+		m.layers.Store(last)
+	}
+	return last.layers
+}
+
+func (m *Metadata) ownLayers(img *image.Image) settings.BrokerLayers {
 	own := strconv.Itoa(int(m.Config.NodeID))
 	return settings.BrokerLayers{
 		Dynamic: img.BrokerConfig(own), DynamicDefault: img.BrokerConfig(""), Static: m.Config.Settings.Lookup,

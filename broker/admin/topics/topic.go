@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -19,6 +20,8 @@ type found struct {
 	groups  []survey.Group
 	logs    *survey.Logs
 	silent  []int32
+	// deletable is the cluster's value of delete.topic.enable.
+	deletable bool
 }
 
 func (a *API) find(r *http.Request, c *call.Caller, depth survey.Depth) (f found, err error) {
@@ -30,6 +33,7 @@ func (a *API) find(r *http.Request, c *call.Caller, depth survey.Depth) (f found
 	f.logs = look.Logs(r.Context(), depth, f.topic.ID)
 	f.summary = rowsOf(c, []*image.Topic{f.topic}, f.groups, f.logs)[0].complete(a.Layers(look.Image))
 	f.silent = look.Silent()
+	f.deletable = settings.AgreedOr(a.Layers(look.Image), "delete.topic.enable", a.DeleteEnable)
 	return f, nil
 }
 
@@ -40,7 +44,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 	}
 	shown := view.Topic{
 		Summary: f.summary, TopicID: f.topic.ID.String(), Oldest: -1, Newest: -1, Silent: f.silent,
-		Actions: a.actions(c, &f.summary),
+		Actions: actions(c, &f.summary, f.deletable),
 	}
 	for i, p := range f.topic.Partitions {
 		log := f.logs.Of(f.topic.ID, int32(i))
@@ -67,13 +71,13 @@ func numbers(brokers []kafka.BrokerID) []int32 {
 
 const internalTopic = "the brokers keep groups or transactions in this topic, and look after it themselves"
 
-func (a *API) actions(c *call.Caller, topic *view.TopicRow) view.TopicActions {
+func actions(c *call.Caller, topic *view.TopicRow, deletable bool) view.TopicActions {
 	it := acl.Topic(topic.Name)
 	deletion := c.Change(access.Delete, acl.Cluster())
 	if !deletion.Allowed {
 		deletion = c.Change(access.Delete, it)
 	}
-	deletion = call.Unless(deletion, !a.DeleteEnable, "delete.topic.enable is false")
+	deletion = call.Unless(deletion, !deletable, "delete.topic.enable is false")
 	return view.TopicActions{
 		Read: c.Look(access.Read, it), SeeSettings: c.Look(access.DescribeConfigs, it),
 		SeeACLs: c.Look(access.Describe, acl.Cluster()), AlterSettings: c.Change(access.AlterConfigs, it),

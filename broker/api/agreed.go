@@ -1,0 +1,29 @@
+package api
+
+import (
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// agreed returns the cluster's value of a setting, so that the result of a request does not depend on the node that
+// handles it. own is the value in this node's options.
+func agreed[T bool | int16 | int32](h *Handlers, name string, own T) T {
+	return settings.AgreedOr(h.options.Layers(h.options.Metadata.Image()), name, own)
+}
+
+func (h *Handlers) remoteStorageDefault() bool {
+	return agreed(h, "firn.remote.storage.default", h.options.RemoteStorageDefault)
+}
+
+// internalTopic returns how the cluster creates a coordinator's topic.
+func (h *Handlers) internalTopic(img *image.Image, name string) InternalTopic {
+	topic, layers, prefix := h.options.InternalTopics[name], h.options.Layers(img), "offsets.topic."
+	if name == kafka.TransactionStateTopic {
+		prefix = "transaction.state.log."
+		topic.MinInsyncReplicas = settings.AgreedOr(layers, prefix+"min.isr", topic.MinInsyncReplicas)
+	}
+	topic.Partitions = settings.AgreedOr(layers, prefix+"num.partitions", topic.Partitions)
+	topic.ReplicationFactor = settings.AgreedOr(layers, prefix+"replication.factor", topic.ReplicationFactor)
+	return topic
+}

@@ -1,0 +1,240 @@
+package settings
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Cluster holds the cluster-wide settings of every node. Each node reads them from its own file, so they can differ.
+type Cluster struct {
+	Nodes          []Node // sorted by id
+	DynamicDefault map[string]string
+}
+
+// Node holds the cluster-wide settings of one node.
+type Node struct {
+	ID int32
+	// Static is what Publish returned on the node. It is nil until the node has stored it; older releases never do.
+	Static  map[string]string
+	Dynamic map[string]string
+}
+
+// The keys of Node.Static that are not settings.
+const (
+	// roleKey is "broker", or "controller" on a dedicated controller.
+	roleKey = "role"
+	// derivedPrefix precedes the name of a setting whose default depends on other settings of the node.
+	derivedPrefix = "default:"
+)
+
+// agreed lists the settings that have one value in a cluster, even if the nodes' files differ. Each comes with a
+// function that reports whether value a is safer than value b.
+func agreed() map[string]func(a, b string) bool {
+	higher := func(a, b string) bool {
+		x, _ := ParseLong(a) // validated on the node that published it
+		y, _ := ParseLong(b)
+		return x > y
+	}
+	off := func(a, b string) bool { return a == "false" && b != a }
+	on := func(a, b string) bool { return a == "true" && b != a }
+	return map[string]func(a, b string) bool{
+		"min.insync.replicas": higher, "unclean.leader.election.enable": off,
+		"num.partitions": higher, "default.replication.factor": higher,
+		"auto.create.topics.enable": off, "delete.topic.enable": off, "firn.remote.storage.default": on,
+		"offsets.topic.num.partitions": higher, "offsets.topic.replication.factor": higher,
+		"transaction.state.log.num.partitions": higher, "transaction.state.log.replication.factor": higher,
+		"transaction.state.log.min.isr": higher,
+	}
+}
+
+// readByController reports whether the active controller takes a cluster-wide setting from its own file.
+func readByController(name string) bool {
+	switch name {
+	case "broker.session.timeout.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
+		"remote.log.storage.system.enable", "firn.tier.gc.grace.ms", "firn.tier.reservation.ms",
+		"firn.tier.checkpoint.interval.ms":
+		return true
+	}
+	return strings.HasPrefix(name, "firn.rebalance")
+}
+
+// readByBrokers reports whether a cluster-wide setting takes effect on the broker that leads a partition, coordinates a
+// group or a transaction, or handles a request.
+func readByBrokers(name string) bool {
+	switch name {
+	case "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found", "producer.id.expiration.ms",
+		"replica.lag.time.max.ms", "replica.selector.class", "firn.record.validation", "firn.tier.roll.ms":
+		return true
+	}
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	isDefaultOf := func(topic Setting) bool { return slices.Contains(topic.Synonyms, name) }
+	return slices.ContainsFunc([]string{"group.", "offset", "transaction"}, hasPrefix) ||
+		slices.ContainsFunc(topicIndex.rows, isDefaultOf)
+}
+
+// clusterWide returns the settings that should be the same on all nodes.
+func clusterWide() []Setting {
+	rules := agreed()
+	return slices.DeleteFunc(slices.Concat(brokerIndex.rows, authorizerIndex.rows), func(s Setting) bool {
+		return s.Effect != Acts || s.Sensitive || rules[s.Name] == nil && !readByController(s.Name) && !readByBrokers(s.Name)
+	})
+}
+
+// Publish returns the cluster-wide settings that a node was started with, in the form in which other nodes read them.
+func Publish(static BrokerLookup, broker bool) map[string]string {
+	published := map[string]string{roleKey: "controller"}
+	if broker {
+		published[roleKey] = "broker"
+	}
+	for _, setting := range clusterWide() {
+		if value, explicit := static(setting.Name); explicit {
+			published[setting.Name] = value
+		} else if value != "" && value != setting.Default {
+			published[derivedPrefix+setting.Name] = value
+		}
+	}
+	return published
+}
+
+func (n Node) isBroker() bool { return n.Static[roleKey] == "broker" }
+
+// static is the BrokerLookup of the node's file.
+func (n Node) static(name string) (value string, explicit bool) {
+	if value, explicit = n.Static[name]; explicit {
+		return value, true
+	}
+	return n.Static[derivedPrefix+name], false
+}
+
+func (c Cluster) layersOf(n Node) BrokerLayers {
+	return BrokerLayers{Dynamic: n.Dynamic, DynamicDefault: c.DynamicDefault, Static: n.static}
+}
+
+// canonicalValue returns the value of a setting in a form that can be compared.
+func canonicalValue(layers BrokerLayers, name string) (value string, explicit bool) {
+	setting, _ := LookupBroker(name)
+	value, explicit = layers.Lookup(name)
+	if number, err := ParseLong(value); err == nil {
+		return strconv.FormatInt(number, 10), explicit
+	}
+	return Canonical(setting.Type, value), explicit
+}
+
+// candidates returns the values from which the cluster's value of a setting is chosen. Brokers count if one of them
+// sets it, and so do dedicated controllers: operators put such a setting on one kind of node and mean the cluster.
+func (c Cluster) candidates(name string) []string {
+	values, set := map[bool][]string{}, map[bool]bool{}
+	for _, n := range c.Nodes {
+		if n.Static != nil {
+			value, explicit := canonicalValue(c.layersOf(n), name)
+			values[n.isBroker()] = append(values[n.isBroker()], value)
+			set[n.isBroker()] = set[n.isBroker()] || explicit
+		}
+	}
+	if set[true] && set[false] {
+		return slices.Concat(values[true], values[false])
+	}
+	return values[!set[false]]
+}
+
+func safest(values []string, safer func(a, b string) bool) string {
+	best := values[0]
+	for _, value := range values[1:] {
+		if safer(value, best) {
+			best = value
+		}
+	}
+	return best
+}
+
+// Apply returns a node's layers with the values that the cluster agrees on. While the settings of some node are not
+// known, no value becomes less safe than the node's own.
+//
+// A dedicated controller validates and describes topics that only brokers serve, so it takes the brokers' settings from
+// the first broker.
+func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
+	incomplete := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Static == nil })
+	rules, layers := agreed(), own
+	layers.Agreed = map[string]string{}
+	for name, safer := range rules {
+		mine, _ := canonicalValue(own, name)
+		values := c.candidates(name)
+		if incomplete || len(values) == 0 {
+			values = append(values, mine)
+		}
+		if value := safest(values, safer); value != mine {
+			layers.Agreed[name] = value
+		}
+	}
+	if first := slices.IndexFunc(c.Nodes, Node.isBroker); first >= 0 && !broker {
+		layers.Static = func(name string) (string, bool) {
+			if rules[name] == nil && readByBrokers(name) {
+				return c.Nodes[first].static(name)
+			}
+			return own.Static(name)
+		}
+	}
+	return layers
+}
+
+// Disagreement is a cluster-wide setting that has different values on different nodes.
+type Disagreement struct {
+	Setting Setting
+	Values  []NodeValue
+	// Agreed is the value that all nodes use nevertheless. It is empty if each node uses its own.
+	Agreed string
+}
+
+// NodeValue is a value and the nodes that have it.
+type NodeValue struct {
+	Value string
+	Nodes []int32
+}
+
+// Disagreements returns the cluster-wide settings on which the nodes differ. A dedicated controller counts only for the
+// settings that take effect there.
+func (c Cluster) Disagreements() []Disagreement {
+	var found []Disagreement
+	rules := agreed()
+	for _, setting := range clusterWide() {
+		d, safer := Disagreement{Setting: setting}, rules[setting.Name]
+		for _, n := range c.Nodes {
+			if n.Static == nil || !n.isBroker() && safer == nil && !readByController(setting.Name) {
+				continue
+			}
+			value, _ := canonicalValue(c.layersOf(n), setting.Name)
+			at := slices.IndexFunc(d.Values, func(v NodeValue) bool { return v.Value == value })
+			if at < 0 {
+				at, d.Values = len(d.Values), append(d.Values, NodeValue{Value: value})
+			}
+			d.Values[at].Nodes = append(d.Values[at].Nodes, n.ID)
+		}
+		if len(d.Values) < 2 {
+			continue
+		}
+		if values := c.candidates(setting.Name); safer != nil && len(values) > 0 {
+			d.Agreed = safest(values, safer)
+		}
+		found = append(found, d)
+	}
+	return found
+}
+
+// AgreedOr returns the value that the cluster agrees on for a setting, or own if this node's value holds.
+func AgreedOr[T bool | int16 | int32](layers BrokerLayers, name string, own T) T {
+	text, found := layers.Agreed[name]
+	if !found {
+		return own
+	}
+	number, _ := ParseInt(text)
+	switch value := any(&own).(type) {
+	case *bool:
+		*value = text == "true"
+	case *int16:
+		*value = int16(number)
+	case *int32:
+		*value = number
+	}
+	return own
+}

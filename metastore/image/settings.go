@@ -1,0 +1,65 @@
+package image
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// StaticConfigName is the broker resource under which a node stores the cluster-wide settings of its file. No broker
+// has a negative id, so older releases keep these settings and never read them.
+func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
+
+func isStaticConfigName(name string) bool { return strings.HasPrefix(name, "-") }
+
+// StaticConfigNodes returns the nodes that have stored settings under StaticConfigName.
+func (i *Image) StaticConfigNodes() []kafka.BrokerID {
+	var nodes []kafka.BrokerID
+	for name := range i.brokerConfigs {
+		if isStaticConfigName(name) {
+			number, _ := strconv.Atoi(name) // the state machine accepts only numbers
+			nodes = append(nodes, kafka.BrokerID(-1-number))
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// publishesFromLevel identifies the releases that store their settings: they know this feature level.
+const publishesFromLevel = 2
+
+// PublishesSettings reports whether a node belongs to the cluster and keeps its stored settings current. A broker that
+// was downgraded does not.
+func (i *Image) PublishesSettings(node kafka.BrokerID) bool {
+	if broker, registered := i.Broker(node); registered {
+		return len(i.Voters) > 0 &&
+			slices.ContainsFunc(broker.Features, func(f FeatureRange) bool { return f.Max >= publishesFromLevel })
+	}
+	return slices.ContainsFunc(i.Voters, func(voter Voter) bool { return voter.ID == node })
+}
+
+// Settings returns the cluster-wide settings of all brokers and voters.
+func (i *Image) Settings() settings.Cluster {
+	cluster := settings.Cluster{DynamicDefault: i.BrokerConfig("")}
+	add := func(id kafka.BrokerID) {
+		node := settings.Node{ID: int32(id), Dynamic: i.BrokerConfig(strconv.Itoa(int(id)))}
+		if i.PublishesSettings(id) {
+			node.Static = i.BrokerConfig(StaticConfigName(id))
+		}
+		cluster.Nodes = append(cluster.Nodes, node)
+	}
+	for _, broker := range i.Brokers {
+		add(broker.ID)
+	}
+	for _, voter := range i.Voters {
+		if _, registered := i.Broker(voter.ID); !registered {
+			add(voter.ID)
+		}
+	}
+	slices.SortFunc(cluster.Nodes, func(a, b settings.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return cluster
+}

@@ -1,0 +1,96 @@
+package base
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/lifecycle"
+)
+
+// publishBackoff is the wait before a node tries again to store its settings.
+const publishBackoff = time.Second
+
+// PublishSettings stores the cluster-wide settings of this node's file in the metadata, where all nodes compare them,
+// and keeps them there. It makes the first attempt before it returns, so call it before clients are served. A single
+// node stores nothing.
+func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
+	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
+	changed := make(chan struct{}, 1)
+	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
+		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	})
+	done := m.publish(ctx, own)
+	parts.Run("published settings", func(ctx context.Context) error {
+		for {
+			var retry <-chan time.Time
+			if !done {
+				retry = time.After(publishBackoff)
+			}
+			select {
+			case <-changed:
+			case <-retry:
+			case <-ctx.Done():
+				return nil
+			}
+			done = m.publish(ctx, own)
+		}
+	})
+}
+
+// publish stores this node's settings, and on the controller deletes those of nodes that have left. It reports whether
+// it succeeded.
+func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
+	img, id := m.Meta.Image(), m.Config.NodeID
+	wanted := map[kafka.BrokerID]map[string]string{}
+	if img.PublishesSettings(id) {
+		wanted[id] = own
+	}
+	for _, node := range img.StaticConfigNodes() {
+		if img.Controller == id && !img.PublishesSettings(node) {
+			wanted[node] = nil
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(wanted)) {
+		name := image.StaticConfigName(node)
+		ops := replacing(img.BrokerConfig(name), wanted[node])
+		if len(ops) == 0 {
+			continue
+		}
+		_, err := m.Meta.Propose(ctx, command.AlterConfigs{Resource: command.ResourceBroker, Name: name, Ops: ops})
+		if err != nil {
+			if ctx.Err() == nil {
+				m.Logger.Warn("failed to store a node's cluster-wide settings in the metadata", "node", node, "err", err)
+			}
+			return false
+		}
+	}
+	return true
+}
+
+// replacing returns the operations that turn one set of settings into another.
+func replacing(before, after map[string]string) (ops []command.ConfigOp) {
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if _, kept := after[name]; !kept {
+			ops = append(ops, command.ConfigOp{Name: name})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if old, found := before[name]; !found || old != after[name] {
+			ops = append(ops, command.ConfigOp{Name: name, Value: new(after[name])})
+		}
+	}
+	return ops
+}
+
+func (m *Metadata) isBroker() bool { return len(m.Config.Listeners) > 0 }
