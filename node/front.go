@@ -211,17 +211,26 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 	return dirs
 }
 
-// placement places new partitions as long as there is room for them.
+// placement places new partitions. A single node rejects them while it has no room.
 type placement struct {
 	controller.Placement
 	room func() error
+}
+
+// checkRoom checks the disks of a single node. In a cluster, the disks of the controller say nothing about those of the
+// brokers that get the partitions.
+func (p placement) checkRoom(img *image.Image) error {
+	if len(img.Voters) > 0 {
+		return nil
+	}
+	return p.room()
 }
 
 // Place implements api.Placement.
 func (p placement) Place(img *image.Image, first, partitions int32, replicationFactor int16) (
 	[]command.NewPartition, error,
 ) {
-	if err := p.room(); err != nil {
+	if err := p.checkRoom(img); err != nil {
 		return nil, err
 	}
 	return p.Placement.Place(img, first, partitions, replicationFactor)
@@ -229,7 +238,7 @@ func (p placement) Place(img *image.Image, first, partitions int32, replicationF
 
 // Assign implements api.Placement.
 func (p placement) Assign(img *image.Image, brokers [][]kafka.BrokerID) ([]command.NewPartition, error) {
-	if err := p.room(); err != nil {
+	if err := p.checkRoom(img); err != nil {
 		return nil, err
 	}
 	return p.Placement.Assign(img, brokers)

@@ -51,14 +51,15 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 	img := h.options.Metadata.Image()
 	resp.EndpointType = endpointBrokers
 	resp.ClusterID = img.ClusterID.String()
-	resp.ControllerID = int32(h.controllerFor(img))
+	resp.ControllerID = int32(h.controllerFor(img, req.Conn))
 	described := img.AliveBrokers()
 	if request.IncludeFencedBrokers {
 		described = img.Brokers
 	}
-	for i, broker := range h.brokers(described, req.Conn) {
+	for _, broker := range h.brokers(described, req.Conn) {
+		registered, _ := img.Broker(kafka.BrokerID(broker.NodeID))
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
-			NodeID: broker.NodeID, Host: broker.Host, Port: broker.Port, Rack: broker.Rack, IsFenced: described[i].Fenced,
+			NodeID: broker.NodeID, Host: broker.Host, Port: broker.Port, Rack: broker.Rack, IsFenced: registered.Fenced,
 		})
 	}
 	if own, known := img.Broker(h.options.BrokerID); known && h.options.HTTP != nil && httpaddr.Asks(request) {

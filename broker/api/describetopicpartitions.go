@@ -28,6 +28,7 @@ func (h *Handlers) describeTopicPartitions(_ context.Context, req *wire.Request)
 		image: h.options.Metadata.Image(), response: kmsg.NewPtrDescribeTopicPartitionsResponse(),
 		caller: h.caller(req), left: min(maxDescribedPartitions, max(int(request.ResponsePartitionLimit), 1)),
 	}
+	page.unlisted = h.unlisted(page.image, req.Conn)
 	if cursorFits(request) {
 		page.describe(request)
 	} else {
@@ -53,7 +54,8 @@ type describedPage struct {
 	caller   caller
 	image    *image.Image
 	response *kmsg.DescribeTopicPartitionsResponse
-	left     int // partitions that still fit
+	unlisted []int32 // live brokers that the client cannot reach
+	left     int     // partitions that still fit
 }
 
 func (p *describedPage) describe(request *kmsg.DescribeTopicPartitionsRequest) {
@@ -121,6 +123,7 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 	}
 	answer.TopicID, answer.IsInternal = topic.ID, topic.Internal
 	described := metadataTopic(p.image, topic).Partitions
+	markUnlisted(described, p.unlisted, listenerNotFoundFrom)
 	for i := int(first); i < len(described); i++ {
 		if p.left == 0 {
 			p.stopAt(name, int32(i))

@@ -142,12 +142,16 @@ func (h *Handlers) coordinator(conn *wire.Conn, key string, topic *image.Topic, 
 			leader = p.Leader
 		}
 		broker, alive := img.Alive(leader)
-		if alive {
+		if alive && h.reachable(broker, conn) {
 			answer.NodeID = int32(broker.ID)
 			answer.Host, answer.Port = h.address(broker, conn)
 			return answer
 		}
 		failed = fmt.Errorf("%s-%d has no leader now: %w", topic.Name, partition, kafka.CoordinatorNotAvailable)
+		if alive {
+			failed = fmt.Errorf("broker %d advertises no listener %s: %w", broker.ID, conn.Listener,
+				kafka.CoordinatorNotAvailable)
+		}
 	}
 	answer.ErrorCode, answer.ErrorMessage = fail(failed)
 	return answer

@@ -26,7 +26,7 @@ func (l *leaderHints) hint(h *Handlers, conn *wire.Conn, state *image.Partition)
 	known := func(e wire.Endpoint) bool { return e.ID == state.Leader }
 	if !slices.ContainsFunc(l.endpoints, known) {
 		for _, broker := range h.leaders(conn).AliveBrokers() {
-			if broker.ID == state.Leader {
+			if broker.ID == state.Leader && h.reachable(broker, conn) {
 				l.endpoints = append(l.endpoints, h.endpoint(broker, conn))
 			}
 		}

@@ -2,9 +2,7 @@ package api
 
 import (
 	"context"
-	"net"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,37 +24,36 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	if namesIDsTooEarly(request) {
 		return now(req, refusedMetadata(request))
 	}
-	brokers := h.brokers(h.leaders(req.Conn).AliveBrokers(), req.Conn)
 	c, conn, failed := h.caller(req), req.Conn, map[string]int16{}
 	missing := h.missingTopics(c, request, failed)
 	if len(missing.Topics) == 0 {
-		return now(req, h.metadataResponse(c, conn, request, brokers, failed))
+		return now(req, h.metadataResponse(c, request, conn, failed))
 	}
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if h.options.Metadata.CatchUp(ctx) != nil {
-			return h.metadataResponse(c, conn, request, brokers, failed) // nobody can create them; the others are not to wait
+			return h.metadataResponse(c, request, conn, failed) // nobody can create them; the others are not to wait
 		}
 		for _, created := range h.createAll(ctx, c, missing).Topics {
 			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) { // else it is unknown, and clients ask again
 				failed[created.Topic] = created.ErrorCode
 			}
 		}
-		return h.metadataResponse(c, conn, request, brokers, failed)
+		return h.metadataResponse(c, request, conn, failed)
 	})
 }
 
 // metadataResponse answers from the newest image. failed holds what became of topics that should have been created.
-func (h *Handlers) metadataResponse(c caller, conn *wire.Conn, request *kmsg.MetadataRequest,
-	brokers []kmsg.MetadataResponseBroker, failed map[string]int16,
+func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, conn *wire.Conn,
+	failed map[string]int16,
 ) *kmsg.MetadataResponse {
 	img := h.leaders(conn)
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = brokers
+	resp.Brokers = h.brokers(img.AliveBrokers(), conn)
 	clusterID := img.ClusterID.String()
 	resp.ClusterID = &clusterID
-	resp.ControllerID = int32(h.controllerFor(img))
+	resp.ControllerID = int32(h.controllerFor(img, conn))
 	resp.AuthorizedOperations = authorizedOperationsUnknown
 	if request.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = c.clusterOperations()
@@ -69,6 +66,11 @@ func (h *Handlers) metadataResponse(c caller, conn *wire.Conn, request *kmsg.Met
 		}
 	} else {
 		resp.Topics = h.askedTopics(c, img, request, failed)
+	}
+	if unlisted := h.unlisted(img, conn); len(unlisted) > 0 {
+		for i := range resp.Topics {
+			markUnlisted(resp.Topics[i].Partitions, unlisted, request.Version)
+		}
 	}
 	if request.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
@@ -228,44 +230,4 @@ func brokerIDs(ids []kafka.BrokerID) []int32 {
 		plain[i] = int32(id)
 	}
 	return plain
-}
-
-// brokers describes brokers with the address that this client should use.
-func (h *Handlers) brokers(described []*image.Broker, conn *wire.Conn) []kmsg.MetadataResponseBroker {
-	brokers := make([]kmsg.MetadataResponseBroker, 0, len(described))
-	for _, broker := range described {
-		answer := kmsg.NewMetadataResponseBroker()
-		answer.NodeID, answer.Rack = int32(broker.ID), broker.Rack
-		answer.Host, answer.Port = h.address(broker, conn)
-		brokers = append(brokers, answer)
-	}
-	return brokers
-}
-
-// controllerFor is the broker that clients are to take for the controller. Any of them passes on what is for it; the
-// node that leads the quorum may be no broker, or not alive as one.
-func (h *Handlers) controllerFor(img *image.Image) kafka.BrokerID {
-	if _, alive := img.Alive(img.Controller); alive {
-		return img.Controller
-	}
-	if _, alive := img.Alive(h.options.BrokerID); alive {
-		return h.options.BrokerID
-	}
-	return kafka.NoBroker
-}
-
-// address is what a client of this connection reaches the broker by: what it advertises for the client's listener or,
-// where this broker advertises nothing, the address that the client has reached.
-func (h *Handlers) address(broker *image.Broker, conn *wire.Conn) (host string, port int32) {
-	for _, endpoint := range broker.Listeners {
-		if endpoint.Name == conn.Listener && endpoint.Host != "" {
-			return endpoint.Host, endpoint.Port
-		}
-	}
-	host, text, err := net.SplitHostPort(conn.Local.String())
-	if err != nil {
-		return conn.Local.String(), 0
-	}
-	number, _ := strconv.ParseInt(text, 10, 32)
-	return host, int32(number)
 }

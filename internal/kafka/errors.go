@@ -74,6 +74,7 @@ const (
 	GroupIDNotFound                    Errno = 69
 	FetchSessionIDNotFound             Errno = 70
 	InvalidFetchSessionEpoch           Errno = 71
+	ListenerNotFound                   Errno = 72
 	TopicDeletionDisabled              Errno = 73
 	FencedLeaderEpoch                  Errno = 74
 	UnknownLeaderEpoch                 Errno = 75
