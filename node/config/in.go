@@ -16,8 +16,12 @@ func (c Config) In(dir string) Config {
 	c.DataDir = dir
 	c.MetadataDir = m.path(c.MetadataDir)
 	c.LogDirs = slices.Clone(c.LogDirs)
+	logs := m
+	if c.Settings != nil && c.Settings.outerDataDir != "" {
+		logs.from = c.Settings.outerDataDir
+	}
 	for i := range c.LogDirs {
-		c.LogDirs[i] = m.path(c.LogDirs[i])
+		c.LogDirs[i] = logs.path(c.LogDirs[i])
 	}
 	c.ObjectStore = m.store(c.ObjectStore)
 	if c.Settings != nil {

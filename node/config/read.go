@@ -73,6 +73,7 @@ const usualCacheBytes = 10 << 30
 
 // places are the directories and the bucket, which lie under the data directory unless they are put elsewhere.
 func (r *reader) places(cfg *Config) {
+	r.nestDataDir(cfg)
 	under := func(name, folder string) string {
 		r.settings.defaults[name] = filepath.Join(cfg.DataDir, folder)
 		return r.text(name)

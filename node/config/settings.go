@@ -16,6 +16,8 @@ type Settings struct {
 	defaults map[string]string       // defaults that depend on other settings
 	notices  []Notice
 	mistakes []error // that keep the node out of a cluster with others
+	// outerDataDir is the value of firn.data.dir if the data directory was moved under a log directory instead.
+	outerDataDir string
 }
 
 type settingValue struct {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -116,8 +117,8 @@ func (r *restoration) lookAtTarget() error {
 	}
 	used := ""
 	for _, dir := range append([]string{cfg.MetadataDir}, cfg.LogDirs...) {
-		names, err := fsys.List(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		names, err := r.list(dir)
+		if err != nil {
 			return err
 		}
 		if len(names) > 0 && used == "" {
@@ -130,6 +131,17 @@ func (r *restoration) lookAtTarget() error {
 			"another --data-dir, or move that one away; --topic adds single topics to a stopped node", used)
 	}
 	return nil
+}
+
+// list returns the entries of one of the node's directories, which need not exist. The data directory may lie under a
+// log directory. It is left out, because it may hold the bucket.
+func (r *restoration) list(dir string) ([]string, error) {
+	names, err := r.files.FS.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	isDataDir := func(name string) bool { return path.Join(dir, name) == path.Clean(r.files.Config.DataDir) }
+	return slices.DeleteFunc(names, isDataDir), err
 }
 
 // mayLead refuses to restore a cluster on a node that others could not join: they would begin one of their own.
@@ -217,8 +229,8 @@ func (r *restoration) clear() error {
 		return err
 	}
 	for _, dir := range append([]string{cfg.MetadataDir}, cfg.LogDirs...) {
-		names, err := fsys.List(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		names, err := r.list(dir)
+		if err != nil {
 			return err
 		}
 		for _, name := range names {

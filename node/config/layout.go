@@ -1,0 +1,60 @@
+package config
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// nestedDataDir is the data directory of a node that keeps everything under a log directory. It cannot be the
+// directory of a partition, whose name ends in a number.
+const nestedDataDir = "__firn"
+
+// nestDataDir moves the data directory under a log directory where the operator expects all data to be there, as in
+// Kafka. A container that has a volume only for its logs would otherwise lose its metadata when it is replaced.
+func (r *reader) nestDataDir(cfg *Config) {
+	dirs := r.settings.values["log.dirs"]
+	if dirs.text == "" {
+		dirs = r.settings.values["log.dir"]
+	}
+	logDirs := settings.ParseList(dirs.text)
+	if len(logDirs) == 0 {
+		return
+	}
+	// A node keeps its layout, whatever else changes in its settings.
+	at := slices.IndexFunc(logDirs, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, nestedDataDir))
+		return err == nil
+	})
+	if at < 0 {
+		_, chosen := r.settings.values["firn.data.dir"]
+		if below, err := filepath.Rel(cfg.DataDir, logDirs[0]); err == nil && filepath.IsLocal(below) {
+			chosen = true // whoever puts the logs into the default data directory knows about it
+		}
+		_, hasMetadataDir := r.settings.values["metadata.log.dir"]
+		if hasMetadataDir || chosen && !strings.HasPrefix(dirs.origin, "KAFKA_") || !isNew(cfg.DataDir, logDirs[0]) {
+			return
+		}
+		at = 0
+	}
+	r.settings.outerDataDir, cfg.DataDir = cfg.DataDir, filepath.Join(logDirs[at], nestedDataDir)
+	delete(r.settings.values, "firn.data.dir")
+	r.settings.defaults["firn.data.dir"] = cfg.DataDir
+}
+
+// isNew reports whether it is certain that no node has used a data directory and a log directory.
+func isNew(dataDir, logDir string) bool {
+	return !slices.ContainsFunc([]string{
+		filepath.Join(dataDir, "metadata"), filepath.Join(dataDir, "bucket"), filepath.Join(dataDir, login.FirstUsersName),
+		filepath.Join(logDir, "meta.properties"),
+	}, func(name string) bool {
+		_, err := os.Stat(name)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
