@@ -33,7 +33,7 @@ func (c *cluster) level(id int) int16 {
 // A node of an older release is told that it is too old before it is sent anything that it cannot read.
 func TestAnOlderReleaseCannotJoin(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
+		c.beginAt(command.Level1, 1, 2, 3)
 		refusal := []string{"uses level 1 of firn.version", "knows 0 to 0", "start another release there"}
 		c.member(4).features = olderRelease()
 		c.start(4)
@@ -52,11 +52,11 @@ func TestAnOlderReleaseCannotJoin(t *testing.T) {
 	})
 }
 
-// A single node writes what older releases read, until it gets company. That may be of no older release.
+// A single node at level 0 writes what older releases read, until it gets company. That may be of no older release.
 func TestTheLevelRisesWhenOthersJoin(t *testing.T) {
 	inCluster(t, 2, 3, nil, func(c *cluster) {
 		c.voters = []int{1}
-		c.begin(1)
+		c.beginAt(0, 1)
 		c.create(1, "alone")
 		c.stop(1)
 		c.voters = []int{1, 2, 3}

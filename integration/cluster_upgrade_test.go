@@ -57,7 +57,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 		replace(nextRelease(), 1, 2)
 		c.updateLevel(1, 3, featureUpgrade, "knows the levels 0 to 2")
 		replace(nextRelease(), 3)
-		if level := c.level(1); level != 1 {
+		if level := c.level(1); level != 2 {
 			t.Fatalf("level %d, and nobody has raised it", level)
 		}
 		replace(nil, 3, 1, 2)
@@ -86,7 +86,7 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		for id := 1; id <= 4; id++ {
 			c.member(id).features = nextRelease()
 		}
-		c.begin(1, 2, 3, 4)
+		c.beginAt(command.Level2, 1, 2, 3, 4)
 		behind := c.controllerOf(4)%3 + 1
 		c.stop(behind)
 		c.sleep(10 * time.Second)

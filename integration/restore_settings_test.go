@@ -57,10 +57,10 @@ func TestOffsetsExpireAfterARestoreAsBefore(t *testing.T) {
 	})
 }
 
-// Settings of a single broker act again once there is a broker with its id. A node that was always alone writes what the
+// Settings of a single broker act again once there is a broker with its id. A node at level 0 writes what the
 // first release reads, before and after.
 func TestSettingsOfSingleBrokersComeBack(t *testing.T) {
-	run(t, 89, fewJournals, func(s *scenario) {
+	run(t, 89, append([]string{"firn.initial.version=0"}, fewJournals...), func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		value := "4444444"
 		metadata := try(s.admin().BrokerMetadata(s.context())).orFail(t)

@@ -153,6 +153,9 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 	if cmd.Name == "" || cmd.Level < 0 {
 		return fmt.Errorf("feature %q has no level %d: %w", cmd.Name, cmd.Level, kafka.InvalidRequest)
 	}
+	if current := t.image.FeatureLevel(cmd.Name); current >= command.Level2 && cmd.Level < current {
+		return nil // decided before another command raised it further; older releases never get here
+	}
 	t.image = t.image.WithFeatureLevel(cmd.Name, cmd.Level)
 	key := append([]byte{keyFeature}, cmd.Name...)
 	if cmd.Level == 0 {

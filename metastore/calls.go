@@ -18,7 +18,7 @@ func (s *Store) answerCall(ctx context.Context, from peer.Identity, kind byte, r
 		if string(request) == positionRequest {
 			return s.encodePosition()
 		}
-		return s.greeting().encode(), nil
+		return s.greeting().encodeFor(request), nil
 	case callReport:
 		said, err := parseReport(request)
 		if err != nil {

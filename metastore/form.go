@@ -36,7 +36,8 @@ func (s *Store) form(ctx context.Context) error {
 	}
 	for {
 		self := s.greeting().status(s.options.NodeID, s.Directory())
-		decision := quorum.Form(self, s.askVoters(ctx))
+		answers := s.askVoters(ctx)
+		decision := quorum.Form(self, answers)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -45,6 +46,9 @@ func (s *Store) form(ctx context.Context) error {
 				"node alone, name it in advertised.listeners as that of the controller, else list the address of each node",
 				s.options.Cluster.Voters[0].Address)
 		case decision.Action == quorum.Found:
+			if err := s.chooseLevel(answers); err != nil {
+				return err
+			}
 			return s.begin()
 		case decision.Action == quorum.Join:
 			s.options.Logger.Info("joins a cluster", "cluster", decision.Cluster.String())
@@ -159,7 +163,7 @@ func (s *Store) identify(answers []quorum.Answer) {
 func (s *Store) greet(ctx context.Context, address string) (peer.Identity, greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	by, answer, err := s.peers.Call(ctx, address, kafka.UUID{}, callGreet, nil)
+	by, answer, err := s.peers.Call(ctx, address, kafka.UUID{}, callGreet, []byte{greetingWithLevel})
 	if err != nil {
 		return by, greeting{}, err
 	}
@@ -169,7 +173,7 @@ func (s *Store) greet(ctx context.Context, address string) (peer.Identity, greet
 
 // greeting is what this node says of itself.
 func (s *Store) greeting() greeting {
-	said := greeting{owner: s.options.Cluster.Owner, leader: s.leader()}
+	said := greeting{owner: s.options.Cluster.Owner, leader: s.leader(), level: s.options.Cluster.InitialLevel}
 	for _, voter := range s.listed() {
 		said.listed = append(said.listed, command.Voter(voter))
 	}

@@ -28,6 +28,8 @@ type Cluster struct {
 	Directory kafka.UUID
 	// Features are the levels that this program can read, of whatever a cluster writes in several versions.
 	Features []command.FeatureRange
+	// InitialLevel is the highest level of command.Feature at which a new cluster with this node may start.
+	InitialLevel int16
 	// Owner is the cluster that the log directories belong to; zero: to none yet.
 	Owner kafka.UUID
 	// OwnAddress is where others reach this node if the settings say that the only address in Voters is its own.

@@ -82,7 +82,11 @@ func (s *Store) nameCluster(quorum *raft.Raft) error {
 	if id.IsZero() || !s.Latest().ClusterID.IsZero() {
 		return nil
 	}
-	for _, cmd := range []command.Command{FirstProducerID(), command.InitCluster{ClusterID: id}} {
+	level, err := s.chosenLevel()
+	if err != nil {
+		return err
+	}
+	for _, cmd := range FirstCommands(id, level) {
 		future := quorum.Apply(command.Encode(cmd), 0)
 		if err := future.Error(); err != nil {
 			return err

@@ -5,8 +5,38 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/quorum"
 )
+
+// initialLevelKey, in the stable space of the raft database, holds the level at which the founder starts its cluster.
+const initialLevelKey = "firn.initial.level"
+
+// chooseLevel stores the highest level that all founding voters accept. The founder may restart before it has written
+// the first commands, and then does not ask the voters again.
+func (s *Store) chooseLevel(answers []quorum.Answer) error {
+	level := s.options.Cluster.InitialLevel
+	for _, answer := range answers {
+		level = min(level, answer.Status.Level)
+	}
+	return s.stable.SetUint64([]byte(initialLevelKey), uint64(level))
+}
+
+// chosenLevel returns what chooseLevel has stored, or 0.
+func (s *Store) chosenLevel() (int16, error) {
+	level, err := s.stable.GetUint64([]byte(initialLevelKey))
+	return int16(level), err
+}
+
+// FirstCommands returns the commands that start a new cluster. The one that gives it its id is the last.
+func FirstCommands(id kafka.UUID, level int16) []command.Command {
+	commands := []command.Command{FirstProducerID()}
+	if level > 0 {
+		commands = append(commands, command.SetFeatureLevel{Name: command.Feature, Level: level})
+	}
+	return append(commands, command.InitCluster{ClusterID: id})
+}
 
 // CheckLevel tells whether all other nodes that follow the metadata log know a level of a feature, by what they have
 // reported to this one, which must lead. A broker that is silent is left to its registration. A node that is a

@@ -102,7 +102,7 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 	return said
 }
 
-// readable tells whether a node can read what this cluster writes. Levels that are not raised yet will be as soon as
+// readable tells whether a node can read what this cluster writes. A cluster at level 0 goes to level 1 as soon as
 // somebody has joined.
 func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange) error {
 	img := m.store.Latest()

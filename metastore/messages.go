@@ -23,6 +23,9 @@ const (
 	callAsk byte = 'a'
 
 	messageVersion = 1
+	// greetingWithLevel is the version of a greeting that ends with the initial level. A node sends it only if the request
+	// is this byte. Older releases ignore the request and send version 1.
+	greetingWithLevel = 2
 )
 
 // greeting is what a node tells anybody about itself.
@@ -32,6 +35,8 @@ type greeting struct {
 	listed  []command.Voter
 	wanted  []command.Voter
 	leader  kafka.BrokerID // kafka.NoBroker if it knows none
+	// level is the node's Cluster.InitialLevel. The releases that send none know level 1.
+	level int16
 }
 
 func (g greeting) encode() []byte {
@@ -42,16 +47,37 @@ func (g greeting) encode() []byte {
 	return binary.AppendVarint(dst, int64(g.leader))
 }
 
+// encodeFor encodes the greeting in the version that a request asks for.
+func (g greeting) encodeFor(request []byte) []byte {
+	dst := g.encode()
+	if len(request) == 0 || request[0] < greetingWithLevel {
+		return dst
+	}
+	dst[0] = greetingWithLevel
+	return binary.AppendVarint(dst, int64(g.level))
+}
+
 func parseGreeting(data []byte) (greeting, error) {
+	withLevel := len(data) > 0 && data[0] == greetingWithLevel
+	if withLevel {
+		data = append([]byte{messageVersion}, data[1:]...)
+	}
 	return parseMessage("a greeting", data, func(c *command.Cursor) greeting {
-		return greeting{cluster: c.UUID(), owner: c.UUID(), listed: c.Voters(), wanted: c.Voters(), leader: c.Broker()}
+		said := greeting{
+			cluster: c.UUID(), owner: c.UUID(), listed: c.Voters(), wanted: c.Voters(), leader: c.Broker(),
+			level: command.Level1,
+		}
+		if withLevel {
+			said.level = c.Int16()
+		}
+		return said
 	})
 }
 
 func (g greeting) status(id kafka.BrokerID, directory kafka.UUID) quorum.Status {
 	return quorum.Status{
 		ID: id, Directory: directory, Cluster: g.cluster, Owner: g.owner,
-		Listed: voterIDs(g.listed), Wanted: voterIDs(g.wanted),
+		Listed: voterIDs(g.listed), Wanted: voterIDs(g.wanted), Level: g.level,
 	}
 }
 

@@ -13,11 +13,13 @@ import (
 // Messages between nodes are read back as they were; what is cut short, or of another version, is an error.
 func TestMessagesBetweenNodes(t *testing.T) {
 	voters := []command.Voter{{ID: 1, Address: "a:9093"}, {ID: 2, Address: "b:9093"}}
-	said := greeting{cluster: id("c"), owner: id("o"), listed: voters, wanted: voters[:1], leader: kafka.NoBroker}
+	said := greeting{cluster: id("c"), owner: id("o"), listed: voters, wanted: voters[:1], leader: kafka.NoBroker, level: 1}
 	state := image.Quorum{Leader: 3, Term: 2, Index: 300, Nodes: []image.QuorumNode{{
 		ID: 3, Directory: id("d"), Address: "c:9093", Votes: true, LastIndex: 300, HeardMs: 1000, CaughtUpMs: 900,
 	}}}
-	checkMessage(t, said, said.encode(), parseGreeting)
+	checkMessage(t, said, said.encodeFor(nil), parseGreeting)
+	said.level = 2
+	checkMessage(t, said, said.encodeFor([]byte{greetingWithLevel}), parseGreeting)
 	answered := account{elapsedMs: 300, unreachable: true, refusal: "no"}
 	checkMessage(t, answered, answered.encode(), parseAccount)
 	reported := reportMessage{lastIndex: 300, features: []command.FeatureRange{{Name: "f", Min: 1, Max: 2}}}

@@ -58,7 +58,7 @@ func (d *directories) assign(ctx context.Context, tp kafka.TopicIDPartition, dir
 			continue
 		}
 		own, _ := img.Broker(b.Config.NodeID)
-		if img.FeatureLevel(command.Feature) == 0 && (change.Leader == kafka.NoBroker || !own.Serves(directory)) {
+		if img.Alone() && (change.Leader == kafka.NoBroker || !own.Serves(directory)) {
 			d.member.Changed() // the leaders of a node that is alone follow from its registration
 		}
 		return nil

@@ -38,6 +38,7 @@ func newMembership(b *base.Base) *membership {
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: metastore.ControllerView{Store: b.Meta},
 		SessionTimeout: b.Config.Quorum.SessionTimeout,
 		ControllerOnly: !isBroker(&b.Config), CarriedOut: func() uint64 { return m.member.CarriedOut() },
+		Clustered: !b.Config.Alone(),
 		InternalTopics: []controller.InternalTopic{
 			internalReplicas(kafka.GroupMetadataTopic, b.Config.OffsetsTopic),
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),

@@ -192,7 +192,7 @@ func newestCheckpoint(
 	ctx context.Context, b *base.Base, bucket objectstore.Bucket,
 ) (*checkpoint.Checkpoint, error) {
 	img := b.Meta.Image()
-	if img.FeatureLevel(command.Feature) == 0 {
+	if img.Alone() {
 		return nil, nil
 	}
 	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)

@@ -112,8 +112,8 @@ func (h *Handlers) makeInternalTopic(ctx context.Context, name string) (*image.T
 	return created, nil
 }
 
-// remembersReplicas tells whether the metadata can hold how many replicas a topic ought to have.
-func remembersReplicas(img *image.Image) bool { return img.FeatureLevel(command.Feature) > 0 }
+// remembersReplicas reports whether a topic may have fewer replicas than it should until more brokers join.
+func remembersReplicas(img *image.Image) bool { return !img.Alone() }
 
 func (h *Handlers) newInternalTopic(img *image.Image, name string) (command.NewTopic, error) {
 	asked := h.internalTopic(img, name)

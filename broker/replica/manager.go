@@ -222,7 +222,7 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
 	m.mu.Lock()
-	joins := next.FeatureLevel(command.Feature) > 0 && !m.registered(m.image) && m.registered(next)
+	joins := !next.Alone() && !m.registered(m.image) && m.registered(next)
 	m.image = next
 	m.mu.Unlock()
 	if delta.Reset || joins {

@@ -41,6 +41,7 @@ func clusterDifferences() []difference {
 		{"ApiVersions/*", "FinalizedFeatures[metadata.version].M*VersionLevel", "33", "29", release},
 		{"ApiVersions/*", "SupportedFeatures[firn.version]", "absent", "present",
 			"the level in which a cluster of firn writes what it stores"},
+		{"ApiVersions/*", "FinalizedFeatures[firn.version]", "absent", "present", "as the supported one"},
 		{"RemoveRaftVoter/malformed/*", "ErrorCode", "INVALID_REQUEST", "UNSUPPORTED_VERSION",
 			"a node that is to vote and has never started has no directory that could be named"},
 		{"DescribeAcls/without an authorizer/an empty filter", "answer", "connection closed", "present", bugOfKafka},

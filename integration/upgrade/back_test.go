@@ -60,7 +60,7 @@ func TestGoingBackARelease(t *testing.T) {
 func TestGoingBackIsRefusedUntilRightsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	for _, removes := range []bool{false, true} {
-		n := start(t, filepath.Join(dir, "data"))
+		n := start(t, filepath.Join(dir, "data"), "firn.initial.version=0")
 		altered, err := kadm.NewClient(n.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "user"}},
 			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000, Remove: removes}},

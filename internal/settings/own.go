@@ -9,6 +9,9 @@ func ownRows() []row {
 	return []row{
 		{"firn.data.dir", String, "./firn-data", ReadOnly, notEmpty, Acts,
 			"The directory under which everything of the node lies: log, metadata, bucket, cache."},
+		{"firn.initial.version", Short, "-1", ReadOnly, atLeast(-1), Acts,
+			"The feature level at which a new cluster starts, so that nodes of an older release can join it; -1 is the " +
+				"highest level that all its founding voters know. It has no effect on an existing cluster."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, minio:// likewise, or " +
 				"file:///DIRECTORY. All nodes of a cluster need the same store."},

@@ -1,6 +1,9 @@
 package command
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // Feature says in which versions a cluster writes what it stores. At level 0, where it is not finalized, everything is
 // written as the first release reads it, except for ACLs, credentials and quotas: data that has any, it must refuse.
@@ -13,6 +16,11 @@ const (
 	// Level2 has the formats and RPCs of the fixes that SafetyFixes lists for it.
 	Level2 = 2
 )
+
+// RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
+func RaiseCommand(level int16) string {
+	return fmt.Sprintf("kafka-features --bootstrap-server HOST:PORT upgrade --feature %s=%d", Feature, level)
+}
 
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What
 // they would say is not remembered there.

@@ -80,7 +80,8 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 			move.Partition, len(move.Replicas), len(target), kafka.InvalidReplicationFactor)
 	case m.FeatureLevel(command.Feature) == 0:
 		return nil, fmt.Errorf("%s cannot move before the cluster is at level 1 of %s, which it reaches when a second node "+
-			"has joined: %w", move.Partition, command.Feature, kafka.InvalidReplicaAssignment)
+			"has joined, or with `%s`: %w", move.Partition, command.Feature, command.RaiseCommand(command.Level1),
+			kafka.InvalidReplicaAssignment)
 	}
 	next := m.towards(p, move.Replicas)
 	if end, can := m.arrival(next); can && !m.narrows(next, end) {

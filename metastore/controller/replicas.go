@@ -21,7 +21,7 @@ const minInsyncReplicas = "min.insync.replicas"
 // made do not, as it writes what the first release reads: they got one replica, and their minimum in sync was lowered
 // to that. All other topics got what was asked for.
 func RecallReplicas(img *image.Image, topics []InternalTopic) []command.Command {
-	if img.FeatureLevel(command.Feature) == 0 {
+	if img.Alone() {
 		return nil
 	}
 	var due []command.Command

@@ -14,8 +14,8 @@ import (
 
 // ElectUnclean decides about partitions that nobody leads. Those that still nobody can lead are left out.
 func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
-	if img.FeatureLevel(command.Feature) == 0 {
-		return nil // what would be stored is unknown to the first release
+	if img.Alone() {
+		return nil // a single node never gives up a log, and at level 0 could not store that
 	}
 	s := situation{Image: img, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange

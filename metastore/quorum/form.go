@@ -24,6 +24,8 @@ type Status struct {
 	Owner  kafka.UUID
 	Listed []kafka.BrokerID // the voters in its settings
 	Wanted []kafka.BrokerID // the voters that its metadata asks for
+	// Level is the highest feature level at which a new cluster with this node may start.
+	Level int16
 }
 
 // Answer is what came of asking a voter of the settings.

@@ -164,10 +164,10 @@ func (m *Metadata) remoteRange(id kafka.TopicIDPartition) (storage.RemoteRange, 
 	return storage.RemoteRange{StartOffset: partition.Tier.Start, EndOffset: partition.Tier.End}, true
 }
 
-// assignedDirectory tells the log manager in which directory a partition belongs. At level 0 none ever begins anew in
-// another one.
+// assignedDirectory tells the log manager in which directory a partition belongs. On a single node none is ever
+// recreated in another one.
 func (m *Metadata) assignedDirectory(id kafka.TopicIDPartition) kafka.UUID {
-	if m.Meta.Image().FeatureLevel(command.Feature) == 0 {
+	if m.Meta.Image().Alone() {
 		return kafka.UUID{}
 	}
 	return m.expectedDirectory(id)

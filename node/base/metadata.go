@@ -82,7 +82,10 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	misconfigured := options.Config.CheckQuorum()
-	var err error
+	err := options.checkInitialLevel()
+	if err != nil {
+		return nil, err
+	}
 	if options.Config, err = options.alone(); err != nil {
 		return nil, err
 	}
@@ -223,7 +226,7 @@ func (m *Metadata) claim(ctx context.Context) error {
 			return err
 		}
 		var begin errgroup.Group // together they share one write of the log
-		for _, cmd := range []command.Command{command.InitCluster{ClusterID: id}, metastore.FirstProducerID()} {
+		for _, cmd := range metastore.FirstCommands(id, m.initialLevel()) {
 			begin.Go(func() error {
 				_, err := m.Meta.Propose(ctx, cmd)
 				return err

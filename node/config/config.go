@@ -31,6 +31,8 @@ type Config struct {
 	NodeID kafka.BrokerID
 	// Quorum says which nodes agree on the metadata (process.roles, controller.quorum.*, …).
 	Quorum Quorum
+	// InitialLevel is the feature level of a new cluster (firn.initial.version, −1: the highest that its voters know).
+	InitialLevel int16
 	// Rack is told to clients (broker.rack, none).
 	Rack string
 	// DataDir holds everything that is not put elsewhere: log, metadata, bucket, cache (firn.data.dir, ./firn-data).

@@ -30,7 +30,7 @@ func text[T ~string](text string) (T, error) { return T(text), nil }
 
 func list(text string) ([]string, error) { return settings.ParseList(text), nil }
 
-func integer[T ~int | ~int32](text string) (T, error) {
+func integer[T ~int | ~int16 | ~int32](text string) (T, error) {
 	number, err := settings.ParseInt(text)
 	return T(number), err
 }

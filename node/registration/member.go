@@ -108,7 +108,7 @@ func (m *Member) Apply(img *image.Image, delta image.Delta) {
 		raise(m.wake)
 	}
 	if delta.Reset || delta.ControllerChanged || delta.FeaturesChanged || len(delta.BrokersChanged) > 0 ||
-		awaited(img, &delta, m.options.NodeID) {
+		delta.VotersChanged || awaited(img, &delta, m.options.NodeID) {
 		raise(m.wake)
 	}
 }
@@ -251,7 +251,7 @@ func (m *Member) stay(ctx context.Context) error {
 		return errReplaced
 	case known && broker.Epoch > m.Epoch():
 		m.registered(broker.Epoch) // of a registration whose answer was lost
-	case !known, img.FeatureLevel(Feature) > 0 && len(broker.Features) == 0:
+	case !known, !img.Alone() && len(broker.Features) == 0:
 		// It was taken out, or had been registered when the node was alone.
 		return m.register(ctx)
 	}

@@ -30,6 +30,8 @@ type RegistrarOptions struct {
 	// ControllerOnly says that the node is no broker. It may have been one, whose registration ends like that of any
 	// broker that is silent.
 	ControllerOnly bool
+	// Clustered says that the node's settings name other voters, which may not have joined yet.
+	Clustered bool
 	// CarriedOut is the index of the last command that the node's own broker has carried out, which other brokers say in
 	// their heartbeats.
 	CarriedOut func() uint64
@@ -94,7 +96,7 @@ func (r *Registrar) now() int64 { return time.Since(r.begun).Milliseconds() }
 // Apply follows who leads the quorum, and what others than the registrar have made of partitions: a topic may have been
 // placed on a broker that has fallen silent since.
 func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
-	if img.Controller == r.options.NodeID && img.FeatureLevel(Feature) > 0 {
+	if img.Controller == r.options.NodeID && !img.Alone() {
 		if more := unsettledBy(img, &delta); !more.none() {
 			r.unsettle(more)
 			raise(r.look)
@@ -185,7 +187,7 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 // owed gives the commands that the image asks for. A controller that has just been elected looks at every partition.
 func (r *Registrar) owed(img *image.Image) []command.Command {
 	if len(img.Voters) > 0 && img.FeatureLevel(Feature) == 0 {
-		// The node is not alone any more, and all that have joined know what it writes from here on.
+		// The node is not alone any more. It goes no further than it must, so that older nodes can join.
 		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: command.Level1}}
 	}
 	if due := controller.RecallReplicas(img, r.options.InternalTopics); len(due) > 0 {
@@ -203,7 +205,7 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		r.sessions = controller.NewSessions(
 			img, r.own(img), r.options.SessionTimeout.Milliseconds(), r.now(), predecessor, heard)
 	}
-	if img.FeatureLevel(Feature) == 0 {
+	if img.Alone() {
 		return nil
 	}
 	r.updateSessions()
@@ -339,7 +341,8 @@ func (r *Registrar) ask(ctx context.Context, from kafka.BrokerID, decide func(*i
 func (r *Registrar) Register(ctx context.Context, registration controller.Registration) (int64, error) {
 	registration.UpToDate = registration.ID == r.options.NodeID
 	result, err := r.ask(ctx, registration.ID, func(img *image.Image) (command.Command, error) {
-		if img.FeatureLevel(Feature) == 0 {
+		single := img.Alone() && registration.UpToDate && !r.options.Clustered
+		if single || img.FeatureLevel(Feature) == 0 {
 			return registration.Alone(), nil
 		}
 		cmd, err := controller.Admit(img, r.sessions, r.now(), registration)

@@ -22,7 +22,7 @@ func everything() unsettled { return unsettled{brokers: true, settings: true} }
 
 // unsettledBy tells what a change may ask of the controller.
 func unsettledBy(img *image.Image, delta *image.Delta) unsettled {
-	if delta.Reset || delta.FeaturesChanged {
+	if delta.Reset || delta.FeaturesChanged || delta.VotersChanged {
 		return everything()
 	}
 	u := unsettled{brokers: len(delta.BrokersChanged) > 0}

@@ -1,0 +1,37 @@
+package base
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// knownLevel returns the highest feature level that this program knows.
+func (o Options) knownLevel() int16 {
+	for _, feature := range o.Features {
+		if feature.Name == command.Feature {
+			return feature.Max
+		}
+	}
+	return 0
+}
+
+func (o Options) checkInitialLevel() error {
+	if level, known := o.Config.InitialLevel, o.knownLevel(); level > known {
+		return fmt.Errorf("firn.initial.version is %d, and this release knows the feature levels 0 to %d: lower or remove "+
+			"the setting", level, known)
+	}
+	return nil
+}
+
+// initialLevel returns the highest feature level at which a new cluster with this node may start. A restore sets the
+// level of its checkpoint instead.
+func (o Options) initialLevel() int16 {
+	switch {
+	case o.Restoring:
+		return 0
+	case o.Config.InitialLevel < 0:
+		return o.knownLevel()
+	}
+	return o.Config.InitialLevel
+}
