@@ -209,13 +209,12 @@ func TestANodeWhoseDiskIsFullHandsOverAndReturns(t *testing.T) {
 	inEachRole(t, faults[len(faults)-1], "controller", "leader", "follower")
 }
 
-func TestAControllerWhoseMetadataDiskHangsIsReplacedAtLevel1(t *testing.T) {
+func TestAnIdleControllerWhoseMetadataDiskHangsIsReplacedAtLevel1(t *testing.T) {
 	inSickCluster(t, command.Level1, func(c *cluster) {
 		hung := c.controller()
 		other := c.others(hung)[0]
-		c.ledOn(hung)
+		c.sleep(5 * time.Second) // until nothing is written any more
 		c.members[hung].hung.set(false, true)
-		c.batches("t", 0, 0, 10) // its checkpoints are written to the metadata disk
 		c.sleep(failOver)
 		if c.controllerOf(other) == hung || !c.tryCreate(other, "new") {
 			t.Errorf("node %d is still the controller", hung)

@@ -87,6 +87,7 @@ func (s *Store) serve(
 	parts.Go(func() { s.report(quorum) })
 	parts.Go(s.members.run)
 	parts.Go(func() { s.watchDisk(quorum, transport) })
+	parts.Go(func() { s.probeDisk(quorum) })
 	parts.Go(func() { s.yield(quorum) })
 	parts.Go(s.locator.run)
 	parts.Go(func() { s.watchLog(quorum) })

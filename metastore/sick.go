@@ -17,6 +17,10 @@ const (
 	// transferPause is how long a node that has given leadership away keeps it if it gets it back. Voters that are all
 	// sick would else pass it around.
 	transferPause = time.Minute
+	// probeInterval is how often a leader writes to its disk, whether there are commands or not.
+	probeInterval = time.Second
+	// probeKey is the key of the stable space that it writes. The value is empty, and nobody reads it.
+	probeKey = "firn.probe"
 )
 
 // Clustered reports whether other nodes can share the metadata with this one.
@@ -51,6 +55,19 @@ func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 		select {
 		case s.suspension <- struct{}{}:
 		default: // follow has not seen the last change yet, and will find the present state
+		}
+	}
+}
+
+// probeDisk keeps a leader's disk in use. The timeout of an idle disk that hangs would else start only with the next
+// command, which is likely a fail-over that producers wait for.
+func (s *Store) probeDisk(running *raft.Raft) {
+	if s.options.Cluster == nil || s.options.Cluster.DiskTimeout == 0 {
+		return
+	}
+	for s.pause(probeInterval) {
+		if s.leads.Load() && !s.sick.Load() && len(s.fellowVoters(running)) > 0 {
+			_ = s.stable.Set([]byte(probeKey), nil) // a write that fails stops the store
 		}
 	}
 }
