@@ -15,7 +15,8 @@ func (s *simulation) strike() {
 	s.t.Helper()
 	pause := func() { time.Sleep(upTo(s.random, 3*simulatedSession)) }
 	id := 1 + s.random.IntN(len(s.members))
-	grave := s.oneOf(id, slices.Concat(s.bearable(id, pause), s.pairFaults(pause), s.upkeepFaults(id, pause)))
+	grave := s.oneOf(id, slices.Concat(s.bearable(id, pause), s.pairFaults(pause), s.upkeepFaults(id, pause),
+		s.sickFaults(id, pause)))
 	if strings.Contains(grave.name, "loses") {
 		time.Sleep(time.Until(s.flushed))
 		defer func() { s.flushed = time.Now().Add(1500 * time.Millisecond) }()
@@ -44,6 +45,18 @@ func (s *simulation) bearable(id int, pause func()) []fault {
 	})
 	return append(faults,
 		fault{"and all others are killed", func() { s.crash(loseNothing, all...); pause(); s.begin(all...) }})
+}
+
+// sickFaults last long enough for the node to hand over.
+func (s *simulation) sickFaults(id int, pause func()) []fault {
+	during := func(sick, healthy func()) func() {
+		return func() { sick(); time.Sleep(3 * simulatedSession); pause(); healthy() }
+	}
+	m := s.members[id]
+	return []fault{
+		{"has a hung log disk", during(func() { m.hung.set(true, false) }, func() { m.hung.set(false, false) })},
+		{"has a full disk", during(func() { m.disks.files.SetFreeBytes(60_000) }, func() { m.disks.files.SetFreeBytes(1 << 40) })},
+	}
 }
 
 // pairFaults happen to both replicas of the topics that have two, one after the other. Never do both lose something.
