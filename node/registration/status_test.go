@@ -1,0 +1,49 @@
+package registration
+
+import (
+	"context"
+	"encoding/hex"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// recordedQuorum keeps the request, and returns a fixed response.
+type recordedQuorum struct {
+	Quorum
+	request, response []byte
+}
+
+func (q *recordedQuorum) Ask(_ context.Context, _ byte, request []byte) ([]byte, error) {
+	q.request = request
+	return q.response, nil
+}
+
+func TestAStatusAndItsVerdictKeepTheirEncoding(t *testing.T) {
+	golden := strings.Fields(string(must(os.ReadFile("testdata/status.golden"))))
+	partition := kafka.TopicIDPartition{ID: kafka.TopicID{9}, Partition: 5}
+	status := controller.Status{
+		ID: 3, Epoch: 78, Sickness: image.SlowDisk, Unreachable: []controller.Peer{{ID: 2, Epoch: 7}},
+		Led: []controller.Leadership{{Partition: partition, Leader: 3, Epoch: 4}},
+	}
+	quorum := &recordedQuorum{response: must(hex.DecodeString(golden[3]))}
+	verdict := must(SendStatus(t.Context(), quorum, &status))
+	if got := hex.EncodeToString(quorum.request); got != golden[1] {
+		t.Errorf("the status is sent as %s, want %s", got, golden[1])
+	}
+	if diff := cmp.Diff(status, must(parseQuestion(quorum.request, readStatus))); diff != "" {
+		t.Errorf("the status reads back differently (-want +got):\n%s", diff)
+	}
+	want := controller.Verdict{
+		Sickness: image.SlowDisk, Needed: true, Successors: []controller.Leadership{{Partition: partition, Leader: 2, Epoch: 5}},
+	}
+	if diff := cmp.Diff(want, verdict); diff != "" {
+		t.Errorf("the verdict (-want +got):\n%s", diff)
+	}
+}
