@@ -95,6 +95,7 @@ func (c *crowded) beat(n int) {
 	c.must(c.partitions.membership.registrar.Beat(c.tb.Context(), controller.Heartbeat{
 		ID: broker.ID, Epoch: broker.Epoch, Index: math.MaxUint64, // nobody ever waits for it
 	}))
+	c.must(c.base.Meta.AwaitWatchers(c.tb.Context())) // as the broker's own request does
 }
 
 func (c *crowded) commitSegment(n int) {
@@ -120,6 +121,7 @@ func (c *crowded) wish(n int, isr []kafka.BrokerID) {
 		c.tb.Context(), p.Leader, c.broker(p.Leader).Epoch, []command.ISRWish{wish})
 	c.must(err)
 	c.must(refusals[0])
+	c.must(c.base.Meta.AwaitWatchers(c.tb.Context()))
 }
 
 func (c *crowded) shrinkISR(n int) { c.wish(n, c.partition(n).ISR[:2]) }
