@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -162,4 +163,32 @@ func TestARestoreKeepsTheLevelOfTheCheckpoint(t *testing.T) {
 			expectSame(t, c.readTo("events", 0, 0, restored), sent[:restored])
 		})
 	}
+}
+
+func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		expect := func(words string) {
+			t.Helper()
+			said := c.expectHealth(1, "feature_level")
+			want := []string{words, "upgrade --feature firn.version=2"}
+			for _, fix := range command.SafetyFixes() {
+				want = append(want, fix.Risk)
+			}
+			for _, text := range want {
+				if !strings.Contains(said, text) {
+					t.Errorf("health does not say %q: %s", text, said)
+				}
+			}
+		}
+		c.member(3).features = levelOneRelease()
+		c.begin(1, 2, 3)
+		c.sleep(5 * time.Second)
+		expect("Upgrade broker 3.")
+		c.members[3].features = nil
+		c.restart(3)
+		c.sleep(5 * time.Second)
+		expect("all its brokers know level 2")
+		c.raiseLevel(command.Level2)
+		c.expectHealth(1)
+	})
 }

@@ -61,7 +61,11 @@ func (v ControllerView) Propose(ctx context.Context, cmd command.Command) (any, 
 // commit returns when the leader has applied a command.
 func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
 	start := time.Now()
-	cmd = command.AtLevel(cmd, s.Latest().FeatureLevel(command.Feature))
+	level := s.Latest().FeatureLevel(command.Feature)
+	if err := command.CheckLevel(cmd, level); err != nil {
+		return applied{err: err}
+	}
+	cmd = command.AtLevel(cmd, level)
 	// A command that this program could not read back would stop the state machine, here and at every restart.
 	data := command.Encode(cmd)
 	if _, err := command.Decode(data); err != nil {

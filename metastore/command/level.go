@@ -3,6 +3,8 @@ package command
 import (
 	"fmt"
 	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Feature says in which versions a cluster writes what it stores. At level 0, where it is not finalized, everything is
@@ -20,6 +22,24 @@ const (
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
 func RaiseCommand(level int16) string {
 	return fmt.Sprintf("kafka-features --bootstrap-server HOST:PORT upgrade --feature %s=%d", Feature, level)
+}
+
+// NeedLevel returns nil if a cluster at a level may use something, or else an error that says how to raise the level.
+func NeedLevel(what string, needed, level int16) error {
+	if level >= needed {
+		return nil
+	}
+	return fmt.Errorf("%s needs feature level %d, and the cluster is at level %d: upgrade all nodes, then run `%s`: %w",
+		what, needed, level, RaiseCommand(needed), kafka.UnsupportedVersion)
+}
+
+// CheckLevel rejects a command that would stop the older nodes of a cluster at a level. The commands of level 1 are not
+// checked: some of them are written on the way to that level.
+func CheckLevel(cmd Command, level int16) error {
+	if cmd.Type() == TypeSetSickness {
+		return NeedLevel("the command "+cmd.Type().String(), Level2, level)
+	}
+	return nil
 }
 
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What

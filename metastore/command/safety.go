@@ -11,7 +11,6 @@ type SafetyFix struct {
 // SafetyFixes lists every fix that depends on a feature level. The health report names those that are still off.
 func SafetyFixes() []SafetyFix {
 	return []SafetyFix{
-		// One line for each fix: {Level2, "a replica that ... can ..."},
 		{Level2, "a broker whose disk hangs or is full, or that its followers cannot reach, keeps leading its partitions"},
 	}
 }

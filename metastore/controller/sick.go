@@ -116,11 +116,11 @@ type heardStatus struct {
 
 // Take notes a status, and returns the command that it calls for, or nil.
 func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *Status) (command.Command, error) {
+	if err := command.NeedLevel("a broker status", command.Level2, img.FeatureLevel(command.Feature)); err != nil {
+		return nil, err
+	}
 	broker, known := img.Broker(status.ID)
 	switch {
-	case img.FeatureLevel(command.Feature) < command.Level2:
-		return nil, fmt.Errorf("a broker status needs level %d of %s: %w", command.Level2, command.Feature,
-			kafka.UnsupportedVersion)
 	case !known || broker.Epoch != status.Epoch:
 		return nil, fmt.Errorf("broker %d has no registration with epoch %d: %w", status.ID, status.Epoch,
 			kafka.StaleBrokerEpoch)

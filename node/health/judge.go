@@ -25,7 +25,8 @@ func Judge(facts *Facts, sight Sight) view.Health {
 	for _, check := range []func(){
 		j.sickNodes,
 		j.quorum, j.brokers, j.metadata, j.disks, j.logs, j.partitions, j.bucket, j.uploads, j.verification,
-		j.certificates, j.cleaner, j.groups, j.moves, j.placement, j.load, j.releases, j.settingsDiffer,
+		j.certificates, j.cleaner, j.groups, j.moves, j.placement, j.load, j.releases,
+		j.featureLevel, j.settingsDiffer,
 	} {
 		check()
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const (
@@ -149,22 +148,5 @@ func (j *judge) releases() {
 		}
 		j.find("releases_mixed", view.Notice, &subject{count: len(running), brokers: j.Older},
 			"The nodes run different releases: "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+".", advice)
-		return
-	}
-	level, possible := j.Image.FeatureLevel(command.Feature), int16(math.MaxInt16)
-	for _, broker := range j.Image.Brokers {
-		known := int16(0)
-		for _, feature := range broker.Features {
-			if feature.Name == command.Feature {
-				known = feature.Max
-			}
-		}
-		possible = min(possible, known)
-	}
-	if len(j.Image.Brokers) > 0 && possible > level {
-		j.find("feature_level", view.Notice, &subject{count: 1},
-			fmt.Sprintf("The cluster is at feature level %d, and all its brokers know level %d.", level, possible),
-			fmt.Sprintf("When you no longer need the way back to the older release, raise it: `kafka-features "+
-				"--bootstrap-server HOST:PORT upgrade --feature %s=%d`.", command.Feature, possible))
 	}
 }
