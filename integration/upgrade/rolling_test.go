@@ -241,7 +241,7 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
 	f.replace(l, f.today, 1, 2)
-	if l.describe(t.Context(), localTopic).ControllerID == 3 { // which moves nothing
+	if l.describe(t.Context(), localTopic).ControllerID == 3 { // a controller of 765d2a5 rejects reassignments
 		f.replace(l, *clusterBinary, 3)
 	}
 	f.expectHealth(l.user, 1, 1)
@@ -253,7 +253,7 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
 	f.expectHealth(l.user, 3, 0)
-	l.alter("firn.rebalance", "true") // which the release before does not know
+	l.alter("firn.rebalance", "true") // which 765d2a5 does not know
 	f.replace(l, *clusterBinary, 3, 1, 2)
 	l.alter("log.retention.ms", "86400000")
 	l.end()
