@@ -1,0 +1,38 @@
+package storage
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// A killed process may leave its last write incomplete. Anything else that recovery removes is reported.
+func TestLoadTellsATornWriteFromACorruptBatch(t *testing.T) {
+	for name, tc := range map[string]struct {
+		edit func([]byte) []byte
+		want bool
+	}{
+		"complete":             {func(data []byte) []byte { return data }, false},
+		"torn last write":      {func(data []byte) []byte { return data[:len(data)-5] }, false},
+		"corrupt first batch":  {func(data []byte) []byte { data[70] ^= 1; return data }, true},
+		"corrupt last batch":   {func(data []byte) []byte { data[len(data)-1] ^= 1; return data }, true},
+		"zeros behind the end": {func(data []byte) []byte { return append(data, make([]byte, 100)...) }, true},
+	} {
+		d := newDisk()
+		_, l := d.open(t, Config{})
+		appendBatch(t, l, batchOf(2, 1000), 0, 1)
+		appendBatch(t, l, batchOf(2, 1010), 0, 1)
+		killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: newMemoryStore()}
+		file := segmentPath(l.folder().path(), 0, logSuffix)
+		data, err := vfs.ReadFile(killed.fs, file)
+		if err == nil {
+			err = vfs.WriteFileAtomic(killed.fs, file, tc.edit(data))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, result := killed.start(t, Config{}); result.Truncated != tc.want || len(result.Offline) > 0 {
+			t.Errorf("%s: %+v", name, result)
+		}
+	}
+}
