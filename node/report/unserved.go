@@ -6,11 +6,16 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/health"
 )
 
-// search looks on this broker's disks for records of the partitions that have no leader.
+// search looks on this broker's disks for records of the partitions that have no leader. It leaves a slow disk
+// alone, which would hold up the report.
 func (w *Watch) search() *health.Search {
+	if w.Self().Sickness == image.SlowDisk {
+		return nil
+	}
 	wanted := map[kafka.TopicPartition]kafka.TopicID{}
 	for topic := range w.Base.Meta.Image().Topics() {
 		for i, p := range topic.Partitions {
