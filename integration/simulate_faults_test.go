@@ -44,7 +44,14 @@ func (s *simulation) bearable(id int, pause func()) []fault {
 		return f.name == allLosePower && durability(s.seed) == pageCaches
 	})
 	return append(faults,
-		fault{"and all others are killed", func() { s.crash(loseNothing, all...); pause(); s.begin(all...) }})
+		fault{"and all others are killed", func() { s.crash(loseNothing, all...); pause(); s.begin(all...) }},
+		fault{"loses its volume without a reboot", func() { s.loseVolume(id); pause(); s.begin(id) }},
+		fault{"loses its volume without a reboot, and all others are killed", func() {
+			s.loseVolume(id)
+			s.crash(loseNothing, s.running()...)
+			pause()
+			s.begin(all...)
+		}})
 }
 
 // sickFaults last long enough for the node to hand over.
