@@ -17,7 +17,7 @@ func TestLeaderEpochsStartAtTheSameOffsetOnAReplicaThatCopiedACompactedLog(t *te
 			settings := []string{"log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false"}
 			besideController(t, settings, func(c *cluster) {
 				c.createOn([]int{1, 2, 3}, "t", compacted(map[string]string{
-					"remote.storage.enable": remote, "min.insync.replicas": "1",
+					"remote.storage.enable": remote, "min.insync.replicas": "1", "local.retention.ms": "1",
 				}))
 				client := c.client()
 				c.produce(client, &kgo.Record{Topic: "t", Key: []byte("account"), Value: []byte("of epoch 0")})
@@ -26,7 +26,7 @@ func TestLeaderEpochsStartAtTheSameOffsetOnAReplicaThatCopiedACompactedLog(t *te
 				for i := range 100 {
 					c.produce(client, &kgo.Record{Topic: "t", Key: []byte("counter"), Value: fmt.Appendf(nil, "%100d", i)})
 				}
-				c.sleep(5 * time.Minute)
+				c.sleep(10 * time.Minute) // local retention deletes what is in the bucket
 				c.begin(3)
 				c.awaitISR("t", 2, 3)
 				c.sleep(time.Minute)

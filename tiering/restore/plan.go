@@ -77,8 +77,8 @@ type Partition struct {
 	Epochs        []storage.EpochEntry // from the log start on
 	Producers     []byte               // Kafka's .snapshot file, as of End; nil if there are none
 	Damaged       []string             // objects that cannot be read
-	// CompleteUntil is the time, in ms since 1970, before which no record is lost. Later ones may be lost, or the partition
-	// was idle: the bucket does not tell. It is 0 if no segment comes back.
+	// CompleteUntil is the time, in ms since 1970, before which no record is lost. Later ones may be lost, or the
+	// partition was idle: the bucket does not tell. It is 0 if no segment comes back.
 	CompleteUntil int64
 }
 
