@@ -32,6 +32,8 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
 		Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
 	}
+	// Before the other watchers, which may wait for a disk.
+	b.Meta.Watch((&report.ChangeLog{Logger: b.Logger, NodeID: b.Config.NodeID}).Apply)
 	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
 	p.questions.Serve(report.LogsQuestion, ask.JSONDuty(r.leaders.AnswerLogs))
 	p.questions.Serve(report.CompactionQuestion, ask.JSONDuty(r.compaction.Answer))

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/replica/insync"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -22,11 +24,15 @@ const (
 	// looksPerLag is how often followers are looked at in the time after which one is out of sync.
 	looksPerLag = 10
 	minLook     = 50 * time.Millisecond
+	// isrWarnAfter is longer than the election of a controller, and than the timeout of one request.
+	isrWarnAfter = 15 * time.Second
 )
 
 // wishes are the partitions for which the controller has to be asked for another ISR.
 type wishes struct {
 	some chan struct{} // a token when there is a new one
+	// Of askForISRs: when a request last failed, and when failures that continue are next logged.
+	lastFailure, nextWarning time.Time
 
 	mu  sync.Mutex // guards the field below; a leaf
 	due map[*Partition]time.Time
@@ -124,21 +130,46 @@ func (m *Manager) askFor(ctx context.Context, ready []*Partition) {
 			sent[i] = some[i].wish
 		}
 		answers, err := m.options.ChangeISR(ctx, sent)
-		if err != nil {
-			m.options.Logger.Warn("the controller has not answered what replicas are in sync", "partitions", len(sent),
-				"err", err)
-		}
+		m.logISRRequest(ctx, some, answers, err)
 		for i := range some {
 			if err == nil && answers[i] == nil {
 				continue // the newer partition epoch is here, or on its way
 			}
-			if err == nil {
-				m.options.Logger.Info("the controller has refused other in-sync replicas",
-					"partition", some[i].partition.topicPartition.String(), "err", answers[i])
-			}
 			some[i].failed()
 		}
 	}
+}
+
+// logISRRequest logs a request that has failed, or the partitions whose change was rejected. Both are normal while the
+// controller or a broker changes, so they become warnings only when they persist.
+func (m *Manager) logISRRequest(ctx context.Context, asked []asking, answers []error, err error) {
+	var names []kafka.TopicPartition
+	cause := err
+	for i := range asked {
+		if err != nil || answers[i] != nil {
+			names = append(names, asked[i].partition.topicPartition)
+		}
+		if err == nil {
+			cause = cmp.Or(cause, answers[i])
+		}
+	}
+	if cause == nil || ctx.Err() != nil {
+		return
+	}
+	now, w := time.Now(), m.wishes
+	first := now.Sub(w.lastFailure) > isrWarnAfter
+	if w.lastFailure = now; first {
+		w.nextWarning = now.Add(isrWarnAfter)
+	}
+	level := slog.LevelInfo
+	if !first {
+		if now.Before(w.nextWarning) {
+			return
+		}
+		level, w.nextWarning = slog.LevelWarn, now.Add(time.Minute)
+	}
+	m.options.Logger.Log(ctx, level, "ISR change request to the controller failed, retrying", "count", len(names),
+		"partitions", kafka.ListPartitions(names), "err", cause)
 }
 
 // ask takes the partition's wish, if it still has one.

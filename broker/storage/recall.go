@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -100,21 +101,45 @@ func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	var group errgroup.Group
 	group.SetLimit(recallsAtOnce)
-	for _, l := range m.Logs() {
-		if !l.forgetful.Load() {
-			continue
-		}
+	logs := slices.DeleteFunc(m.Logs(), func(l *Log) bool { return !l.forgetful.Load() })
+	errs := make([]error, len(logs))
+	for i, l := range logs {
 		group.Go(func() error {
-			err := l.recallPast(ctx, recall)
-			if err != nil && ctx.Err() == nil {
-				m.env.logger.Error("a partition that has lost its local files takes no records until the object store tells "+
-					"of the newest ones; it is asked again. If they are lost there too, delete the records below the offset",
-					"partition", l.topicPartition.String(), "offset", l.EndOffset(), "err", err)
-			}
-			return err
+			errs[i] = l.recallPast(ctx, recall)
+			return errs[i]
 		})
 	}
-	return group.Wait() == nil
+	done := group.Wait() == nil
+	if !done && ctx.Err() == nil {
+		m.logRecallFailures(ctx, logs, errs)
+	}
+	return done
+}
+
+// logRecallFailures logs one line for a round. It is a warning only if a leader is affected: no client waits for a
+// follower, whose fetcher warns if the failure persists.
+func (m *Manager) logRecallFailures(ctx context.Context, logs []*Log, errs []error) {
+	var failed []kafka.TopicPartition
+	var cause error
+	level := slog.LevelInfo
+	for i, l := range logs {
+		if errs[i] == nil || errors.Is(errs[i], errBegunAgain) {
+			continue
+		}
+		l.mu.Lock()
+		leads := l.leads
+		l.mu.Unlock()
+		if failed = append(failed, l.topicPartition); leads || cause == nil {
+			cause = fmt.Errorf("%s, before offset %d: %w", l.topicPartition, l.EndOffset(), errs[i])
+		}
+		if leads {
+			level = slog.LevelWarn
+		}
+	}
+	if cause != nil {
+		m.env.logger.Log(ctx, level, "failed to read producers and leader epochs from the object store, retrying; "+
+			"the logs reject appends until then", "count", len(failed), "partitions", kafka.ListPartitions(failed), "err", cause)
+	}
 }
 
 func (l *Log) recallPast(ctx context.Context, recall Recall) error {
