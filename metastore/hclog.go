@@ -28,6 +28,8 @@ func (l raftLogger) Log(level hclog.Level, message string, args ...any) {
 	target := slogLevel(level)
 	if isAboutConnections(message) || isUsual(message) || target == slog.LevelWarn && isClosed(l.stopping) {
 		target = slog.LevelDebug
+	} else if message == "failed to contact" { // also after a clean shutdown; the controller warns of a lost broker
+		target = slog.LevelInfo
 	}
 	if !l.logger.Enabled(context.Background(), target) {
 		return

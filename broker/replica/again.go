@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -41,6 +42,9 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			if served, left = m.openAgain(); served && m.options.Served != nil {
 				m.options.Served()
 			}
+			if left && wait < openAgainMax && 2*wait >= openAgainMax {
+				m.reportStillUnserved()
+			}
 		}
 	}
 }
@@ -53,15 +57,39 @@ func (m *Manager) openSoon() {
 	}
 }
 
-// reportUnserved logs that a partition has got no log, and whether somebody has to act.
-func (m *Manager) reportUnserved(one *opening, err error) {
-	name := one.partition.topicPartition.String()
-	if one.log.Copied || one.spec.CanSpare(m.options.BrokerID) {
-		m.options.Logger.Warn("a replica has no log; it is copied anew from the leader as soon as that is possible",
-			"partition", name, "cause", err)
-		return
+// reportUnserved logs the partitions that have got no log. Those that another replica serves recover automatically, and
+// share one line.
+func (m *Manager) reportUnserved(fresh []opening, logs []storage.CreatedLog) {
+	var spared []kafka.TopicPartition
+	var cause error
+	for i := range fresh {
+		switch one, err := &fresh[i], logs[i].Err; {
+		case err == nil:
+		case one.log.Copied || one.spec.CanSpare(m.options.BrokerID):
+			spared, cause = append(spared, one.partition.topicPartition), err
+		default:
+			m.options.Logger.Error("partition is not served", "partition", one.partition.topicPartition.String(), "err", err)
+		}
 	}
-	m.options.Logger.Error("partition is not served", "partition", name, "err", err)
+	if cause != nil {
+		m.options.Logger.Info("replicas have no log and will be re-replicated from their leaders", "count", len(spared),
+			"partitions", kafka.ListPartitions(spared), "cause", cause)
+	}
+}
+
+// reportStillUnserved warns of the partitions that have had no usable log for a minute.
+func (m *Manager) reportStillUnserved() {
+	var names []kafka.TopicPartition
+	var cause error
+	for _, p := range m.Partitions() {
+		if _, err := p.usableLog(); err != nil {
+			names, cause = append(names, p.topicPartition), err
+		}
+	}
+	if cause != nil {
+		m.options.Logger.Warn("replicas still have no usable log, retrying", "count", len(names),
+			"partitions", kafka.ListPartitions(names), "err", cause)
+	}
 }
 
 // isReplaceable tells whether a damaged log may begin anew: another broker leads, and nobody counts on what this one
@@ -98,14 +126,16 @@ func (m *Manager) openAgain() (served, left bool) {
 		fresh = append(fresh, m.prepare(topic, id.Partition, m.resolve(img, topic)))
 	}
 	var made, unmade []opening
+	var names []kafka.TopicPartition
 	for i, created := range m.makeLogs(fresh) {
 		if created.Err == nil {
-			made = append(made, fresh[i])
-			m.options.Logger.Info("a partition is served that could not be", "partition",
-				fresh[i].partition.topicPartition.String())
+			made, names = append(made, fresh[i]), append(names, fresh[i].partition.topicPartition)
 		} else if before, _ := m.PartitionByID(fresh[i].partition.id); before.log != nil {
 			unmade = append(unmade, fresh[i]) // the log that it had is gone
 		}
+	}
+	if len(names) > 0 {
+		m.options.Logger.Info("replicas have a log again", "count", len(names), "partitions", kafka.ListPartitions(names))
 	}
 	m.open(slices.Concat(made, unmade))
 	return len(made) > 0, len(made) < len(faulty)

@@ -146,12 +146,12 @@ func (m *Manager) makeLogs(fresh []opening) []storage.CreatedLog {
 // partition answer a storage error; it is never created anew elsewhere, as that would silently begin an empty history.
 func (m *Manager) open(fresh []opening) {
 	logs := m.makeLogs(fresh)
+	m.reportUnserved(fresh, logs)
 	for i := range fresh {
 		one, created := &fresh[i], logs[i]
 		p := one.partition
 		if created.Err != nil {
 			p.fault = fmt.Errorf("%s is not served: %w", p.topicPartition, created.Err)
-			m.reportUnserved(one, created.Err)
 			m.openSoon()
 		} else {
 			p.log = created.Log

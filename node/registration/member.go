@@ -202,6 +202,7 @@ func (m *Member) beat(ctx context.Context) error {
 // Run reports to the controller until ctx ends. It fails when another process has taken the broker's place.
 func (m *Member) Run(ctx context.Context) error {
 	outdated := false // the registration
+	failed := false   // the last heartbeat; a single one fails whenever the controller changes
 	for {
 		var next <-chan time.Time
 		if img := m.options.Latest(); img.Controller != m.options.NodeID || m.witness.Load() || outdated {
@@ -232,10 +233,11 @@ func (m *Member) Run(ctx context.Context) error {
 		case errors.Is(err, kafka.DuplicateBrokerRegistration):
 			return fmt.Errorf("%w (%w)", errReplaced, err)
 		default:
-			if controller.Phase(m.phase.Load()) == controller.Serving {
-				m.options.Logger.Warn("the controller was not told that this broker is alive", "err", err)
+			if failed && controller.Phase(m.phase.Load()) == controller.Serving {
+				m.options.Logger.Warn("heartbeats to the controller keep failing", "err", err)
 			}
 		}
+		failed = err != nil
 	}
 }
 

@@ -151,8 +151,8 @@ func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 	due := r.owed(img)
 	for _, cmd := range due {
 		if _, err := r.options.Metadata.Propose(ctx, cmd); err != nil {
-			r.options.Logger.Warn("what the controller has decided is not committed yet", "command", cmd.Type().String(),
-				"err", err)
+			r.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to commit a decision of the controller, retrying",
+				"command", cmd.Type().String(), "err", err)
 			return retryPause, true
 		}
 	}
@@ -274,7 +274,7 @@ func (r *Registrar) settle() []command.Command {
 	}
 	if len(changes) == 0 {
 		if changes = controller.Replace(img, only...); len(changes) > 0 {
-			r.options.Logger.Warn("replicas whose log directory is lost are copied anew", "partitions", len(changes))
+			r.options.Logger.Info("re-replicating replicas whose log directory is lost", "partitions", len(changes))
 		}
 	}
 	if len(changes) == 0 {

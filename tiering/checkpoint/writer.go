@@ -103,7 +103,7 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 			w.supersede(err)
 		case err != nil:
 			w.metrics.errors.Inc()
-			w.options.Logger.Warn("a checkpoint has failed and will be tried again", "err", err)
+			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "a checkpoint has failed and will be tried again", "err", err)
 			wait, wake = min(retry, w.options.Interval), nil
 			retry = min(2*retry, w.options.Interval)
 		default:

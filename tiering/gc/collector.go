@@ -141,7 +141,7 @@ func (c *Collector) Run(ctx context.Context) {
 			return
 		case err != nil:
 			c.metrics.errors.Inc()
-			c.options.Logger.Warn("a collection of garbage has failed and will be tried again", "err", err)
+			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
 			wait, wake, retry = retry, nil, min(2*retry, retryMax)
 		default:
 			wait, retry = min(max(due, minWait), wait), retryMin

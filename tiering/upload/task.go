@@ -82,6 +82,9 @@ func (t *Task) Run(ctx context.Context) {
 		case errors.Is(err, errFenced):
 			t.logger().Info("stops copying segments", "reason", err)
 			return
+		case errors.Is(err, errNoLog): // the replica reports it, and another one will lead
+			t.logger().Debug("cannot upload without a log", "err", err)
+			wait, wake = retry.next(), nil
 		case err != nil:
 			t.failed(-1, err)
 			wait, wake = retry.next(), nil // what happens to the log must not hurry what has failed
@@ -114,17 +117,20 @@ func (t *Task) logger() *slog.Logger {
 // failed counts and reports what will be tried again.
 func (t *Task) failed(baseOffset int64, err error) {
 	t.uploader.metrics.errors.WithLabelValues(t.partition.Name.Topic).Inc()
-	t.logger().Warn("copying segments has failed and will be tried again", "segment", baseOffset, "err", err)
+	t.logger().Log(context.Background(), kafka.RetryLevel(err), "copying segments has failed and will be tried again",
+		"segment", baseOffset, "err", err)
 	if t.options.Events.Failed != nil {
 		t.options.Events.Failed(t.partition.Name, baseOffset, err)
 	}
 }
 
+var errNoLog = errors.New("the partition has no local log")
+
 // log is the partition's local log; one of another incarnation of the topic is none of ours.
 func (t *Task) log() (*storage.Log, error) {
 	log, err := t.options.Logs(t.partition.Name)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errNoLog, err)
 	}
 	if log.TopicID() != t.partition.ID.ID {
 		return nil, fmt.Errorf("the log of %s is that of topic %s, not of %s: %w",
