@@ -6,6 +6,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -107,10 +110,10 @@ func (c *cluster) others(but *node) []*node {
 }
 
 // eventually retries a check with a new client each time, so that no idle connection counts as a leak of a node.
-func (c *cluster) eventually(t *testing.T, what string, holds func(context.Context, *kgo.Client) bool) {
+func (n *node) eventually(t *testing.T, what string, holds func(context.Context, *kgo.Client) bool) {
 	t.Helper()
 	process.Eventually(t, what, func(ctx context.Context) bool {
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].Kafka))
+		client, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
 		must(t, err)
 		defer client.Close()
 		return holds(ctx, client)
@@ -119,33 +122,40 @@ func (c *cluster) eventually(t *testing.T, what string, holds func(context.Conte
 
 func (c *cluster) createTopic(name string, settings map[string]*string) {
 	settings["min.insync.replicas"] = new("2")
-	c.eventually(c.t, "topic "+name+" is created", func(ctx context.Context, client *kgo.Client) bool {
+	c.nodes[0].eventually(c.t, "topic "+name+" is created", func(ctx context.Context, client *kgo.Client) bool {
 		_, err := kadm.NewClient(client).CreateTopic(ctx, nodeCount, nodeCount, settings, name)
 		return err == nil
 	})
 }
 
-// settle waits until all nodes are ready and in sync, and each leads one partition of each topic.
-func (c *cluster) settle(t *testing.T) {
+// settle waits until all nodes are ready and in sync, and each leads one partition of each topic. It asks every node,
+// because one that was cut off still shows the state before its fault.
+func (c *cluster) settle(t *testing.T, victim *node) {
 	t.Helper()
-	c.eventually(t, "all replicas are in sync and preferred replicas lead", func(ctx context.Context, client *kgo.Client) bool {
-		admin := kadm.NewClient(client)
-		topics, err := admin.ListTopics(ctx)
-		inSync, preferred := err == nil, true
-		topics.EachPartition(func(p kadm.PartitionDetail) {
-			inSync, preferred = inSync && len(p.ISR) == nodeCount, preferred && p.Leader == p.Replicas[0]
-		})
-		if inSync && !preferred {
-			admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
-		}
-		return inSync && preferred
-	})
-	for _, n := range c.nodes {
+	for _, n := range append(c.others(victim), victim) {
+		n.eventually(t, "all replicas are in sync and preferred replicas lead", isBalanced)
 		process.Eventually(t, n.name()+" is ready", func(context.Context) bool {
 			status, _ := n.Get("/readyz?replicas=in-sync")
 			return status == http.StatusOK
 		})
 	}
+}
+
+func isBalanced(ctx context.Context, client *kgo.Client) bool {
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return false
+	}
+	inSync, preferred := true, true
+	for _, topic := range metadata.Topics {
+		for _, p := range topic.Partitions {
+			inSync, preferred = inSync && len(p.ISR) == nodeCount, preferred && p.Leader == p.Replicas[0]
+		}
+	}
+	if inSync && !preferred {
+		kadm.NewClient(client).ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	}
+	return inSync && preferred
 }
 
 func (c *cluster) controller(t *testing.T) *node {
@@ -155,7 +165,7 @@ func (c *cluster) controller(t *testing.T) *node {
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}
 	var id int32
-	c.eventually(t, "there is a controller", func(ctx context.Context, client *kgo.Client) bool {
+	c.nodes[0].eventually(t, "there is a controller", func(ctx context.Context, client *kgo.Client) bool {
 		if quorum, err := request.RequestWith(ctx, client); err == nil && len(quorum.Topics) == 1 {
 			id = quorum.Topics[0].Partitions[0].LeaderID
 		}
@@ -181,9 +191,23 @@ func (c *cluster) usage(t *testing.T) (sum usage) {
 			return int(number)
 		}
 		sum.goroutines += value("go_goroutines")
-		sum.descriptors += value("process_open_fds")
+		sum.descriptors += n.descriptors(t)
 		sum.residentMB += value("process_resident_memory_bytes") >> 20
 		sum.heapMB += value("go_memstats_heap_inuse_bytes") >> 20
 	}
 	return sum
+}
+
+// descriptors counts a node's open file descriptors, except for the segments that it retains, whose number varies.
+func (n *node) descriptors(t *testing.T) (count int) {
+	t.Helper()
+	links, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.PID()))
+	must(t, err)
+	segment := regexp.MustCompile(`/\d{20}\.log$`) // the link to a deleted one ends with "(deleted)"
+	for _, link := range links {
+		if target, err := os.Readlink(link); err == nil && !segment.MatchString(target) {
+			count++
+		}
+	}
+	return count
 }

@@ -19,9 +19,9 @@ const (
 	// A fault lasts longer than maxPause, so that writes must resume while it lasts.
 	shortFault = 20 * time.Second
 	longFault  = 45 * time.Second
-	// Three nodes may together hold so many more goroutines or descriptors than before the first fault: each has spare
-	// connections to the others, and segments that wait for their upload.
-	goroutineSlack, descriptorSlack = 45, 45
+	// Three nodes may together hold so many more goroutines or descriptors than before the first fault: each keeps spare
+	// connections to the others.
+	goroutineSlack, descriptorSlack = 30, 20
 )
 
 // TestTheClusterRecoversWithoutAnOperator strikes one cluster with one fault after the other.
@@ -31,7 +31,7 @@ func TestTheClusterRecoversWithoutAnOperator(t *testing.T) {
 		"remote.storage.enable": new("true"), "segment.ms": new("10000"), "local.retention.bytes": new("1"),
 	})
 	c.createTopic("local", map[string]*string{})
-	c.settle(t)
+	c.settle(t, c.nodes[0])
 	w := &workload{
 		cluster: c, byDefault: c.startProducer("tiered"), impatient: c.startProducer("local", "socket.timeout.ms=2000"),
 	}
@@ -72,7 +72,7 @@ func (w *workload) run(t *testing.T, f fault, victimIs role, lasts time.Duration
 		}
 		t.Logf("%s: the victim is node %d", time.Now().Format("15:04:05.000"), victim.id)
 		w.strike(t, f, victim, lasts)
-		w.settle(t)
+		w.settle(t, victim)
 		w.awaitProgress(t)
 		w.expectNoLeak(t)
 	})
@@ -83,10 +83,14 @@ func (w *workload) strike(t *testing.T, f fault, victim *node, lasts time.Durati
 	defer f.start(t, w.cluster, victim)()
 	began := time.Now()
 	<-time.After(lasts)
-
-	byDefault, impatient := w.byDefault.longestPause(began), w.impatient.longestPause(began)
-	t.Logf("longest pause: %.1f s by default, %.1f s with socket.timeout.ms=2000", byDefault.Seconds(), impatient.Seconds())
-	if f.unreachable && impatient > maxPause || !f.unreachable && byDefault > maxPause {
+	judged := w.byDefault
+	if f.unreachable {
+		judged = w.impatient
+	}
+	judged.awaitProgress(t) // a pause that has begun late counts in full
+	t.Logf("longest pause: %.1f s by default, %.1f s with socket.timeout.ms=2000",
+		w.byDefault.longestPause(began).Seconds(), w.impatient.longestPause(began).Seconds())
+	if judged.longestPause(began) > maxPause {
 		t.Errorf("writes did not resume within %v", maxPause)
 	}
 	if f.unready {
