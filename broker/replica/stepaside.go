@@ -75,7 +75,7 @@ func (m *Manager) wakeSoon() {
 	}
 }
 
-// wakeWaiting completes the requests that wait for a partition from which this broker has stepped aside, until ctx ends.
+// wakeWaiting completes the requests that wait for a partition from which this broker has stepped aside.
 // It has its own goroutine, because a fetch that looks again may wait for the disk.
 func (m *Manager) wakeWaiting(ctx context.Context) {
 	for {

@@ -30,6 +30,22 @@ func TestHealthcheckTellsWhetherANodeServes(t *testing.T) {
 	}
 }
 
+func TestHealthcheckCanWaitForReplicasToBeInSync(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" && r.URL.Query().Get("replicas") == "in-sync" {
+			http.Error(w, "catching up", http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	if got := firn(t, "", "healthcheck", "--http", server.URL); got.status != 0 {
+		t.Errorf("without --in-sync: status %d, %q", got.status, got.err)
+	}
+	got := firn(t, "", "healthcheck", "--in-sync", "--http", server.URL)
+	if got.status != cli.ExitFailed || !strings.Contains(got.err, "is not ready: catching up") {
+		t.Errorf("with --in-sync: status %d, %q", got.status, got.err)
+	}
+}
+
 // TestContainersRunCommandsThatExist looks at each command line of the image and of the compose file.
 func TestContainersRunCommandsThatExist(t *testing.T) {
 	root := filepath.Join("..", "..")

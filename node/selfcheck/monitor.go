@@ -79,8 +79,8 @@ type findings struct {
 	// verdict is the controller's last one, and heard when this node has last been in contact with a controller.
 	verdict controller.Verdict
 	heard   time.Time
-	// lonely says that neither the controller nor a follower has been heard for a while, and isolated that no peer responds
-	// either.
+	// lonely says that neither the controller nor a follower has been heard for a while, and isolated that no peer
+	// responds either.
 	lonely, isolated bool
 }
 

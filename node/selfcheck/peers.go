@@ -92,8 +92,8 @@ func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka
 	return successors
 }
 
-// pingPeers finds out whether the brokers that are in doubt respond. A fetch may be late for many reasons; a broker that
-// does not respond on a new connection either is unreachable.
+// pingPeers finds out whether the brokers that are in doubt respond. A fetch may be late for many reasons; a broker
+// that does not respond on a new connection either is unreachable.
 func (m *Monitor) pingPeers(ctx context.Context) {
 	img, lonely := m.options.Metadata.Latest(), m.findings().lonely
 	overdue := m.options.Overdue(m.fetchTimeout())
