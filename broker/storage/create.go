@@ -203,7 +203,8 @@ func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 		}
 	}
 	return nil, fmt.Errorf("its log directory, with id %s, is not among log.dirs: unless another replica leads, "+
-		"put it back, or move the partition's directory into one of log.dirs, and restart: %w", wanted, kafka.KafkaStorageError)
+		"put it back, or move the partition's directory into one of log.dirs, and restart: %w",
+		wanted, kafka.KafkaStorageError)
 }
 
 func (m *Manager) emptiestDirectory() (*directory, error) {

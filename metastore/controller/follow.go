@@ -13,9 +13,9 @@ import (
 type situation struct {
 	*image.Image
 	sessions *Sessions // nil: no broker has been heard from
-	// doubtful is a broker whose logs may lack something; kafka.NoBroker if there is none. evidence is what it has to show.
+	// doubtful is a broker whose logs may lack something; kafka.NoBroker if there is none.
 	doubtful kafka.BrokerID
-	evidence evidence
+	evidence evidence // of the doubtful broker
 }
 
 // Follow decides about every partition whose leader or in-sync replicas do not fit the brokers as they are: after an
