@@ -90,7 +90,7 @@ func (j *judge) disks() {
 			report := &j.Reports[i]
 			for k := range report.Disks {
 				disk := &report.Disks[k]
-				if taken[disk] || !check.fits(disk) {
+				if taken[disk] || !check.fits(disk) || !disk.Failed && j.handedOverFullDisk(report) {
 					continue
 				}
 				taken[disk] = true

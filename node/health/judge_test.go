@@ -94,6 +94,10 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[1].Disks[0] = Disk{Path: "/d", Failed: true, Reason: "I/O"} }, "warning directories_failed", "Directory /d on node 2 has failed (I/O)."},
 		{func(f *Facts) { f.Reports[0].Disks[0].Free, f.Reports[2].Disks[0].Free = 1<<30+9, 1<<20 }, "critical disks_full",
 			"Directory /data on node 3 is full, with 1024 KiB free: producers are refused. It is one of 2 such directories, on nodes 1 and 3."},
+		{func(f *Facts) {
+			f.Reports[2].Disks[0].Free, f.Reports[2].Self.Sickness = 1<<20, image.FullDisk
+			f.topic("orders", 3, func(p *image.Partition) { p.Leader = 1 })
+		}, "warning nodes_disk_full", "It leads no partitions meanwhile."},
 		{func(f *Facts) { f.Reports[0].Disks[0].Free = 3 << 29 }, "warning disks_nearly_full", "has 1536 MiB free, and at 1024 MiB"},
 		{func(f *Facts) {
 			f.Reports[0].Disks[0].Growth, f.Reports[0].Disks[0].Watched = 30<<30/day.Seconds(), day

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
@@ -56,18 +57,29 @@ func (j *judge) sickNodes() {
 		"Check the network there, and whether the other nodes run. Ask one of them for the health of the cluster.")
 }
 
-// sickEffect says whether others have taken over from some sick nodes.
-func (j *judge) sickEffect(nodes []kafka.BrokerID) (severity, effect string) {
-	led := 0
-	for _, id := range nodes {
-		for topic := range j.Image.Topics() {
-			for _, p := range topic.Partitions {
-				if p.Leader == id {
-					led++
-				}
+// handedOverFullDisk reports whether a node with a full disk leads nothing, so that it rejects no producer.
+func (j *judge) handedOverFullDisk(report *Report) bool {
+	return report.Self.Sickness == image.FullDisk && j.ledBy(report.Node) == 0
+}
+
+// ledBy counts the partitions that some nodes lead.
+func (j *judge) ledBy(nodes ...kafka.BrokerID) (led int) {
+	if len(nodes) == 0 {
+		return 0
+	}
+	for topic := range j.Image.Topics() {
+		for _, p := range topic.Partitions {
+			if slices.Contains(nodes, p.Leader) {
+				led++
 			}
 		}
 	}
+	return led
+}
+
+// sickEffect says whether others have taken over from some sick nodes.
+func (j *judge) sickEffect(nodes []kafka.BrokerID) (severity, effect string) {
+	led := j.ledBy(nodes...)
 	switch {
 	case led == 0:
 		return view.Warning, "{It leads|They lead} no partitions meanwhile."
