@@ -76,5 +76,14 @@ func TestANodeThatIsCutOffSaysThatItsMetadataIsOld(t *testing.T) {
 		}
 		expectWords(t, c.findings(gone), "what this node knew last, 40 seconds ago")
 		c.heal()
+
+		c.sleep(time.Minute)
+		controller := c.controller() // which has not heard from another one for at least as long
+		c.cut(controller)
+		c.sleep(40 * time.Second)
+		if own := age(controller); own < 35*time.Second || own > 40*time.Second {
+			t.Errorf("the metadata is %v old on a controller that was cut off 40 s ago", own)
+		}
+		c.heal()
 	})
 }

@@ -89,3 +89,12 @@ func (s *Store) LeaderHeard() time.Time {
 	}
 	return running.LastContact()
 }
+
+// LastCurrent returns when this node last heard from the leader of the quorum or stopped leading; zero if never.
+func (s *Store) LastCurrent() time.Time {
+	heard := s.LeaderHeard()
+	if led := s.ledUntil.Load(); led != nil && led.After(heard) {
+		return *led
+	}
+	return heard
+}

@@ -115,7 +115,9 @@ func FirstProducerID() command.SetNextProducerID {
 }
 
 func (s *Store) stepDown() {
-	s.leads.Store(false)
+	if s.leads.Swap(false) {
+		s.ledUntil.Store(new(time.Now()))
+	}
 	s.clock.stop()
 	s.metrics.leader.Set(0)
 	s.lostLeadership("no longer leads the metadata quorum")

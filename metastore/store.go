@@ -84,6 +84,8 @@ type Store struct {
 	suspended  atomic.Bool   // stalled, and other voters can go on without this node
 	suspension chan struct{} // has room for one: suspended has changed
 
+	ledUntil atomic.Pointer[time.Time] // when this node last stopped leading; nil: never
+
 	shown     atomic.Pointer[image.Image]
 	proposals chan *proposal
 	running   context.Context // ends when stopping is closed
