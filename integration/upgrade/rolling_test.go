@@ -117,13 +117,14 @@ func (f *fleet) replace(l *load, binary string, ids ...int) {
 	}
 }
 
-// expectHealth waits until `firn cluster health` finds nothing wrong, and says so many times that releases differ.
-func (f *fleet) expectHealth(u *user, id, mixed int) {
+// expectHealth waits until `firn cluster health` finds nothing wrong, and has these words. It cannot tell the releases
+// apart by their names: binaries that are built from source all have the same one.
+func (f *fleet) expectHealth(u *user, id int, words string) {
 	f.t.Helper()
 	u.await("the cluster is healthy", func(ctx context.Context) bool {
 		said, err := exec.CommandContext(ctx, f.today, "cluster", "health", "-b", f.address(id)).CombinedOutput()
 		f.t.Logf("%v: %s", err, said)
-		return err == nil && strings.Count(string(said), "different releases") == mixed
+		return err == nil && strings.Contains(strings.Join(strings.Fields(string(said)), " "), words)
 	})
 }
 
@@ -244,15 +245,15 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	if l.describe(t.Context(), localTopic).ControllerID == 3 { // a controller of 765d2a5 rejects reassignments
 		f.replace(l, *clusterBinary, 3)
 	}
-	f.expectHealth(l.user, 1, 1)
-	f.expectHealth(l.user, 3, 1)
+	f.expectHealth(l.user, 1, "Upgrade broker 3.")
+	f.expectHealth(l.user, 3, "All is well")
 	f.moveBetweenDirectories(l, 1)
 	l.move(1, 2)
 	l.move(3, 1)
 	l.move(2, 1)
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
-	f.expectHealth(l.user, 3, 0)
+	f.expectHealth(l.user, 3, "all its brokers know level 2")
 	l.alter("firn.rebalance", "true") // which 765d2a5 does not know
 	f.replace(l, *clusterBinary, 3, 1, 2)
 	l.alter("log.retention.ms", "86400000")
