@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sort"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -11,7 +12,8 @@ import (
 // Compaction may remove the first batches of a leader epoch. A follower that went by the batches alone would believe
 // that the epoch before lasted longer, and as a leader would report no divergence for the uncommitted tail of a former
 // leader. So a leader sends the start offsets with the records. Replicas that copied a log under an earlier release
-// lack them, so a follower also fetches its uncommitted tail again.
+// lack them, so a follower also fetches its uncommitted tail again. The gaps remain when cleanup.policy changes to
+// delete, so the current policy does not show that a log has none.
 
 // maxEpochsAhead bounds the epochs in a response. The newest are sent: a former leader returns with a recent epoch.
 const maxEpochsAhead = 256
@@ -41,8 +43,13 @@ func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, 
 // neither in sync nor eligible, so no election relies on its tail.
 func (p *Partition) hasUnprovenTail(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) bool {
 	end := log.EndOffset()
-	return response.HighWatermark > end && p.knownCommitted() < end && p.Config().CleanupCompact &&
-		log.LatestEpoch() < epoch
+	return response.HighWatermark > end && p.knownCommitted() < end &&
+		(p.Config().CleanupCompact || startsAbove(response.Records, end)) && log.LatestEpoch() < epoch
+}
+
+// startsAbove reports whether there is a gap between an offset and the first batch of some records.
+func startsAbove(records []byte, offset int64) bool {
+	return len(records) >= record.HeaderSize && record.Batch(records).BaseOffset() > offset
 }
 
 // knownCommitted returns the follower's high watermark, or the leader's last one if a flush holds its own back. Records

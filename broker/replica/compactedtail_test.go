@@ -29,6 +29,7 @@ func TestAFollowerOfACompactedLogRefetchesItsUncommittedTail(t *testing.T) {
 		"the response is throttled":     {"compact", Fetched{HighWatermark: 9}, 1},
 		"the follower may be in sync":   {"compact", Fetched{Records: batchAt(3, 2), HighWatermark: 3}, 4},
 		"the topic is not compacted":    {"delete", Fetched{Records: batchAt(3, 2), HighWatermark: 9}, 4},
+		"the topic was compacted":       {"delete", Fetched{Records: batchAt(7, 2), HighWatermark: 9}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := onDisk(t, Options{BrokerID: 1})

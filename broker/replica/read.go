@@ -43,7 +43,7 @@ type FetchResult struct {
 	LogStartOffset   int64
 	// Cleaned tells a follower how far all other replicas of a compacted partition are cleaned.
 	Cleaned int64
-	// Epochs tell a follower of a compacted partition where the leader epochs of the records start.
+	// Epochs tell a follower where the leader epochs of the records start.
 	Epochs []storage.EpochEntry
 	// AtEnd says that the reader has all it may have.
 	AtEnd bool
@@ -112,7 +112,6 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	result = borders(log)
 	if params.Follower != nil && f.Partition.Config().CleanupCompact {
 		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
-		result.Epochs = epochsAhead(log, f)
 	}
 	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
 		diverging, differs := divergence(log, f)
@@ -125,7 +124,11 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 			return result, nil
 		}
 	}
-	return m.readRecords(log, result, f, params, maxBytes, atLeastOne)
+	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
+	if params.Follower != nil && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
+		result.Epochs = epochsAhead(log, f)
+	}
+	return result, cold
 }
 
 // borders is an answer without records. All that is answered is of the moment at which the high watermark is read,
