@@ -286,6 +286,8 @@ func (f *fakeRemote) MaxTimestamp(context.Context, kafka.TopicIDPartition) (stor
 	return f.byTime, f.found, nil
 }
 
+func (f *fakeRemote) CheckReadable(context.Context, kafka.TopicIDPartition, int64) error { return nil }
+
 func (f *fakeRemote) AdvanceStart(_ context.Context, _ kafka.TopicIDPartition, offset int64) error {
 	f.advanced = append(f.advanced, offset)
 	return nil

@@ -88,15 +88,15 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 			return 0, false, err
 		}
 	}
-	s.rereplicateOne(start)
+	s.rereplicateOne(ctx, start)
 	return 0, false, nil
 }
 
 // RepairLocalStarts has a replica re-replicated whose local log starts above the remote end. Earlier releases left such
 // replicas behind when tiered storage was disabled.
-func (m *Manager) RepairLocalStarts(id kafka.TopicIDPartition) {
+func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition) {
 	if s, known := m.survey(id); known && s.Config().RemoteStorageEnable && slices.Max(s.starts) > s.state.tier.End {
-		s.rereplicateOne(s.state.tier.End)
+		s.rereplicateOne(ctx, s.state.tier.End)
 	}
 }
 
@@ -125,7 +125,7 @@ func expiredLocally(log *storage.Log, cfg *settings.TopicConfig) (offset int64) 
 }
 
 // rereplicateOne picks a replica whose local log starts above an offset: a follower, or the leader if no other does.
-func (s survey) rereplicateOne(from int64) {
+func (s survey) rereplicateOne(ctx context.Context, from int64) {
 	var short []kafka.BrokerID
 	for i, replica := range s.spec.Replicas {
 		if s.starts[i] > from && replica != s.state.leader {
@@ -139,12 +139,28 @@ func (s survey) rereplicateOne(from int64) {
 	case len(short) > 0 && s.log.LocalLogStartOffset() > s.state.tier.End:
 		s.warn("the leader lacks old records that tiered storage does not have; make the replica with the lowest "+
 			"local log start offset the leader, or delete the records below the highest", from)
+	case s.needsBucket(from, len(short) > 0) && !s.canReadBucket(ctx, from): // the replica could not rejoin the ISR
 	case len(short) > 0:
 		s.choose(short[0])
 		s.changed() // its fetch may be waiting
 	case s.choose(s.state.leader) == s.state.leader:
 		s.rereplicate()
 	}
+}
+
+// needsBucket reports whether a replica that starts again at an offset depends on the bucket: at the remote end for its
+// producer state, and below it for the records that its leader lacks.
+func (s survey) needsBucket(from int64, follower bool) bool {
+	return s.state.tier.Segments > 0 && (s.Config().RemoteStorageEnable || follower && s.log.LocalLogStartOffset() > from)
+}
+
+// canReadBucket reports whether the remote segment at an offset, or the last one, is readable now, and warns if not.
+func (s survey) canReadBucket(ctx context.Context, from int64) bool {
+	err := s.manager.options.Remote.CheckReadable(ctx, s.id, min(from, s.state.tier.End-1))
+	if err != nil && ctx.Err() == nil {
+		s.warn("cannot re-replicate a replica that lacks old records until the object store is readable", from, "err", err)
+	}
+	return err == nil
 }
 
 // choose makes a replica the one that is re-replicated in this leader epoch, unless there is one, and returns that.
@@ -159,15 +175,15 @@ func (s survey) choose(replica kafka.BrokerID) kafka.BrokerID {
 }
 
 // warn logs once for each leader epoch.
-func (s survey) warn(message string, from int64) {
+func (s survey) warn(message string, from int64, attrs ...any) {
 	followers := s.state.followers
 	followers.mu.Lock()
 	warned := followers.local.warned
 	followers.local.warned = true
 	followers.mu.Unlock()
 	if !warned {
-		s.manager.options.Logger.Warn(message, "partition", s.topicPartition.String(), "needed from", from,
-			"replicas", s.spec.Replicas, "local starts", s.starts)
+		s.manager.options.Logger.With(attrs...).Warn(message, "partition", s.topicPartition.String(),
+			"needed from", from, "replicas", s.spec.Replicas, "local starts", s.starts)
 	}
 }
 

@@ -13,6 +13,8 @@ type RemoteLog interface {
 	// up the wait, not the download.
 	StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 		done func(storage.RemoteReadResult, error))
+	// CheckReadable reads from the object with the first records at or after an offset, bypassing all caches.
+	CheckReadable(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 		storage.TimestampOffset, bool, error)

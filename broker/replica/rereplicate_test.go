@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -71,6 +72,37 @@ func TestALeaderThatLacksRecordsResignsInsteadOfMovingTheLogStart(t *testing.T) 
 		}
 		if _, ready, err := m.PrepareEmptyTier(t.Context(), p.id); ready || err != nil || p.resigns() != fetched {
 			t.Errorf("the follower has fetched: %v. Ready: %v, %v; the leader resigns: %v", fetched, ready, err, p.resigns())
+		}
+	}
+}
+
+// checkedRemote is a RemoteLog whose CheckReadable returns err.
+type checkedRemote struct {
+	RemoteLog
+	err error
+}
+
+func (r *checkedRemote) CheckReadable(context.Context, kafka.TopicIDPartition, int64) error {
+	return r.err
+}
+
+// A replica that starts again at the remote end reads its producer state from the bucket before it fetches.
+func TestAReplicaIsNotRepairedDuringABucketOutage(t *testing.T) {
+	m, remote := withGap(t), &checkedRemote{}
+	m.options.Remote = remote
+	img := emptied(2, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}}, &image.TierState{End: 5, Segments: 1})
+	topic, _ := img.Topic("t")
+	tiered := *topic
+	tiered.Configs = map[string]string{"remote.storage.enable": "true"}
+	p := m.follow(t, img.WithTopic(&tiered))
+	wanted := &FetchPartition{Offset: 10, CurrentLeaderEpoch: 2, LastFetchedEpoch: kafka.NoLeaderEpoch}
+	if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil {
+		t.Fatal(err)
+	}
+	for _, remote.err = range []error{errors.New("unreachable"), nil} {
+		m.RepairLocalStarts(t.Context(), p.id)
+		if p.resigns() != (remote.err == nil) {
+			t.Errorf("the bucket returns %v, and the replica resigns: %v", remote.err, p.resigns())
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
 		return 0, err
 	}
 	if t.uploader.replicas != nil {
-		t.uploader.replicas.RepairLocalStarts(t.partition.ID)
+		t.uploader.replicas.RepairLocalStarts(ctx, t.partition.ID)
 	}
 	tier, err := t.openTier(ctx, log)
 	if err == nil {

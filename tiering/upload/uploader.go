@@ -37,7 +37,7 @@ type Replicas interface {
 	// there on its disk. It is called repeatedly until then.
 	PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (start int64, ready bool, err error)
 	// RepairLocalStarts has replicas re-replicated whose local logs start above the remote end.
-	RepairLocalStarts(id kafka.TopicIDPartition)
+	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
 // Events are told of what uploads do; each func is optional and must not block.
