@@ -25,7 +25,9 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		tier:       &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta, Nodes: nodes},
 		compaction: report.Compaction{Cleaner: p.cleaner, Brokers: p.questions},
-		health:     &report.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: b.Config.Quorum.BrokerListener},
+		health: &report.Health{
+			Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: b.Config.Quorum.BrokerListener,
+		},
 	}
 	r.watch = &report.Watch{
 		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,

@@ -177,8 +177,8 @@ func (t *topicDescription) stalledNote() string {
 	if stalled == 0 {
 		return ""
 	}
-	return cli.Counted(stalled, "partition") + " with in-sync replicas that lag behind the leader: acks=all and consumers " +
-		"wait for them; see `firn cluster health`"
+	return cli.Counted(stalled, "partition") + " with in-sync replicas that lag behind the leader: acks=all and " +
+		"consumers wait for them; see `firn cluster health`"
 }
 
 // lagText has the lag of each follower, as BROKER:OFFSETS, or BROKER:OFFSETS/TIME from a second on.
