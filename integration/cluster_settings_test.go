@@ -152,3 +152,19 @@ func TestADedicatedControllerUsesTheBrokersTopicDefaults(t *testing.T) {
 		}
 	})
 }
+
+// Kafka's sample controller.properties has these settings.
+func TestTheFileOfADedicatedControllerDoesNotLowerTheReplicasOfInternalTopics(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.controllersOnly([]int{1}, 2, 3, 4)
+		c.member(1).settings = append(c.member(1).settings, "offsets.topic.replication.factor=1",
+			"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1")
+		c.begin(1, 2, 3, 4)
+		c.sleep(5 * time.Second)
+		c.coordinatorOf("g")
+		c.sleep(time.Minute)
+		if replicas := c.operator(2).describe("__consumer_offsets").Partitions[0].Replicas; len(replicas) != 3 {
+			t.Errorf("__consumer_offsets has the replicas %v, and every broker asks for three", replicas)
+		}
+	})
+}

@@ -123,6 +123,8 @@ func canonicalValue(layers BrokerLayers, name string) (value string, explicit bo
 
 // candidates returns the values from which the cluster's value of a setting is chosen. Brokers count if one of them
 // sets it, and so do dedicated controllers: operators put such a setting on one kind of node and mean the cluster.
+// Brokers always count for the internal topics: Kafka ignores those settings on a controller, and its sample file for
+// one sets them to 1.
 func (c Cluster) candidates(name string) []string {
 	values, set := map[bool][]string{}, map[bool]bool{}
 	for _, n := range c.Nodes {
@@ -132,7 +134,8 @@ func (c Cluster) candidates(name string) []string {
 			set[n.isBroker()] = set[n.isBroker()] || explicit
 		}
 	}
-	if set[true] && set[false] {
+	internal := strings.HasPrefix(name, "offsets.topic.") || strings.HasPrefix(name, "transaction.state.log.")
+	if set[false] && (set[true] || internal) {
 		return slices.Concat(values[true], values[false])
 	}
 	return values[!set[false]]
