@@ -29,6 +29,13 @@ func (s *Store) Clustered() bool { return s.options.Cluster != nil }
 // DiskStalled reports whether a write to the metadata disk has been in progress for longer than Cluster.DiskTimeout.
 func (s *Store) DiskStalled() bool { return s.stalled.Load() }
 
+// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum. Most
+// voters have working metadata disks then: a stalled one neither votes nor names a leader.
+func (s *Store) QuorumWorksWithout() bool {
+	leader := s.leaderFound.Load()
+	return s.suspended.Load() && leader != nil && leader.Address != "" && leader.ID != s.options.NodeID
+}
+
 // SetSick says whether this node should leave the leadership of the quorum to a healthy voter.
 func (s *Store) SetSick(sick bool) { s.sick.Store(sick) }
 

@@ -21,6 +21,8 @@ type Metadata interface {
 	Latest() *image.Image
 	// LeaderHeard is when this node has last heard from another one that led the quorum.
 	LeaderHeard() time.Time
+	// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum.
+	QuorumWorksWithout() bool
 	SetSick(sick bool)
 }
 
@@ -146,7 +148,8 @@ func (m *Monitor) Sickness() (image.Sickness, error) {
 func (m *Monitor) Isolated() bool { return m.findings().isolated }
 
 // Ready returns why the node cannot serve, or nil. A sick broker is ready until others have taken over from it, and
-// stays ready if they cannot: a load balancer without any broker would help nobody.
+// stays ready if they cannot: a load balancer without any broker would help nobody. Below feature level 2 there is no
+// verdict, and only a stalled metadata disk shows whether the other nodes are better off.
 func (m *Monitor) Ready() error {
 	found, img := m.findings(), m.options.Metadata.Latest()
 	sickness, cause := found.disk()
@@ -160,7 +163,8 @@ func (m *Monitor) Ready() error {
 			return fmt.Errorf("the broker is sick: %s", found.verdict.Sickness)
 		}
 	case !m.options.IsBroker && cause != nil && img.Controller != m.options.NodeID:
-	case sickness == image.SlowDisk && img.FeatureLevel(command.Feature) < command.Level2: // nobody will take over
+	case sickness == image.SlowDisk && img.FeatureLevel(command.Feature) < command.Level2 &&
+		m.options.Metadata.QuorumWorksWithout():
 	default:
 		return nil
 	}
