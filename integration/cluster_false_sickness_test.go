@@ -1,10 +1,15 @@
 package integration
 
 import (
+	"context"
 	"net/http"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -34,6 +39,60 @@ func TestIfAllMetadataDisksHangAtLevel1TheBrokersAreReady(t *testing.T) {
 		c.sleep(time.Minute)
 		for id := 1; id <= 3; id++ {
 			c.expectReadyz(id, "", http.StatusOK, "ready")
+		}
+	})
+}
+
+// volumes reports a free space of its own for some directories, by the end of their paths.
+type volumes struct {
+	vfs.FS
+	free sync.Map
+}
+
+func (v *volumes) Space(dir string) (vfs.Space, error) {
+	space, err := v.FS.Space(dir)
+	if free, found := v.free.Load(strings.TrimPrefix(dir, dataDir+"/")); found {
+		space.FreeBytes = free.(int64)
+	}
+	return space, err
+}
+
+// startOnVolumes starts a node whose log and metadata directories are on separate volumes.
+func (c *cluster) startOnVolumes(id int) *volumes {
+	m := c.member(id)
+	c.network.PowerOn(host(id))
+	ctx, cancel := context.WithCancel(context.Background())
+	run := &nodeRun{started: make(chan struct{}), giveUp: cancel, says: c.says}
+	m.run = run
+	config, dependencies := c.config(m), c.dependencies(m)
+	v := &volumes{FS: dependencies.FS}
+	dependencies.FS = v
+	go func() {
+		defer close(run.started)
+		run.node, run.err = firn.Start(ctx, config, dependencies)
+	}()
+	return v
+}
+
+const reserveOf8MiB = "firn.log.dirs.reserve.bytes=8388608"
+
+func TestANodeReturnsWhenTheDiskThatWasFullHasSpace(t *testing.T) {
+	inCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *cluster) {
+		c.start(1, 2)
+		v := c.startOnVolumes(3)
+		v.free.Store("metadata", int64(9<<20+1<<19)) // above the reserve, and never full
+		c.ready()
+		c.ledOn(1)
+		c.sleep(time.Minute)
+		c.expectReadyz(3, "", http.StatusOK, "ready")
+		v.free.Store("log", int64(1<<20))
+		c.sleep(5 * time.Second)
+		c.expectReadyz(3, "", http.StatusServiceUnavailable, "full")
+		v.free.Store("log", int64(1<<40))
+		c.sleep(5 * time.Minute)
+		c.expectReadyz(3, "", http.StatusOK, "ready")
+		if isr := c.partition("t").ISR; len(isr) != 3 {
+			t.Errorf("the ISR is %v", isr)
 		}
 	})
 }

@@ -16,6 +16,8 @@ type Disks struct {
 	base *Base
 	fs   vfs.FS // marks the operations in dirs
 	dirs []watchedDirectory
+	// wasFull has the directories that Full has found without space, until they have enough again.
+	wasFull map[string]bool
 }
 
 type watchedDirectory struct {
@@ -29,7 +31,7 @@ func (b *Base) watchDisks() vfs.FS {
 	if !b.Meta.Clustered() {
 		return b.FS
 	}
-	b.Disks = &Disks{base: b}
+	b.Disks = &Disks{base: b, wasFull: map[string]bool{}}
 	for _, dir := range b.Config.LogDirs {
 		b.Disks.dirs = append(b.Disks.dirs, watchedDirectory{path: path.Clean(dir), watch: &stall.Watch{}})
 	}
@@ -84,28 +86,34 @@ const (
 	leastReserve = 16 << 10
 )
 
-// Full returns which directory has no space for records, or nil. A node that was full needs a quarter of the reserve
-// on top, so that it does not come and go with every segment. It may wait for a disk.
-func (d *Disks) Full(wasFull bool) error {
+// Full returns which directory has no space for records, or nil. A directory that was full needs a quarter of the
+// reserve on top, so that the node does not come and go with every segment. One goroutine calls it. It may wait for a
+// disk.
+func (d *Disks) Full() (full error) {
 	m := d.base
 	if m.full() {
-		return fmt.Errorf("the disk of %s has been full and has too little space yet", m.Config.MetadataDir)
+		full = fmt.Errorf("the disk of %s has been full and has too little space yet", m.Config.MetadataDir)
+	} else if err := m.Trouble(); vfs.Full(err) {
+		full = err
 	}
-	if err := m.Trouble(); vfs.Full(err) {
-		return err
+	if full != nil {
+		d.wasFull[m.Config.MetadataDir] = true
+		return full
 	}
 	reserve := max(m.Config.Log.ReserveBytes, leastReserve)
-	needed := reserve + min(reserve/8, largeBatch)
-	if wasFull {
-		needed = reserve + reserve/4
-	}
 	for _, dir := range append(d.serving(), m.Config.MetadataDir) {
+		needed := reserve + min(reserve/8, largeBatch)
+		if d.wasFull[dir] {
+			needed = reserve + reserve/4
+		}
 		// An error is no lack of space: a directory that fails is taken offline by the logs.
-		if space, err := d.fs.Space(dir); err == nil && space.FreeBytes < needed {
-			return fmt.Errorf("%s has %d bytes free and needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
+		space, err := d.fs.Space(dir)
+		d.wasFull[dir] = err == nil && space.FreeBytes < needed
+		if d.wasFull[dir] && full == nil {
+			full = fmt.Errorf("%s has %d bytes free and needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
 		}
 	}
-	return nil
+	return full
 }
 
 // Probe writes to every disk and waits for it. A sick node has little traffic, and must not pass for healthy because

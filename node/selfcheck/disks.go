@@ -38,7 +38,7 @@ func (t *diskTimer) check(context.Context) {
 // checkSpace finds full disks, and probes slow ones. It hangs with them.
 func (m *Monitor) checkSpace(context.Context) {
 	before := m.findings()
-	full := m.options.Disks.Full(before.full != nil)
+	full := m.options.Disks.Full()
 	m.note(func(f *findings) { f.full = full })
 	if full != nil && before.full == nil {
 		m.options.Logger.Error("a disk is full: this node hands over what it leads", "err", full)

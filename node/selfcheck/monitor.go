@@ -29,7 +29,7 @@ type Metadata interface {
 // Disks are those of the node; see base.Disks.
 type Disks interface {
 	Stalled(timeout time.Duration) error
-	Full(wasFull bool) error
+	Full() error
 	Probe() error
 }
 
