@@ -96,3 +96,62 @@ func TestANodeReturnsWhenTheDiskThatWasFullHasSpace(t *testing.T) {
 		}
 	})
 }
+
+// electionsIn counts the elections of the metadata quorum within some time, as a broker sees them.
+func (c *cluster) electionsIn(lasts time.Duration, broker int) int32 {
+	before := c.quorum(broker).LeaderEpoch
+	c.sleep(lasts)
+	return c.quorum(broker).LeaderEpoch - before
+}
+
+func TestDedicatedControllersIgnoreTheSpaceOfLogDirectories(t *testing.T) {
+	inCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *cluster) {
+		c.controllersOnly([]int{1, 2, 3}, 4)
+		for id := 1; id <= 3; id++ {
+			c.startOnVolumes(id).free.Store("log", int64(6<<20))
+		}
+		c.begin(4)
+		c.ready()
+		c.sleep(20 * time.Second)
+		if n := c.electionsIn(5*time.Minute, 4); n > 0 {
+			t.Errorf("%d elections in five minutes", n)
+		}
+		for id := 1; id <= 3; id++ {
+			c.expectReadyz(id, "", http.StatusOK, "ready")
+		}
+	})
+}
+
+func TestVotersThatAreAllFullKeepTheirLeader(t *testing.T) {
+	for name, level := range map[string]int16{"level 1": command.Level1, "level 2": command.Level2} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *cluster) {
+				c.beginAt(level, 1, 2, 3)
+				c.sleep(5 * time.Second)
+				for id := 1; id <= 3; id++ {
+					c.members[id].disks.files.SetFreeBytes(6 << 20)
+				}
+				c.sleep(20 * time.Second)
+				if n := c.electionsIn(5*time.Minute, 1); n > 0 {
+					t.Errorf("%d elections in five minutes", n)
+				}
+			})
+		})
+	}
+}
+
+func TestTheOnlyHealthyVoterBecomesTheControllerAtLevel1(t *testing.T) {
+	inCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *cluster) {
+		c.beginAt(command.Level1, 1, 2, 3)
+		c.sleep(5 * time.Second)
+		first := c.controller()
+		next := first%3 + 1
+		healthy := next%3 + 1
+		c.members[next].disks.files.SetFreeBytes(6 << 20)
+		c.members[first].disks.files.SetFreeBytes(6 << 20)
+		c.sleep(20 * time.Second)
+		if leader := c.controllerOf(healthy); leader != healthy {
+			t.Errorf("node %d is the controller, and only node %d is healthy", leader, healthy)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,8 +15,7 @@ import (
 const (
 	// transferRetry is the backoff after a leadership transfer that has failed.
 	transferRetry = 5 * time.Second
-	// transferPause is how long a node that has given leadership away keeps it if it gets it back. Voters that are all
-	// sick would else pass it around.
+	// transferPause is how long a node that has given leadership away keeps it at least if it gets it back.
 	transferPause = time.Minute
 	// probeInterval is how often a leader writes to its disk, whether there are commands or not.
 	probeInterval = time.Second
@@ -95,30 +95,40 @@ func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
 }
 
 // yield transfers the leadership of the quorum while this node is a poor controller, until the store stops.
+//
+// The metadata does not have the sickness of dedicated controllers, nor any below feature level 2. So leadership goes
+// to the voter with the next id, and thereby to each in turn until one is healthy. If it comes back within
+// transferPause, all are sick, and this node keeps it.
 func (s *Store) yield(running *raft.Raft) {
 	if s.options.Cluster == nil {
 		return
 	}
-	for wait, attempts := stall.Interval, 0; s.pause(wait); {
+	transferred := false // during this sickness
+	for wait, failures := stall.Interval, 0; s.pause(wait); {
 		wait = stall.Interval
-		successors, reason := s.successors(running)
+		sick := s.sick.Load()
+		transferred = transferred && sick && s.leads.Load()
+		successors, reason := s.successors(running, sick && !transferred)
 		if len(successors) == 0 {
 			continue
 		}
-		next := successors[attempts%len(successors)]
-		attempts++
+		slices.SortFunc(successors, func(a, b quorum.Server) int { // lower ids wrap around
+			return cmp.Compare(uint32(a.ID-s.options.NodeID), uint32(b.ID-s.options.NodeID))
+		})
+		next := successors[failures%len(successors)]
 		s.options.Logger.Warn("transferring leadership of the metadata quorum", "to", next.ID, "reason", reason)
-		wait = transferPause
 		err := running.LeadershipTransferToServer(serverID(next.ID), peer.DirectoryAddress(next.Directory)).Error()
 		if err != nil {
 			s.options.Logger.Warn("failed to transfer leadership of the metadata quorum", "to", next.ID, "err", err)
-			wait = transferRetry
+			wait, failures = transferRetry, failures+1
+			continue
 		}
+		wait, failures, transferred = transferPause, 0, sick
 	}
 }
 
 // successors returns the voters that would be better controllers than this node, if it leads, and why.
-func (s *Store) successors(running *raft.Raft) (voters []quorum.Server, reason string) {
+func (s *Store) successors(running *raft.Raft, sick bool) (voters []quorum.Server, reason string) {
 	if !s.isReady() {
 		return nil, ""
 	}
@@ -129,11 +139,13 @@ func (s *Store) successors(running *raft.Raft) (voters []quorum.Server, reason s
 		// Raft works over the leader's own connections. Heartbeats do not, so it would fence every other broker.
 		return voters, "no other voter can connect to this node"
 	}
-	if !s.sick.Load() {
+	behind := func(voter quorum.Server) bool { return !reports[voter.Directory].caughtUp }
+	// A new leader waits for all voters to report, or it would choose whichever reports first.
+	if !sick || s.members.leadsFor() < silentAfter && slices.ContainsFunc(voters, behind) {
 		return nil, ""
 	}
 	return slices.DeleteFunc(voters, func(voter quorum.Server) bool {
 		broker, _ := img.Broker(voter.ID)
-		return silent(voter) || !reports[voter.Directory].caughtUp || broker.Sick()
+		return silent(voter) || behind(voter) || broker.Sick()
 	}), "this node is sick"
 }

@@ -51,8 +51,12 @@ func (d *Disks) watchOf(name string) *stall.Watch {
 	return innermost.watch
 }
 
-// serving returns the log directories that have not failed. One that has is offline, and no reason to be sick.
+// serving returns the log directories that have not failed. One that has is offline, and no reason to be sick. A
+// dedicated controller does not use its log directories.
 func (d *Disks) serving() (paths []string) {
+	if !d.base.isBroker() {
+		return nil
+	}
 	for _, dir := range d.base.Logs.Directories() {
 		if dir.Err == nil {
 			paths = append(paths, dir.Path)
