@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -153,5 +156,42 @@ func TestTheOnlyHealthyVoterBecomesTheControllerAtLevel1(t *testing.T) {
 		if leader := c.controllerOf(healthy); leader != healthy {
 			t.Errorf("node %d is the controller, and only node %d is healthy", leader, healthy)
 		}
+	})
+}
+
+func TestTheLastBrokerOfAClusterRecoversFromSickness(t *testing.T) {
+	inCluster(t, 1, 1, []string{reserveOf8MiB}, func(c *cluster) {
+		c.begin(1, 2)
+		c.createOn([]int{1}, "t", nil)
+		c.members[1].disks.files.SetFreeBytes(6 << 20)
+		c.sleep(5 * time.Second)
+		c.stop(2)
+		o := c.operator(1)
+		defer o.client.Close()
+		unregister := kmsg.NewPtrUnregisterBrokerRequest()
+		unregister.BrokerID = 2
+		must(t, kerr.ErrorForCode(try(ask[*kmsg.UnregisterBrokerResponse](o, unregister)).orFail(t).ErrorCode))
+		c.members[1].disks.files.SetFreeBytes(1 << 40)
+		c.sleep(5 * time.Minute)
+		c.batches("t", 0, 0, 3)
+		c.expectReadyz(1, "", http.StatusOK, "ready")
+		if found := c.findings(1); strings.Contains(found, "nodes_disk_full") {
+			t.Errorf("health says: %s", found)
+		}
+	})
+}
+
+func TestASingleNodeIsInSyncAfterEveryStart(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.begin(1)
+		c.expectReadyz(1, "?replicas=in-sync", http.StatusOK, "ready")
+		c.createOn([]int{1}, "t", nil)
+		c.batches("t", 0, 0, 3)
+		c.restart(1)
+		c.expectReadyz(1, "?replicas=in-sync", http.StatusOK, "ready")
+		c.crash(loseAllUnsynced, 1)
+		c.begin(1)
+		c.expectReadyz(1, "?replicas=in-sync", http.StatusOK, "ready")
+		c.expectHealth(1)
 	})
 }

@@ -112,6 +112,12 @@ func (f *findings) disk() (image.Sickness, error) {
 	return image.Healthy, nil
 }
 
+// troubled reports whether a disk is sick, or the last verdict was anything but healthy.
+func (f *findings) troubled() bool {
+	return f.slow != nil || f.full != nil ||
+		f.verdict.Sickness != image.Healthy || f.verdict.Fenced || len(f.verdict.Successors) > 0
+}
+
 // Run checks the node until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	m.note(func(f *findings) { f.heard = time.Now() })
@@ -128,7 +134,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 					return
 				case <-time.After(stall.Interval):
 				}
-				if img := m.options.Metadata.Latest(); len(img.Brokers) > 1 || len(img.Voters) > 1 {
+				if m.needsChecks() {
 					check(ctx)
 				}
 			}
@@ -136,6 +142,17 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 	running.Wait()
 	return nil
+}
+
+// needsChecks reports whether the node has peers, or has findings left from when it had, which only the checks clear.
+func (m *Monitor) needsChecks() bool {
+	img := m.options.Metadata.Latest()
+	if len(img.Brokers) > 1 || len(img.Voters) > 1 {
+		return true
+	}
+	found := m.findings()
+	own, _ := img.Broker(m.options.NodeID)
+	return own.Sick() || found.troubled() || found.lonely || len(found.unreachable) > 0 || m.routes.Load() != nil
 }
 
 // Sickness returns what is wrong with the node's disks, with the details.

@@ -59,9 +59,7 @@ func isUnreachable(broker *image.Broker) bool {
 func (r *reporter) mayBeReplaced(img *image.Image, found *findings) bool {
 	own, _ := img.Broker(r.options.NodeID)
 	stale := img.Controller != r.options.NodeID && time.Since(r.options.Metadata.LeaderHeard()) > logSilence
-	last := &found.verdict
-	return stale || own.Sick() || found.slow != nil || found.full != nil ||
-		last.Sickness != image.Healthy || last.Fenced || len(last.Successors) > 0
+	return stale || own.Sick() || found.troubled()
 }
 
 // stepAside ends the leaderships that others have taken over. A request that is stuck in a disk operation cannot get a
