@@ -195,3 +195,34 @@ func TestASingleNodeIsInSyncAfterEveryStart(t *testing.T) {
 		c.expectHealth(1)
 	})
 }
+
+func TestIdleBrokersWithoutControllersStayReady(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.controllersOnly([]int{1}, 2, 3, 4)
+		c.begin(1, 2, 3, 4)
+		c.createOn([]int{2, 3, 4}, "t", nil)
+		c.sleep(time.Second)
+		c.crash(loseAllUnsynced, 1)
+		c.sleep(3 * time.Minute)
+		for id := 2; id <= 4; id++ {
+			c.expectReadyz(id, "", http.StatusOK, "ready")
+		}
+		must(t, c.dialBroker(2).produce("t"))
+	})
+}
+
+// A broker that has handed over while it was sick must not wait for a controller to be ready again.
+func TestABrokerWhoseDiskRecoversWithoutAControllerIsReady(t *testing.T) {
+	inCluster(t, 1, 1, []string{reserveOf8MiB}, func(c *cluster) {
+		c.controllersOnly([]int{1}, 2, 3)
+		c.begin(1, 2, 3)
+		c.createOn([]int{2}, "t", nil)
+		c.members[2].disks.files.SetFreeBytes(6 << 20)
+		c.sleep(5 * time.Second)
+		c.crash(loseAllUnsynced, 1)
+		c.members[2].disks.files.SetFreeBytes(1 << 40)
+		c.sleep(time.Minute)
+		must(t, c.dialBroker(2).produce("t"))
+		c.expectReadyz(2, "", http.StatusOK, "ready")
+	})
+}

@@ -175,11 +175,14 @@ func (m *Monitor) Ready() error {
 		return errors.New("the broker is cut off: it reaches neither the controller nor any other broker")
 	case found.verdict.Fenced:
 		return errors.New("the controller has fenced this broker")
-	case found.verdict.Sickness != image.Healthy && !found.verdict.Needed:
-		if cause == nil {
+	case cause == nil:
+		// The broker knows its disks better than a verdict does, which stays while the controllers are down.
+		if found.verdict.Sickness == image.Unreachable && !found.verdict.Needed {
 			return fmt.Errorf("the broker is sick: %s", found.verdict.Sickness)
 		}
-	case !m.options.IsBroker && cause != nil && img.Controller != m.options.NodeID:
+		return nil
+	case found.verdict.Sickness != image.Healthy && !found.verdict.Needed:
+	case !m.options.IsBroker && img.Controller != m.options.NodeID:
 	case sickness == image.SlowDisk && img.FeatureLevel(command.Feature) < command.Level2 &&
 		m.options.Metadata.QuorumWorksWithout():
 	default:
