@@ -13,8 +13,13 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
-// publishBackoff is the wait before a node tries again to store its settings.
-const publishBackoff = time.Second
+const (
+	// publishBackoff is the wait before a node tries again to store its settings.
+	publishBackoff = time.Second
+	// firstPublishTimeout limits the attempt that delays the start. The broker is registered by then and may lead
+	// partitions, so it must serve them even if the quorum has just been lost.
+	firstPublishTimeout = 2 * time.Second
+)
 
 // PublishSettings stores the cluster-wide settings of this node's file in the metadata, where all nodes compare them,
 // and keeps them there. It makes the first attempt before it returns, so call it before clients are served. A single
@@ -30,7 +35,9 @@ func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) 
 			}
 		}
 	})
-	done := m.publish(ctx, own)
+	first, cancel := context.WithTimeout(ctx, firstPublishTimeout)
+	defer cancel()
+	done := m.publish(first, own)
 	parts.Run("published settings", func(ctx context.Context) error {
 		for {
 			var retry <-chan time.Time
