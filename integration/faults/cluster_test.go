@@ -180,6 +180,7 @@ type usage struct{ goroutines, descriptors, residentMB, heapMB int }
 func (c *cluster) usage(t *testing.T) (sum usage) {
 	t.Helper()
 	for _, n := range c.nodes {
+		n.Get("/debug/pprof/heap?gc=1") // collects the garbage
 		_, metrics := n.Get("/metrics")
 		value := func(name string) int {
 			_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
@@ -193,7 +194,7 @@ func (c *cluster) usage(t *testing.T) (sum usage) {
 		sum.goroutines += value("go_goroutines")
 		sum.descriptors += n.descriptors(t)
 		sum.residentMB += value("process_resident_memory_bytes") >> 20
-		sum.heapMB += value("go_memstats_heap_inuse_bytes") >> 20
+		sum.heapMB += value("go_memstats_heap_alloc_bytes") >> 20
 	}
 	return sum
 }

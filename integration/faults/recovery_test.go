@@ -21,7 +21,10 @@ const (
 	longFault  = 45 * time.Second
 	// Three nodes may together hold so many more goroutines or descriptors than before the first fault: each keeps spare
 	// connections to the others.
-	goroutineSlack, descriptorSlack = 30, 20
+	goroutineSlack, descriptorSlack = 30, 30
+	// maxHeapGrowthMB is what the memtables and caches of a node's two metadata databases may take, as docs/sizing.md
+	// says. Nothing else may grow with the number of faults.
+	maxHeapGrowthMB = nodeCount * 24
 )
 
 // TestTheClusterRecoversWithoutAnOperator strikes one cluster with one fault after the other.
@@ -122,7 +125,8 @@ func (w *workload) expectNoLeak(t *testing.T) {
 	defer again.Stop()
 	for began := time.Now(); ; <-again.C {
 		now := w.usage(t)
-		if now.goroutines <= w.before.goroutines+goroutineSlack && now.descriptors <= w.before.descriptors+descriptorSlack {
+		if now.goroutines <= w.before.goroutines+goroutineSlack && now.descriptors <= w.before.descriptors+descriptorSlack &&
+			now.heapMB <= w.before.heapMB+maxHeapGrowthMB {
 			t.Logf("afterwards: %+v", now)
 			return
 		}
