@@ -91,6 +91,7 @@ func (c *court) decide() command.Command {
 	case 2, 3, 4:
 		return c.beat(img, id)
 	case 5:
+		c.sessions.SetTime(c.now)
 		if expired := c.sessions.Expired(img, c.now); len(expired) > 0 {
 			broker, _ := img.Broker(expired[0])
 			return controller.ChangeState(img, c.sessions, broker, command.BrokerState{Fenced: true})
@@ -258,6 +259,7 @@ func (c *court) commit(cmd command.Command) {
 // settle has the controller look again, and checks that every partition has the leader that it can have.
 func (c *court) settle() {
 	c.rt.Helper()
+	c.sessions.SetTime(0) // no broker is overdue
 	if changes := controller.Follow(c.image, c.sessions); len(changes) > 0 {
 		c.commit(command.ChangePartitions{Changes: changes})
 	}

@@ -60,6 +60,7 @@ func Admit(img *image.Image, sessions *Sessions, now int64, r Registration) (com
 	if known { // what it has acknowledged was safe by what it did then
 		broker.Rack, broker.Flush = before.Rack, before.Flush
 	}
+	sessions.Hear(r.ID, now)
 	shown := evidenceOf(before, &r)
 	sessions.starting[r.ID] = admitted.Fenced && shown >= sameBoot
 	admitted.Changes = followBroker(img, sessions, broker, shown)
@@ -125,6 +126,7 @@ func Beat(img *image.Image, sessions *Sessions, h Heartbeat) (command.Command, e
 		return nil, fmt.Errorf("broker %d has been registered again with epoch %d, after %d: %w",
 			h.ID, broker.Epoch, h.Epoch, kafka.StaleBrokerEpoch)
 	}
+	sessions.Hear(h.ID, sessions.now)
 	sessions.Follows(h.ID, h.Index)
 	before := command.BrokerState{Fenced: broker.Fenced, Stopping: broker.Stopping}
 	// A stop is not taken back: an earlier heartbeat may arrive behind the one that announces it.

@@ -97,6 +97,10 @@ func (p *play) step() {
 		}
 		p.sessions.Hear(id, p.now)
 		p.apply(cmd)
+	case "responded":
+		if p.sessions.Responded() {
+			p.apply(command.ChangePartitions{Changes: Follow(p.img, p.sessions)})
+		}
 	case "may-stop":
 		if err := p.sessions.LetGo(p.img, id); err != nil {
 			p.refuse(err)
@@ -260,6 +264,7 @@ func (p *play) topic() {
 }
 
 func (p *play) expire() {
+	p.sessions.SetTime(p.now)
 	for _, id := range p.sessions.Expired(p.img, p.now) {
 		broker, _ := p.img.Broker(id)
 		p.apply(ChangeState(p.img, p.sessions, broker, command.BrokerState{Fenced: true}))

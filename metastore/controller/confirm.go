@@ -39,5 +39,6 @@ func (s *Sessions) Awaits(id kafka.BrokerID) bool {
 			return true
 		}
 	}
-	return false
+	_, missed := s.missed[id]
+	return missed
 }

@@ -95,6 +95,10 @@ func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	serving, staying := able(s.Image, p, isr)
 	switch {
 	case vouched(p, p.Restarted): // the other replicas were probably killed too, and must not commit without these
+	case len(staying) > 0 && !s.sessions.anyResponsive(staying, 0): // nobody is elected, and the ISR does not shrink
+		if slices.Contains(serving, p.Leader) {
+			change.ISR, change.Leader = isr, p.Leader
+		}
 	case len(staying) > 0:
 		change.Leader = leaderOf(p, preferHealthy(s.Image, staying))
 		change.ISR = s.keepStarting(isr, withoutSick(s.Image, p, staying, change.Leader))

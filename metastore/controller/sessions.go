@@ -23,6 +23,9 @@ type Sessions struct {
 	leaving map[kafka.BrokerID]uint64
 	// awaited is what the moves of partitions wait for that could end otherwise.
 	awaited map[kafka.TopicIDPartition]awaiting
+	// missed are the brokers that an election or an ISR change waits for, with the index that each has to apply.
+	missed map[kafka.BrokerID]uint64
+	now    int64
 }
 
 // NewSessions gives every registered broker a full session from now on. The predecessor, whose end made the election
@@ -33,7 +36,7 @@ func NewSessions(
 	s := &Sessions{
 		self: self, timeout: timeout, heard: map[kafka.BrokerID]int64{}, follows: map[kafka.BrokerID]uint64{},
 		leaving: map[kafka.BrokerID]uint64{}, starting: map[kafka.BrokerID]bool{},
-		awaited: map[kafka.TopicIDPartition]awaiting{},
+		awaited: map[kafka.TopicIDPartition]awaiting{}, missed: map[kafka.BrokerID]uint64{},
 	}
 	for _, broker := range img.Brokers {
 		s.heard[broker.ID] = now

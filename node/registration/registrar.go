@@ -243,6 +243,10 @@ func (r *Registrar) updateSessions() {
 		r.sessions.Hear(id, at)
 	}
 	clear(r.arrived)
+	r.sessions.SetTime(r.now())
+	if r.sessions.Responded() {
+		r.unsettled.brokers = true
+	}
 	for _, tp := range r.sessions.Answered() {
 		r.unsettled.name(tp)
 	}

@@ -1,0 +1,44 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A broker that has crashed stays unfenced until its session expires. An ISR that shrinks to such brokers loses the
+// replicas that could lead, so the controller first needs a sign of life from one of those that remain.
+
+// SetTime sets the time by which brokers are overdue.
+func (s *Sessions) SetTime(now int64) { s.now = now }
+
+// responsive reports whether a broker has applied a command, and has been heard from within half a session. Brokers
+// that crash together are all overdue when the first of their sessions expires.
+func (s *Sessions) responsive(id kafka.BrokerID, index uint64) bool {
+	return (id == s.self || s.now < s.heard[id]+s.timeout/2) && s.heardSince(id, index)
+}
+
+// anyResponsive reports whether one of some brokers is responsive. If none is, Responded tells when to decide again.
+// Without sessions all are.
+func (s *Sessions) anyResponsive(ids []kafka.BrokerID, index uint64) bool {
+	if s == nil || slices.ContainsFunc(ids, func(id kafka.BrokerID) bool { return s.responsive(id, index) }) {
+		return true
+	}
+	for _, id := range ids {
+		if earlier, found := s.missed[id]; !found || index < earlier {
+			s.missed[id] = index
+		}
+	}
+	return false
+}
+
+// Responded reports, once, that a broker has become responsive for which Follow has put off a decision.
+func (s *Sessions) Responded() (some bool) {
+	for id, index := range s.missed {
+		if s.responsive(id, index) {
+			delete(s.missed, id)
+			some = true
+		}
+	}
+	return some
+}
