@@ -100,8 +100,8 @@ func (s *situation) elect(p *image.Partition) command.PartitionChange {
 			change.ISR, change.Leader = isr, p.Leader
 		}
 	case len(staying) > 0:
-		change.Leader = leaderOf(p, preferHealthy(s.Image, staying))
-		change.ISR = s.keepStarting(isr, withoutSick(s.Image, p, staying, change.Leader))
+		change.Leader, staying = s.relieveSick(p, staying)
+		change.ISR = s.keepStarting(isr, staying)
 	case len(serving) > 0: // they lead until they have stopped
 		change.ISR, change.Leader = s.keepStarting(isr, serving), leaderOf(p, serving)
 	default:

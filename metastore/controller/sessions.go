@@ -26,6 +26,8 @@ type Sessions struct {
 	// missed are the brokers that an election or an ISR change waits for, with the index that each has to apply.
 	missed map[kafka.BrokerID]uint64
 	now    int64
+	// sickened is an index that a broker can report only after the last change of any broker's sickness.
+	sickened uint64
 }
 
 // NewSessions gives every registered broker a full session from now on. The predecessor, whose end made the election
@@ -36,7 +38,7 @@ func NewSessions(
 	s := &Sessions{
 		self: self, timeout: timeout, heard: map[kafka.BrokerID]int64{}, follows: map[kafka.BrokerID]uint64{},
 		leaving: map[kafka.BrokerID]uint64{}, starting: map[kafka.BrokerID]bool{},
-		awaited: map[kafka.TopicIDPartition]awaiting{}, missed: map[kafka.BrokerID]uint64{},
+		awaited: map[kafka.TopicIDPartition]awaiting{}, missed: map[kafka.BrokerID]uint64{}, sickened: img.Index,
 	}
 	for _, broker := range img.Brokers {
 		s.heard[broker.ID] = now

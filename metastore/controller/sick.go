@@ -41,7 +41,7 @@ type Leadership struct {
 type Verdict struct {
 	Sickness image.Sickness
 	Fenced   bool
-	// Needed says that a sick broker has to go on serving, because the others are sick too.
+	// Needed says that a sick broker has to go on serving, because the others are sick too or have yet to take over.
 	Needed bool
 	// Successors lead those partitions of Status.Led that the broker has lost.
 	Successors []Leadership
@@ -62,6 +62,8 @@ func Judge(img *image.Image, status *Status) Verdict {
 			verdict.Successors = append(verdict.Successors, Leadership{led.Partition, p.Leader, p.Epoch})
 		case p.Leader == status.ID && len(p.Replicas) > 1 && len(healthy(img, p.Replicas)) == 0:
 			verdict.Needed = true
+		case p.Leader == status.ID && broker.Sick() && len(healthy(img, p.ISR)) > 0:
+			verdict.Needed = true // clients that it disconnected before the handover would come back
 		}
 	}
 	return verdict
@@ -90,11 +92,23 @@ func preferHealthy(img *image.Image, candidates []kafka.BrokerID) []kafka.Broker
 	return candidates
 }
 
-// withoutSick takes sick followers out of an ISR, as long as the rest can commit.
-func withoutSick(img *image.Image, p *image.Partition, isr []kafka.BrokerID, leader kafka.BrokerID) []kafka.BrokerID {
-	if isSick(img, leader) {
-		return isr // all are
+// relieveSick returns the leader and the ISR, given the in-sync replicas that stay. Sick ones keep their roles until a
+// healthy one has been heard from since the sickness was reported: it may have crashed before.
+func (s *situation) relieveSick(p *image.Partition, isr []kafka.BrokerID) (kafka.BrokerID, []kafka.BrokerID) {
+	well := healthy(s.Image, isr)
+	switch {
+	case len(well) == 0, len(well) == len(isr):
+		return leaderOf(p, isr), isr
+	case s.sessions == nil || s.sessions.anyResponsive(well, s.sessions.sickened):
+		return leaderOf(p, well), withoutSick(s.Image, p, isr)
+	case slices.Contains(isr, p.Leader):
+		return p.Leader, isr
 	}
+	return leaderOf(p, well), isr
+}
+
+// withoutSick takes sick followers out of an ISR, as long as the rest can commit.
+func withoutSick(img *image.Image, p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 	for _, id := range slices.Backward(isr) {
 		if len(isr) > p.Minimum() && isSick(img, id) {
 			isr = besides(isr, id)
@@ -203,6 +217,7 @@ func (s Statuses) reachedByAll(img *image.Image, broker *image.Broker, now int64
 func setSickness(img *image.Image, sessions *Sessions, broker *image.Broker, next image.Sickness) command.Command {
 	changed := *broker
 	changed.Sickness = next
+	sessions.sickened = img.Index + 1
 	return command.SetSickness{
 		ID: broker.ID, Epoch: broker.Epoch, Sickness: uint8(next), Changes: followBroker(img, sessions, &changed, proven),
 	}

@@ -92,3 +92,25 @@ func TestALeaderIsUnreachableIfAllFollowersSaySoAndItsHeartbeatsArrive(t *testin
 	report(5200, 3)
 	expect(5200, "both reach it", true)
 }
+
+func TestASickBrokerKeepsItsRolesUntilAHealthyReplicaIsHeardFrom(t *testing.T) {
+	for sick, healthy := range map[kafka.BrokerID]kafka.BrokerID{1: 2, 2: 1} { // the leader, the follower
+		img := withSickBrokers([]kafka.BrokerID{1, 2}, 1)
+		sessions := NewSessions(img, kafka.NoBroker, 9000, 0, kafka.NoBroker, 0)
+		sessions.Follows(healthy, img.Index)
+		cmd, err := Statuses{}.Take(img, sessions, 0, &Status{ID: sick, Epoch: 7, Sickness: image.SlowDisk})
+		if err != nil || len(cmd.(command.SetSickness).Changes) > 0 || sessions.Responded() {
+			t.Fatalf("broker %d may have crashed: %+v, %v", healthy, cmd, err)
+		}
+		img = withSickBrokers([]kafka.BrokerID{1, 2}, 1, sick)
+		led := []Leadership{{Partition: kafka.TopicIDPartition{ID: kafka.TopicID{1}}, Leader: 1}}
+		if needed := Judge(img, &Status{ID: sick, Led: led}).Needed; needed != (sick == 1) {
+			t.Errorf("broker %d is needed before the handover: %v", sick, needed)
+		}
+		sessions.Follows(healthy, img.Index+1)
+		responded, changes := sessions.Responded(), Follow(img, sessions)
+		if !responded || len(changes) != 1 || changes[0].Leader != healthy || len(changes[0].ISR) != 1 {
+			t.Errorf("broker %d has been heard from: %v, %+v", healthy, responded, changes)
+		}
+	}
+}

@@ -94,6 +94,6 @@ func (r *Registrar) logSickness(cmd command.Command) {
 		r.options.Logger.Info("a broker is healthy again and may rejoin ISRs", "broker", set.ID)
 	default:
 		r.options.Logger.Warn("a broker is sick: healthy in-sync replicas take over its partitions", "broker", set.ID,
-			"cause", image.Sickness(set.Sickness).String(), "partitions", len(set.Changes))
+			"cause", image.Sickness(set.Sickness).String())
 	}
 }
