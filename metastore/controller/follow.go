@@ -58,6 +58,7 @@ func (s *situation) follow(
 // one. Replicas that are away or about to stop leave the in-sync replicas, unless nobody would be left: the last ones
 // have what was acknowledged, and one of them leads again when it is back.
 func (s *situation) decide(before *image.Partition) (command.PartitionChange, bool) {
+	before = withoutStaleMarks(before)
 	p := s.withdraw(before)
 	if p == before && slices.Contains(p.ISR, p.Leader) && !slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
 		serves, stays := standing(s.Image, p, id)

@@ -46,6 +46,17 @@ func evidenceOf(before *image.Broker, r *Registration) evidence {
 	return rebooted
 }
 
+// withoutStaleMarks returns a partition in which no in-sync replica of a leader is marked as restarted. A controller of
+// 49a8531e leaves the marks when it elects such a replica. The others have followed that log since.
+func withoutStaleMarks(p *image.Partition) *image.Partition {
+	if p.Leader == kafka.NoBroker || len(common(p.Restarted, p.ISR)) == 0 {
+		return p
+	}
+	next := *p
+	next.Restarted = except(p.Restarted, p.ISR)
+	return &next
+}
+
 // withdraw returns a partition that does not rely on a replica that may have lost something: the replica is marked as
 // restarted, or removed from the ISR and the eligible replicas, which may leave both empty.
 func (s *situation) withdraw(p *image.Partition) *image.Partition {
