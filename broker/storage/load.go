@@ -23,7 +23,8 @@ type LoadResult struct {
 	LeftIn  int64        // the broker epoch of that stop; −1 if it is not known, or another one for each directory
 	Strays  []string     // folders of unknown topics, under their new names
 	Offline []OfflineLog // logs that exist and cannot serve
-	// Truncated reports that recovery removed more from a log than a killed process can leave incomplete.
+	// Truncated reports that recovery removed more from a log than a killed process can leave incomplete, at this
+	// start or an earlier one since the last SetBrokerEpoch.
 	Truncated bool
 }
 
@@ -96,6 +97,9 @@ func (m *loader) loadDirectory(ctx context.Context, dir *directory) (strays []st
 	for _, name := range names {
 		folder := path.Join(dir.path, name)
 		switch {
+		case name == truncatedMarkerName:
+			m.env.truncated.Store(true)
+			continue
 		case strings.HasSuffix(name, strayFolderSuffix):
 			continue
 		case strings.HasSuffix(name, deletedFolderSuffix):

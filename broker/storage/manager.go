@@ -243,7 +243,10 @@ func (m *Manager) Log(tp kafka.TopicPartition) (*Log, error) {
 }
 
 // SetBrokerEpoch says under which epoch the broker is registered. The next start learns it if this one ends in order.
-func (m *Manager) SetBrokerEpoch(epoch int64) { m.brokerEpoch.Store(epoch) }
+func (m *Manager) SetBrokerEpoch(epoch int64) {
+	m.brokerEpoch.Store(epoch)
+	m.clearTruncated() // the registration has reported it
+}
 
 // Logs returns all logs that are open, by topic and partition.
 func (m *Manager) Logs() []*Log {

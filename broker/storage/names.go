@@ -29,6 +29,8 @@ const (
 	cleanMarkerName    = ".kafka_cleanshutdown"
 	lockFileName       = ".lock"
 
+	truncatedMarkerName = ".firn_truncated"
+
 	offsetDigits      = 20
 	maxFolderNameSize = 255 // of most file systems
 )

@@ -43,7 +43,6 @@ type recovery struct {
 	lastEpoch     kafka.LeaderEpoch
 	epochs        []EpochEntry // found in what was read
 	cut           *RecoveryCut
-	torn          bool // the cut removes only an incomplete last batch, as a killed process leaves it
 }
 
 type segmentFile struct {
@@ -167,6 +166,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 		} else if gap, err := r.checkBorder(file); err != nil {
 			return err
 		} else if gap {
+			r.log.dir().markTruncated()
 			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not begin here")
 			break
 		}
@@ -177,7 +177,6 @@ func (r *recovery) openSegments(files []segmentFile) error {
 		if bad != nil {
 			r.cutHere(file.baseOffset, bad.Position, files[i+1:], bad.Err.Error())
 			r.cut.Bytes += file.size - bad.Position
-			r.torn = i == len(files)-1 && errors.Is(bad, record.ErrShort)
 			break
 		}
 	}
@@ -268,7 +267,7 @@ func (r *recovery) openSegment(file segmentFile, isLast bool) (bad *CorruptError
 		return nil, nil
 	}
 	r.opened = append(r.opened, s)
-	return r.scanSegment(s, file.size)
+	return r.scanSegment(s, file.size, isLast)
 }
 
 // trust tells whether a file need not be read, and what it holds then.
@@ -327,7 +326,7 @@ func (s *segment) readIndexes() (*memoryIndexes, error) {
 }
 
 // scanSegment reads a segment's batches with their checksums.
-func (r *recovery) scanSegment(s *segment, size int64) (bad *CorruptError, err error) {
+func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *CorruptError, err error) {
 	file, err := r.log.openBegun(s)
 	if err != nil {
 		return nil, err
@@ -352,6 +351,9 @@ func (r *recovery) scanSegment(s *segment, size int64) (bad *CorruptError, err e
 	case errors.As(err, &bad):
 		if r.end < r.saved.FlushedOffset {
 			return nil, bad
+		}
+		if !isLast || !errors.Is(bad, record.ErrShort) { // a killed process leaves at most an incomplete last batch
+			r.log.dir().markTruncated()
 		}
 		if err := file.Truncate(bad.Position); err != nil {
 			return nil, fmt.Errorf("cut %s: %w", file.Name(), err)
@@ -470,9 +472,6 @@ func (r *recovery) report() {
 		return
 	}
 	l := r.log
-	if !r.torn {
-		l.env.truncated.Store(true)
-	}
 	l.env.metrics.recoveryCutBytes.Add(float64(r.cut.Bytes))
 	l.env.logger.Warn("recovery after an unclean stop has cut a log", "partition", l.topicPartition.String(),
 		"end offset", r.cut.Offset, "flushed offset", r.saved.FlushedOffset, "file", r.cut.File,

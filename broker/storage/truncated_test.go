@@ -31,8 +31,20 @@ func TestLoadTellsATornWriteFromACorruptBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, result := killed.start(t, Config{}); result.Truncated != tc.want || len(result.Offline) > 0 {
+		m, result := killed.start(t, Config{})
+		if result.Truncated != tc.want || len(result.Offline) > 0 {
 			t.Errorf("%s: %+v", name, result)
+		}
+		killAgain := func() LoadResult {
+			_, result := (&disk{fs: killed.fs.(*vfs.Mem).KillClone(), store: newMemoryStore()}).start(t, Config{})
+			return result
+		}
+		if result := killAgain(); result.Truncated != tc.want {
+			t.Errorf("%s, killed again before the registration: %+v", name, result)
+		}
+		m.SetBrokerEpoch(7)
+		if result := killAgain(); result.Truncated {
+			t.Errorf("%s, killed again after the registration: %+v", name, result)
 		}
 	}
 }
