@@ -147,7 +147,7 @@ func TestReplicasMoveBetweenDirectoriesUnderLoad(t *testing.T) {
 // A node that is alone moves a tiered partition there and back, cancels a move, and stays at level 0.
 func TestASoleReplicaMovesOnASingleNode(t *testing.T) {
 	inCluster(t, 1, 1, []string{twoDirectories, moveRate + "5000"}, func(c *cluster) {
-		c.begin(1)
+		c.beginAt(0, 1)
 		c.createTopic("t", 1, tiered(map[string]string{"file.delete.delay.ms": "0", "local.retention.ms": "5000"}))
 		sent := c.batches("t", 0, 0, 600)
 		home, _ := c.placeOf(1, "t")

@@ -100,7 +100,8 @@ func TestAPartitionGoesOnFromTheBucketAfterAnUncleanElection(t *testing.T) {
 			t.Errorf("a clean election: %v", err)
 		}
 		reason, code := c.refusedBy(leader, "events")
-		if !errors.Is(code, kerr.KafkaStorageError) || !strings.Contains(reason, "unclean election") {
+		if !errors.Is(code, kerr.KafkaStorageError) || !strings.Contains(reason, "put it back") ||
+			strings.Contains(reason, "unclean") { // nobody has looked for the records yet
 			t.Errorf("records are refused with %v: %s", code, reason)
 		}
 		must(t, c.elect(kadm.ElectLiveReplica, "events"))

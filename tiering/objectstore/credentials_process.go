@@ -29,7 +29,7 @@ func (p *profileProvider) RetrieveWithCredContext(cc *miniocredentials.CredConte
 	if len(args) == 0 {
 		return p.FileAWSCredentials.RetrieveWithCredContext(cc)
 	}
-	process := exec.CommandContext(cc.Context, args[0], args[1:]...) //nolint:gosec // the operator names it
+	process := exec.CommandContext(cc.Context, args[0], args[1:]...)
 	process.WaitDelay = processWaitDelay
 	var found struct {
 		AccessKeyID, SecretAccessKey, SessionToken string
