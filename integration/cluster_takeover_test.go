@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // coordinatorOf is the node that coordinates a group.
@@ -186,6 +187,13 @@ func TestTransactionsEndAlthoughLeadersDie(t *testing.T) {
 			c.within(time.Minute, "others have taken over", func() bool {
 				found := c.admin().FindTxnCoordinators(c.context(), "id")
 				return c.leaderOf("t", 0) != dies && found.Error() == nil && int(found["id"].NodeID) != dies
+			})
+			// The client picks a random broker to find the coordinator, and gives up if it dials the dead one twice.
+			c.within(time.Minute, "the producer has forgotten the dead broker", func() bool {
+				metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(c.context(), producer)
+				return err == nil && !slices.ContainsFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+					return int(b.NodeID) == dies
+				})
 			})
 			must(c.t, producer.EndTransaction(c.context(), kgo.TransactionEndTry(round != 2)))
 			c.begin(dies)
