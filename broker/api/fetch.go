@@ -101,7 +101,8 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	call.limit(req, &params)
 	call.fetch = h.options.Replicas.Fetch(req.Conn.Context, params, call.partitions, call.results)
 	if call.fetch.Done() == nil {
-		return wire.Reply{Response: call.finish()}
+		response := call.finish()
+		return wire.Reply{Response: response, Close: closeIfMisdirected(req.Conn)}
 	}
 	reply := wire.Reply{Wait: call.fetch.Done(), Finish: call.finish, Cancel: call.fetch.Cancel}
 	if call.replicates && call.session != nil {
@@ -193,6 +194,7 @@ func (c *fetchCall) finish() *wire.Response {
 	}
 	var previous *fetchPartition
 	c.session.lock()
+	noteDirection(c.conn, c.misdirected())
 	for i := range results {
 		wanted, entry := c.wantedAt(i)
 		p := c.partitions[i].Partition

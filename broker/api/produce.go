@@ -66,6 +66,7 @@ func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 	call.caller = h.caller(req)
 	call.judge(&view)
 	call.append(&view)
+	noteDirection(req.Conn, call.misdirected())
 	if call.refused > 0 && call.refused == view.PartitionCount {
 		call.response.ThrottleMs = fullDiskThrottleMs
 	}
@@ -76,7 +77,7 @@ func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 	case view.Acks == acksNone:
 		return wire.Reply{None: true}
 	case len(call.waits) == 0:
-		return wire.Reply{Response: call.encode()}
+		return wire.Reply{Response: call.encode(), Close: closeIfMisdirected(req.Conn)}
 	}
 	timeout := time.Duration(max(view.TimeoutMs, 0)) * time.Millisecond
 	call.commit = h.options.Replicas.AwaitCommit(call.waits, timeout)

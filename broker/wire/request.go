@@ -45,10 +45,18 @@ type Conn struct {
 	Rights, Quotas atomic.Value
 	// Rejected says that records of this client were rejected because the broker is cut off from its cluster.
 	Rejected atomic.Bool
+	// Misdirected are the latest requests, if all their partitions are led by other brokers; else nil.
+	Misdirected atomic.Pointer[Streak]
 
 	software    atomic.Pointer[Software]
 	principal   atomic.Pointer[string]
 	sessionEnds atomic.Pointer[time.Time]
+}
+
+// Streak is a number of consecutive requests, with the times of the first and the last.
+type Streak struct {
+	First, Last time.Time
+	Count       int
 }
 
 // Anonymous is the principal of a client that has shown neither a login nor a certificate.

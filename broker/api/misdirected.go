@@ -1,0 +1,91 @@
+package api
+
+import (
+	"errors"
+	"time"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A client that connects while DNS is out of date can take this broker for another one. Its metadata is correct, so a
+// refresh changes nothing, and it retries on the same connection for ever. Closing it makes the client resolve the name
+// again.
+
+const (
+	// misdirectedFor and misdirectedRequests must both be reached. After a leader change a client stops much sooner.
+	misdirectedFor      = 3 * time.Second
+	misdirectedRequests = 3
+	// misdirectedGap is above the longest default backoff of clients. After it, rejections count from zero.
+	misdirectedGap = 5 * time.Second
+)
+
+var errMisdirected = errors.New("the client keeps sending requests for partitions that other brokers lead")
+
+// noteDirection records whether all partitions of a Produce or Fetch request are led by other brokers.
+func noteDirection(conn *wire.Conn, misdirected bool) {
+	before := conn.Misdirected.Load()
+	if !misdirected {
+		if before != nil {
+			conn.Misdirected.Store(nil)
+		}
+		return
+	}
+	now := time.Now()
+	streak := wire.Streak{First: now, Last: now, Count: 1}
+	if before != nil && now.Sub(before.Last) <= misdirectedGap {
+		streak.First, streak.Count = before.First, before.Count+1
+	}
+	conn.Misdirected.Store(&streak)
+}
+
+// closeIfMisdirected returns why the connection closes after the present response, or nil.
+func closeIfMisdirected(conn *wire.Conn) error {
+	if s := conn.Misdirected.Load(); s != nil && s.Count >= misdirectedRequests && s.Last.Sub(s.First) >= misdirectedFor {
+		return errMisdirected
+	}
+	return nil
+}
+
+// ledElsewhere reports whether a partition was rejected because another broker leads it. The connection of a producer
+// that an isolated leader has rejected stays open, because the metadata on it sends the producer elsewhere.
+func (h *Handlers) ledElsewhere(conn *wire.Conn, code kafka.Errno, name string, id kafka.TopicID, index int32) bool {
+	if code != kafka.NotLeaderOrFollower || conn.Rejected.Load() {
+		return false
+	}
+	p := h.namedPartition(conn, name, id, index)
+	return p != nil && p.Leader != kafka.NoBroker && p.Leader != h.options.BrokerID
+}
+
+// misdirected reports whether other brokers lead all partitions of the request.
+func (c *produceCall) misdirected() bool {
+	if !c.failed {
+		return false
+	}
+	for i := range c.response.Topics {
+		topic := &c.response.Topics[i]
+		for j := range topic.Partitions {
+			if p := &topic.Partitions[j]; !c.handlers.ledElsewhere(c.conn, p.ErrorCode, topic.Name, topic.ID, p.Partition) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// misdirected reports whether other brokers lead all partitions of a consumer's request.
+func (c *fetchCall) misdirected() bool {
+	if c.replicates || len(c.results) == 0 {
+		return false
+	}
+	for i := range c.results {
+		if c.results[i].Err == nil {
+			return false
+		}
+		wanted, _ := c.wantedAt(i)
+		if !c.handlers.ledElsewhere(c.conn, kafka.CodeOf(c.results[i].Err), wanted.topic, wanted.id, wanted.partition) {
+			return false
+		}
+	}
+	return true
+}
