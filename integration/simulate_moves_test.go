@@ -113,19 +113,26 @@ func (s *simulation) checkMoves() {
 		}
 	}()
 	s.within(time.Minute, "all moves have ended", func() bool { wrong = s.underWay(1); return len(wrong) == 0 })
-	assigned := map[int32][]string{}
-	try(s.admin().ListTopicsWithInternal(s.context())).orFail(s.t).EachPartition(func(p kadm.PartitionDetail) {
-		name := fmt.Sprint(p.Topic, "-", p.Partition)
-		for _, id := range p.Replicas {
-			assigned[id] = append(assigned[id], name)
-		}
-		// The controller may add replicas to a coordinator's topic that was made while a broker was away.
-		target, moved := s.operations.targets[name]
-		if moved && !s.operations.unsure[name] && !slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target) {
-			s.t.Errorf("%s was moved to %v, and is on %v", name, target, p.Replicas)
-		}
-	})
+	var topics kadm.TopicDetails
+	defer func() {
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			// The controller may add replicas to a coordinator's topic that was made while a broker was away.
+			name := fmt.Sprint(p.Topic, "-", p.Partition)
+			target, moved := s.operations.targets[name]
+			if moved && !s.operations.unsure[name] && !slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target) {
+				s.t.Errorf("%s was moved to %v, and is on %v", name, target, p.Replicas)
+			}
+		})
+	}()
 	s.within(time.Minute, "the disks have what is assigned to them", func() bool {
+		// The assignments are read each time: the broker that responds may not have applied the last change yet.
+		assigned := map[int32][]string{}
+		topics = try(s.admin().ListTopicsWithInternal(s.context())).orFail(s.t)
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			for _, id := range p.Replicas {
+				assigned[id] = append(assigned[id], fmt.Sprint(p.Topic, "-", p.Partition))
+			}
+		})
 		wrong = nil
 		for _, id := range s.running() {
 			if there, want := s.logFolders(id), slices.Sorted(slices.Values(assigned[int32(id)])); !slices.Equal(there, want) {
