@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/thresholds"
 )
 
 // tuning is when the log is cut. Tests cut it much more often.
@@ -27,6 +29,14 @@ const (
 // defaultTuning is for commands of a few hundred bytes: 8 192 make a snapshot due, and 10 240 stay.
 func defaultTuning() tuning {
 	return tuning{snapshotAfter: 6 << 20, snapshotInterval: 2 * time.Minute, trailing: 8 << 20}
+}
+
+// tuningOf returns the given thresholds, or the defaults if they are zero.
+func tuningOf(given thresholds.Snapshots) tuning {
+	if given == (thresholds.Snapshots{}) {
+		return defaultTuning()
+	}
+	return tuning{snapshotAfter: given.After, snapshotInterval: given.Interval, trailing: given.Trailing}
 }
 
 // watchLog tells raft when a snapshot is due, until the store stops. Raft itself counts entries, and one that changes a

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
 	"github.com/firnlog/firn/metastore/quorum"
@@ -43,6 +44,8 @@ type Options struct {
 	Cluster    *Cluster              // nil: the node is alone
 	// Misconfigured is why Cluster is nil although the settings name other nodes; nil if they name none.
 	Misconfigured error
+	// Snapshots say when the log is truncated; zero means the defaults.
+	Snapshots thresholds.Snapshots
 
 	recovering bool   // for a Recovery: the store does not run
 	tuning     tuning // of tests; the zero value: as usual
@@ -118,7 +121,7 @@ func Open(options Options) (*Store, error) {
 		tuning:     options.tuning,
 	}
 	if s.tuning == (tuning{}) {
-		s.tuning = defaultTuning()
+		s.tuning = tuningOf(options.Snapshots)
 	}
 	s.running, s.cancel = context.WithCancel(context.Background())
 	s.members, s.locator.store = newMembers(s), s

@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
@@ -62,7 +63,8 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
-		Cache: newCache(b), Heavy: b.Heavy, Config: tierConfig(b.Live().Tier), Shared: h.proof.Shared, Now: b.Now,
+		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now,
+		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
@@ -156,12 +158,12 @@ func newCache(b *base.Base) *cache.Cache {
 	})
 }
 
-func tierConfig(c config.TierConfig) tiering.Config {
+func tierConfig(c config.TierConfig, shape manifest.Shape) tiering.Config {
 	return tiering.Config{
 		TaskInterval: c.TaskInterval, Uploads: uploadLimits(c), UploadDeadline: c.UploadDeadline,
 		Reservation: c.Reservation, Grace: c.Grace, Checkpoints: checkpointsBeforeDeletion,
 		FetchConcurrency: c.FetchConcurrency, FetchQueue: c.FetchQueue, FetchMemoryBytes: c.FetchMemoryBytes,
-		ReadAheadBytes: c.ReadAheadBytes,
+		ReadAheadBytes: c.ReadAheadBytes, Shape: shape,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
@@ -52,6 +53,8 @@ type Dependencies struct {
 	Console fs.FS
 	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.
 	Reload <-chan os.Signal
+	// Thresholds are for tests. Their type is internal to this module: other modules leave them zero.
+	Thresholds thresholds.Overrides
 }
 
 func (d Dependencies) withDefaults() Dependencies {
@@ -87,7 +90,7 @@ func BaseOptions(cfg config.Config, deps Dependencies) base.Options {
 	deps = deps.withDefaults()
 	return base.Options{
 		Config: cfg, Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, PebbleFS: deps.PebbleFS,
-		Network: deps.Network, Now: deps.Now, Features: deps.Features, Boot: deps.Boot,
+		Network: deps.Network, Now: deps.Now, Features: deps.Features, Boot: deps.Boot, Snapshots: deps.Thresholds.Snapshots,
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
@@ -42,6 +43,8 @@ type Options struct {
 	Features   []command.FeatureRange // that this program knows
 	// Boot is the run of the operating system, in which nothing that was written is lost; zero if it is not known.
 	Boot kafka.UUID
+	// Snapshots say when the metadata log is truncated; zero means the defaults.
+	Snapshots thresholds.Snapshots
 	// Channels secure the connections to and from other nodes; nil will do for a node that has none.
 	Channels *channel.Channels
 	// Restoring says that a restore makes the directories: it may use them before they are finished.
@@ -109,7 +112,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	m.Meta, err = metastore.Open(metastore.Options{
-		FS: raft.FS, Dir: raft.Dir, NodeID: cfg.NodeID, State: m.State,
+		FS: raft.FS, Dir: raft.Dir, NodeID: cfg.NodeID, State: m.State, Snapshots: options.Snapshots,
 		Logger: options.Logger, Registerer: options.Registerer, Cluster: cluster, Misconfigured: misconfigured,
 	})
 	if err != nil {

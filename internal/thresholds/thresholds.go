@@ -1,0 +1,19 @@
+package thresholds
+
+import "time"
+
+// Overrides replace constants of a node. A field that is zero keeps the defaults.
+type Overrides struct {
+	Snapshots Snapshots
+	Manifest  Manifest
+}
+
+// Snapshots say when the metadata log is truncated. Sizes are weights, as raftlog.Log.Weight computes them.
+type Snapshots struct {
+	After    uint64        // the size of the log that makes a snapshot due
+	Trailing uint64        // the size of the log that stays behind a snapshot
+	Interval time.Duration // between two checks
+}
+
+// Manifest says when parts of a manifest are sealed; see manifest.Shape.
+type Manifest struct{ Head, Leaf, Node int }
