@@ -14,14 +14,22 @@ import (
 var ErrLocked = errors.New("locked by another process")
 
 const (
-	fileMode   = 0o644
-	folderMode = 0o755
+	fileMode = 0o644
+	// folderMode keeps other users of the machine from the records and the SCRAM credentials, whatever the umask.
+	folderMode = 0o750
 )
 
 // OS returns the operating system's file system. Names are paths as the system sees them.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
+
+// Shared is OS for output that other users read, such as an exported table: only the umask restricts its directories.
+func Shared() FS { return sharedFS{} }
+
+type sharedFS struct{ osFS }
+
+func (sharedFS) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o755) }
 
 func (osFS) Create(name string) (File, error) {
 	return openFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)

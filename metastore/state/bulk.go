@@ -36,7 +36,7 @@ type Bulk struct {
 // NewBulk begins one. It must be closed.
 func (db *DB) NewBulk() *Bulk {
 	b := &Bulk{db: db, dir: db.fs.PathJoin(db.fatal.dir+bulkSuffix, fmt.Sprint(db.bulks.Add(1)))}
-	b.note(db.fs.MkdirAll(b.dir, 0o755))
+	b.note(db.fs.MkdirAll(b.dir, 0o750))
 	return b
 }
 

@@ -89,7 +89,7 @@ func mkdirAllDurable(fsys vfs.FS, dir string) error {
 		}
 		changed = append(changed, fsys.PathDir(at))
 	}
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	if err := fsys.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
 	for _, folder := range changed {

@@ -71,7 +71,7 @@ func (d destination) checkOutside(cluster kafka.UUID) error {
 func (d destination) open(ctx context.Context, warnings io.Writer) (*objectstore.Store, error) {
 	return objectstore.OpenAsGuest(ctx, d.url.String(), export.LedgerFolder, objectstore.Dependencies{
 		Logger:     slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelError})),
-		Registerer: prometheus.NewRegistry(), FS: vfs.OS(),
+		Registerer: prometheus.NewRegistry(), FS: vfs.Shared(),
 		Rand: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid()))),
 	})
 }

@@ -176,7 +176,7 @@ func (c *devCluster) makeFolders() error {
 			"remove %s to begin anew", c.dir, len(before), c.dir)
 	}
 	for id := 1; id <= c.brokers; id++ {
-		if err := os.MkdirAll(c.folder(id), 0o755); err != nil {
+		if err := os.MkdirAll(c.folder(id), 0o750); err != nil {
 			return fmt.Errorf("--data-dir: %w", err)
 		}
 	}
