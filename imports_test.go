@@ -273,7 +273,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "integration/...",
-		may:      ". broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
+		may:      ". node broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
 	},
 }
 
