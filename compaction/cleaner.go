@@ -4,47 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/budget"
-	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 )
-
-// Config is what the pool is told by the broker's settings.
-type Config struct {
-	Enable            bool          // log.cleaner.enable
-	Threads           int           // log.cleaner.threads
-	DedupeBufferBytes int64         // log.cleaner.dedupe.buffer.size, of all workers together
-	LoadFactor        float64       // log.cleaner.io.buffer.load.factor
-	MaxBytesPerSecond float64       // log.cleaner.io.max.bytes.per.second, of all workers together
-	Backoff           time.Duration // log.cleaner.backoff.ms: between two looks when there is nothing to clean
-}
-
-// Options are what a Cleaner is made of.
-type Options struct {
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer // nil registers nothing
-	Config     Config
-	Heavy      *heavy.Budget // may be nil
-	// Partitions lists the logs that are to be compacted.
-	Partitions func() []kafka.TopicPartition
-	// Find finds the copies of one of them, in the order of storage.Copy; none says that it is gone, or not to be
-	// compacted.
-	Find func(tp kafka.TopicPartition) []Log
-	// Roll seals the active segment of a log, so that a forced pass reaches what was written last.
-	Roll func(tp kafka.TopicPartition) error
-	// Directory names the log directory of a log, for metrics.
-	Directory func(tp kafka.TopicPartition) string
-	// MaxPartitionSeries is how many logs may have series of their own; with more of them there are none.
-	MaxPartitionSeries int
-}
 
 // Cleaner is a pool of workers that compact logs, the dirtiest first, and each copy of a log by itself. One that cannot
 // be cleaned is set aside with its reason and does not keep the others from their turn. Its methods may be called from
@@ -89,6 +57,9 @@ type job struct {
 
 // New makes a cleaner that Run runs.
 func New(options Options) *Cleaner {
+	if options.Now == nil {
+		options.Now = time.Now
+	}
 	c := &Cleaner{
 		options: options, config: options.Config, budget: budget.New(options.Config.MaxBytesPerSecond),
 		changed: make(chan struct{}), woken: make(chan struct{}), jobs: map[target]*job{},
@@ -246,7 +217,7 @@ func (c *Cleaner) look(now time.Time) (all []seen) {
 				continue // it is offline, and who looks after logs says so
 			}
 			at.begin = state.begin()
-			at.assessed, at.minRatio = assess(state, now.UnixMilli()), state.Settings.MinDirtyRatio
+			at.assessed, at.minRatio = assess(state, c.options.Now().UnixMilli()), state.Settings.MinDirtyRatio
 			all = append(all, at)
 		}
 	}
@@ -351,7 +322,7 @@ func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
 func (c *Cleaner) clean(ctx context.Context, at picked, memory *workspace) {
 	started := time.Now()
 	stats, err := clean(ctx, at.log, memory, passOptions{
-		Now: started.UnixMilli(), Heavy: c.options.Heavy,
+		Now: c.options.Now().UnixMilli(), Heavy: c.options.Heavy,
 		Throttle: func(ctx context.Context, bytes int) error {
 			_, err := c.budget.Spend(ctx, int64(bytes))
 			return err

@@ -3,7 +3,6 @@ package compaction
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -81,7 +80,7 @@ func (s Status) with(other Status) Status {
 // statusOf is that of one copy. With an error it is what is known without looking at it.
 func (c *Cleaner) statusOf(at target, log Log) (Status, error) {
 	state, err := log.State()
-	assessed := assess(state, time.Now().UnixMilli())
+	assessed := assess(state, c.options.Now().UnixMilli())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	job := c.job(at)

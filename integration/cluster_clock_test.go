@@ -14,11 +14,26 @@ import (
 // set sets a node's wall clock, which was right, ahead or back.
 func (c *cluster) set(id int, ahead time.Duration) { c.members[id].ahead.Store(int64(ahead)) }
 
+// anyTimestamp makes a broker whose clock is behind accept the timestamps of clients.
+const anyTimestamp = "log.message.timestamp.after.max.ms=9223372036854775807"
+
+func TestLogAppendTimeIsTheWallClockOfTheLeader(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.begin(1)
+		c.createTopic("t", 1, map[string]string{"message.timestamp.type": "LogAppendTime"})
+		c.set(1, time.Hour)
+		c.batches("t", 0, 0, 1)
+		if ahead := time.Until(c.read("t", 0, 0)[0].Timestamp).Round(time.Hour); ahead != time.Hour {
+			t.Errorf("the broker's clock is one hour ahead, and the timestamp %v", ahead)
+		}
+	})
+}
+
 // The clock of one node jumps ahead and that of another back, while clients work. Nobody is taken for dead, whatever is
 // stored stays for its time, and new records reach the bucket in theirs.
 func TestClocksAreSet(t *testing.T) {
 	var history topicHistory
-	settings := []string{"firn.tier.roll.ms=60000", "log.retention.ms=172800000"}
+	settings := []string{"firn.tier.roll.ms=60000", "log.retention.ms=172800000", anyTimestamp}
 	inCluster(t, 1, 3, settings, func(c *cluster) {
 		c.begin(1, 2, 3)
 		c.createTopic("events", 3, tiered(map[string]string{"retention.ms": "172800000"}))

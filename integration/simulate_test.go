@@ -26,7 +26,7 @@ func TestSimulate(t *testing.T) {
 				fmt.Sprint("broker.session.timeout.ms=", simulatedSession.Milliseconds()),
 				fmt.Sprint("replica.lag.time.max.ms=", simulatedSession.Milliseconds()),
 				"leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
-				"group.initial.rebalance.delay.ms=0", "firn.disk.timeout.ms=1000", sinking(seed).roll,
+				"group.initial.rebalance.delay.ms=0", "firn.disk.timeout.ms=1000", sinking(seed).roll, anyTimestamp,
 				"log.dirs="+strings.Join(directoriesOf(seed), ","),
 			), func(c *cluster) {
 				c.logSyncs = time.Duration(1+seed%3) * time.Millisecond

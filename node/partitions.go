@@ -91,7 +91,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	})
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
-		Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator),
+		Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
 		Intervals: func(img *image.Image) config.GroupIntervals {
 			live, _ := b.At(img)
 			return live.GroupIntervals
@@ -111,7 +111,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	})
 	h.tier.OnCommit(func(tp kafka.TopicPartition, _ command.SegmentEntry) { p.retention.Wake(tp) })
 	p.cleaner = compaction.New(compaction.Options{
-		Logger: b.Logger, Registerer: b.Registerer, Config: b.Live().Cleaner, Heavy: b.Heavy,
+		Logger: b.Logger, Registerer: b.Registerer, Config: b.Live().Cleaner, Heavy: b.Heavy, Now: b.Now,
 		Partitions: looked.Compacted, Find: looked.Copies, Roll: looked.Roll, Directory: looked.Directory,
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})

@@ -85,7 +85,7 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 			key := records.Key{
 				Kind: records.OffsetCommit, Group: request.Group, Topic: topic.Topic, Partition: partition.Partition,
 			}
-			value := offsetValue(topic.TopicID, partition, t.now, request.RetentionTimeMillis)
+			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
 			list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
 		}
 	}

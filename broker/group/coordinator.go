@@ -33,6 +33,7 @@ type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config
+	Now        func() time.Time // the wall clock, for the age of committed offsets; nil: time.Now
 }
 
 // Coordinator serves the groups whose journals this broker leads.
@@ -47,6 +48,9 @@ type Coordinator struct {
 
 // New makes a coordinator that leads nothing yet.
 func New(options Options) *Coordinator {
+	if options.Now == nil {
+		options.Now = time.Now
+	}
 	c := &Coordinator{options: options, sweep: make(chan struct{}, 1)}
 	runtime := coordinator.Options{
 		Topic: Topic, Store: options.Store, Logger: options.Logger, Registerer: options.Registerer,
@@ -77,7 +81,7 @@ func (c *Coordinator) clean(ctx context.Context) {
 	for {
 		select {
 		case <-due.C:
-			c.expire(time.Now())
+			c.expire(c.options.Now())
 			c.sweepTopics(ctx) // what could not be judged when it was told
 		case <-c.sweep:
 			c.sweepTopics(ctx)

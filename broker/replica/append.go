@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -56,7 +55,7 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 			return Appended{}, record.Summary{}, err
 		}
 	}
-	now := time.Now().UnixMilli()
+	now := log.NowMs()
 	batch, summary, err := p.manager.validator.Validate(records, record.Options{
 		MaxBytes:           cfg.MaxMessageBytes,
 		TimestampLogAppend: cfg.TimestampTypeLogAppend,
@@ -87,7 +86,7 @@ func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.
 	Appended, error,
 ) {
 	summary := record.Summary{Count: batch.Count(), MaxTimestamp: batch.MaxTimestamp(), Size: len(batch)}
-	opts.AppendedAt, opts.Origin = time.Now().UnixMilli(), storage.FromCoordinator
+	opts.AppendedAt, opts.Origin = log.NowMs(), storage.FromCoordinator
 	appended, err := p.append(log, state, batch, summary, AppendRequest{AwaitCommit: true}, opts)
 	p.countAppend(summary, len(batch), err)
 	return appended, err

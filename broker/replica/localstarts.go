@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -113,7 +112,7 @@ func expiredLocally(log *storage.Log, cfg *settings.TopicConfig) (offset int64) 
 	}
 	if limit := cfg.EffectiveLocalRetentionMs(); limit >= 0 {
 		end := log.HighWatermark()
-		first, found, err := log.OffsetForTimestamp(max(0, time.Now().UnixMilli()-limit), end)
+		first, found, err := log.OffsetForTimestamp(max(0, log.NowMs()-limit), end)
 		if found {
 			end = first.Offset
 		}

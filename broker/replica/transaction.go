@@ -111,7 +111,7 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if err := p.checkInsyncReplicas(state); err != nil {
 		return CommitItem{}, err
 	}
-	batch := record.NewEndMarker(marker.ProducerID, marker.ProducerEpoch, time.Now().UnixMilli(),
+	batch := record.NewEndMarker(marker.ProducerID, marker.ProducerEpoch, log.NowMs(),
 		record.EndMarker{Type: marker.Type, CoordinatorEpoch: marker.CoordinatorEpoch})
 	appended, err := p.appendOwn(log, state, batch, storage.AppendOptions{TransactionVersion: marker.TransactionVersion})
 	return CommitItem{Partition: p, Offset: appended.RequiredOffset, LeaderEpoch: appended.LeaderEpoch}, err

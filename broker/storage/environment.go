@@ -19,6 +19,7 @@ type environment struct {
 	direct         vfs.FS // does not
 	fewDescriptors func() error
 	heavy          *heavy.Budget
+	now            func() time.Time // the wall clock
 	// When the operator was told, in ns since 1970; 0: never.
 	shortageTold     atomic.Int64
 	postponementTold atomic.Int64
@@ -78,6 +79,9 @@ type residence struct {
 	folder *folder
 	queue  queuePlace // guarded by the lock of the directory's committer
 }
+
+// NowMs is the wall clock in Unix milliseconds. Timestamps and ages use it; timeouts use package time.
+func (l *Log) NowMs() int64 { return l.env.now().UnixMilli() }
 
 func (l *Log) dir() *directory { return l.at.Load().dir }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -56,7 +55,7 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 		return false, err
 	}
 	sound, refused := checkFetched(records, l.EndOffset(), latest, epoch)
-	now := time.Now().UnixMilli()
+	now := l.NowMs()
 	if len(sound) > 0 {
 		err = l.dir().checkReserve(len(sound), now)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -213,7 +212,7 @@ func (f *future) step(s *segment, c *segmentCopy, part []byte, pay func(bytes in
 		return err
 	}
 	if env.reserve > 0 { // not that of the metadata: a move may be what makes room there
-		if err := f.dir.space.take(env, size, time.Now().UnixMilli()); err != nil {
+		if err := f.dir.space.take(env, size, f.log.NowMs()); err != nil {
 			return err
 		}
 	}

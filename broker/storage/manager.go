@@ -56,7 +56,8 @@ type ManagerOptions struct {
 	Recalls bool
 	// Heavy paces those who read or rewrite whole segments, and the removal of their files. It may be nil.
 	Heavy      *heavy.Budget
-	Events     *Events // Subscribe replaces them
+	Now        func() time.Time // the wall clock; nil: time.Now
+	Events     *Events          // Subscribe replaces them
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 }
@@ -176,7 +177,11 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	if err != nil {
 		return nil, err
 	}
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
 	env := &environment{
+		now:       opts.Now,
 		direct:    opts.FS,
 		heavy:     opts.Heavy,
 		store:     opts.Store,
@@ -303,9 +308,9 @@ func (m *Manager) checkpointRegularly(ctx context.Context) error {
 			if err := m.checkpoint(); err != nil {
 				return err
 			}
-		case now := <-expiry.C:
+		case <-expiry.C:
 			for _, l := range m.Logs() {
-				l.expireProducers(now.UnixMilli())
+				l.expireProducers(l.NowMs())
 			}
 		}
 	}

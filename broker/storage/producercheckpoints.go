@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -59,11 +58,11 @@ func (l *Log) producerSnapshotAt(offset int64) ([]byte, error) {
 
 // producersAt makes the state at any local offset, from the newest checkpoint and the batches behind it.
 func (l *Log) producersAt(offset int64) (*producerState, error) {
-	state, err := l.restoreProducers(offset, time.Now().UnixMilli())
+	state, err := l.restoreProducers(offset, l.NowMs())
 	if err != nil {
 		return nil, err
 	}
-	return state, replayProducers(l.reaches(), state, offset)
+	return state, replayProducers(l.reaches(), state, offset, l.NowMs())
 }
 
 // currentSnapshot looks for the state in memory.
@@ -196,8 +195,7 @@ func (l *Log) reaches() []reach {
 }
 
 // replayProducers takes in the batches below an offset that the state does not have yet.
-func replayProducers(reaches []reach, state *producerState, endOffset int64) error {
-	now := time.Now().UnixMilli()
+func replayProducers(reaches []reach, state *producerState, endOffset, now int64) error {
 	for _, r := range reaches {
 		if err := r.replayProducers(state, endOffset, now, nil); err != nil {
 			return err

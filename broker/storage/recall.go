@@ -62,7 +62,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	epochs.cutStart(l.logStart.Load()) // it may have moved
 	epochs.assigned = epochs.assign(l.epochs.latest(), start)
 	l.epochs = epochs
-	l.producers.restore(entries, start, time.Now().UnixMilli())
+	l.producers.restore(entries, start, l.NowMs())
 	l.forgetful.Store(false)
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -61,7 +60,7 @@ func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 	}
 	r := &recovery{
 		log: l, clean: clean && displaced == inPlace, saved: saved.state, states: saved.segments, producers: saved.producers,
-		savedEpochs: saved.epochs, lastEpoch: kafka.NoLeaderEpoch, now: time.Now().UnixMilli(),
+		savedEpochs: saved.epochs, lastEpoch: kafka.NoLeaderEpoch, now: l.NowMs(),
 		unindexedFrom: math.MaxInt64, displaced: displaced,
 	}
 	l.epochsSaved = saved.epochs != nil

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/vfs"
@@ -93,7 +92,7 @@ func (w *Rewrite) Size() int64 { return w.into.state.Size }
 // full the error is ErrNoSpace.
 func (w *Rewrite) Append(batches []byte) error {
 	l := w.log
-	if err := w.dir.checkReserve(len(batches), time.Now().UnixMilli()); err != nil {
+	if err := w.dir.checkReserve(len(batches), l.NowMs()); err != nil {
 		return fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 	}
 	n, err := l.env.heavy.File(w.file).WriteAt(batches, w.into.state.Size)

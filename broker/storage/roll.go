@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
-	"time"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -60,7 +59,7 @@ func (l *Log) Roll() error {
 	l.mu.Lock()
 	err := l.Err()
 	if err == nil && !l.closed && l.active().state.Size > 0 {
-		err = l.roll(l.endOffset.Load(), time.Now().UnixMilli())
+		err = l.roll(l.endOffset.Load(), l.NowMs())
 	}
 	rolled := l.takeRolled()
 	l.mu.Unlock()

@@ -3,7 +3,6 @@ package storage
 import (
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -62,7 +61,7 @@ type TransactionStart struct {
 func (l *Log) BeginVerification(start TransactionStart) VerificationGuard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.beginVerification(start, time.Now().UnixMilli())
+	return l.producers.beginVerification(start, l.NowMs())
 }
 
 func (s *producerState) beginVerification(start TransactionStart, now int64) VerificationGuard {

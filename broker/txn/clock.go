@@ -69,7 +69,7 @@ func (c *Coordinator) watchTime(ctx context.Context) {
 			c.eachShard(func(r *registry) { r.abortOverdue(time.Now()) })
 			c.eachShard(func(r *registry) { r.forgetIdle(time.Now()) })
 		case <-remove.C:
-			c.expire(ctx, time.Now())
+			c.expire(ctx, c.options.Now())
 		case <-ctx.Done():
 			return
 		}
@@ -99,7 +99,7 @@ func (r *registry) abortOverdue(now time.Time) {
 			r.alarm.set(e.deadline)
 			continue
 		}
-		d := r.unused.use(e.Transaction, func(unused int64) Decision { return e.Fence(unused, now.UnixMilli()) })
+		d := r.unused.use(e.Transaction, func(unused int64) Decision { return e.Fence(unused, r.nowMs()) })
 		if !d.Write { // for want of a producer id, which is being asked for
 			continue
 		}

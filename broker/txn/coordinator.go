@@ -29,6 +29,7 @@ type Options struct {
 	ProducerIDs *ProducerIDs
 	Markers     Markers
 	Config      Config
+	Now         func() time.Time // the wall clock, for stored timestamps; nil: time.Now
 }
 
 // Marker ends a transaction in one partition.
@@ -60,6 +61,9 @@ type Coordinator struct {
 
 // New makes a coordinator that leads nothing yet.
 func New(options Options) *Coordinator {
+	if options.Now == nil {
+		options.Now = time.Now
+	}
 	c := &Coordinator{options: options, metrics: newMetrics(options.Registerer)}
 	c.jobs.ready = make(chan struct{}, 1)
 	c.unused.wanted = make(chan struct{}, 1)
@@ -71,6 +75,8 @@ func New(options Options) *Coordinator {
 	})
 	return c
 }
+
+func (c *Coordinator) nowMs() int64 { return c.options.Now().UnixMilli() }
 
 // Runtime is what is told which journals this broker leads.
 func (c *Coordinator) Runtime() *coordinator.Runtime { return c.runtime }

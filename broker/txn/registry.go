@@ -43,7 +43,7 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 		case t.State == Ongoing:
 			e := r.keep(id, &entry{Transaction: t})
 			// Another node may have begun it, by a clock that was ahead of this one's.
-			spent := max(time.Since(time.UnixMilli(t.StartedMs)), 0)
+			spent := max(c.options.Now().Sub(time.UnixMilli(t.StartedMs)), 0)
 			e.deadline = time.Now().Add(t.timeout() - spent)
 			c.alarm.set(e.deadline)
 		case t.State.prepared():
@@ -191,7 +191,7 @@ func (r *registry) marked(j job, done []kafka.TopicPartition) (goesOn bool) {
 		return true
 	}
 	state := e.State
-	r.write(j.id, e, e.completed(time.Now().UnixMilli()), func(err error) {
+	r.write(j.id, e, e.completed(r.nowMs()), func(err error) {
 		if err != nil {
 			r.options.Logger.Warn("the end of a transaction could not be written and is written again",
 				"transactional_id", j.id, "err", err)

@@ -23,7 +23,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 	for {
 		outcome := await(ctx, c.serve(id, func(t Transaction) Decision {
 			return t.Initialize(Initialize{
-				TimeoutMs: timeoutMs, Owner: owner, UnusedID: unused, NowMs: time.Now().UnixMilli(),
+				TimeoutMs: timeoutMs, Owner: owner, UnusedID: unused, NowMs: c.nowMs(),
 			})
 		}))
 		switch {
@@ -43,7 +43,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 // Add lets partitions join the transaction of a producer. version is that of the transaction protocol.
 func (c *Coordinator) Add(id string, producer Producer, partitions []kafka.TopicPartition, version int16) *Promise {
 	return c.serve(id, func(t Transaction) Decision {
-		return t.Add(Add{Producer: producer, Partitions: partitions, Version: version, NowMs: time.Now().UnixMilli()})
+		return t.Add(Add{Producer: producer, Partitions: partitions, Version: version, NowMs: c.nowMs()})
 	})
 }
 
@@ -90,7 +90,7 @@ func (c *Coordinator) End(id string, producer Producer, commit bool, version int
 	return c.serve(id, func(t Transaction) Decision {
 		return c.unused.use(t, func(unused int64) Decision {
 			return t.End(End{
-				Producer: producer, Commit: commit, Version: version, UnusedID: unused, NowMs: time.Now().UnixMilli(),
+				Producer: producer, Commit: commit, Version: version, UnusedID: unused, NowMs: c.nowMs(),
 			})
 		})
 	})

@@ -53,7 +53,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		dirs[i] = storage.Directory{Path: dir}
 	}
 	logs, err := storage.NewManager(storage.ManagerOptions{
-		FS: b.watchDisks(), Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy,
+		FS: b.watchDisks(), Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy, Now: m.Now,
 		Store: m.State.Space(state.SpaceStorage), SyncStore: m.State.Flush,
 		Policy: m.FlushPolicy(), ReserveBytes: m.Config.Log.ReserveBytes,
 		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -43,6 +44,7 @@ type Options struct {
 	ProducerIDs  *txn.ProducerIDs
 	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
 	Verifies func() bool
+	Now      func() time.Time // the wall clock
 }
 
 // Coordinators are the coordinators of groups and of transactions on this broker. Their journals are the partitions of
@@ -80,12 +82,12 @@ func New(options Options) *Coordinators {
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },
 		},
 		AwaitTopics: options.Metadata.WaitReady, Recall: c.recall,
-		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups,
+		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{
 		Store:  store{options.Views},
 		Logger: options.Logger, Registerer: options.Registerer,
-		ProducerIDs: options.ProducerIDs, Config: options.Transactions,
+		ProducerIDs: options.ProducerIDs, Config: options.Transactions, Now: options.Now,
 		Markers: markers{
 			broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, peers: options.Peers,
 		},
@@ -154,13 +156,13 @@ func (c *Coordinators) takePart(j journals, partition int32) {
 	}
 	switch err := p.CheckLeader(kafka.NoLeaderEpoch); {
 	case err == nil:
-		j.runtime.Lead(partition, p.LeaderEpoch(), journal{p.Journal(), j.codec})
+		j.runtime.Lead(partition, p.LeaderEpoch(), journal{p.Journal(), j.codec, c.options.Now})
 	case kafka.CodeOf(err) == kafka.NotLeaderOrFollower:
 		if before := j.followed[partition]; before != nil && before != p {
 			j.runtime.Resign(partition) // the replica has begun anew, which its view has to find out
 		}
 		j.followed[partition] = p
-		j.runtime.Follow(partition, journal{p.Journal(), j.codec})
+		j.runtime.Follow(partition, journal{p.Journal(), j.codec, c.options.Now})
 	default:
 		j.runtime.Resign(partition)
 	}

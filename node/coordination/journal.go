@@ -31,6 +31,7 @@ func (s store) Write(changes []coordinator.Change) error {
 type journal struct {
 	replica.Journal
 	codec record.Codec
+	now   func() time.Time // the wall clock
 }
 
 // Append implements coordinator.Journal.
@@ -42,7 +43,7 @@ func (j journal) Append(producer *coordinator.Producer, records []coordinator.Re
 		options.Transactional, options.ProducerID, options.ProducerEpoch = true, producer.ID, producer.Epoch
 		guard = replica.VerificationGuard(producer.Guard)
 	}
-	builder, now := record.NewBuilder(options), time.Now().UnixMilli()
+	builder, now := record.NewBuilder(options), j.now().UnixMilli()
 	for _, r := range records {
 		builder.Append(now, r.Key, r.Value)
 	}

@@ -34,7 +34,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 	segments := l.Segments()
 	if l.tiered {
 		state.CleanedElsewhere = min(state.CleanedElsewhere, l.remoteCleaned.Offset)
-		if state.Awaited = awaitsUpload(segments, l.remoteEnd, time.Now().UnixMilli()); state.Awaited {
+		if state.Awaited = awaitsUpload(segments, l.remoteEnd, l.NowMs()); state.Awaited {
 			state.LastStable = min(state.LastStable, l.remoteEnd)
 		}
 	}
