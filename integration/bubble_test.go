@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/network"
 )
 
@@ -59,27 +59,11 @@ func (b *bubble) options(options ...kgo.Opt) []kgo.Opt {
 		}),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.WithDecompressor(decompressor{kgo.DefaultDecompressor()}),
+		kgo.WithDecompressor(machine.Decompressor()),
 		kgo.WithLogger(kgo.BasicLogger(b.t.Output(), kgo.LogLevelInfo, nil)),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.AlwaysRetryEOF(), // else it takes a broker that is killed before its first answer for one that wants SASL
 	}, options...)
-}
-
-// decompressor is the client's own but for zstd: a finalizer, which runs outside the bubble, would close the decoder,
-// and that ends the program.
-type decompressor struct{ kgo.Decompressor }
-
-func (d decompressor) Decompress(data []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if codec != kgo.CodecZstd {
-		return d.Decompressor.Decompress(data, codec)
-	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		return nil, err
-	}
-	defer decoder.Close()
-	return decoder.DecodeAll(data, nil)
 }
 
 func (b *bubble) admin() *kadm.Client {

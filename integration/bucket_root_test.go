@@ -21,7 +21,7 @@ func TestOnlyTheFirstStartCreatesTheRootOfAFileBucket(t *testing.T) {
 			s.sink("events")
 			s.stop()
 
-			files := s.disks.files
+			files := s.disks.Files
 			must(t, files.Rename("/mnt/bucket", "/mnt/unmounted"))
 			if mountPoint {
 				must(t, files.MkdirAll("/mnt/bucket"))

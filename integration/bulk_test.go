@@ -77,7 +77,7 @@ func printedRecords(records []*kgo.Record) (all []string) {
 // bulkRead reads a snapshot straight from the bucket.
 func (s *scenario) bulkRead(snapshot *bulk.Snapshot, committed bool) (all []string, err error) {
 	s.t.Helper()
-	reader := bulk.NewReader(bulk.Options{Bucket: s.disks.bucket, Snapshot: snapshot, ReadCommitted: committed})
+	reader := bulk.NewReader(bulk.Options{Bucket: s.disks.Bucket, Snapshot: snapshot, ReadCommitted: committed})
 	err = bulk.Read(context.Background(), reader, snapshot.Ranges(), func(chunk *bulk.Chunk) (found []string, err error) {
 		var it record.Iterator
 		for _, batch := range chunk.Batches {
@@ -130,7 +130,7 @@ func TestAPinKeepsHistoryForABulkRead(t *testing.T) {
 			t.Errorf("%+v", pin)
 		}
 		snapshot := s.snapshotOf(pin)
-		unpinned := try(bulk.FromBucket(s.context(), s.disks.bucket, kafka.UUID{}, "events")).orFail(t)
+		unpinned := try(bulk.FromBucket(s.context(), s.disks.Bucket, kafka.UUID{}, "events")).orFail(t)
 		s.sleep(3 * time.Hour)
 		if start := s.offsetAt("events", earliest); start < part.End {
 			t.Fatalf("the log still begins at offset %d", start)
@@ -275,7 +275,7 @@ func TestHistoryIsReadWithoutABroker(t *testing.T) {
 			}
 		}
 		s.loseDisks()
-		snapshot := try(bulk.FromBucket(context.Background(), s.disks.bucket, kafka.UUID{}, "events")).orFail(t)
+		snapshot := try(bulk.FromBucket(context.Background(), s.disks.Bucket, kafka.UUID{}, "events")).orFail(t)
 		if len(snapshot.Partitions) != 2 || snapshot.WrittenAt == 0 || len(snapshot.Damaged) > 0 {
 			t.Fatalf("%+v", snapshot)
 		}
@@ -296,7 +296,7 @@ func TestHistoryIsReadWithoutABroker(t *testing.T) {
 				t.Errorf("committed only: %d (-consumed +read from the bucket):\n%s", committed, diff)
 			}
 		}
-		_, err := bulk.FromBucket(context.Background(), s.disks.bucket, kafka.UUID{}, "nothing")
+		_, err := bulk.FromBucket(context.Background(), s.disks.Bucket, kafka.UUID{}, "nothing")
 		if !errors.Is(err, bulk.ErrNoTopic) {
 			t.Errorf("a topic that there is not: %v", err)
 		}

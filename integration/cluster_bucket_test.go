@@ -98,7 +98,7 @@ func TestAClusterMovesToACopyOfItsBucket(t *testing.T) {
 		moved := c.bucket.Clone()
 		for _, id := range []int{1, 2, 3} {
 			c.give("s3://moved", id)
-			c.member(id).disks.bucket = moved
+			c.member(id).disks.Bucket = moved
 		}
 		c.bucket = objectstore.NewMemory() // so that nothing can come from there
 		c.begin(1, 2, 3)
@@ -192,7 +192,7 @@ func TestSeveralNodesWithoutAnObjectStoreHaveNoTier(t *testing.T) {
 		c.expectNoTier("events")
 		c.sleep(10 * time.Minute)
 		for _, id := range c.running() {
-			if found := objects(t, c.member(id).disks.bucket, ""); found != 0 {
+			if found := objects(t, c.member(id).disks.Bucket, ""); found != 0 {
 				t.Errorf("node %d has put %d objects into its folder", id, found)
 			}
 		}
@@ -241,7 +241,7 @@ func TestNobodyJoinsANodeWithHistoryInItsFolder(t *testing.T) {
 		c.begin(1)
 		c.createTopic("events", 1, tiered(nil))
 		sent := c.batches("events", 0, 0, 600)
-		folder := c.member(1).disks.bucket
+		folder := c.member(1).disks.Bucket
 		c.eventually("history is in the folder", func() bool { return objects(t, folder, segmentObject) > 0 })
 		c.stop(1)
 		c.voters = []int{1, 2, 3}

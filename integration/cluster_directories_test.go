@@ -80,7 +80,7 @@ func (c *cluster) awaitPlace(broker int, topic, want string) {
 
 func (c *cluster) foldersNamed(broker int, topic string) (folders []string) {
 	for _, dir := range []string{firstDirectory, secondDirectory} {
-		names, _ := c.members[broker].disks.files.List(dir)
+		names, _ := c.members[broker].disks.Files.List(dir)
 		for _, name := range names {
 			if strings.HasPrefix(name, topic+"-0") {
 				folders = append(folders, dir+"/"+name)
@@ -94,7 +94,7 @@ func (c *cluster) foldersNamed(broker int, topic string) (folders []string) {
 func (c *cluster) loseFolder(broker int, topic string, partition int32) {
 	c.t.Helper()
 	for _, dir := range []string{firstDirectory, secondDirectory} {
-		must(c.t, c.members[broker].disks.files.RemoveAll(fmt.Sprint(dir, "/", topic, "-", partition)))
+		must(c.t, c.members[broker].disks.Files.RemoveAll(fmt.Sprint(dir, "/", topic, "-", partition)))
 	}
 }
 
@@ -209,7 +209,7 @@ func TestADamagedReplicaIsReplacedWhileItsBrokerRuns(t *testing.T) {
 				c.configure(1, "t", promptly)
 				sent := c.batches("t", 0, 0, 100)
 				whole := c.logOf(2, "t", 0)
-				test.damage(c, c.members[test.broker].disks.files)
+				test.damage(c, c.members[test.broker].disks.Files)
 				expectSame(t, c.read("t", 0, 0), sent)
 				c.sleep(20 * time.Second)
 				c.awaitISR("t", 2, 3)
@@ -235,7 +235,7 @@ func TestTheBestReplicaIsNotGivenUp(t *testing.T) {
 		sent := c.batches("t", 0, 0, 200)
 		c.restart(2) // so that it has no file open
 		first := firstDirectory + "/t-0/00000000000000000000.log"
-		files := c.members[2].disks.files
+		files := c.members[2].disks.Files
 		must(t, files.Rename(first, "elsewhere"))
 		c.begin(3) // asks for it in vain
 		c.sleep(time.Minute)
@@ -257,10 +257,10 @@ func TestReplicasLeaveDirectoriesThatFail(t *testing.T) {
 		sent := c.batches("t", 0, 0, 100)
 		lost, _ := c.placeOf(2, "t")
 		other := map[string]string{firstDirectory: secondDirectory, secondDirectory: firstDirectory}[lost]
-		must(t, c.members[2].disks.files.RemoveAll(lost))
+		must(t, c.members[2].disks.Files.RemoveAll(lost))
 		c.awaitPlace(2, "t", other)
 		c.awaitISR("t", 2, 3)
-		must(t, c.members[2].disks.files.RemoveAll(other))
+		must(t, c.members[2].disks.Files.RemoveAll(other))
 		c.awaitISR("t", 1, 3)
 		c.within(time.Minute, "broker 2 has no replica", func() bool { return slices.Equal(c.partition("t").Replicas, []int32{1, 3}) })
 		if sole := c.partition("sole"); !slices.Equal(sole.Replicas, []int32{2}) || sole.Leader != -1 {

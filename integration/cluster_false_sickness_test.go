@@ -132,7 +132,7 @@ func TestVotersThatAreAllFullKeepTheirLeader(t *testing.T) {
 				c.beginAt(level, 1, 2, 3)
 				c.sleep(5 * time.Second)
 				for id := 1; id <= 3; id++ {
-					c.members[id].disks.files.SetFreeBytes(6 << 20)
+					c.members[id].disks.Files.SetFreeBytes(6 << 20)
 				}
 				c.sleep(20 * time.Second)
 				if n := c.electionsIn(5*time.Minute, 1); n > 0 {
@@ -150,8 +150,8 @@ func TestTheOnlyHealthyVoterBecomesTheControllerAtLevel1(t *testing.T) {
 		first := c.controller()
 		next := first%3 + 1
 		healthy := next%3 + 1
-		c.members[next].disks.files.SetFreeBytes(6 << 20)
-		c.members[first].disks.files.SetFreeBytes(6 << 20)
+		c.members[next].disks.Files.SetFreeBytes(6 << 20)
+		c.members[first].disks.Files.SetFreeBytes(6 << 20)
 		c.sleep(20 * time.Second)
 		if leader := c.controllerOf(healthy); leader != healthy {
 			t.Errorf("node %d is the controller, and only node %d is healthy", leader, healthy)
@@ -163,7 +163,7 @@ func TestTheLastBrokerOfAClusterRecoversFromSickness(t *testing.T) {
 	inCluster(t, 1, 1, []string{reserveOf8MiB}, func(c *cluster) {
 		c.begin(1, 2)
 		c.createOn([]int{1}, "t", nil)
-		c.members[1].disks.files.SetFreeBytes(6 << 20)
+		c.members[1].disks.Files.SetFreeBytes(6 << 20)
 		c.sleep(5 * time.Second)
 		c.stop(2)
 		o := c.operator(1)
@@ -171,7 +171,7 @@ func TestTheLastBrokerOfAClusterRecoversFromSickness(t *testing.T) {
 		unregister := kmsg.NewPtrUnregisterBrokerRequest()
 		unregister.BrokerID = 2
 		must(t, kerr.ErrorForCode(try(ask[*kmsg.UnregisterBrokerResponse](o, unregister)).orFail(t).ErrorCode))
-		c.members[1].disks.files.SetFreeBytes(1 << 40)
+		c.members[1].disks.Files.SetFreeBytes(1 << 40)
 		c.sleep(5 * time.Minute)
 		c.batches("t", 0, 0, 3)
 		c.expectReadyz(1, "", http.StatusOK, "ready")
@@ -217,10 +217,10 @@ func TestABrokerWhoseDiskRecoversWithoutAControllerIsReady(t *testing.T) {
 		c.controllersOnly([]int{1}, 2, 3)
 		c.begin(1, 2, 3)
 		c.createOn([]int{2}, "t", nil)
-		c.members[2].disks.files.SetFreeBytes(6 << 20)
+		c.members[2].disks.Files.SetFreeBytes(6 << 20)
 		c.sleep(5 * time.Second)
 		c.crash(loseAllUnsynced, 1)
-		c.members[2].disks.files.SetFreeBytes(1 << 40)
+		c.members[2].disks.Files.SetFreeBytes(1 << 40)
 		c.sleep(time.Minute)
 		must(t, c.dialBroker(2).produce("t"))
 		c.expectReadyz(2, "", http.StatusOK, "ready")

@@ -53,7 +53,7 @@ func TestHealthFollowsBrokersThatGoAndComeBack(t *testing.T) {
 		c.sleep(time.Minute)
 		c.expectHealth(gone[0])
 
-		c.member(stays).disks.files.SetFreeBytes(1 << 20)
+		c.member(stays).disks.Files.SetFreeBytes(1 << 20)
 		if said := c.expectHealth(gone[0], "disks_full"); !strings.Contains(said, fmt.Sprint("on node ", stays)) {
 			t.Error(said)
 		}
@@ -106,13 +106,13 @@ func TestHealthNoticesAMoveThatDoesNotGetOn(t *testing.T) {
 		c.moveReplicas("t", 0, 1, 3)
 		c.sleep(12 * time.Minute)
 		c.expectHealth(2, "moves") // slow is not stuck
-		c.member(3).disks.files.SetFreeBytes(0)
+		c.member(3).disks.Files.SetFreeBytes(0)
 		c.sleep(20 * time.Minute)
 		if said := fmt.Sprint(shown[view.Health](c, 2, view.PathHealth)); !strings.Contains(said,
 			"1 new replica of topic t on broker 3 has copied nothing") {
 			t.Error(said)
 		}
-		c.member(3).disks.files.SetFreeBytes(1 << 30)
+		c.member(3).disks.Files.SetFreeBytes(1 << 30)
 	})
 }
 

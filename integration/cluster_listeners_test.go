@@ -73,7 +73,7 @@ func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
 func TestAControllerWithAFullDiskCreatesTopicsOnOtherBrokers(t *testing.T) {
 	inCluster(t, 1, 1, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
-		c.member(1).disks.files.SetFreeBytes(1 << 10)
+		c.member(1).disks.Files.SetFreeBytes(1 << 10)
 		c.createOn([]int{2, 3}, "t", nil)
 		c.batches("t", 0, 0, 1)
 	})

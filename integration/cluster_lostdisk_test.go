@@ -174,7 +174,7 @@ func TestPartitionsOfALostDirectoryGoOnInAnother(t *testing.T) {
 		}
 		expectSame(t, c.readTo("held", 0, 0, 600), sent["held"])
 		strays := 0
-		for _, name := range try(c.member(1).disks.files.List(old)).orFail(t) {
+		for _, name := range try(c.member(1).disks.Files.List(old)).orFail(t) {
 			if strings.HasSuffix(name, "-stray") {
 				strays++
 			}

@@ -26,7 +26,7 @@ func TestALostReplicaIsCopiedAnew(t *testing.T) {
 				sent := c.batches("t", 0, 0, 100)
 				c.sleep(3 * time.Second)
 				c.crash(loseNothing, 2)
-				lose(c, c.members[2].disks.files)
+				lose(c, c.members[2].disks.Files)
 				c.begin(2)
 				c.sleep(10 * time.Second)
 				c.awaitISR("t", 2, 3)
@@ -45,7 +45,7 @@ func TestATopicIsDeletedWhileABrokerIsDown(t *testing.T) {
 		try(c.admin().DeleteTopic(c.context(), "t")).orFail(t)
 		c.begin(3)
 		c.sleep(time.Second)
-		for _, name := range try(c.members[3].disks.files.List(path.Join(dataDir, "log"))).orFail(t) {
+		for _, name := range try(c.members[3].disks.Files.List(path.Join(dataDir, "log"))).orFail(t) {
 			if strings.HasPrefix(name, "t-0") {
 				t.Errorf("%s is left", name)
 			}

@@ -13,7 +13,7 @@ import (
 // copyPartition copies the directory of partition t-0 on a stopped broker.
 func (c *cluster) copyPartition(broker int, from, to string) {
 	c.t.Helper()
-	files := c.members[broker].disks.files
+	files := c.members[broker].disks.Files
 	must(c.t, vfs.MkdirAllDurable(files, to))
 	for _, name := range try(files.List(from)).orFail(c.t) {
 		must(c.t, vfs.WriteFileAtomic(files, to+"/"+name, try(vfs.ReadFile(files, from+"/"+name)).orFail(c.t)))
@@ -45,7 +45,7 @@ func TestAPartitionMovedByHandIsServedWhereItIs(t *testing.T) {
 					from, to := c.directoriesOfT(broker)
 					c.stop(broker)
 					c.copyPartition(broker, from+"/t-0", to+"/t-0")
-					must(t, c.members[broker].disks.files.RemoveAll(from+"/t-0"))
+					must(t, c.members[broker].disks.Files.RemoveAll(from+"/t-0"))
 					if removed {
 						c.member(broker).settings = []string{"log.dirs=" + to}
 					}

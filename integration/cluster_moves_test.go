@@ -80,7 +80,7 @@ func (c *cluster) expectUnderWay(want ...string) {
 func (c *cluster) holders(topic string, partition int32) (ids []int32) {
 	folder := fmt.Sprint(topic, "-", partition)
 	for _, id := range c.running() {
-		if slices.ContainsFunc(try(c.members[id].disks.files.List(dataDir+"/log")).orFail(c.t), func(name string) bool {
+		if slices.ContainsFunc(try(c.members[id].disks.Files.List(dataDir+"/log")).orFail(c.t), func(name string) bool {
 			return name == folder || strings.HasPrefix(name, folder+".")
 		}) {
 			ids = append(ids, int32(id))
@@ -225,7 +225,7 @@ func TestWhoIsLeftAfterAMoveHasEverythingOnItsDisk(t *testing.T) {
 				}
 				must(t, tryMoveReplicas(c.clientOf(4).SeedBrokers()[0], "t", 0, 5))
 				c.poll(time.Minute, time.Millisecond, "the source lets go", func() bool {
-					_, err := c.members[4].disks.files.Stat(dataDir + "/log/t-0")
+					_, err := c.members[4].disks.Files.Stat(dataDir + "/log/t-0")
 					return err != nil
 				})
 				c.crash(loseAllUnsynced, 5)
@@ -397,7 +397,7 @@ func TestBrokersAreForgotten(t *testing.T) {
 		expectSame(t, c.read("drained", 0, 0), sent)
 
 		c.begin(5) // what it alone has is for a person to judge
-		left := try(c.members[5].disks.files.List(dataDir + "/log")).orFail(t)
+		left := try(c.members[5].disks.Files.List(dataDir + "/log")).orFail(t)
 		if !slices.ContainsFunc(left, func(name string) bool { return strings.HasPrefix(name, "t-0.") && strings.HasSuffix(name, "-stray") }) {
 			t.Errorf("the broker that was given up has %q", left)
 		}

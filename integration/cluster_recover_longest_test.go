@@ -18,10 +18,10 @@ func (c *cluster) mountMetadata(of, on int, dir string) {
 	c.t.Helper()
 	from, to := c.members[of].disks, c.members[on].disks
 	source, target := c.config(c.members[of]).MetadataDir, path.Join(dir, "metadata")
-	try(pebblevfs.Clone(from.pebble, to.pebble, source, target)).orFail(c.t)
-	must(c.t, vfs.MkdirAllDurable(to.files, target))
-	meta := try(vfs.ReadFile(from.files, path.Join(source, "meta.properties"))).orFail(c.t)
-	must(c.t, vfs.WriteFileAtomic(to.files, path.Join(target, "meta.properties"), meta))
+	try(pebblevfs.Clone(from.Pebble, to.Pebble, source, target)).orFail(c.t)
+	must(c.t, vfs.MkdirAllDurable(to.Files, target))
+	meta := try(vfs.ReadFile(from.Files, path.Join(source, "meta.properties"))).orFail(c.t)
+	must(c.t, vfs.WriteFileAtomic(to.Files, path.Join(target, "meta.properties"), meta))
 }
 
 // Three of five voters are lost. Of the nodes that are left, voter 4 has the shortest log and broker 6 the longest.

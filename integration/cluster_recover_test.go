@@ -21,7 +21,7 @@ func (c *cluster) recover(id int, options firn.RecoverOptions) (*firn.RecoverRep
 	c.network.PowerOn(host(id))
 	return firn.Recover(c.context(), c.config(m), firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		FS:     m.disks.files, PebbleFS: pebbleDisk{m.disks.pebble, &m.disks.locking},
+		FS:     m.disks.Files, PebbleFS: m.disks.Metadata(),
 		Network: c.network.Host(host(id)), Bucket: asOpened(c.bucket),
 	}, options)
 }

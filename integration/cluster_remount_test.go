@@ -65,7 +65,7 @@ func TestALeaderWhoseLogIsCutAfterAKillDoesNotLeadWithLess(t *testing.T) {
 		at := len(c.logOf(1, "t", 0)) + 100
 		sent = append(sent, c.batches("t", 0, 100, 100)...)
 		c.crash(loseNothing, 1)
-		files, name := c.members[1].disks.files, c.folderOf(1, "t", 0)+"/00000000000000000000.log"
+		files, name := c.members[1].disks.Files, c.folderOf(1, "t", 0)+"/00000000000000000000.log"
 		data := try(vfs.ReadFile(files, name)).orFail(t)
 		data[at] ^= 0xff
 		must(t, vfs.WriteFileAtomic(files, name, data))
@@ -136,7 +136,7 @@ func TestALeaderThatFlushedDoesNotLeadWithACorruptTail(t *testing.T) {
 		c.createOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.batches("t", 0, 0, 100)
 		c.crash(loseNothing, 1)
-		files, name := c.members[1].disks.files, c.folderOf(1, "t", 0)+"/00000000000000000000.log"
+		files, name := c.members[1].disks.Files, c.folderOf(1, "t", 0)+"/00000000000000000000.log"
 		data := try(vfs.ReadFile(files, name)).orFail(t)
 		data[len(data)-1] ^= 0xff
 		must(t, vfs.WriteFileAtomic(files, name, data))

@@ -19,10 +19,10 @@ import (
 func (c *cluster) replaceDisk(id int) {
 	c.t.Helper()
 	m, name := c.members[id], path.Join(dataDir, "log", "meta.properties")
-	identity := try(vfs.ReadFile(m.disks.files, name)).orFail(c.t)
+	identity := try(vfs.ReadFile(m.disks.Files, name)).orFail(c.t)
 	c.wipe(id)
-	must(c.t, m.disks.files.MkdirAll(path.Dir(name)))
-	must(c.t, vfs.WriteFileAtomic(m.disks.files, name, identity))
+	must(c.t, m.disks.Files.MkdirAll(path.Dir(name)))
+	must(c.t, vfs.WriteFileAtomic(m.disks.Files, name, identity))
 }
 
 // segments are the keys of all segments in the bucket, in order.

@@ -77,7 +77,7 @@ func (c *cluster) logOf(id int, topic string, partition int32) []byte {
 // folderOf is where a node has a partition: in its first log directory, unless it is in the second.
 func (c *cluster) folderOf(id int, topic string, partition int32) string {
 	name := fmt.Sprint("/", topic, "-", partition)
-	if _, err := c.members[id].disks.files.Stat(secondDirectory + name); err == nil {
+	if _, err := c.members[id].disks.Files.Stat(secondDirectory + name); err == nil {
 		return secondDirectory + name
 	}
 	return firstDirectory + name
@@ -86,7 +86,7 @@ func (c *cluster) folderOf(id int, topic string, partition int32) string {
 // logIn is logOf by the path of a folder.
 func (c *cluster) logIn(id int, folder string) []byte {
 	c.t.Helper()
-	files := c.members[id].disks.files
+	files := c.members[id].disks.Files
 	entries := try(files.List(folder)).orFail(c.t)
 	var log []byte
 	for _, name := range entries { // in the order of their offsets

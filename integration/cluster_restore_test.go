@@ -15,7 +15,7 @@ func (c *cluster) tryRestore(id int, options firn.RestoreOptions) (*firn.Restore
 	m := c.member(id)
 	return firn.Restore(c.context(), c.config(m), firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		FS:     m.disks.files, PebbleFS: pebbleDisk{m.disks.pebble, &m.disks.locking},
+		FS:     m.disks.Files, PebbleFS: m.disks.Metadata(),
 		Network: c.network.Host(host(id)), Bucket: c.bucket,
 	}, options)
 }

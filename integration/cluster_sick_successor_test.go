@@ -16,9 +16,9 @@ func TestASickLeaderDoesNotLoseItsPartitionToAFollowerThatHasCrashed(t *testing.
 				c.createOn([]int{2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
 				sent := c.batches("t", 0, 0, 100)
 				c.crash(loseSome, 3) // for good
-				c.members[2].disks.files.SetFreeBytes(30_000)
+				c.members[2].disks.Files.SetFreeBytes(30_000)
 				c.sleep(5 * time.Second)
-				c.members[2].disks.files.SetFreeBytes(1 << 40)
+				c.members[2].disks.Files.SetFreeBytes(1 << 40)
 				c.sleep(10 * time.Minute)
 				if p := c.partition("t"); p.Leader != 2 {
 					t.Fatalf("broker 2 has never stopped and is healthy again, and the partition is %+v", p)

@@ -133,7 +133,7 @@ func diskFaults() []sickFault {
 			c.slow(id, map[bool]time.Duration{true: 7 * time.Second}[sick])
 		}, nil},
 		{"disk is full", "nodes_disk_full", "full", func(c *cluster, id int, sick bool) {
-			c.members[id].disks.files.SetFreeBytes(map[bool]int64{true: 30_000, false: 1 << 40}[sick])
+			c.members[id].disks.Files.SetFreeBytes(map[bool]int64{true: 30_000, false: 1 << 40}[sick])
 		}, nil},
 	}
 }
@@ -248,7 +248,7 @@ func TestASickNodeKeepsThePartitionsThatOnlyItHas(t *testing.T) {
 	inSickCluster(t, command.Level2, func(c *cluster) {
 		c.createOn([]int{1}, "t", nil)
 		sent := c.batches("t", 0, 0, 10)
-		c.members[1].disks.files.SetFreeBytes(30_000)
+		c.members[1].disks.Files.SetFreeBytes(30_000)
 		c.sleep(time.Minute)
 		expectSame(t, c.read("t", 0, 0), sent)
 		c.expectFinding(2, "nodes_disk_full", 1)

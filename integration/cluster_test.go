@@ -229,8 +229,8 @@ func (c *cluster) start(ids ...int) {
 
 // dependencies are what a node touches: all of it can be taken away.
 func (c *cluster) dependencies(m *member) firn.Dependencies {
-	files := vfs.NewGated(m.disks.files, &m.disks.gate)
-	metadata := pebblevfs.FS(pebbleDisk{m.disks.pebble, &m.disks.locking})
+	files := vfs.NewGated(m.disks.Files, &m.disks.Gate)
+	metadata := m.disks.Metadata()
 	if logSyncs := max(c.syncs, c.logSyncs); logSyncs > 0 {
 		files = vfs.NewSlowSync(files, func() time.Duration { return logSyncs + time.Duration(m.slow.Load()) })
 	}
@@ -242,7 +242,7 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 	}
 	bucket := c.bucket
 	if m.store != sharedStore {
-		bucket = m.disks.bucket
+		bucket = m.disks.Bucket
 	}
 	m.bucket = objectstore.NewFaulty(bucket, m.noteFault)
 	if c.bucketFault != nil {
@@ -399,7 +399,7 @@ func (c *cluster) crash(what loss, ids ...int) {
 		if what != loseNothing {
 			m.powerCuts++
 		}
-		left := m.disks.clone(what, rand.New(rand.NewPCG(c.random.Uint64(), uint64(id))))
+		left := m.disks.Clone(what, rand.New(rand.NewPCG(c.random.Uint64(), uint64(id))))
 		dead := *m
 		m.disks, m.run = left, nil
 		c.ended.Go(func() { _ = c.endRun(&dead, time.Minute) })
@@ -417,7 +417,7 @@ func (c *cluster) wipe(ids ...int) {
 func (c *cluster) copyOf(id, number int) {
 	m := c.member(number)
 	m.nodeID = id
-	m.disks = c.members[id].disks.clone(loseNothing, c.random)
+	m.disks = c.members[id].disks.Clone(loseNothing, c.random)
 }
 
 // clientOf is a client that knows one node at first.

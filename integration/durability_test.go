@@ -240,9 +240,9 @@ func TestCR01IndexesThatAreGoneOrDamagedAreRebuilt(t *testing.T) {
 				s.stop()
 				folder := path.Join(dataDir, "log", "events-0")
 				damaged := 0
-				for _, name := range try(s.disks.files.List(folder)).orFail(t) {
+				for _, name := range try(s.disks.Files.List(folder)).orFail(t) {
 					if ext := path.Ext(name); ext == ".index" || ext == ".timeindex" {
-						must(t, damage(s.disks.files, path.Join(folder, name)))
+						must(t, damage(s.disks.Files, path.Join(folder, name)))
 						damaged++
 					}
 				}
@@ -299,8 +299,8 @@ func TestCR04DamageBelowTheFlushedOffset(t *testing.T) {
 		s.powerOff(loseNothing)
 		s.bury()
 		name := path.Join(dataDir, "log", "events-0", "00000000000000000000.log")
-		before := try(vfs.ReadFile(s.disks.files, name)).orFail(t)
-		must(t, rewrite(s.disks.files, name, func(b []byte) []byte {
+		before := try(vfs.ReadFile(s.disks.Files, name)).orFail(t)
+		must(t, rewrite(s.disks.Files, name, func(b []byte) []byte {
 			b[len(b)/2] ^= 0x10
 			return b
 		}))
@@ -311,7 +311,7 @@ func TestCR04DamageBelowTheFlushedOffset(t *testing.T) {
 			t.Errorf("producing to the damaged log was answered with %v", err)
 		}
 		s.stop()
-		after := try(vfs.ReadFile(s.disks.files, name)).orFail(t)
+		after := try(vfs.ReadFile(s.disks.Files, name)).orFail(t)
 		if len(after) != len(before) {
 			t.Errorf("the damaged log has %d bytes, of %d", len(after), len(before))
 		}
@@ -323,7 +323,7 @@ func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 		s.createTopic("events", 1, nil)
 		sent := numbered("events", 0, 0, 100, 1000)
 		s.produce(s.client(), sent...)
-		s.disks.files.SetFreeBytes(1_500_000)
+		s.disks.Files.SetFreeBytes(1_500_000)
 		producer := s.client(kgo.RecordRetries(2), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		var refused error
 		for round := 0; refused == nil && round < 1000; round++ {
@@ -338,7 +338,7 @@ func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 		}
 		expectSame(t, s.read("events", 0, 0), sent)
 		s.createTopic("more", 1, nil)
-		s.disks.files.SetFreeBytes(1 << 30)
+		s.disks.Files.SetFreeBytes(1 << 30)
 		s.sleep(5 * time.Second)
 		more := numbered("events", 0, 50_000, 10, 1000)
 		s.produce(s.client(), more...)

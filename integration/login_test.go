@@ -149,9 +149,9 @@ func TestFirstUsersComeOnlyWhileThereAreNone(t *testing.T) {
 		if _, err := s.tryStart(); !errors.Is(err, fs.ErrNotExist) {
 			s.t.Fatalf("a start without the file: %v", err)
 		}
-		must(s.t, vfs.WriteFileAtomic(s.disks.files, "users", []byte("admin:first\n")))
+		must(s.t, vfs.WriteFileAtomic(s.disks.Files, "users", []byte("admin:first\n")))
 		stored := try(login.NewCredentials("stored", "pw", access.MinIterations, access.ScramSHA512)).orFail(s.t)
-		must(s.t, login.AddFirstUsers(s.disks.files, dataDir, stored))
+		must(s.t, login.AddFirstUsers(s.disks.Files, dataDir, stored))
 		s.start()
 		admin := kadm.NewClient(s.client(byScram("admin", "first")))
 		users := try(admin.DescribeUserSCRAMs(s.context())).orFail(s.t)
@@ -163,7 +163,7 @@ func TestFirstUsersComeOnlyWhileThereAreNone(t *testing.T) {
 		if s.restart(); s.logsIn(byScram("stored", "pw")) || s.logsIn(byScram("admin", "first")) {
 			s.t.Error("a start has brought a first user back")
 		}
-		must(s.t, s.disks.files.Remove("users"))
+		must(s.t, s.disks.Files.Remove("users"))
 		if s.restart(); !s.logsIn(byScram("admin", "second")) {
 			s.t.Error("the new password is lost")
 		}
@@ -181,7 +181,7 @@ func TestAUserIsDeletedUnderLoadInAClusterThatLogsInByScram(t *testing.T) {
 		for _, id := range c.voters {
 			c.member(id).settings = []string{fmt.Sprintf(
 				`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="n%d" password="pw";`, id)}
-			must(c.t, vfs.WriteFileAtomic(c.member(id).disks.files, "users", []byte("n1:pw\nn2:pw\nn3:pw\nadmin:pw\n")))
+			must(c.t, vfs.WriteFileAtomic(c.member(id).disks.Files, "users", []byte("n1:pw\nn2:pw\nn3:pw\nadmin:pw\n")))
 		}
 		c.begin(1, 2, 3)
 		stays := c.client(byScram("admin", "pw"))

@@ -3,8 +3,6 @@ package integration
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,27 +13,6 @@ import (
 
 	"github.com/firnlog/firn/tiering/objectstore"
 )
-
-// asOpened puts a bucket behind the deadlines and retries that one opened by its URL has.
-func asOpened(bucket objectstore.Bucket) objectstore.Bucket {
-	return objectstore.NewRetrying(timed{bucket}, objectstore.NewRetrier(slog.New(slog.DiscardHandler),
-		rand.New(rand.NewPCG(1, 2)), objectstore.DefaultRetryPolicy()))
-}
-
-// timed ends listings and deletions that hang, as the requests do that they are made of in a real store.
-type timed struct{ objectstore.Bucket }
-
-func (b timed) List(ctx context.Context, prefix, after string, visit func(objectstore.ObjectInfo) error) error {
-	ctx, cancel := context.WithTimeout(ctx, objectstore.DefaultRetryPolicy().AttemptTimeout)
-	defer cancel()
-	return b.Bucket.List(ctx, prefix, after, visit)
-}
-
-func (b timed) Delete(ctx context.Context, keys ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, objectstore.DefaultRetryPolicy().AttemptTimeout)
-	defer cancel()
-	return b.Bucket.Delete(ctx, keys...)
-}
 
 // gauge reads a metric of a topic.
 func (s *scenario) gauge(name, topic string) float64 {
@@ -146,7 +123,7 @@ func TestAnOutageThatFillsTheDisk(t *testing.T) {
 		sent := s.produceTimed("events", 0, 300)
 		s.sink("events")
 		s.bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: objectstore.Refuse()})
-		s.disks.files.SetFreeBytes(400_000) // of which 65 536 are the reserve
+		s.disks.Files.SetFreeBytes(400_000) // of which 65 536 are the reserve
 		producer := s.client()
 		var err error
 		for next := 300; err == nil && next < 20_000; next += 7 {

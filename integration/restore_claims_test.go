@@ -23,7 +23,7 @@ func TestOfTwoRestoresOneSucceedsAndTheOldClusterStops(t *testing.T) {
 		s.sink("events")
 		s.checkpointed()
 		s.stop()
-		old, bucket := s.disks, s.disks.bucket
+		old, bucket := s.disks, s.disks.Bucket
 		var racing sync.WaitGroup
 		reports, errs := make([]*firn.RestoreReport, 3), make([]error, 3)
 		for i := range reports {
@@ -63,19 +63,19 @@ func TestARestoreThatNeverCameToLifeIsReplaced(t *testing.T) {
 		s.checkpointed()
 		end, lost := s.offsetAt("events", latestTiered)+1, s.clusterID()
 		s.loseDisks()
-		stillborn := try(s.rival(1, s.disks.bucket).tryRestore(firn.RestoreOptions{}, s.disks.bucket)).orFail(t)
-		_, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.bucket)
+		stillborn := try(s.rival(1, s.disks.Bucket).tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t)
+		_, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket)
 		if !errors.Is(err, checkpoint.ErrSuperseded) || !strings.Contains(err.Error(), "--take-over "+stillborn.Cluster) {
 			t.Errorf("a second restore: %v", err)
 		}
-		s.disks = func() *disks { fresh := newDisks(); fresh.bucket = s.disks.bucket; return fresh }()
+		s.disks = func() *disks { fresh := newDisks(); fresh.Bucket = s.disks.Bucket; return fresh }()
 		report := s.restore(firn.RestoreOptions{
 			Cluster: lost, TakeOver: try(firn.ParseClusterID(stillborn.Cluster)).orFail(t),
 		})
 		if got := endOf(t, report, "events").End; got != end {
 			t.Errorf("it ends at %d, want %d", got, end)
 		}
-		owner, err := checkpoint.Owner(s.context(), s.disks.bucket, lost)
+		owner, err := checkpoint.Owner(s.context(), s.disks.Bucket, lost)
 		if err != nil || owner != s.clusterID() {
 			t.Errorf("the owner is %s, %v", owner.Hex(), err)
 		}
@@ -86,7 +86,7 @@ func TestARestoreThatNeverCameToLifeIsReplaced(t *testing.T) {
 func (s *scenario) rival(number int, bucket *objectstore.Memory) *scenario {
 	rival := &scenario{bubble: s.bubble, disks: newDisks(), host: fmt.Sprint("rival", number), settings: s.settings}
 	rival.network = network.NewMemory()
-	rival.disks.bucket = bucket
+	rival.disks.Bucket = bucket
 	return rival
 }
 

@@ -31,7 +31,7 @@ func TestARestoreRewindsGroupsToWhereEveryPartitionIsComplete(t *testing.T) {
 
 		plan := func(options firn.RestoreOptions) *firn.RestoreReport {
 			options.DryRun = true
-			return try(s.tryRestore(options, s.disks.bucket)).orFail(t)
+			return try(s.tryRestore(options, s.disks.Bucket)).orFail(t)
 		}
 		plain := plan(firn.RestoreOptions{})
 		output := endOf(t, plain, "output")

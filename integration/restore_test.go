@@ -31,9 +31,9 @@ func (s *scenario) loseDisks() {
 		s.powerOff(loseNothing)
 		s.bury()
 	}
-	bucket := s.disks.bucket
+	bucket := s.disks.Bucket
 	s.disks = newDisks()
-	s.disks.bucket = bucket
+	s.disks.Bucket = bucket
 }
 
 func (s *scenario) tryRestore(options firn.RestoreOptions, bucket objectstore.Bucket) (*firn.RestoreReport, error) {
@@ -41,7 +41,7 @@ func (s *scenario) tryRestore(options firn.RestoreOptions, bucket objectstore.Bu
 	defer cancel()
 	return firn.Restore(ctx, s.config(), firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		FS:     s.disks.files, PebbleFS: pebbleDisk{s.disks.pebble, &s.disks.locking},
+		FS:     s.disks.Files, PebbleFS: s.disks.Metadata(),
 		Network: s.network.Host(s.host), Bucket: bucket,
 	}, options)
 }
@@ -49,7 +49,7 @@ func (s *scenario) tryRestore(options firn.RestoreOptions, bucket objectstore.Bu
 // restore restores the cluster into the disks, and starts the broker on them.
 func (s *scenario) restore(options firn.RestoreOptions) *firn.RestoreReport {
 	s.t.Helper()
-	report := try(s.tryRestore(options, s.disks.bucket)).orFail(s.t)
+	report := try(s.tryRestore(options, s.disks.Bucket)).orFail(s.t)
 	s.start()
 	return report
 }
@@ -97,8 +97,8 @@ func TestAClusterComesBackFromItsBucketAlone(t *testing.T) {
 		end, epoch, before := s.offsetAt("events", latestTiered)+1, s.leaderEpoch("events", 0), s.clusterID()
 		s.loseDisks()
 
-		dry := try(s.tryRestore(firn.RestoreOptions{DryRun: true}, s.disks.bucket)).orFail(t)
-		if _, err := s.disks.files.Stat(dataDir); err == nil {
+		dry := try(s.tryRestore(firn.RestoreOptions{DryRun: true}, s.disks.Bucket)).orFail(t)
+		if _, err := s.disks.Files.Stat(dataDir); err == nil {
 			t.Error("a dry run has written something")
 		}
 		report := s.restore(firn.RestoreOptions{})
@@ -285,8 +285,8 @@ func TestADamagedCheckpointIsSaidAndPassedOver(t *testing.T) {
 		s.checkpointed()
 		end, cluster := s.offsetAt("events", latestTiered)+1, s.clusterID()
 		s.loseDisks()
-		newest := try(checkpoint.NewestKey(s.context(), s.disks.bucket, cluster)).orFail(t)
-		must(t, s.disks.bucket.Put(s.context(), newest, strings.NewReader("damage"), 6, objectstore.PutOptions{}))
+		newest := try(checkpoint.NewestKey(s.context(), s.disks.Bucket, cluster)).orFail(t)
+		must(t, s.disks.Bucket.Put(s.context(), newest, strings.NewReader("damage"), 6, objectstore.PutOptions{}))
 		report := s.restore(firn.RestoreOptions{})
 		if len(report.Damaged) != 1 || !strings.Contains(report.Damaged[0], newest) {
 			t.Errorf("damaged are %v", report.Damaged)
@@ -393,7 +393,7 @@ func TestAProducerGoesOnWhenTheFolderOfItsPartitionIsLost(t *testing.T) {
 		}
 		epoch := s.leaderEpoch("events", 0)
 		s.stop()
-		must(t, s.disks.files.RemoveAll(path.Join(dataDir, "log", "events-0")))
+		must(t, s.disks.Files.RemoveAll(path.Join(dataDir, "log", "events-0")))
 		s.start()
 		if _, code := s.sendBatch(after, producer, batches-1); code != kafka.NotEnoughReplicas {
 			t.Errorf("while nobody can tell of its producers: %v", code)
@@ -417,9 +417,9 @@ func TestAPartitionWithoutFilesGoesOnWhenItsRecordsAreDeleted(t *testing.T) {
 		s.produceTimed("events", 0, 50)
 		s.eventually("all is in the bucket", func() bool { return s.offsetAt("events", latestTiered) == 49 })
 		s.stop()
-		must(t, s.disks.files.RemoveAll(path.Join(dataDir, "log", "events-0")))
+		must(t, s.disks.Files.RemoveAll(path.Join(dataDir, "log", "events-0")))
 		for _, key := range s.objects() {
-			must(t, s.disks.bucket.Delete(s.context(), key))
+			must(t, s.disks.Bucket.Delete(s.context(), key))
 		}
 		s.start()
 		client := s.client()
@@ -484,11 +484,11 @@ func TestATopicIsAddedToANodeThatIsStopped(t *testing.T) {
 		s.checkpointed()
 		own := s.clusterID()
 		s.stop()
-		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.bucket); err == nil ||
+		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket); err == nil ||
 			!strings.Contains(err.Error(), "holds data") {
 			t.Errorf("a whole cluster into a node that has data: %v", err)
 		}
-		if _, err := s.tryRestore(firn.RestoreOptions{Topics: []string{"wanted"}}, s.disks.bucket); err == nil ||
+		if _, err := s.tryRestore(firn.RestoreOptions{Topics: []string{"wanted"}}, s.disks.Bucket); err == nil ||
 			!strings.Contains(err.Error(), "--cluster") {
 			t.Errorf("two clusters, and nobody says which: %v", err)
 		}
@@ -502,7 +502,7 @@ func TestATopicIsAddedToANodeThatIsStopped(t *testing.T) {
 			t.Errorf("committed are %d and %d", s.committedAt("g", "wanted"), s.committedAt("g", "mine"))
 		}
 		s.stop()
-		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost, Topics: []string{"wanted"}}, s.disks.bucket); err == nil ||
+		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost, Topics: []string{"wanted"}}, s.disks.Bucket); err == nil ||
 			!strings.Contains(err.Error(), "exists here already") {
 			t.Errorf("the same topic again: %v", err)
 		}
@@ -523,11 +523,11 @@ func TestARestoreThatIsInterruptedIsBegunAgain(t *testing.T) {
 		s.checkpointed()
 		end := s.offsetAt("events", latestTiered) + 1
 		s.loseDisks()
-		bucket := s.disks.bucket
+		bucket := s.disks.Bucket
 		for step := 1; ; step++ {
 			s.disks = newDisks()
-			s.disks.bucket = bucket.Clone()
-			faulty := objectstore.NewFaulty(s.disks.bucket, nil)
+			s.disks.Bucket = bucket.Clone()
+			faulty := objectstore.NewFaulty(s.disks.Bucket, nil)
 			faulty.SetRules(objectstore.Rule{
 				When: objectstore.Times(step, 1<<30, objectstore.Always()), Then: objectstore.Refuse(),
 			})
@@ -538,7 +538,7 @@ func TestARestoreThatIsInterruptedIsBegunAgain(t *testing.T) {
 				}
 				break
 			}
-			if _, statErr := s.disks.files.Stat(dataDir + "/metadata/restore-unfinished.json"); statErr == nil {
+			if _, statErr := s.disks.Files.Stat(dataDir + "/metadata/restore-unfinished.json"); statErr == nil {
 				if _, err := s.tryStart(); err == nil || !strings.Contains(err.Error(), "was not finished") {
 					t.Fatalf("step %d: a node starts on half of a restore: %v", step, err)
 				}

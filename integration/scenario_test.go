@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"go.uber.org/goleak"
 
@@ -104,7 +103,7 @@ func (s *scenario) tryStart() (*firn.Node, error) {
 	s.mu.Lock()
 	s.left = nil
 	s.mu.Unlock()
-	files := vfs.NewGated(s.disks.files, &s.disks.gate)
+	files := vfs.NewGated(s.disks.Files, &s.disks.Gate)
 	if hook := s.onFile; hook != nil {
 		files = vfs.NewFaulty(files, func(op vfs.Op) error {
 			hook(op)
@@ -112,7 +111,7 @@ func (s *scenario) tryStart() (*firn.Node, error) {
 		})
 	}
 	onBucket := s.onBucket
-	s.bucket = objectstore.NewFaulty(s.disks.bucket, func(call objectstore.Call, _ objectstore.Fault) {
+	s.bucket = objectstore.NewFaulty(s.disks.Bucket, func(call objectstore.Call, _ objectstore.Fault) {
 		if onBucket != nil {
 			onBucket(call)
 		}
@@ -121,7 +120,7 @@ func (s *scenario) tryStart() (*firn.Node, error) {
 	if s.wrapBucket != nil {
 		bucket = s.wrapBucket(bucket)
 	}
-	metadata := pebblevfs.FS(pebbleDisk{s.disks.pebble, &s.disks.locking})
+	metadata := s.disks.Metadata()
 	if hook := s.onPebble; hook != nil {
 		metadata = errorfs.Wrap(metadata, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			hook(op)
@@ -165,7 +164,7 @@ func (s *scenario) powerOff(what loss) {
 	if what == loseAnything {
 		what = loss(s.fate.IntN(numberOfLossKinds))
 	}
-	s.left = s.disks.clone(what, s.fate)
+	s.left = s.disks.Clone(what, s.fate)
 	s.network.Disconnect(brokerHost, clientHost)
 }
 
@@ -209,7 +208,7 @@ func (s *scenario) verifyLogs() {
 		if strings.HasSuffix(folder, "-delete") {
 			continue
 		}
-		report := try(storage.Verify(s.disks.files, path.Join(dataDir, "log", folder))).orFail(s.t)
+		report := try(storage.Verify(s.disks.Files, path.Join(dataDir, "log", folder))).orFail(s.t)
 		for _, problem := range report.Problems {
 			s.t.Errorf("%+v", problem)
 		}
@@ -219,7 +218,7 @@ func (s *scenario) verifyLogs() {
 // localSegments are the base offsets' file names of the segments on local disk.
 func (s *scenario) localSegments(topic string, partition int32) []string {
 	s.t.Helper()
-	names := try(s.disks.files.List(path.Join(dataDir, "log", fmt.Sprintf("%s-%d", topic, partition)))).orFail(s.t)
+	names := try(s.disks.Files.List(path.Join(dataDir, "log", fmt.Sprintf("%s-%d", topic, partition)))).orFail(s.t)
 	return slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".log" })
 }
 
@@ -227,8 +226,8 @@ func (s *scenario) localSegments(topic string, partition int32) []string {
 func (s *scenario) logFolders() []string {
 	s.t.Helper()
 	dir := path.Join(dataDir, "log")
-	return slices.DeleteFunc(try(s.disks.files.List(dir)).orFail(s.t), func(name string) bool {
-		return !try(s.disks.files.Stat(path.Join(dir, name))).orFail(s.t).IsDir()
+	return slices.DeleteFunc(try(s.disks.Files.List(dir)).orFail(s.t), func(name string) bool {
+		return !try(s.disks.Files.Stat(path.Join(dir, name))).orFail(s.t).IsDir()
 	})
 }
 
@@ -236,7 +235,7 @@ func (s *scenario) logFolders() []string {
 func (s *scenario) objects() []string {
 	s.t.Helper()
 	var keys []string
-	must(s.t, s.disks.bucket.List(s.context(), "", "", func(info objectstore.ObjectInfo) error {
+	must(s.t, s.disks.Bucket.List(s.context(), "", "", func(info objectstore.ObjectInfo) error {
 		if !strings.Contains(info.Key, "/meta/") && !strings.HasSuffix(info.Key, "/claim") {
 			keys = append(keys, info.Key)
 		}

@@ -95,7 +95,7 @@ func (s *simulation) deleteTemporary() {
 	s.within(time.Minute, "deleted topics have left the disks", func() bool {
 		there = nil
 		for _, id := range s.running() {
-			for _, name := range try(s.members[id].disks.files.List(dataDir + "/log")).orFail(s.t) {
+			for _, name := range try(s.members[id].disks.Files.List(dataDir + "/log")).orFail(s.t) {
 				if strings.HasPrefix(name, temporary) && !strings.HasSuffix(name, "-stray") { // which operators judge
 					there = append(there, host(id)+" "+name)
 				}

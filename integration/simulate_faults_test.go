@@ -62,7 +62,7 @@ func (s *simulation) sickFaults(id int, pause func()) []fault {
 	m := s.members[id]
 	return []fault{
 		{"has a hung log disk", during(func() { m.hung.set(true, false) }, func() { m.hung.set(false, false) })},
-		{"has a full disk", during(func() { m.disks.files.SetFreeBytes(60_000) }, func() { m.disks.files.SetFreeBytes(1 << 40) })},
+		{"has a full disk", during(func() { m.disks.Files.SetFreeBytes(60_000) }, func() { m.disks.Files.SetFreeBytes(1 << 40) })},
 	}
 }
 

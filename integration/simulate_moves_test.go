@@ -145,7 +145,7 @@ func (s *simulation) checkMoves() {
 
 // logFolders are the names of the folders in a node's log directories, without what it had a reason to put aside.
 func (s *simulation) logFolders(id int) (folders []string) {
-	files := s.members[id].disks.files
+	files := s.members[id].disks.Files
 	for _, dir := range directoriesOf(s.seed) {
 		for _, name := range try(files.List(dir)).orFail(s.t) {
 			info, err := files.Stat(path.Join(dir, name))
@@ -209,7 +209,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 			s.loseFolder(id, plainTopic, 0)
 			// It is noticed with the next segment or by the regular look, unless the partition is not there.
 			for end := time.Now().Add(16 * time.Second); time.Now().Before(end); time.Sleep(simulatedSession / 4) {
-				if _, err := s.members[id].disks.files.Stat(s.folderOf(id, plainTopic, 0)); err == nil {
+				if _, err := s.members[id].disks.Files.Stat(s.folderOf(id, plainTopic, 0)); err == nil {
 					break
 				}
 			}
@@ -218,7 +218,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 	}
 	if len(directoriesOf(s.seed)) > 1 {
 		faults = append(faults, fault{"loses one of its disks", repaired(func() {
-			must(s.t, s.members[id].disks.files.RemoveAll(secondDirectory))
+			must(s.t, s.members[id].disks.Files.RemoveAll(secondDirectory))
 		})})
 	}
 	if s.operations.upgraded {
@@ -229,7 +229,7 @@ func (s *simulation) upkeepFaults(id int, pause func()) []fault {
 
 // damage spoils the first batch of the newest segment of each log of plainTopic on a node that does not run.
 func (s *simulation) damage(id int) {
-	files := s.members[id].disks.files
+	files := s.members[id].disks.Files
 	for partition := range int32(partitionsEach) {
 		folder := s.folderOf(id, plainTopic, partition)
 		names, _ := files.List(folder) // the node need not have the partition

@@ -12,7 +12,7 @@ import (
 // cachedChunks counts the files of the disk cache.
 func (s *scenario) cachedChunks() (count int) {
 	s.t.Helper()
-	for _, name := range try(s.disks.files.List(path.Join(s.config().DataDir, "cache"))).orFail(s.t) {
+	for _, name := range try(s.disks.Files.List(path.Join(s.config().DataDir, "cache"))).orFail(s.t) {
 		if strings.HasSuffix(name, ".chunk") {
 			count++
 		}
