@@ -1,0 +1,12 @@
+package simulation
+
+import "github.com/firnlog/firn/integration/machine"
+
+// kill ends a process as kill -9 does. The operating system keeps what was written.
+func kill(e *episode) {
+	if n := e.victim(); n != nil {
+		e.crash(machine.LoseNothing, n)
+		e.last(n)
+		n.start()
+	}
+}

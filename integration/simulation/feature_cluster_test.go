@@ -1,0 +1,30 @@
+package simulation
+
+import (
+	"fmt"
+	"time"
+)
+
+// cluster has three nodes that are brokers and voters, and timeouts short enough for many fail-overs in one run.
+func cluster(a *actor) {
+	for range 3 {
+		a.addNode(true, true)
+	}
+	a.session = oneOf(a.random, time.Second, time.Second, 2*time.Second)
+	a.set(
+		fmt.Sprint("broker.session.timeout.ms=", a.session.Milliseconds()),
+		fmt.Sprint("broker.heartbeat.interval.ms=", a.session.Milliseconds()/4),
+		fmt.Sprint("replica.lag.time.max.ms=", a.session.Milliseconds()*oneOf[int64](a.random, 1, 1, 3)),
+		fmt.Sprint("firn.disk.timeout.ms=", a.session.Milliseconds()),
+		"replica.fetch.backoff.ms=250", "leader.imbalance.check.interval.seconds=1", "log.segment.delete.delay.ms=500",
+		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
+		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
+	)
+}
+
+// moreBrokers adds brokers that do not vote.
+func moreBrokers(a *actor) {
+	for range 1 + a.random.IntN(2) {
+		a.addNode(true, false)
+	}
+}

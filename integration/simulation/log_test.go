@@ -1,0 +1,59 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// nodeLog passes the log lines of one process to the run's log and to the parts that watch them.
+type nodeLog struct {
+	process *process
+	attrs   []slog.Attr
+}
+
+func (l nodeLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo && !l.process.crashed.Load()
+}
+
+func (l nodeLog) Handle(_ context.Context, record slog.Record) error {
+	record = record.Clone()
+	record.AddAttrs(l.attrs...)
+	var attrs strings.Builder
+	for attr := range record.Attrs {
+		fmt.Fprintf(&attrs, " %s=%v", attr.Key, attr.Value.Resolve())
+	}
+	n := l.process.owner
+	n.s.trace.logf(n.host(), "%v %s%s", record.Level, record.Message, &attrs)
+	for _, watch := range n.s.onLog {
+		watch(n, record)
+	}
+	return nil
+}
+
+func (l nodeLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return nodeLog{l.process, slices.Concat(l.attrs, attrs)}
+}
+
+func (l nodeLog) WithGroup(string) slog.Handler { return l }
+
+// clientLog passes the log lines of a client to the run's log, if that goes to a file.
+type clientLog struct {
+	trace *trace
+	name  string
+}
+
+func (l clientLog) Level() kgo.LogLevel {
+	if l.trace.log == nil {
+		return kgo.LogLevelNone
+	}
+	return kgo.LogLevelInfo
+}
+
+func (l clientLog) Log(_ kgo.LogLevel, message string, pairs ...any) {
+	l.trace.logf("client", "%s: %s %v", l.name, message, pairs)
+}

@@ -1,0 +1,111 @@
+package simulation
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// part is the registration of a feature, a workload, a fault or a checker.
+type part struct {
+	name string // unique among all parts
+	// chance is the share of seeds that draw the part. Leaving parts out makes the others run deeper.
+	chance float64
+	// needs names parts of earlier rows or tables without which this one is left out.
+	needs []string
+	// overlay marks a part that makes a goroutine wait while it holds a mutex. That stops fake time in Go's own runtime.
+	overlay bool
+	// begin runs before the nodes start. It changes settings, and registers what the part does later.
+	begin func(a *actor)
+	// strike takes the place of begin in a fault. It runs once for each episode.
+	strike func(e *episode)
+}
+
+func allParts() []part { return slices.Concat(features(), workloads(), faults(), checkers()) }
+
+// plan decides what a run consists of.
+type plan struct {
+	seed          uint64
+	with, without []string
+	overlay       bool
+}
+
+func (p plan) validate() error {
+	for _, name := range slices.Concat(p.with, p.without) {
+		if !slices.ContainsFunc(allParts(), func(known part) bool { return known.name == name }) {
+			return fmt.Errorf("no part is named %q: see the tables in integration/simulation", name)
+		}
+	}
+	return nil
+}
+
+// random returns the generator for one purpose. Generators are independent of each other, so a part that is added or
+// left out does not change what the others draw.
+func (p plan) random(purpose ...any) *rand.Rand {
+	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendln(nil, p.seed, purpose))))
+}
+
+// draw returns the parts of a run, in the order of their tables.
+func (p plan) draw(all []part) (drawn []part) {
+	has := map[string]bool{}
+	for _, next := range all {
+		wanted := p.random("draw", next.name).Float64() < next.chance || slices.Contains(p.with, next.name)
+		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&
+			(p.overlay || !next.overlay)
+		if wanted && possible && !slices.Contains(p.without, next.name) {
+			has[next.name] = true
+			drawn = append(drawn, next)
+		}
+	}
+	return drawn
+}
+
+func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func upTo(random *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(most)))
+}
+
+func between(random *rand.Rand, least, most time.Duration) time.Duration {
+	return least + upTo(random, most-least)
+}
+
+func TestEachPartIsRegisteredOnceAndCanBeDrawn(t *testing.T) {
+	seen := map[string]bool{}
+	for _, p := range allParts() {
+		if seen[p.name] || p.chance <= 0 || (p.begin == nil) == (p.strike == nil) {
+			t.Errorf("%s needs a name of its own, a chance, and either begin or strike", p.name)
+		}
+		for _, name := range p.needs {
+			if !seen[name] {
+				t.Errorf("%s needs %s, which is not registered before it", p.name, name)
+			}
+		}
+		seen[p.name] = true
+	}
+}
+
+func TestLeavingAPartOutDoesNotChangeOtherDraws(t *testing.T) {
+	all := []part{{name: "a", chance: 0.5}, {name: "b", chance: 0.5}, {name: "c", chance: 1, needs: []string{"a"}}}
+	named := func(p plan) (names string) {
+		for _, drawn := range p.draw(all) {
+			names += drawn.name
+		}
+		return names
+	}
+	reduced := map[string]string{"": "", "b": "b", "ac": "", "abc": "b"}
+	seen := map[string]bool{}
+	for seed := range uint64(40) {
+		whole := named(plan{seed: seed})
+		seen[whole] = true
+		if want, possible := reduced[whole]; !possible || named(plan{seed: seed, without: []string{"a"}}) != want {
+			t.Errorf("seed %d draws %q, and %q without a", seed, whole, named(plan{seed: seed, without: []string{"a"}}))
+		}
+	}
+	if len(seen) != len(reduced) {
+		t.Errorf("the seeds draw only %v", seen)
+	}
+}

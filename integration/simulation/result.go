@@ -1,0 +1,23 @@
+package simulation
+
+import "time"
+
+// Result is what TestSeed writes, as JSON, into the file that -result names.
+type Result struct {
+	Seed uint64 `json:"seed"`
+	// Parts are the names of the features, workloads and faults that the seed has drawn. -without takes the same names.
+	Parts []string `json:"parts"`
+	// Failure is nil if the seed has passed. A run ends at its first failure.
+	Failure *Failure `json:"failure,omitempty"`
+	// Reached says how often the run took each named rare path. Paths that it did not take have 0.
+	Reached map[string]int `json:"reached"`
+	// Hash covers the whole trace.
+	Hash     string        `json:"hash"`
+	FakeTime time.Duration `json:"fakeTime"`
+}
+
+// Failure is a check that did not hold.
+type Failure struct {
+	Check   string `json:"check"` // the name of the part that noticed it
+	Message string `json:"message"`
+}

@@ -1,0 +1,76 @@
+package simulation
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+var (
+	seedFlag    = flag.Uint64("seed", 0, "the seed to run")
+	withoutFlag = flag.String("without", "", "parts to leave out, separated by commas")
+	withFlag    = flag.String("with", "", "parts to draw in any case, separated by commas")
+	traceFlag   = flag.String("trace", "", "a file for the trace")
+	logFlag     = flag.String("log", "", "a file for the trace together with the logs of nodes and clients")
+	resultFlag  = flag.String("result", "", "a file for the result, as JSON")
+	overlayFlag = flag.Bool("overlay", false, "the runtime has the overlay, so the seed replays exactly")
+)
+
+// TestSeed runs one seed. `make simulate` runs many, each in a process of its own.
+func TestSeed(t *testing.T) {
+	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
+	if err := p.validate(); err != nil {
+		t.Fatal(err)
+	}
+	trace, log := create(t, *traceFlag), create(t, *logFlag)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(p, newTrace(trace, log))
+		// A failed cluster may be unable to stop, and the bubble would then panic. So the process ends here.
+		s.exit = func(result Result) {
+			s.trace.printTail(os.Stdout)
+			fmt.Printf("seed %d fails in %s: %s\n", p.seed, result.Failure.Check, result.Failure.Message)
+			if err := save(result); err != nil {
+				fmt.Println(err)
+			}
+			os.Exit(1)
+		}
+		s.run()
+		if err := save(s.result(nil)); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func names(list string) []string {
+	return slices.DeleteFunc(strings.Split(list, ","), func(name string) bool { return name == "" })
+}
+
+// create returns nil if there is no name.
+func create(t *testing.T, name string) *os.File {
+	t.Helper()
+	if name == "" {
+		return nil
+	}
+	file, err := os.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { file.Close() })
+	return file
+}
+
+func save(result Result) error {
+	if *resultFlag == "" {
+		return nil
+	}
+	document, err := json.Marshal(result)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(*resultFlag, document, 0o644)
+}
