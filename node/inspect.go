@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -85,6 +86,8 @@ type Replica struct {
 	// Leader and LeaderEpoch are the leadership that the replica acts on.
 	Leader      kafka.BrokerID
 	LeaderEpoch kafka.LeaderEpoch
+	// Config is the topic configuration that the replica acts on.
+	Config *settings.TopicConfig
 	// Err says why the replica has no usable log. The offsets are 0 then.
 	Err error
 
@@ -95,6 +98,7 @@ type Replica struct {
 
 func inspectReplica(p *replica.Partition) Replica {
 	r := Replica{Topic: p.TopicPartition().Topic, ID: p.ID(), Leader: p.Leader(), LeaderEpoch: p.LeaderEpoch()}
+	r.Config = p.Config()
 	log, err := p.Log()
 	if err == nil {
 		err = log.Err()

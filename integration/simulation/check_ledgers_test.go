@@ -4,7 +4,7 @@ package simulation
 func ledgers(a *actor) {
 	a.on(checking, func(a *actor) {
 		for _, p := range a.allPartitions() {
-			p.compare(a, a.read(p))
+			a.audit(p)
 		}
 	})
 }

@@ -4,6 +4,23 @@ package simulation
 func features() []part {
 	return []part{
 		{name: "cluster", chance: 1, begin: cluster},
+		{name: "model", chance: 1, begin: followCluster},
+		{name: "topics", chance: 1, begin: drawTopics},
 		{name: "more-brokers", chance: 0.5, begin: moreBrokers},
+		{name: "dedicated-controllers", chance: 0.25, begin: dedicatedControllers},
+		{name: "flush-policy", chance: 0.45, begin: flushPolicy},
+		{name: "racks", chance: 0.4, begin: racks},
+		{name: "follower-fetching", chance: 0.6, needs: []string{"racks"}, begin: followerFetching},
+		{name: "small-fetches", chance: 0.3, begin: smallFetches},
+		{name: "sticky-leaders", chance: 0.35, begin: stickyLeaders},
+		{name: "snapshots", chance: 0.6, begin: frequentSnapshots},
+		{name: "tiered-storage", chance: 0.8, begin: tieredStorage},
+		{name: "manifest-parts", chance: 0.6, needs: []string{"tiered-storage"}, begin: manifestParts},
+		{name: "retention", chance: 0.5, begin: shortRetention},
+		{name: "compaction", chance: 0.5, begin: compactedTopics},
+		{name: "one-replica", chance: 0.25, begin: oneReplica},
+		{name: "unclean-elections", chance: 0.3, begin: uncleanElections},
+		{name: "rebalance", chance: 0.2, begin: automaticRebalance},
+		{name: "files-disagree", chance: 0.2, begin: filesDisagree},
 	}
 }

@@ -1,51 +1,328 @@
 package simulation
 
 import (
+	"fmt"
 	"maps"
 	"slices"
-	"sync"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ledger has the records of one partition that were acknowledged to a producer or returned to a consumer.
+// ledger has the records of one partition that were sent, and those that are known to be committed.
 type ledger struct {
-	mu    sync.Mutex // guards the field below
-	known map[int64]fact
+	writes  map[content]*write
+	byKey   map[string][]*write
+	facts   []*fact // by offset; nil where nothing is known
+	largest int64   // no batch has more bytes for each of its records
 }
 
-type fact struct{ key, value, how string }
+// content identifies a record.
+type content struct {
+	key, value         string
+	timestamp          int64
+	tombstone, control bool
+}
 
-// note adds a committed record to the ledger, and fails the run if its offset had another record before.
+func contentOf(r *kgo.Record) content {
+	return content{string(r.Key), string(r.Value), r.Timestamp.UnixMilli(), r.Value == nil, r.Attrs.IsControl()}
+}
+
+func (c content) sent() time.Time { return time.UnixMilli(c.timestamp) }
+
+// size is that of a batch with only this record, rounded up.
+func (c content) size() int64 { return int64(len(c.key) + len(c.value) + 100) }
+
+func (c content) String() string {
+	if c.control {
+		return "a transaction marker"
+	}
+	if c.tombstone {
+		return fmt.Sprintf("a tombstone of %q at %d", c.key, c.timestamp)
+	}
+	return fmt.Sprintf("%q=%q", c.key, strings.TrimRight(c.value, "."))
+}
+
+// write is a record that was sent.
+type write struct {
+	content
+	origin
+	highest  int64 // the highest offset at which it was committed; −1 if none is known
+	rejected error // says that it was not appended
+}
+
+// origin is what a producer is promised about a write.
+type origin struct {
+	once        bool   // it is stored at most once
+	producer    string // if set, the writes of this producer are stored in the order of their sequence numbers
+	sequence    int
+	transaction *transaction
+}
+
+// fact is a write that was acknowledged with acks=all or returned to a consumer.
+type fact struct {
+	*write
+	how   string
+	at    time.Time // it was committed at some time after this
+	noted time.Time // it was committed at some time before this
+	bytes int64     // its share of its batch; 0 if that is not known
+}
+
+func (l *ledger) factAt(offset int64) *fact {
+	if offset >= int64(len(l.facts)) {
+		return nil
+	}
+	return l.facts[offset]
+}
+
+// sizeAt is an upper bound of the bytes that an offset takes in the log.
+func (l *ledger) sizeAt(offset int64) int64 {
+	if f := l.factAt(offset); f != nil && f.bytes > 0 {
+		return f.bytes
+	}
+	return l.largest
+}
+
+func (l *ledger) add(c content, from origin) *write {
+	w := &write{content: c, origin: from, highest: -1}
+	l.writes[c], l.largest = w, max(l.largest, c.size())
+	if !c.control {
+		l.byKey[c.key] = append(l.byKey[c.key], w)
+	}
+	return w
+}
+
+// modelKey starts the keys of newRecord. Other records need not be announced to the ledger.
+const modelKey = "key/"
+
+// newRecord returns a record that differs from all others, and tells the ledger that it is about to be sent. Most keys
+// come again soon, and some late or never, so that compaction leaves old records between its gaps.
+func (p *partition) newRecord(a *actor, from origin) (*kgo.Record, *write) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	number := len(p.writes)
+	r := &kgo.Record{
+		Topic: p.topic.name, Partition: p.number, Timestamp: time.Now(),
+		Key: fmt.Append(nil, modelKey, a.random.IntN(oneOf(a.random, 2, 2, 2, 2, 8, 8, 8, 100))),
+	}
+	if a.random.IntN(10) > 0 {
+		r.Value = fmt.Appendf(nil, "%s %d%s", a.name, number, strings.Repeat(".", p.topic.padding))
+	}
+	for p.writes[contentOf(r)] != nil { // tombstones differ only in their timestamps
+		r.Timestamp = r.Timestamp.Add(-time.Millisecond)
+	}
+	return r, p.add(contentOf(r), from)
+}
+
+// note adds a committed record to the ledger, and fails the run if that contradicts it.
 func (p *partition) note(a *actor, record *kgo.Record, how string) {
-	now := fact{string(record.Key), string(record.Value), how}
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
-	before, known := p.ledger.known[record.Offset]
-	if known && (before.key != now.key || before.value != now.value) {
-		a.failf("offset %d of %v was %s as %.40q, and is now %s as %.40q", record.Offset, p, before.how, before.value,
-			how, now.value)
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	p.observe(a, record, &fact{how: how})
+}
+
+// observe completes a fact about a record, and compares it with the ledger.
+func (h *history) observe(a *actor, record *kgo.Record, now *fact) *write {
+	c, offset := contentOf(record), record.Offset
+	w := h.writes[c]
+	if w == nil && strings.HasPrefix(c.key, modelKey) {
+		a.failf("offset %d of %v was %s as %v, which nobody has sent there", offset, h.name, now.how, c)
+	} else if w == nil {
+		w = h.add(c, origin{})
 	}
-	if p.ledger.known == nil {
-		p.ledger.known = map[int64]fact{}
+	if w.rejected != nil {
+		a.failf("offset %d of %v was %s as %v, which was rejected with %v", offset, h.name, now.how, c, w.rejected)
 	}
-	if !known {
-		p.ledger.known[record.Offset] = now
+	if now.write, now.noted = w, time.Now(); now.at.IsZero() && !c.control {
+		now.at = w.sent()
+	}
+	// A replica does not know a producer whose records were all removed before it copied the log.
+	if first := w.highest; w.once && first >= 0 && first != offset && min(first, offset) >= h.removable {
+		h.model.suspect(a, func() bool { return h.lost(anyOffset, w.sent()) },
+			"%v is at the offsets %d and %d of %v", c, first, offset, h.name)
+	}
+	w.highest = max(w.highest, offset)
+	for int64(len(h.facts)) <= offset {
+		h.facts = append(h.facts, nil)
+	}
+	switch before := h.facts[offset]; {
+	case before == nil:
+		h.facts[offset] = now
+	case before.write == w:
+		before.bytes = max(before.bytes, now.bytes)
+		if now.at.After(before.at) {
+			before.at = now.at
+		}
+	default:
+		h.model.suspect(a, func() bool { return h.lost(offset, before.at) || h.lost(offset, now.at) },
+			"offset %d of %v was %s as %v, and is now %s as %v", offset, h.name, before.how, before.write, now.how, c)
+		if now.at.After(before.at) {
+			h.facts[offset] = now
+		}
+	}
+	return w
+}
+
+// contents is what a partition holds in a range of offsets, with control records.
+type contents struct {
+	start, end int64
+	records    []*kgo.Record
+	// The fields below may be zero.
+	committedOnly bool            // read with read_committed
+	asked         time.Time       // before the leader was asked
+	bytes         map[int64]int64 // by offset: the record's share of its batch
+}
+
+// judge fails the run if a range of a partition lacks or contradicts a record that it must have.
+func (p *partition) judge(a *actor, c contents) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	next, last := c.start, map[string]*write{}
+	for _, record := range c.records {
+		if record.Offset < next {
+			a.failf("offset %d of %v is read where %d is next", record.Offset, p, next)
+		}
+		p.judgeGap(a, c, next, record.Offset)
+		next = record.Offset + 1
+		w := p.observe(a, record, &fact{how: "read", at: c.asked, bytes: c.bytes[record.Offset]})
+		if before := last[w.producer]; w.producer != "" && before != nil && before.sequence > w.sequence {
+			p.model.suspect(a, func() bool { return p.lost(anyOffset, w.sent()) },
+				"offset %d of %v has %v, which was sent before %v at a lower offset", record.Offset, p, w, before)
+		}
+		if last[w.producer] = w; c.committedOnly && w.transaction != nil {
+			w.transaction.decide(a, true, fmt.Sprintf("offset %d of %v is visible", record.Offset, p))
+		}
+	}
+	p.judgeGap(a, c, next, c.end)
+}
+
+func (h *history) judgeGap(a *actor, c contents, from, to int64) {
+	for offset := max(from, h.removable); offset < to; offset++ {
+		f := h.factAt(offset)
+		if f == nil || h.mayBeCompacted(offset) {
+			continue
+		}
+		if f.transaction != nil && (c.committedOnly || h.wasCompactedSince(f.sent())) {
+			f.transaction.decide(a, false, fmt.Sprintf("offset %d of %v is not visible", offset, h.name))
+			continue
+		}
+		h.model.suspect(a, func() bool { return h.lost(offset, f.at) || h.lost(offset, c.asked) },
+			"offset %d of %v was %s as %v, and is missing from [%d, %d)", offset, h.name, f.how, f.write, c.start, c.end)
 	}
 }
 
-// compare fails the run if the contents of a partition lack or contradict a record of the ledger that they must have.
+// compare is judge for the whole log, as the current leader has it.
 func (p *partition) compare(a *actor, c contents) {
-	present := map[int64]bool{}
-	for _, record := range c.records {
-		present[record.Offset] = true
-		p.note(a, record, "read")
+	p.judgeLogStart(a, c.start, "for a reader")
+	p.judge(a, c)
+	p.judgeKeys(a, c)
+	p.judgeEnd(a, c.end, c.asked)
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	if at := p.deletedAt; c.start < p.deletedUpTo && a.since(checking) {
+		p.model.suspect(a, func() bool { return p.lost(anyOffset, at) },
+			"the records of %v below %d were deleted, and it starts at %d", p, p.deletedUpTo, c.start)
 	}
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
-	for _, offset := range slices.Sorted(maps.Keys(p.ledger.known)) {
-		if !present[offset] {
-			a.failf("offset %d of %v was %s, and is missing from [%d, %d)", offset, p, p.ledger.known[offset].how, c.start, c.end)
+}
+
+// judgeLogStart fails the run if a log start offset is higher than the settings allow.
+func (p *partition) judgeLogStart(a *actor, start int64, where string) {
+	p.model.mu.Lock()
+	known := start <= p.removable
+	p.model.mu.Unlock()
+	if known {
+		return
+	}
+	a.sampleReplicas()
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	p.judgeStart(a, start, where)
+}
+
+// judgeEnd fails the run if the current leader's high watermark is not above all that was committed before it was asked.
+func (p *partition) judgeEnd(a *actor, end int64, asked time.Time) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	for offset := end; offset < int64(len(p.facts)); offset++ {
+		if f := p.facts[offset]; f != nil && (asked.IsZero() || f.noted.Before(asked)) {
+			p.model.suspect(a, func() bool { return p.lost(offset, f.at) },
+				"offset %d of %v was %s as %v, and the log ends at %d", offset, p, f.how, f.write, end)
 		}
+	}
+}
+
+// judgeKeys fails the run if compaction has removed the latest value of a key, or a tombstone and not an older value.
+// The contents reach from the log start offset to the last stable offset, or further.
+func (p *partition) judgeKeys(a *actor, c contents) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	if p.compacted.IsZero() || !c.asked.IsZero() && time.Since(c.asked)+p.model.ahead+p.model.behind >= p.tombstones {
+		return // a reader that is slower than delete.retention.ms may miss a tombstone
+	}
+	found, latest := map[string]int64{}, map[string]int64{}
+	for _, record := range c.records {
+		if w := p.writes[contentOf(record)]; w != nil && !w.control && (w.transaction == nil || w.transaction.mayCommit) {
+			found[w.key] = record.Offset
+		}
+	}
+	for offset := max(c.start, p.removable); offset < c.end; offset++ {
+		if f := p.factAt(offset); f != nil && !f.control && (f.transaction == nil || f.transaction.committed != "") {
+			latest[f.key] = offset
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(latest)) {
+		offset := latest[key]
+		f := p.facts[offset]
+		at, present := found[key]
+		deleted := f.tombstone || slices.ContainsFunc(p.byKey[key], func(w *write) bool {
+			return w.tombstone && p.mayFollow(w, offset)
+		})
+		if present && at >= offset || !present && deleted {
+			continue
+		}
+		p.model.suspect(a, func() bool {
+			return p.lost(anyOffset, f.sent()) || f.transaction != nil && f.transaction.excused()
+		}, "the latest record of a key of %v was %s at offset %d as %v. [%d, %d) has the key: %t, at offset %d", p, f.how,
+			offset, f.write, c.start, c.end, present, at)
+	}
+}
+
+// transaction is visible as a whole or not at all.
+type transaction struct {
+	model      *model
+	name       string
+	begun      time.Time
+	partitions []*partition
+
+	mayCommit          bool   // its producer has asked for a commit
+	committed, aborted string // the first evidence of each outcome
+}
+
+const (
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
+)
+
+// excused reports whether a record, a marker or the coordinator's state of the transaction was allowed to be lost.
+func (t *transaction) excused() bool {
+	return t.model.lostSince(t.begun, transactionsTopic) ||
+		slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.lost(anyOffset, t.begun) })
+}
+
+// decide takes evidence of the outcome. It needs the model's mutex.
+func (t *transaction) decide(a *actor, committed bool, evidence string) {
+	switch {
+	case committed && t.committed == "":
+		t.committed = evidence
+	case !committed && t.aborted == "":
+		t.aborted = evidence
+	default:
+		return
+	}
+	if committed && !t.mayCommit {
+		t.model.suspect(a, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
+	} else if t.committed != "" && t.aborted != "" {
+		t.model.suspect(a, t.excused, "transaction %s is partial: %s, but %s", t.name, t.committed, t.aborted)
 	}
 }

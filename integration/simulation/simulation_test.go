@@ -56,6 +56,7 @@ type simulation struct {
 	behind  sync.WaitGroup        // other goroutines, which must end with the run
 	ended   context.Context       // is done at the end of the run
 	faults  scheduler
+	model   model
 
 	mu      sync.Mutex // guards the fields below
 	members []*node

@@ -3,38 +3,56 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// writers has an idempotent producer for each partition of a topic.
+// writers has an idempotent producer for most shared partitions. Each of its records is stored once, and in order.
 func writers(a *actor) {
 	a.on(preparing, func(a *actor) {
-		t := a.createTopic("events", 2, 3, "min.insync.replicas=2", "internal.segment.bytes=20000", "remote.storage.enable=false")
-		for _, p := range t.partitions {
-			client := a.client(kgo.ProducerBatchMaxBytes(3000), kgo.ProducerLinger(time.Millisecond),
-				kgo.ProduceRequestTimeout(2*a.session))
-			a.must("get a producer id", identify(client))
-			a.work(func(a *actor) { write(a, client, p) })
+		for i, p := range a.sharedPartitions() {
+			if i == 0 || a.random.IntN(6) > 0 {
+				a.work(func(a *actor) { writeInOrder(a, p) })
+			}
 		}
 	})
 }
 
-func write(a *actor, client *kgo.Client, p *partition) {
+// producer returns a client whose batches fit into the smallest segments.
+func (a *actor) producer(options ...kgo.Opt) *kgo.Client {
+	codec := oneOf(a.random, kgo.NoCompression(), kgo.NoCompression(), kgo.NoCompression(), kgo.NoCompression(),
+		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression())
+	return a.client(append([]kgo.Opt{
+		kgo.ProducerBatchMaxBytes(1500), kgo.ProducerLinger(time.Millisecond), kgo.ProduceRequestTimeout(2 * a.session),
+		kgo.ProducerBatchCompression(codec), kgo.UnknownTopicRetries(-1),
+	}, options...)...)
+}
+
+// idle pauses a client: mostly for less than a limit, and sometimes for several sessions.
+func (a *actor) idle(limit time.Duration) {
+	if a.random.IntN(40) == 0 {
+		limit = 10 * a.session
+	}
+	time.Sleep(upTo(a.random, limit))
+}
+
+func writeInOrder(a *actor, p *partition) {
+	client := a.producer()
 	defer client.Close()
-	for sent := int64(0); !a.over(); time.Sleep(upTo(a.random, 800*time.Millisecond)) {
-		for range 1 + a.random.IntN(12) {
-			number := sent
-			sent++
-			value := fmt.Appendf(nil, "%v record %d%s", p, number, strings.Repeat(".", a.random.IntN(300)))
-			record := &kgo.Record{Topic: p.topic.name, Partition: p.number, Value: value}
+	for !a.over() && identify(client) != nil {
+		time.Sleep(a.session)
+	}
+	const backlog = 200 // records
+	for sequence := 0; !a.over(); a.idle(800 * time.Millisecond) {
+		for range 1 + a.random.IntN(8) {
+			if client.BufferedProduceRecords() > backlog {
+				break
+			}
+			sequence++
+			record, _ := p.newRecord(a, origin{once: true, producer: a.path, sequence: sequence})
 			client.Produce(context.Background(), record, func(record *kgo.Record, err error) {
 				a.must(fmt.Sprint("produce to ", p), err)
-				if record.Offset != number {
-					a.failf("record %d of %v has offset %d", number, p, record.Offset)
-				}
 				p.note(a, record, "acknowledged")
 			})
 		}

@@ -1,8 +1,27 @@
 package simulation
 
-// workloads are the clients. Each checks what only it knows.
+// workloads are the clients. They tell the ledgers what they write and read, and check what only they know.
 func workloads() []part {
 	return []part{
 		{name: "writers", chance: 1, begin: writers},
+		{name: "acks-1", chance: 0.6, begin: leaderOnlyWriters},
+		{name: "one-shot-writer", chance: 0.5, begin: oneShotWriter},
+		{name: "transactions", chance: 0.5, begin: transactions},
+		{name: "transactional-offsets", chance: 0.6, needs: []string{"transactions"}, begin: transactionalOffsets},
+		{name: "tail-reader", chance: 0.8, begin: tailReader},
+		{name: "committed-reader", chance: 0.9, needs: []string{"transactions"}, begin: committedReader},
+		{name: "follower-reader", chance: 1, needs: []string{"follower-fetching"}, begin: followerReader},
+		{name: "history-reader", chance: 0.7, begin: historyReader},
+		{name: "ends", chance: 0.4, begin: watchEnds},
+		{name: "offset-commits", chance: 0.4, begin: offsetCommits},
+		{name: "classic-group", chance: 0.25, begin: classicGroup},
+		{name: "consumer-group", chance: 0.25, begin: consumerGroup},
+		{name: "alter-topics", chance: 0.6, begin: alterTopics},
+		{name: "delete-records", chance: 0.25, begin: deleteRecords},
+		{name: "add-partitions", chance: 0.2, begin: addPartitions},
+		{name: "idle-partitions", chance: 0.4, begin: idlePartitions},
+		{name: "temporary-topics", chance: 0.2, begin: temporaryTopics},
+		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
+		{name: "access-rules", chance: 0.25, begin: accessRules},
 	}
 }

@@ -1,0 +1,231 @@
+package simulation
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	broker "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/node/registration"
+)
+
+// lossHistory says when docs/guarantees.md allows a partition to lose committed records: after an unclean election,
+// after a restore, and when every replica that the partition counts on has lost them.
+type lossHistory struct {
+	excuses      []*excuse
+	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
+	flushed      map[kafka.BrokerID]int64   // as last sampled
+	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
+}
+
+// excuse permits the loss of the records from an offset on that were committed before the loss had settled.
+type excuse struct {
+	from    int64
+	epoch   kafka.LeaderEpoch // the last one before the loss
+	cluster kafka.UUID        // the one that a restore replaces; zero for other losses
+	settled time.Time         // when a later leader had replaced all earlier ones; zero until then
+}
+
+// damage is the loss of one replica.
+type damage struct {
+	kind        lossKind
+	durable     int64 // the replica still has the records below this offset
+	brokerEpoch int64
+	left        bool // the replica has left the ISR since
+}
+
+type lossKind int
+
+const (
+	lostUnflushed lossKind = iota // a power loss
+	lostRemounted                 // the same without a reboot, which a broker cannot tell from a kill
+	lostDisk                      // anything may be gone
+)
+
+// noteLoss tells the model that nodes lose data now. Call it before they crash.
+func (a *actor) noteLoss(kind lossKind, nodes ...*node) {
+	for _, n := range nodes {
+		a.noteLossOf(kind, n, func(kafka.TopicPartition) bool { return true })
+	}
+}
+
+// noteLossOf is noteLoss for some replicas of a node.
+func (a *actor) noteLossOf(kind lossKind, n *node, affected func(kafka.TopicPartition) bool) {
+	a.sampleReplicas()
+	m, id := &a.model, kafka.BrokerID(n.id)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range m.histories {
+		if !slices.Contains(h.spec.Replicas, id) || !affected(h.name) {
+			continue
+		}
+		d := &damage{kind: kind}
+		if kind != lostDisk {
+			if seen := m.observed[n]; seen != nil && flushesBeforeCommit(seen.image, h.id, id) {
+				continue
+			}
+			d.durable = h.flushed[id]
+		}
+		if earlier := h.damaged[id]; earlier != nil {
+			d.durable = min(d.durable, earlier.durable)
+		}
+		if registered, ok := m.newest.Broker(id); ok {
+			d.brokerEpoch = registered.Epoch
+		}
+		h.damaged[id] = d
+		if from, lost := h.lostEverywhere(id); lost {
+			h.permitLoss(from, h.spec.Epoch)
+			a.tracef("%v may lose the records from offset %d on", h.name, from)
+		}
+	}
+}
+
+// flushesBeforeCommit reports whether the flush policy has a replica keep all committed records in a power loss.
+func flushesBeforeCommit(img *image.Image, partition kafka.TopicIDPartition, id kafka.BrokerID) bool {
+	own, registered := img.Broker(id)
+	spec, found := img.PartitionByID(partition)
+	if !registered || !found || command.Flush(own.Flush) != command.FlushAlone {
+		return registered && command.Flush(own.Flush) == command.FlushAlways
+	}
+	return spec.Leader == id && !slices.ContainsFunc(spec.ISR, func(member kafka.BrokerID) bool {
+		other, ok := img.Broker(member)
+		return member != id && (!ok || own.Rack == nil || other.Rack == nil || *own.Rack != *other.Rack)
+	})
+}
+
+// lostEverywhere reports whether the damage of a replica may have taken the last copy, and from which offset on.
+func (h *history) lostEverywhere(last kafka.BrokerID) (from int64, lost bool) {
+	holders := slices.Concat(h.spec.ISR, h.spec.Eligible)
+	if len(holders) == 0 {
+		holders = h.spec.Witnesses
+	}
+	if !slices.Contains(holders, last) && !slices.Contains(h.spec.Witnesses, last) {
+		return 0, false
+	}
+	intact, remounted := 0, 0
+	for _, id := range holders {
+		d := h.damaged[id]
+		if d == nil {
+			intact++
+			continue
+		}
+		if from = max(from, d.durable); d.kind == lostRemounted {
+			remounted++
+		}
+	}
+	return from, intact == 0 || remounted >= 2 // two replicas that seem to have been killed do not wait for a third
+}
+
+// permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
+func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
+	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || h.model.comparesEpochZero()) {
+		from = max(from, tier.End)
+	}
+	h.excuses = append(h.excuses, &excuse{from: from, epoch: epoch})
+}
+
+// comparesEpochZero is false in a cluster that has been restored, or that may have uploaded at a lower feature level.
+func (m *model) comparesEpochZero() bool { return len(m.replaced) == 1 && !m.hadLowerLevel }
+
+// allowUnclean tells the model that an operator is about to request an unclean election.
+func (s *simulation) allowUnclean(topic string, partition int32) {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	for _, h := range s.model.historiesOf(topic) {
+		if h.name.Partition == partition {
+			h.uncleanUntil = time.Now().Add(time.Minute)
+		}
+	}
+}
+
+// noteRestore tells the model that the cluster is about to be replaced with a restore from its bucket.
+func (s *simulation) noteRestore() {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	for _, h := range s.model.histories {
+		e := &excuse{epoch: kafka.NoLeaderEpoch, cluster: s.model.newest.ClusterID}
+		if h.spec.Tier != nil && h.current.tiered {
+			e.from = h.spec.Tier.End
+		}
+		h.excuses = append(h.excuses, e)
+	}
+}
+
+// followLeadership notices unclean elections, and damaged replicas that have recovered.
+func (h *history) followLeadership(before *image.Partition) {
+	m, spec := h.model, h.spec
+	m.hadLowerLevel = m.hadLowerLevel || m.newest.FeatureLevel(registration.Feature) < 2
+	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
+		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
+			spec.Epoch == before.Epoch+1 // no node reports elections while all of them are starting
+		if !clean && (time.Now().Before(h.uncleanUntil) || h.inEffect(func(l limits) bool { return l.unclean })) {
+			h.permitLoss(0, spec.Epoch-1)
+		}
+	}
+	for id, d := range h.damaged {
+		inSync := slices.Contains(spec.ISR, id)
+		registered, ok := m.newest.Broker(id)
+		d.left = d.left || !inSync
+		if inSync && spec.Leader != kafka.NoBroker && (d.left || ok && registered.Epoch != d.brokerEpoch) {
+			delete(h.damaged, id)
+		}
+	}
+}
+
+// sampleLeadership notices replaced leaders that still lead, and losses that have settled.
+func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica) {
+	oldest := h.spec.Epoch
+	for id, r := range replicas {
+		if r.Err == nil {
+			h.flushed[id] = r.Flushed
+		}
+		if r.Leader == id {
+			oldest = min(oldest, r.LeaderEpoch)
+		}
+	}
+	const propagation = 20 * time.Millisecond // of metadata; no client completes two requests in less
+	if oldest < h.spec.Epoch && time.Since(h.epochSince) > propagation {
+		h.lastStale = time.Now()
+	}
+	for _, e := range h.excuses {
+		if e.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > e.epoch && e.cluster != h.model.newest.ClusterID {
+			e.settled = time.Now()
+		}
+	}
+}
+
+// anyOffset stands for the offset of a record that is not known.
+const anyOffset = math.MaxInt64
+
+// lost reports whether a record that was committed at a time was allowed to be lost afterwards.
+func (h *history) lost(offset int64, at time.Time) bool {
+	return slices.ContainsFunc(h.excuses, func(e *excuse) bool {
+		return offset >= e.from && (e.settled.IsZero() || !at.After(e.settled))
+	})
+}
+
+// lostSince is lost for any record of some topics. It needs mu.
+func (m *model) lostSince(at time.Time, topics ...string) bool {
+	return slices.ContainsFunc(m.histories, func(h *history) bool {
+		return slices.Contains(topics, h.name.Topic) && h.lost(anyOffset, at)
+	})
+}
+
+// mayHaveLost reports whether a partition has ever been allowed to lose committed records.
+func (s *simulation) mayHaveLost(topic string, partition int32) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool {
+		return h.name.Partition == partition && len(h.excuses) > 0
+	})
+}
+
+// wasRestored reports whether the cluster has been replaced with a restore, which also takes back recent metadata.
+func (m *model) wasRestored() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.replaced) > 1 // the first is the empty image
+}

@@ -1,0 +1,221 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	broker "github.com/firnlog/firn/node"
+)
+
+// model says what each partition must contain. Clients report what they wrote and read (ledger_test.go), and the
+// metadata shows what the settings (removal_test.go) and the faults (loss_test.go) allow to be missing.
+type model struct {
+	// variations are the topic settings that features draw. They are registered while configuring.
+	variations []variation
+	changed    chan struct{} // has room for one: there is a newer image
+
+	mu            sync.Mutex // guards the fields below, and all histories, writes and transactions
+	newest        *image.Image
+	replaced      []kafka.UUID // the ids of clusters that a restore has replaced
+	observed      map[*node]*observedNode
+	histories     []*history
+	historyByID   map[kafka.TopicIDPartition]*history
+	ahead, behind time.Duration // the largest errors of any clock so far
+	hadLowerLevel bool
+	doubts        []doubt
+}
+
+// observedNode is the last known state of a node's process.
+type observedNode struct {
+	process  *process
+	node     *firn.Node
+	image    *image.Image
+	replicas []broker.Replica
+}
+
+// history is what is known about one partition, also of an internal or a deleted topic.
+type history struct {
+	model *model
+	id    kafka.TopicIDPartition
+	name  kafka.TopicPartition
+
+	spec       *image.Partition // in the newest image that has it
+	epochSince time.Time
+	lastStale  time.Time // when a replaced leader was last seen to lead
+
+	ledger
+	removal
+	lossHistory
+}
+
+// historyOf needs mu.
+func (m *model) historyOf(topic string, id kafka.TopicIDPartition) *history {
+	h := m.historyByID[id]
+	if h == nil {
+		h = &history{
+			model: m, id: id, name: kafka.TopicPartition{Topic: topic, Partition: id.Partition}, spec: &image.Partition{},
+			ledger:      ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+			lossHistory: lossHistory{damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{}},
+		}
+		m.historyByID[id], m.histories = h, append(m.histories, h)
+	}
+	return h
+}
+
+// historiesOf returns the partitions of all topics that have had a name. It needs mu.
+func (m *model) historiesOf(topic string) []*history {
+	return slices.DeleteFunc(slices.Clone(m.histories), func(h *history) bool { return h.name.Topic != topic })
+}
+
+// followCluster keeps the model up to date with the metadata and the replicas of all nodes.
+func followCluster(a *actor) {
+	m := &a.model
+	m.changed, m.newest = make(chan struct{}, 1), image.Empty()
+	m.observed, m.historyByID = map[*node]*observedNode{}, map[kafka.TopicIDPartition]*history{}
+	a.equip = append(a.equip, func(n *node, _ *firn.Dependencies) {
+		_, p := n.current()
+		a.behind.Go(func() {
+			if <-p.started; p.err != nil {
+				return
+			}
+			seen := &observedNode{process: p, node: p.node}
+			broker.Inspect(p.node).Watch(func(img *image.Image, _ image.Delta) { m.apply(n, seen, img) })
+		})
+	})
+	a.behind.Go(func() {
+		for !a.since(dismantling) {
+			select {
+			case <-m.changed:
+			case <-time.After(500 * time.Millisecond):
+			}
+			a.sampleReplicas()
+			a.reportDoubts(doubtTimeout)
+		}
+	})
+	a.on(dismantling, func(a *actor) { a.reportDoubts(0) })
+}
+
+// apply takes an image that a node has applied. The node waits meanwhile.
+func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if seen.process.crashed.Load() || slices.Contains(m.replaced, img.ClusterID) {
+		return
+	}
+	seen.image, m.observed[n] = img, seen
+	if img.ClusterID != m.newest.ClusterID {
+		m.replaced = append(m.replaced, m.newest.ClusterID)
+	} else if img.Index <= m.newest.Index {
+		return
+	}
+	m.newest = img
+	for topic := range img.Topics() {
+		for number, spec := range topic.Partitions {
+			h := m.historyOf(topic.Name, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)})
+			before := h.spec
+			if h.spec = spec; spec.Epoch != before.Epoch {
+				h.epochSince = time.Now()
+			}
+			h.followSettings(topic.Configs, before)
+			h.followLeadership(before)
+		}
+	}
+	select {
+	case m.changed <- struct{}{}:
+	default:
+	}
+}
+
+// sampleReplicas updates the model with the state of all replicas.
+func (a *actor) sampleReplicas() {
+	m := &a.model
+	m.mu.Lock()
+	observed := maps.Clone(m.observed)
+	m.mu.Unlock()
+	nodes, fresh := a.nodes(), map[*node][]broker.Replica{}
+	for _, n := range nodes { // without mu, since a node may call apply while it holds a lock
+		if seen := observed[n]; seen != nil && n.serving() == seen.node {
+			fresh[n] = broker.Inspect(seen.node).Replicas()
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	samples := map[*history]map[kafka.BrokerID]broker.Replica{}
+	for _, n := range nodes {
+		offset := time.Duration(n.ahead.Load())
+		m.ahead, m.behind = max(m.ahead, offset), max(m.behind, -offset)
+		if replicas, ok := fresh[n]; ok {
+			observed[n].replicas = replicas
+		}
+		if seen := observed[n]; seen == nil || n.serving() != seen.node {
+			continue
+		}
+		for _, r := range observed[n].replicas {
+			h := m.historyOf(r.Topic, r.ID)
+			if samples[h] == nil {
+				samples[h] = map[kafka.BrokerID]broker.Replica{}
+			}
+			samples[h][kafka.BrokerID(n.id)] = r
+		}
+	}
+	for _, h := range m.histories {
+		h.sampleLeadership(samples[h])
+		h.sampleRemoval(a, samples[h])
+	}
+}
+
+// doubt is a contradiction that only a permitted loss explains. The model may learn of that loss a moment later.
+type doubt struct {
+	by      *actor
+	at      time.Time
+	excused func() bool
+	message string
+}
+
+const doubtTimeout = time.Second
+
+// suspect fails the run soon, unless the contradiction is excused by then. It needs mu.
+func (m *model) suspect(a *actor, excused func() bool, format string, args ...any) {
+	if excused() {
+		a.reach("a permitted loss was observed", 1)
+		return
+	}
+	if a.since(checking) {
+		a.failf(format, args...)
+	}
+	if m.doubts = append(m.doubts, doubt{a, time.Now(), excused, fmt.Sprintf(format, args...)}); len(m.doubts) == 1 {
+		a.tracef("suspects: %s", m.doubts[0].message)
+	}
+}
+
+func (s *simulation) reportDoubts(age time.Duration) {
+	m := &s.model
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.doubts = slices.DeleteFunc(m.doubts, func(d doubt) bool { return d.excused() })
+	if len(m.doubts) > 0 && time.Since(m.doubts[0].at) >= age {
+		m.doubts[0].by.failf("%s", m.doubts[0].message)
+	}
+}
+
+// suspectUnlessLost fails the run soon, unless one of the topics was allowed to lose what was committed at a time.
+func (a *actor) suspectUnlessLost(at time.Time, topics []string, format string, args ...any) {
+	m := &a.model
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.suspect(a, func() bool { return m.lostSince(at, topics...) }, format, args...)
+}
+
+// hadStaleLeader reports whether a replaced leader of a partition of a topic has still acted as one since a time. Call
+// sampleReplicas at that time.
+func (s *simulation) hadStaleLeader(topic string, since time.Time) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool { return !h.lastStale.Before(since) })
+}

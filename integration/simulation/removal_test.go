@@ -1,0 +1,199 @@
+package simulation
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	broker "github.com/firnlog/firn/node"
+)
+
+// removal says which records the settings of a partition allow to be removed.
+type removal struct {
+	configs  map[string]string // of the newest image
+	current  limits
+	regimes  []regime
+	disabled time.Time // when tiered storage was last seen to be off while there were remote segments
+
+	removable   int64         // the log start offset may be as high as this
+	notLocal    int64         // local retention may have deleted the local copies below this offset
+	highestEnd  int64         // of any replica so far
+	compacted   time.Time     // when compaction was last in effect
+	tombstones  time.Duration // the shortest delete.retention.ms so far
+	deletedUpTo int64         // by a DeleteRecords request that succeeded
+	deletedAt   time.Time
+}
+
+// limits are the settings that remove records. −1 is no limit.
+type limits struct {
+	ms, bytes, localMs, localBytes, tombstoneMs int64
+	tiered, compact, unclean                    bool
+}
+
+func limitsOf(c *settings.TopicConfig) limits {
+	l := limits{
+		ms: -1, bytes: -1, localMs: c.EffectiveLocalRetentionMs(), localBytes: c.EffectiveLocalRetentionBytes(),
+		tombstoneMs: c.DeleteRetentionMs, tiered: c.RemoteStorageEnable, compact: c.CleanupCompact,
+		unclean: c.UncleanLeaderElection,
+	}
+	if c.CleanupDelete {
+		l.ms, l.bytes = c.RetentionMs, c.RetentionBytes
+	}
+	return l
+}
+
+// regime is limits that some replica may act on. Replicas learn of a change at different times.
+type regime struct {
+	limits
+	seen time.Time
+}
+
+// lingering is how long the effect of replaced settings may be under way.
+const lingering = 2 * time.Second
+
+func (h *history) inEffect(has func(limits) bool) bool {
+	return slices.ContainsFunc(h.regimes, func(r regime) bool { return has(r.limits) })
+}
+
+func (h *history) seeLimits(l limits) {
+	h.regimes = append(slices.DeleteFunc(h.regimes, func(r regime) bool { return r.limits == l }), regime{l, time.Now()})
+	if lifetime := time.Duration(l.tombstoneMs) * time.Millisecond; l.compact {
+		if h.compacted.IsZero() || lifetime < h.tombstones {
+			h.tombstones = lifetime
+		}
+		h.compacted = time.Now()
+	}
+}
+
+func (h *history) followSettings(configs map[string]string, before *image.Partition) {
+	if len(h.regimes) == 0 || !maps.Equal(configs, h.configs) {
+		resolved, err := settings.ResolveTopic(configs, settings.NoBroker)
+		if err != nil {
+			panic(err) // the controller has accepted them
+		}
+		h.configs, h.current = configs, limitsOf(&resolved)
+		h.seeLimits(h.current)
+	}
+	if !h.current.tiered && before.Tier != nil && before.Tier.Segments > 0 {
+		h.disabled = time.Now()
+	}
+}
+
+// sampleRemoval judges the log start offset as soon as it moves, since later writes would hide a move that was early.
+func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Replica) {
+	if len(h.facts) == 0 && len(h.writes) == 0 {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(replicas)) {
+		h.highestEnd = max(h.highestEnd, replicas[id].End)
+		h.seeLimits(limitsOf(replicas[id].Config))
+	}
+	h.seeLimits(h.current)
+	leader, led := replicas[h.spec.Leader]
+	tier := h.spec.Tier
+	if tier != nil && tier.Segments > 0 && (!h.current.tiered || led && !leader.Config.RemoteStorageEnable) {
+		h.disabled = time.Now()
+	}
+	for _, r := range h.regimes {
+		h.removable = h.expired(h.removable, r.ms, r.bytes)
+		if r.tiered || time.Since(h.disabled) <= lingering {
+			h.notLocal = h.expired(max(h.notLocal, h.removable), r.localMs, r.localBytes)
+		}
+	}
+	if time.Since(h.disabled) <= lingering {
+		h.removable = max(h.removable, h.notLocal, onNoDisk(h.spec, replicas))
+	}
+	h.regimes = slices.DeleteFunc(h.regimes, func(r regime) bool { return time.Since(r.seen) > lingering })
+	switch {
+	case tier != nil:
+		h.judgeStart(a, tier.Start, "in the metadata")
+	case led:
+		h.judgeStart(a, leader.LogStart, "on the leader")
+	}
+}
+
+// onNoDisk returns the offset below which no replica has records on its disk, or 0 if that is not known.
+func onNoDisk(spec *image.Partition, replicas map[kafka.BrokerID]broker.Replica) int64 {
+	lowest := int64(math.MaxInt64)
+	for _, id := range spec.Replicas {
+		lowest = min(lowest, replicas[id].LocalStart)
+	}
+	return lowest
+}
+
+// expired returns the offset, at or above from, below which all records are older than a time limit, or followed by
+// as many bytes as a size limit.
+func (h *history) expired(from, ms, bytes int64) int64 {
+	end := max(h.highestEnd, int64(len(h.facts)))
+	if bytes >= 0 {
+		offset := end
+		for retained := int64(0); retained < bytes && offset > from; offset-- {
+			retained += h.sizeAt(offset - 1)
+		}
+		from = max(from, offset)
+	}
+	if ms >= 0 {
+		// A clock that is behind makes an append seem older, and one that is ahead makes every record seem older.
+		horizon := time.Now().Add(h.model.ahead + h.model.behind - time.Duration(ms)*time.Millisecond)
+		for from < end && (h.factAt(from) == nil || !h.factAt(from).sent().After(horizon)) {
+			from++
+		}
+	}
+	return from
+}
+
+// judgeStart suspects a log start offset above a record that nothing was allowed to remove.
+func (h *history) judgeStart(a *actor, start int64, where string) {
+	for offset := h.removable; offset < start; offset++ {
+		if f := h.factAt(offset); f != nil && !h.mayBeCompacted(offset) {
+			h.model.suspect(a, func() bool { return h.lost(offset, f.at) },
+				"%v starts at %d %s, but its settings %+v only allow %d: offset %d was %s as %v", h.name, start, where,
+				h.current, h.removable, offset, f.how, f.write)
+		}
+	}
+	h.removable = max(h.removable, start)
+}
+
+// mayBeCompacted reports whether the log cleaner was allowed to remove a record, if it was committed.
+func (h *history) mayBeCompacted(offset int64) bool {
+	w := h.facts[offset].write
+	switch {
+	case !h.wasCompactedSince(w.sent()):
+		return false
+	case w.control:
+		return true
+	case w.tombstone && time.Since(w.sent())+h.model.ahead+h.model.behind >= h.tombstones:
+		return true
+	}
+	return slices.ContainsFunc(h.byKey[w.key], func(other *write) bool { return h.mayFollow(other, offset) })
+}
+
+func (h *history) wasCompactedSince(at time.Time) bool {
+	return !h.compacted.IsZero() && !at.After(h.compacted.Add(lingering+h.model.ahead))
+}
+
+// mayFollow reports whether a write may have been a valid record above an offset.
+func (h *history) mayFollow(w *write, offset int64) bool {
+	valid := w.rejected == nil && (w.transaction == nil || w.transaction.mayCommit || w.transaction.excused())
+	return valid && (w.highest > offset || w.highest < 0 || h.lost(anyOffset, w.sent()) && w != h.facts[offset].write)
+}
+
+// allowDeletion tells the model that DeleteRecords is about to be sent.
+func (p *partition) allowDeletion(offset int64) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	p.removable = max(p.removable, offset)
+}
+
+// noteDeletion tells the model that DeleteRecords has succeeded.
+func (p *partition) noteDeletion(offset int64, asked time.Time) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	if offset > p.deletedUpTo {
+		p.deletedUpTo, p.deletedAt = offset, asked
+	}
+}

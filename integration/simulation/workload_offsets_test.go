@@ -1,0 +1,74 @@
+package simulation
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// offsetCommits commits rising offsets for a group without members. An offset that was acknowledged never goes back.
+func offsetCommits(a *actor) {
+	c := &committer{acknowledged: -1}
+	a.work(func(a *actor) {
+		admin := a.admin()
+		defer admin.Close()
+		for ; !a.over(); time.Sleep(upTo(a.random, time.Second)) {
+			if c.commit(a, admin); a.random.IntN(3) == 0 {
+				_ = c.check(a, admin) // it is checked again at the end
+			}
+		}
+	})
+	a.on(checking, func(a *actor) {
+		admin := a.admin()
+		defer admin.Close()
+		a.within(time.Minute, "the offset is fetched", func() error { return c.check(a, admin) })
+	})
+}
+
+const committerGroup = "committer"
+
+type committer struct {
+	sent, acknowledged int64
+	asked              time.Time // for the acknowledged commit
+}
+
+func (c *committer) commit(a *actor, admin *kadm.Client) {
+	c.sent++
+	var offsets kadm.Offsets
+	offsets.AddOffset(a.sharedTopics()[0].name, 0, c.sent, -1)
+	ctx, cancel := request()
+	defer cancel()
+	if asked := time.Now(); admin.CommitAllOffsets(ctx, committerGroup, offsets) == nil {
+		c.acknowledged, c.asked = c.sent, asked
+	}
+}
+
+func (c *committer) check(a *actor, admin *kadm.Client) error {
+	asked := time.Now()
+	a.sampleReplicas()
+	offset, err := fetchOffset(a, admin, committerGroup)
+	a.sampleReplicas()
+	// A coordinator that is cut off returns the offsets that it knows.
+	if err == nil && (offset < c.acknowledged && !a.hadStaleLeader(offsetsTopic, asked) || offset > c.sent) {
+		a.suspectUnlessLost(c.asked, []string{offsetsTopic}, "offset %d was committed, %d perhaps, and %d is fetched",
+			c.acknowledged, c.sent, offset)
+	}
+	return err
+}
+
+// fetchOffset returns a group's stable offset for the first shared partition, or −1 if it has none.
+func fetchOffset(a *actor, admin *kadm.Client, group string) (int64, error) {
+	ctx, cancel := request()
+	defer cancel()
+	name := a.sharedTopics()[0].name
+	offsets, err := admin.FetchOffsetsForTopics(kadm.RequireStable(ctx), group, name)
+	if err != nil {
+		return 0, err
+	}
+	found, ok := offsets.Lookup(name, 0)
+	if !ok {
+		return 0, fmt.Errorf("the response lacks %s-0", name)
+	}
+	return found.At, found.Err
+}

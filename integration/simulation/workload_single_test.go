@@ -1,0 +1,63 @@
+package simulation
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// leaderOnlyWriters write with acks=1, so that leaders have records that no other replica ever gets.
+func leaderOnlyWriters(a *actor) {
+	for range 2 {
+		a.work(func(a *actor) { writeWithoutRetries(a, kgo.LeaderAck()) })
+	}
+}
+
+// oneShotWriter writes with acks=all, and gives up on a record after any error. Then the offsets that a failed write
+// had on a former leader go to other records.
+func oneShotWriter(a *actor) {
+	a.work(func(a *actor) { writeWithoutRetries(a, kgo.AllISRAcks()) })
+}
+
+func writeWithoutRetries(a *actor, acks kgo.Acks) {
+	client := a.rawClient(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
+	defer client.Close()
+	for ; !a.over(); time.Sleep(upTo(a.random, 300*time.Millisecond)) {
+		_ = client.produce(a, oneOf(a.random, a.sharedPartitions()...), acks == kgo.AllISRAcks()) // the ledger judges
+	}
+}
+
+// produce sends one record once, and tells the ledger what the response proves.
+func (c *rawClient) produce(a *actor, p *partition, acksAll bool) error {
+	route, err := c.route(p)
+	if err != nil {
+		return err
+	}
+	r, w := p.newRecord(a, origin{once: true})
+	batch := record.NewBuilder(record.PlainProducer())
+	batch.Append(w.timestamp, r.Key, r.Value)
+	asked := kmsg.ProduceRequest{TimeoutMillis: int32(a.session.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+		Topic: p.topic.name, TopicID: p.topic.id,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.number, Records: batch.Build()}},
+	}}}
+	ctx, cancel := request()
+	defer cancel()
+	response, err := asked.RequestWith(ctx, c.Broker(int(route.Leader)))
+	switch err = c.checked(p, err, func() int16 { return response.Topics[0].Partitions[0].ErrorCode }); {
+	case err == nil && acksAll:
+		r.Offset = response.Topics[0].Partitions[0].BaseOffset
+		p.note(a, r, "acknowledged")
+	case errors.Is(err, kerr.NotEnoughReplicas):
+		p.model.mu.Lock()
+		defer p.model.mu.Unlock()
+		if w.rejected = err; w.highest >= 0 {
+			a.failf("%v was read at offset %d of %v, and is rejected with %v", w, w.highest, p, err)
+		}
+	}
+	return err
+}

@@ -1,0 +1,134 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// transactions has two producers write transactions over the shared partitions. The ledger checks their atomicity.
+func transactions(a *actor) {
+	a.set("transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")
+	for i := range 2 {
+		t := &transactor{id: fmt.Sprint("transactor-", i)}
+		a.work(t.run)
+		a.on(checking, t.checkOffset)
+	}
+}
+
+// transactionalOffsets has most transactions commit their own number as an offset of a group.
+func transactionalOffsets(*actor) {}
+
+// transactor is a transactional id, and a group of the same name.
+type transactor struct {
+	id      string
+	history []*transaction
+	offsets []int // the numbers of the transactions that have an offset
+}
+
+func (t *transactor) run(a *actor) {
+	for !a.over() {
+		client := a.producer(kgo.TransactionalID(t.id), kgo.TransactionTimeout(8*a.session))
+		var err error
+		for ; err == nil && !a.over(); a.idle(1500 * time.Millisecond) {
+			err = t.transact(a, client)
+		}
+		a.tracef("%s closes its client: %v", t.id, err)
+		client.Close()
+	}
+}
+
+var errAbandoned = errors.New("the transaction is left open")
+
+// transact writes one transaction. After an error the client is of no use.
+func (t *transactor) transact(a *actor, client *kgo.Client) error {
+	if err := identify(client); err != nil {
+		return err
+	}
+	if err := client.BeginTransaction(); err != nil {
+		return err
+	}
+	number := len(t.history)
+	txn := &transaction{model: &a.model, name: fmt.Sprint(t.id, ".", number), begun: time.Now()}
+	for range 1 + a.random.IntN(4) {
+		txn.partitions = append(txn.partitions, oneOf(a.random, a.sharedPartitions()...))
+	}
+	t.history = append(t.history, txn)
+	ctx, cancel := request()
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // the client waits without limit for a record that it has sent
+	for _, p := range txn.partitions {
+		record, _ := p.newRecord(a, origin{once: true, transaction: txn})
+		if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
+			return err
+		}
+		p.note(a, record, "acknowledged")
+		time.Sleep(upTo(a.random, oneOf(a.random, time.Millisecond, time.Millisecond, a.session)))
+	}
+	if a.has("transactional-offsets") && a.random.IntN(4) > 0 {
+		if err := t.commitOffset(ctx, a, client, number); err != nil {
+			return err
+		}
+	}
+	switch a.random.IntN(12) {
+	case 0:
+		return errAbandoned
+	case 1, 2, 3:
+		return client.EndTransaction(ctx, kgo.TryAbort)
+	}
+	a.model.mu.Lock()
+	txn.mayCommit = true
+	a.model.mu.Unlock()
+	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		return err
+	}
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	txn.decide(a, true, "its commit was acknowledged")
+	return nil
+}
+
+func (t *transactor) commitOffset(ctx context.Context, a *actor, client *kgo.Client, number int) error {
+	id, epoch, err := client.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	topic := a.sharedTopics()[0]
+	asked := kmsg.NewPtrTxnOffsetCommitRequest()
+	asked.TransactionalID, asked.Group, asked.ProducerID, asked.ProducerEpoch = t.id, t.id, id, epoch
+	asked.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic.name, TopicID: topic.id,
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(number), LeaderEpoch: -1}},
+	}}
+	t.offsets = append(t.offsets, number)
+	response, err := asked.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}
+
+// checkOffset checks that the group has the offset of the last committed transaction with one.
+func (t *transactor) checkOffset(a *actor) {
+	if len(t.offsets) == 0 {
+		return
+	}
+	admin := a.admin()
+	defer admin.Close()
+	var offset int64
+	a.within(3*time.Minute, "the offset of "+t.id+" is stable", func() (err error) {
+		offset, err = fetchOffset(a, admin, t.id)
+		return err
+	})
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	for _, number := range t.offsets {
+		if txn := t.history[number]; int64(number) >= offset && !a.model.lostSince(txn.begun, offsetsTopic) {
+			txn.decide(a, int64(number) == offset, fmt.Sprintf("its group has offset %d", offset))
+		}
+	}
+}
