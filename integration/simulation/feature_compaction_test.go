@@ -1,14 +1,13 @@
 package simulation
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"time"
+)
 
-// compactedTopics has the log cleaner work on about half of the topics, and on the coordinators' own.
+// compactedTopics has the log cleaner work on about half of the topics.
 func compactedTopics(a *actor) {
-	a.set(
-		setting("log.cleaner.backoff.ms", oneOf(a.random, 300, 2000)), "log.cleaner.dedupe.buffer.size=1048576",
-		setting("offsets.topic.segment.bytes", oneOf(a.random, 4000, 1<<20)),
-		setting("transaction.state.log.segment.bytes", oneOf(a.random, 4000, 1<<20)),
-	)
+	a.set(setting("log.cleaner.backoff.ms", oneOf(a.random, 300, 2000)), "log.cleaner.dedupe.buffer.size=1048576")
 	a.vary(func(random *rand.Rand) []string {
 		return []string{
 			setting("cleanup.policy", oneOf(random, "delete", "delete", "compact", "compact", "compact,delete")),
@@ -17,4 +16,19 @@ func compactedTopics(a *actor) {
 			setting("max.compaction.lag.ms", oneOf(random, 2000, 86_400_000)),
 		}
 	})
+}
+
+// compactedJournals gives the coordinators' topics small segments as soon as they exist.
+func compactedJournals(a *actor) {
+	for _, name := range []string{offsetsTopic, transactionsTopic} {
+		a.work(func(a *actor) {
+			admin := a.admin()
+			defer admin.Close()
+			for ; !a.over(); time.Sleep(3 * time.Second) {
+				if _, err := alterTopic(admin, name, []string{"internal.segment.bytes=3000"}); err == nil {
+					return
+				}
+			}
+		})
+	}
 }

@@ -18,6 +18,7 @@ func features() []part {
 		{name: "manifest-parts", chance: 0.6, needs: []string{"tiered-storage"}, begin: manifestParts},
 		{name: "retention", chance: 0.5, begin: shortRetention},
 		{name: "compaction", chance: 0.5, begin: compactedTopics},
+		{name: "compacted-journals", chance: 0.6, needs: []string{"compaction"}, begin: compactedJournals},
 		{name: "one-replica", chance: 0.25, begin: oneReplica},
 		{name: "unclean-elections", chance: 0.3, begin: uncleanElections},
 		{name: "rebalance", chance: 0.2, begin: automaticRebalance},

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/config"
 )
@@ -27,6 +28,15 @@ func TestInternalTopicsHaveTheSettingsThatKafkaGivesThem(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestInternalTopicsCanBeCreatedWithSegmentsBelowOneMiB(t *testing.T) {
+	small := config.InternalTopicConfig{Partitions: 1, ReplicationFactor: 1, SegmentBytes: 4000}
+	for name, topic := range InternalTopics(small, small) {
+		if err := settings.CheckTopic(topic.Configs); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

@@ -21,10 +21,13 @@ func InternalTopics(offsets, transactions config.InternalTopicConfig) map[string
 	}
 }
 
+// minSegmentBytes is the lowest segment.bytes of a topic. The broker's settings for internal topics accept less.
+const minSegmentBytes = 1 << 20
+
 // internalTopic is a coordinator's topic with the settings that Kafka gives it.
 func internalTopic(c config.InternalTopicConfig, configs map[string]string) api.InternalTopic {
 	configs["cleanup.policy"] = "compact"
-	configs["segment.bytes"] = strconv.Itoa(int(c.SegmentBytes))
+	configs["segment.bytes"] = strconv.Itoa(max(int(c.SegmentBytes), minSegmentBytes))
 	return api.InternalTopic{
 		Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor, MinInsyncReplicas: c.MinInsyncReplicas,
 		Configs: configs,
