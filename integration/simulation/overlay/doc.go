@@ -1,0 +1,8 @@
+// Package overlay writes patched copies of files of Go's standard library for `go build -overlay`. In a program that
+// is built with them and started with the environment of a Schedule, everything that happens in a synctest bubble
+// follows from the seed: the order of goroutines, select, timers, map iteration and random numbers. A goroutine that
+// waits for a mutex also counts as durably blocked, so fake time advances while the holder sleeps.
+//
+// Only the runner of the simulation uses it. It never changes GOROOT, and the product is never built with it.
+// docs/testing.md describes its limits.
+package overlay

@@ -1,0 +1,34 @@
+package overlay
+
+import "fmt"
+
+// Patch is a set of patches. Each can be switched off without a new build, to find out what a difference depends on.
+type Patch uint
+
+// The patches, in the order of their bits in runtime.go.txt.
+const (
+	Turns      Patch = 1 << iota // goroutines of a bubble run one at a time, in an order that follows from the seed
+	Random                       // math/rand, crypto/rand, select, timers and map iteration draw from the seed
+	Pointers                     // a map hashes the identity of a pointer instead of its address
+	Channels                     // select orders channels by age instead of by address
+	Mutexes                      // a mutex uses fake time, and waiting for one is durable
+	Pools                        // sync.Pool is emptied at fixed points of fake time instead of by the collector
+	Finalizers                   // finalizers and cleanups never run
+)
+
+// Schedule selects one interleaving of a program that was built with the overlay.
+type Schedule struct {
+	Seed    uint64
+	Shuffle int // of 1024 turns, how many go to a random runnable goroutine instead of the one that Go would pick
+	Yield   int // of 1024 lock operations, how many let the other runnable goroutines go first
+	Off     Patch
+}
+
+// Environment returns the variables that switch the overlay on. Without them the program is scheduled as usual.
+// With FIRN_SCHEDULE_LOG=1 besides, it prints each turn, which shows where two runs begin to differ.
+func (s Schedule) Environment() []string {
+	return []string{
+		fmt.Sprint("FIRN_SCHEDULE=", s.Seed), fmt.Sprint("FIRN_SCHEDULE_SHUFFLE=", s.Shuffle),
+		fmt.Sprint("FIRN_SCHEDULE_YIELD=", s.Yield), fmt.Sprint("FIRN_SCHEDULE_OFF=", s.Off),
+	}
+}
