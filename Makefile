@@ -36,10 +36,6 @@ RELEASE ?= 69aaeac
 CLUSTER_RELEASE ?= 49a8531e
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# Seeds of `make simulate`: how many, from which on.
-SEEDS ?= 1
-FIRST ?= 0
-BREAK ?=
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
@@ -120,8 +116,8 @@ long-console: ## ten minutes of live messages in the console
 
 long-breakages: breakages ## the simulation notices each broken rule of replication
 
-long-seeds: ## 1 000 seeds of the simulation
-	$(MAKE) simulate SEEDS=1000
+long-seeds: ## 25 minutes of the simulation, which must reach each rare path and the floor of coverage
+	$(MAKE) simulate FOR=25m REACH=true COVER=true
 
 long-race: ## the race detector on its slowest packages
 	$(MAKE) race RACE="$(RACE_LONG)"
@@ -205,34 +201,23 @@ race: ## the tests under the race detector (RACE=packages TESTS=names); needs a 
 	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' \
 	  -run "$$(tr -s ' ' '|' <<<'$(TESTS)')" $(RACE)
 
-SIMULATOR := $(CACHE)/simulate/test
-# A seed has a process of its own, which is quickest on one processor. With -test.v one that hangs has said how far it came.
-SIMULATE := GOMAXPROCS=1 GOGC=400 $(SIMULATOR) -test.run ^TestSimulate$$ -test.v -test.timeout 3m
-# What a seed has found, of all that it says.
-FINDINGS := grep -P -m 3 "fatal error|panic:|_test.go:[0-9]+: (?![0-9:.]+ (node|\S+ moves) |meanwhile |payer-. begins|[0-9]+ (records;|moves,)|again: )"
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
+# A variable that is set becomes a flag of the runner, which has the defaults. docs/testing.md describes them.
+SIMULATE_FLAGS := FIRST:first SEEDS:seeds FOR:for JOBS:jobs WITH:with WITHOUT:without BREAK:break TRACE:trace LOG:log \
+	REPLAY:replay REDUCE:reduce FAILURES:failures REACH:reach COVER:cover TIMEOUT:timeout OVERLAY:overlay SIMULATOR:binary
+simulate-flag = $(if $($(word 1,$1)),-$(word 2,$1)='$($(word 1,$1))')
+SIMULATE = $(GO) run ./integration/simulation/runner -go $(GO) \
+	$(foreach pair,$(SIMULATE_FLAGS),$(call simulate-flag,$(subst :, ,$(pair))))
 
-.PHONY: simulator
-simulator:
-	CGO_ENABLED=0 $(GO) test -c -vet=off -tags breakages -o $(SIMULATOR) ./integration
-
-# What a seed says that fails is kept in .cache/simulate.
 .PHONY: simulate
-simulate: simulator ## a cluster under random faults (SEEDS=count FIRST=seed BREAK=rule of replication that must be missed)
-	@seq $(FIRST) $$(($(FIRST) + $(SEEDS) - 1)) | xargs -P $$(nproc) -I NUMBER bash -c 'said=$(CACHE)/simulate/NUMBER.txt; \
-	  if FIRN_SEED=NUMBER FIRN_BREAK=$(BREAK) $(SIMULATE) >$$said 2>&1; then rm $$said; else $(FINDINGS) $$said; \
-	    echo "seed NUMBER fails: make simulate FIRST=NUMBER$(if $(BREAK), BREAK=$(BREAK)), $$said"; exit 1; fi'
-	@echo "$(SEEDS) seeds pass"
+simulate: ## a cluster under random faults (SEEDS=count or FOR=5m, FIRST=seed, TRACE=file; see docs/testing.md)
+	$(if $(filter-out $(BREAKAGES),$(BREAK)),$(error BREAK must be one of: $(BREAKAGES)))
+	@$(SIMULATE) -- $(ARGS)
 
-# A seed that only runs out of time has found nothing.
 .PHONY: breakages
-breakages: simulator ## breaks each rule of replication in turn: some seed of the simulation must notice
-	@for rule in $(BREAKAGES); do said=$(CACHE)/simulate/$$rule.txt; \
-	  for seed in $$(seq 0 299); do \
-	    if ! FIRN_SEED=$$seed FIRN_BREAK=$$rule $(SIMULATE) >$$said 2>&1 && ! grep -q "test timed out" $$said; then \
-	      echo "seed $$seed finds $$rule:"; $(FINDINGS) $$said; continue 2; fi; \
-	  done; echo "no seed finds $$rule"; exit 1; \
-	done
+breakages: FOR ?= 5m
+breakages: ## breaks each rule of replication in turn: some seed of the simulation must notice
+	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))'
 
 .PHONY: invariants
 invariants: ## the tests with the expensive assertions
@@ -306,7 +291,7 @@ ci: ## all that CI runs besides `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
-	$(MAKE) simulate SEEDS=100
+	$(MAKE) simulate FOR=5m
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults

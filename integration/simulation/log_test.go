@@ -41,18 +41,14 @@ func (l nodeLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l nodeLog) WithGroup(string) slog.Handler { return l }
 
-// clientLog passes the log lines of a client to the run's log, if that goes to a file.
+// clientLog passes the log lines of a client to the run's log.
 type clientLog struct {
 	trace *trace
 	name  string
 }
 
-func (l clientLog) Level() kgo.LogLevel {
-	if l.trace.log == nil {
-		return kgo.LogLevelNone
-	}
-	return kgo.LogLevelInfo
-}
+// Level does not depend on -log: a run must do the same work with and without it, or it would take another course.
+func (l clientLog) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 
 func (l clientLog) Log(_ kgo.LogLevel, message string, pairs ...any) {
 	l.trace.logf("client", "%s: %s %v", l.name, message, pairs)

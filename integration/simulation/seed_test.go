@@ -5,9 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 )
 
@@ -27,6 +29,15 @@ func TestSeed(t *testing.T) {
 	if err := p.validate(); err != nil {
 		t.Fatal(err)
 	}
+	if p.overlay {
+		// The overlay keeps the number of processors at one.
+		if runtime.GOMAXPROCS(2); runtime.GOMAXPROCS(0) != 1 {
+			t.Fatal("-overlay needs a binary that is built with the runtime overlay, and FIRN_SCHEDULE: use make simulate")
+		}
+	} else {
+		t.Log("without the runtime overlay this seed may not replay: use make simulate")
+	}
+	cryptotest.SetGlobalRandom(t, p.seed)
 	trace, log := create(t, *traceFlag), create(t, *logFlag)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(p, newTrace(trace, log))
@@ -38,6 +49,9 @@ func TestSeed(t *testing.T) {
 				fmt.Println(err)
 			}
 			os.Exit(1)
+		}
+		if err := save(s.result(nil)); err != nil { // after a crash, the runner still needs the parts
+			t.Fatal(err)
 		}
 		s.run()
 		if err := save(s.result(nil)); err != nil {
@@ -65,11 +79,8 @@ func create(t *testing.T, name string) *os.File {
 }
 
 func save(result Result) error {
-	if *resultFlag == "" {
-		return nil
-	}
 	document, err := json.Marshal(result)
-	if err != nil {
+	if err != nil || *resultFlag == "" {
 		return err
 	}
 	return os.WriteFile(*resultFlag, document, 0o644)

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/firnlog/firn/integration/simulation/overlay"
+)
+
+// build builds the test binary. It returns the options with its path, and without the overlay if that does not fit.
+func build(o options, out io.Writer) (options, error) {
+	o.binary = filepath.Join(o.directory, "test")
+	arguments := []string{"test", "-c", "-vet=off", "-tags", "breakages", "-o", o.binary}
+	if o.overlay {
+		index, err := writeOverlay(o)
+		switch {
+		case errors.Is(err, overlay.ErrUnfit):
+			fmt.Fprintln(out, err)
+			o.overlay = false
+		case err != nil:
+			return o, err
+		default:
+			arguments = append(arguments, "-overlay", index)
+		}
+	}
+	if o.cover {
+		arguments = append(arguments, "-cover", "-coverpkg", "./"+strings.Join(coveredPackages(), ",./"))
+	}
+	command := exec.Command(o.goCommand, append(arguments, "./integration/simulation")...)
+	command.Env, command.Stdout, command.Stderr = append(os.Environ(), "CGO_ENABLED=0"), out, out
+	if err := command.Run(); err != nil {
+		return o, fmt.Errorf("build the simulation: %w", err)
+	}
+	return o, nil
+}
+
+func writeOverlay(o options) (string, error) {
+	var toolchain overlay.Toolchain
+	document, err := exec.Command(o.goCommand, "env", "-json", "GOVERSION", "GOROOT", "GOMODCACHE").Output()
+	if err == nil {
+		err = json.Unmarshal(document, &toolchain)
+	}
+	if err != nil {
+		return "", fmt.Errorf("run go env: %w", err)
+	}
+	return overlay.Write(toolchain, filepath.Join(o.directory, "overlay"))
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/integration/simulation"
+	"github.com/firnlog/firn/integration/simulation/overlay"
+)
+
+// The checks of failures that the process could not report itself.
+const (
+	crashed    = "crash"
+	deadlocked = "deadlock"
+	timedOut   = "timeout"
+	diverged   = "replay"
+)
+
+// job is one run of a seed.
+type job struct {
+	seed              uint64
+	without, breakage string
+	trace, log        string // files, or empty
+}
+
+// outcome is what a job has found.
+type outcome struct {
+	simulation.Result
+	cpu     time.Duration
+	output  []byte
+	profile []byte // of coverage
+}
+
+// schedule draws how the goroutines of a seed interleave. Some seeds keep the order that Go's scheduler prefers.
+func schedule(seed uint64) overlay.Schedule {
+	random := rand.New(rand.NewPCG(seed, seed))
+	return overlay.Schedule{
+		Seed: seed, Shuffle: []int{0, 16, 128, 1024}[random.IntN(4)], Yield: []int{0, 0, 4, 32}[random.IntN(4)],
+	}
+}
+
+// execute runs a job in a process. An error means that the seed could not be run, and not that it has failed.
+func (o options) execute(j job) (outcome, error) {
+	scratch, err := os.MkdirTemp(o.directory, "run")
+	if err != nil {
+		return outcome{}, err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	result, profile := filepath.Join(scratch, "result"), filepath.Join(scratch, "profile")
+	arguments := []string{
+		"-test.run=^TestSeed$", fmt.Sprint("-test.timeout=", o.timeout), fmt.Sprint("-seed=", j.seed), "-with=" + o.with,
+		"-without=" + j.without, "-trace=" + j.trace, "-log=" + j.log, "-result=" + result,
+		fmt.Sprint("-overlay=", o.overlay),
+	}
+	if o.cover {
+		arguments = append(arguments, "-test.coverprofile="+profile)
+	}
+	// The test's own timeout comes first, and prints the goroutines.
+	ctx, cancel := context.WithTimeout(context.Background(), o.timeout+time.Minute)
+	defer cancel()
+	command := exec.CommandContext(ctx, o.binary, append(arguments, o.arguments...)...)
+	command.Env = []string{"GOMAXPROCS=1", "GOGC=400"}
+	if o.overlay {
+		command.Env = append(command.Env, schedule(j.seed).Environment()...)
+	}
+	command.Env = append(append(command.Env, os.Environ()...), "FIRN_BREAK="+j.breakage) // the last value counts
+	output, exit := command.CombinedOutput()
+	if command.ProcessState == nil {
+		return outcome{}, exit
+	}
+	found := outcome{output: output, cpu: command.ProcessState.UserTime() + command.ProcessState.SystemTime()}
+	document, err := os.ReadFile(result)
+	if err == nil {
+		err = json.Unmarshal(document, &found.Result)
+	}
+	if err != nil {
+		return found, fmt.Errorf("seed %d did not start: %w\n%s", j.seed, errors.Join(exit, err), output)
+	}
+	switch {
+	case found.Failure != nil:
+	case exit != nil:
+		found.Failure = classify(output, exit, ctx.Err() != nil)
+	case o.cover:
+		found.profile, err = os.ReadFile(profile)
+	}
+	return found, err
+}
+
+// classify names the failure of a process that has ended without reporting one.
+func classify(output []byte, exit error, killed bool) *simulation.Failure {
+	reason := regexp.MustCompile(`(?m)^(panic|fatal error): .*`).Find(output)
+	message := strings.TrimSuffix(string(reason), " [recovered, repanicked]")
+	switch {
+	case killed:
+		return &simulation.Failure{Check: timedOut, Message: "the process did not end, and was killed"}
+	case bytes.Contains(reason, []byte("test timed out")):
+		return &simulation.Failure{Check: timedOut, Message: message}
+	case bytes.Contains(reason, []byte("deadlock")):
+		return &simulation.Failure{Check: deadlocked, Message: message}
+	case reason == nil:
+		message = exit.Error()
+	}
+	return &simulation.Failure{Check: crashed, Message: message}
+}
