@@ -1,3 +1,6 @@
+// Java and OpenSSL accept certificates with a negative serial number, and peers send such CAs in their chains.
+//go:debug x509negativeserial=1
+
 package main
 
 import (

@@ -9,52 +9,109 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"software.sslmate.com/src/go-pkcs12"
 )
 
 var (
-	errFormat        = errors.New("the content is not PEM, PKCS12 or JKS")
+	errFormat = errors.New("the content is not PEM, PKCS12 or JKS")
+	errJCEKS  = errors.New("JCEKS is not supported: convert it with `keytool -importkeystore -srckeystore OLD " +
+		"-srcstoretype JCEKS -destkeystore NEW -deststoretype PKCS12`")
 	errStorePassword = errors.New("the store's password is wrong or missing")
+	errKeyPassword   = errors.New("the private key is encrypted, and ssl.key.password does not open it")
 )
+
+// entries is the content of a JKS or PKCS12 file. Certificates are DER.
+type entries struct {
+	keys     []keyEntry
+	trusted  [][]byte // Java's trusted certificate entries
+	unmarked int      // certificates that are neither trusted entries nor a key's own
+}
+
+type keyEntry struct {
+	alias   string
+	decrypt func(password string) (pkcs8 []byte, err error)
+	own     []byte   // the key's certificate; nil if the store does not name one
+	others  [][]byte // candidates for the rest of its chain
+}
 
 // isDER tells whether data begins as PKCS12 and a bare certificate do: with a sequence of ASN.1.
 func isDER(data []byte) bool { return len(data) > 0 && data[0] == 0x30 }
 
+func readEntries(data []byte, password string) (entries, error) {
+	switch {
+	case isJKS(data):
+		return readJKS(data, password)
+	case isDER(data):
+		return readPKCS12(data, password)
+	case bytes.HasPrefix(data, []byte("\xce\xce\xce\xce")):
+		return entries{}, errJCEKS
+	}
+	return entries{}, errFormat
+}
+
 // Certificates reads those of a key store, a trust store or a file of certificates: at least one, a key's own first.
 func Certificates(data []byte, password string) ([]*x509.Certificate, error) {
-	if own, err := decodeIdentity(data, password, ""); err == nil {
-		return x509.ParseCertificates(bytes.Join(own.Certificate, nil))
+	own, err := decodeIdentity(data, password, "")
+	if err != nil {
+		trusted, _, err := decodeTrusted(data, password)
+		return trusted, err
 	}
-	return decodeTrusted(data, password)
+	chain, _, err := parseCertificates(own.Certificate)
+	return chain, err
 }
 
 // decodeIdentity reads a key store.
 func decodeIdentity(data []byte, password, keyPassword string) (_ *tls.Certificate, err error) {
 	var (
 		key   any
-		chain []*x509.Certificate
+		chain [][]byte
 	)
-	switch keyPassword = cmp.Or(keyPassword, password); {
-	case isJKS(data):
-		key, chain, err = jksKey(data, password, keyPassword)
-	case isPEM(data):
-		if key, err = pemKey(data, keyPassword); err == nil {
-			chain, err = pemCertificates(data)
-		}
-	case isDER(data):
-		var first *x509.Certificate
-		if key, first, chain, err = pkcs12.DecodeChain(data, password); errors.Is(err, pkcs12.ErrIncorrectPassword) {
-			err = errStorePassword
-		}
-		chain = slices.Insert(chain, 0, first)
-	default:
-		err = errFormat
+	if keyPassword = cmp.Or(keyPassword, password); isJKS(data) || !isPEM(data) {
+		key, chain, err = firstKey(data, password, keyPassword)
+	} else if key, err = pemKey(data, keyPassword); err == nil {
+		chain, err = pemCertificates(data)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return identity(key, chain)
+	certificates, _, err := parseCertificates(chain)
+	if err != nil {
+		return nil, err
+	}
+	return identity(key, certificates)
+}
+
+// firstKey is the first key of a JKS or PKCS12 file by the order of the aliases.
+func firstKey(data []byte, password, keyPassword string) (key any, chain [][]byte, err error) {
+	store, err := readEntries(data, password)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(store.keys) == 0 {
+		return nil, nil, errors.New("there is no private key: is this the trust store?")
+	}
+	first := slices.MinFunc(store.keys, func(a, b keyEntry) int { return cmp.Compare(a.alias, b.alias) })
+	if chain = first.others; first.own != nil {
+		chain = append([][]byte{first.own}, chain...)
+	}
+	der, err := first.decrypt(keyPassword)
+	if errors.Is(err, errKeyPassword) && keyPassword != password {
+		der, err = first.decrypt(password) // keytool ignores -keypass for PKCS12
+	}
+	if errors.Is(err, errKeyPassword) {
+		err = fmt.Errorf("%w (ssl.keystore.password is tried, too)", err)
+	}
+	if err == nil {
+		key, err = parseKey(der)
+	}
+	return key, chain, err
+}
+
+func parseKey(pkcs8 []byte) (any, error) {
+	key, err := x509.ParsePKCS8PrivateKey(pkcs8)
+	if err != nil {
+		return nil, fmt.Errorf("the key must be RSA, EC or Ed25519 (keytool -keyalg): %w", err)
+	}
+	return key, nil
 }
 
 // identity finds the certificate of a key and those that vouch for it, in the order in which TLS sends them.
@@ -81,34 +138,42 @@ func identity(key any, others []*x509.Certificate) (*tls.Certificate, error) {
 	return found, nil
 }
 
-// decodeTrusted reads a trust store.
-func decodeTrusted(data []byte, password string) (trusted []*x509.Certificate, err error) {
+// decodeTrusted reads a trust store. The warnings name certificates in it that are not trusted.
+func decodeTrusted(data []byte, password string) (trusted []*x509.Certificate, warnings []string, err error) {
+	var (
+		encoded  [][]byte
+		unmarked int
+	)
+	if !isJKS(data) && isPEM(data) {
+		encoded, err = pemCertificates(data)
+	} else if encoded = splitCertificates(data); encoded == nil {
+		encoded, unmarked, err = trustedEntries(data, password)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	const advice = `without Java's attribute "trusted", which OpenSSL does not set. Add CAs with ` +
+		"`keytool -importcert`, or give them as a PEM file"
 	switch {
-	case isJKS(data):
-		trusted, err = jksCertificates(data, password)
-	case isPEM(data):
-		trusted, err = pemCertificates(data)
-	case isDER(data):
-		if trusted, err = x509.ParseCertificates(data); err != nil {
-			trusted, err = pkcs12Trusted(data, password)
-		}
-	default:
-		err = errFormat
+	case len(encoded) == 0 && unmarked > 0:
+		return nil, nil, errors.New("there are only certificates " + advice)
+	case len(encoded) == 0:
+		return nil, nil, errors.New("there is no certificate")
 	}
-	if err == nil && len(trusted) == 0 {
-		err = errors.New("there is no certificate")
+	if trusted, warnings, err = parseCertificates(encoded); unmarked > 0 {
+		warnings = append(warnings, "as in Kafka, certificates are not trusted "+advice)
 	}
-	return trusted, err
+	return trusted, warnings, err
 }
 
-func pkcs12Trusted(data []byte, password string) ([]*x509.Certificate, error) {
-	trusted, err := pkcs12.DecodeTrustStore(data, password)
-	switch {
-	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return nil, errStorePassword
-	case err != nil:
-		return nil, fmt.Errorf("%w; a PKCS12 trust store has no key, and certificates with Java's mark \"trusted\", "+
-			"which OpenSSL does not set: give the certificates of the CAs as a PEM file", err)
+// trustedEntries are the certificates that Java trusts: each key's own, but not the rest of its chain, and the trusted
+// certificate entries.
+func trustedEntries(data []byte, password string) (trusted [][]byte, unmarked int, err error) {
+	store, err := readEntries(data, password)
+	for _, key := range store.keys {
+		if key.own != nil {
+			trusted = append(trusted, key.own)
+		}
 	}
-	return trusted, nil
+	return append(trusted, store.trusted...), store.unmarked, err
 }

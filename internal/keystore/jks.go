@@ -2,74 +2,115 @@ package keystore
 
 import (
 	"bytes"
-	"crypto/x509"
+	"crypto/sha1"
+	"crypto/subtle"
+	"encoding/asn1"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
-
-	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 )
+
+// The kinds of entries in a JKS file.
+const (
+	jksPrivateKey  = 1
+	jksCertificate = 2
+)
+
+var errJKSDamaged = errors.New("the JKS file is damaged")
 
 func isJKS(data []byte) bool { return bytes.HasPrefix(data, []byte("\xfe\xed\xfe\xed")) }
 
-// openJKS reads a store. Without a password its checksum is not looked at, as in Java.
-func openJKS(data []byte, password string) (jks.KeyStore, error) {
-	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
-	switch err := store.Load(bytes.NewReader(data), []byte(password)); {
-	case err == nil:
-	case !strings.Contains(err.Error(), "invalid digest"):
-		return store, fmt.Errorf("the JKS file is damaged: %w", err)
-	case password != "":
-		return store, errStorePassword
+// jksReader reads the big-endian fields of a JKS file. Past the end it returns zero values and sets short.
+type jksReader struct {
+	rest    []byte
+	version uint64
+	short   bool
+}
+
+func (r *jksReader) take(count uint64) (taken []byte) {
+	if r.short = r.short || count > uint64(len(r.rest)); !r.short {
+		taken, r.rest = r.rest[:count], r.rest[count:]
+	}
+	return taken
+}
+
+func (r *jksReader) number(size uint64) (value uint64) {
+	for _, b := range r.take(size) {
+		value = value<<8 | uint64(b)
+	}
+	return value
+}
+
+func (r *jksReader) certificate() []byte {
+	if r.version == 2 {
+		r.take(r.number(2)) // "X.509"
+	}
+	return r.take(r.number(4))
+}
+
+func (r *jksReader) key(alias string) keyEntry {
+	protected := r.take(r.number(4))
+	key := keyEntry{alias: alias, decrypt: func(password string) ([]byte, error) {
+		return decryptJKSKey(protected, password)
+	}}
+	for count := r.number(4); count > 0 && !r.short; count-- {
+		key.others = append(key.others, r.certificate())
+	}
+	if len(key.others) > 0 {
+		key.own, key.others = key.others[0], key.others[1:]
+	}
+	return key
+}
+
+// readJKS reads a store. Without a password its checksum is not verified, as in Java.
+func readJKS(data []byte, password string) (store entries, err error) {
+	r := jksReader{rest: data[4:]}
+	r.version = r.number(4)
+	for count := r.number(4); count > 0 && !r.short; count-- {
+		kind, alias := r.number(4), string(r.take(r.number(2)))
+		r.take(8) // the creation time
+		switch kind {
+		case jksPrivateKey:
+			store.keys = append(store.keys, r.key(alias))
+		case jksCertificate:
+			store.trusted = append(store.trusted, r.certificate())
+		default:
+			return entries{}, errJKSDamaged
+		}
+	}
+	body := data[:len(data)-len(r.rest)]
+	checksum := r.take(sha1.Size)
+	switch {
+	case r.short || r.version != 1 && r.version != 2:
+		return entries{}, errJKSDamaged
+	case password != "" && !slices.ContainsFunc(widePasswords(password), func(wide []byte) bool {
+		return bytes.Equal(checksum, sha1Of(wide, []byte("Mighty Aphrodite"), body))
+	}):
+		return entries{}, errStorePassword
 	}
 	return store, nil
 }
 
-// jksKey is the first key by the order of the aliases.
-func jksKey(data []byte, password, keyPassword string) (any, []*x509.Certificate, error) {
-	store, err := openJKS(data, password)
-	if err != nil {
-		return nil, nil, err
+// decryptJKSKey undoes Java's own protection of a key: a salt, the key XORed with a chain of hashes, and a checksum.
+func decryptJKSKey(protected []byte, password string) ([]byte, error) {
+	var info encryptedKey
+	if _, err := asn1.Unmarshal(protected, &info); err != nil || len(info.Data) < 2*sha1.Size {
+		return nil, errJKSDamaged
 	}
-	aliases := store.Aliases()
-	first := slices.IndexFunc(aliases, store.IsPrivateKeyEntry)
-	if first < 0 {
-		return nil, nil, errors.New("there is no private key: is this the trust store?")
-	}
-	entry, err := store.GetPrivateKeyEntry(aliases[first], []byte(keyPassword))
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w (without it, ssl.keystore.password is tried)", errKeyPassword)
-	}
-	key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
-	if err != nil {
-		return nil, nil, fmt.Errorf("the key must be RSA, EC or Ed25519 (keytool -keyalg): %w", err)
-	}
-	chain, err := parseJKSCertificates(entry.CertificateChain)
-	return key, chain, err
-}
-
-// jksCertificates are those that Java trusts: the first of each key's chain, and those that stand alone.
-func jksCertificates(data []byte, password string) ([]*x509.Certificate, error) {
-	store, err := openJKS(data, password)
-	if err != nil {
-		return nil, err
-	}
-	var own, others []jks.Certificate
-	for _, alias := range store.Aliases() {
-		if entry, err := store.GetTrustedCertificateEntry(alias); err == nil {
-			others = append(others, entry.Certificate)
-		} else if chain, _ := store.GetPrivateKeyEntryCertificateChain(alias); len(chain) > 0 {
-			own = append(own, chain[0])
+	end := len(info.Data) - sha1.Size
+	for _, wide := range widePasswords(password) {
+		mask, plain := info.Data[:sha1.Size], bytes.Clone(info.Data[sha1.Size:end])
+		for part := range slices.Chunk(plain, sha1.Size) {
+			mask = sha1Of(wide, mask)
+			subtle.XORBytes(part, part, mask)
+		}
+		if bytes.Equal(info.Data[end:], sha1Of(wide, plain)) {
+			return plain, nil
 		}
 	}
-	return parseJKSCertificates(append(own, others...))
+	return nil, errKeyPassword
 }
 
-func parseJKSCertificates(entries []jks.Certificate) ([]*x509.Certificate, error) {
-	var der []byte
-	for _, entry := range entries {
-		der = append(der, entry.Content...)
-	}
-	return x509.ParseCertificates(der)
+func sha1Of(parts ...[]byte) []byte {
+	sum := sha1.Sum(slices.Concat(parts...))
+	return sum[:]
 }

@@ -73,7 +73,7 @@ func TestKeyStoresAreToldByTheirContent(t *testing.T) {
 		{"a wrong password of a key", encrypted(id, "hush"), "", "hush2", "ssl.key.password does not open it"},
 		{"a wrong password of PKCS12", id.PKCS12("hush"), "hush2", "", "password is wrong"},
 		{"a wrong password of JKS", id.JKS("hush", "hush"), "hush2", "hush", "password is wrong"},
-		{"old encryption", pem.EncodeToMemory(&old), "", "hush", "openssl pkcs8"},
+		{"an unknown cipher", pem.EncodeToMemory(&old), "", "hush", "openssl pkcs8"},
 		{"another key", append(ca.Issue("n").KeyPEM(), id.CertPEM()...), "", "", "does not belong"},
 		{"no key", id.CertPEM(), "", "", "no private key"},
 		{"a trust store", ca.JKS("hush"), "hush", "", "is this the trust store"},
@@ -104,9 +104,9 @@ func TestTrustStoresAreToldByTheirContent(t *testing.T) {
 	}{
 		{ca.PEM(), "", ""}, {ca.Certificate.Raw, "", ""}, {ca.PKCS12("hush"), "hush", ""}, {ca.JKS("hush"), "hush", ""},
 		{ca.JKS("hush"), "", ""}, {ca.PKCS12("hush"), "", "password is wrong or missing"},
-		{ca.Issue("n").PKCS12("hush"), "hush", "as a PEM file"}, {append(ca.PEM(), ca.PEM()[:99]...), "", "cut off"},
+		{append(ca.PEM(), ca.PEM()[:99]...), "", "cut off"},
 	} {
-		if got, err := decodeTrusted(test.data, test.password); !fits(err, test.refusal) || err == nil && !got[0].Equal(ca.Certificate) {
+		if got, _, err := decodeTrusted(test.data, test.password); !fits(err, test.refusal) || err == nil && !got[0].Equal(ca.Certificate) {
 			t.Errorf("%d: %v", i, err)
 		}
 	}
@@ -114,8 +114,9 @@ func TestTrustStoresAreToldByTheirContent(t *testing.T) {
 
 func TestSettingsThatCannotHoldAreRefused(t *testing.T) {
 	for refusal, pairs := range map[string][]string{
-		"take TLSv1.1 out":  {"enabled.protocols", "TLSv1.2,TLSv1.1"},
-		"not SSLv3":         {"protocol", "SSLv3"},
+		"add TLSv1.2":       {"enabled.protocols", "TLSv1,TLSv1.1"},
+		"TLS1.2 is not":     {"enabled.protocols", "TLSv1.3,TLS1.2"},
+		"not TLSv2":         {"protocol", "TLSv2"},
 		"not yes":           {"client.auth", "yes"},
 		"must be https":     {"endpoint.identification.algorithm", "http"},
 		"either this or":    {"keystore.location", "f", "keystore.key", "hush"},

@@ -3,9 +3,12 @@ package keystore
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -34,37 +37,33 @@ func blocks(data []byte) ([]block, error) {
 
 func isPEM(data []byte) bool { return bytes.Contains(data, []byte(pemBegin)) }
 
-func (b block) bytes() ([]byte, error) {
-	if strings.Contains(b.body, "Proc-Type:") {
-		return nil, errOldEncryption
-	}
-	// A variable of the environment often has the two letters where a line break is meant.
-	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(strings.ReplaceAll(b.body, `\n`, "")), ""))
+// text is the body without white space. An environment variable often has a literal \n where a line break is meant.
+func (b block) text() string {
+	return strings.Join(strings.Fields(strings.ReplaceAll(b.body, `\n`, "")), "")
+}
+
+func decodeBase64(text string) ([]byte, error) {
+	der, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
 		return nil, fmt.Errorf("a PEM block is damaged: %w", err)
 	}
 	return der, nil
 }
 
-func pemCertificates(data []byte) ([]*x509.Certificate, error) {
+func pemCertificates(data []byte) (certificates [][]byte, err error) {
 	all, err := blocks(data)
 	if err != nil {
 		return nil, err
 	}
-	var certificates []*x509.Certificate
 	for _, b := range all {
 		if b.kind != "CERTIFICATE" {
 			continue
 		}
-		der, err := b.bytes()
+		der, err := decodeBase64(b.text())
 		if err != nil {
 			return nil, err
 		}
-		certificate, err := x509.ParseCertificate(der)
-		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", len(certificates)+1, err)
-		}
-		certificates = append(certificates, certificate)
+		certificates = append(certificates, der)
 	}
 	if len(certificates) == 0 {
 		return nil, errors.New("there is no block BEGIN CERTIFICATE")
@@ -81,19 +80,47 @@ func pemKey(data []byte, password string) (any, error) {
 		if !strings.HasSuffix(b.kind, "PRIVATE KEY") {
 			continue
 		}
-		der, err := b.bytes()
+		der, err := b.decryptedKey(password)
 		switch {
 		case err != nil:
 			return nil, err
-		case b.kind == "ENCRYPTED PRIVATE KEY":
-			return decryptKey(der, password)
 		case b.kind == "RSA PRIVATE KEY":
 			return x509.ParsePKCS1PrivateKey(der)
 		case b.kind == "EC PRIVATE KEY":
 			return x509.ParseECPrivateKey(der)
 		}
-		return x509.ParsePKCS8PrivateKey(der)
+		return parseKey(der)
 	}
 	return nil, errors.New("there is no private key: put key and certificates into one file, or set " +
 		"ssl.keystore.key and ssl.keystore.certificate.chain")
+}
+
+// decryptedKey is the DER of a key that is unencrypted, encrypted as PKCS8, or encrypted in OpenSSL's traditional way.
+func (b block) decryptedKey(password string) ([]byte, error) {
+	text, traditional := strings.CutPrefix(b.text(), "Proc-Type:4,ENCRYPTED")
+	if !traditional {
+		der, err := decodeBase64(text)
+		if err == nil && b.kind == "ENCRYPTED PRIVATE KEY" {
+			return decryptKey(der, password)
+		}
+		return der, err
+	}
+	// Without line breaks only the cipher tells where the initialization vector ends.
+	parts := regexp.MustCompile(`^DEK-Info:(DES(?:-EDE3)?-CBC,\w{16}|AES-(?:128|192|256)-CBC,\w{32})(.*)`).
+		FindStringSubmatch(text)
+	if parts == nil {
+		return nil, errors.New("the private key is not encrypted with AES-CBC or DES: convert it with " +
+			"`openssl pkcs8 -topk8 -v2 aes-256-cbc -in OLD -out NEW`")
+	}
+	encrypted, err := decodeBase64(parts[2])
+	if err != nil {
+		return nil, err
+	}
+	//nolint:staticcheck // it is deprecated for padding oracles, and this is a local file
+	der, err := x509.DecryptPEMBlock(&pem.Block{Headers: map[string]string{"DEK-Info": parts[1]}, Bytes: encrypted},
+		[]byte(password))
+	if err != nil || !isDER(der) || unmarshalBER(der, new(asn1.RawValue)) != nil {
+		return nil, errKeyPassword
+	}
+	return der, nil
 }

@@ -19,6 +19,7 @@ type policy struct {
 	checksHost   bool
 	clientAuth   tls.ClientAuthType
 	rules        Rules
+	warnings     []string // about values that are ignored
 }
 
 func (s Source) policy() (policy, error) {
@@ -44,17 +45,29 @@ func words(text string) []string { return strings.Fields(strings.ReplaceAll(text
 func (p *policy) setVersions(text string) error {
 	names := words(text)
 	for _, name := range names {
-		if name != "TLSv1.2" && name != "TLSv1.3" {
-			return fmt.Errorf("take %s out: firn speaks TLSv1.2 and TLSv1.3", name)
+		if isOldVersion(name) {
+			p.warnings = append(p.warnings, "ssl.enabled.protocols: "+name+" is ignored, because it is insecure")
+		} else if name != "TLSv1.2" && name != "TLSv1.3" {
+			return fmt.Errorf("%s is not a protocol version: use TLSv1.2, TLSv1.3 or both", name)
 		}
 	}
 	p.tls12 = len(names) == 0 || slices.Contains(names, "TLSv1.2")
 	p.tls13 = len(names) == 0 || slices.Contains(names, "TLSv1.3")
+	if !p.tls12 && !p.tls13 {
+		return errors.New("firn supports none of these versions: add TLSv1.2 or TLSv1.3")
+	}
 	return nil
 }
 
+// isOldVersion tells whether Java has a version of this name that is older than TLS 1.2.
+func isOldVersion(name string) bool {
+	return slices.Contains([]string{"SSL", "SSLv2", "SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.1"}, name)
+}
+
 func (p *policy) setProtocol(text string) error {
-	if !slices.Contains([]string{"", "TLS", "TLSv1.2", "TLSv1.3"}, text) {
+	if isOldVersion(text) {
+		p.warnings = append(p.warnings, "ssl.protocol: "+text+" is ignored; ssl.enabled.protocols chooses the versions")
+	} else if !slices.Contains([]string{"", "TLS", "TLSv1.2", "TLSv1.3"}, text) {
 		return fmt.Errorf("must be TLSv1.2 or TLSv1.3, not %s", text)
 	}
 	p.dials12 = text == "TLSv1.2" && p.tls12
@@ -68,11 +81,12 @@ func (p *policy) setSuites(text string) error {
 	}
 	const suitesOf13 = 3
 	known, of13 := tls.CipherSuites(), map[string]bool{}
+	var missing []string
 	for _, name := range words(text) {
 		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
 		switch {
 		case i < 0:
-			return fmt.Errorf("firn does not have %s: take it out; the nearest is %s", name, nearestSuite(name, known))
+			missing = append(missing, name)
 		case slices.Contains(known[i].SupportedVersions, tls.VersionTLS13):
 			of13[name] = true
 		default:
@@ -81,8 +95,13 @@ func (p *policy) setSuites(text string) error {
 	}
 	p.tls12, p.tls13 = p.tls12 && len(p.suites) > 0, p.tls13 && len(of13) > 0
 	p.someOf13 = p.tls13 && len(of13) < suitesOf13
-	if !p.tls12 && !p.tls13 {
+	switch usable := p.tls12 || p.tls13; {
+	case !usable && len(missing) > 0:
+		return fmt.Errorf("firn does not have %s; the nearest is %s", missing[0], nearestSuite(missing[0], known))
+	case !usable:
 		return errors.New("none of them is for a version of ssl.enabled.protocols")
+	case len(missing) > 0:
+		p.warnings = append(p.warnings, "ssl.cipher.suites: firn does not have, and ignores, "+strings.Join(missing, ", "))
 	}
 	return nil
 }

@@ -108,11 +108,14 @@ func (c content) trust() (*trust, error) {
 	if c.origin == "" {
 		return nil, nil
 	}
-	certificates, err := decodeTrusted(c.data, c.password)
+	certificates, warnings, err := decodeTrusted(c.data, c.password)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.origin, err)
 	}
 	t := &trust{pool: x509.NewCertPool(), roots: map[string]bool{}}
+	for _, warning := range warnings {
+		t.warnings = append(t.warnings, c.origin+": "+warning)
+	}
 	for _, certificate := range certificates {
 		t.pool.AddCert(certificate)
 		t.roots[string(certificate.Raw)] = true

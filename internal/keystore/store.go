@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,7 +58,18 @@ func ClientConfig(get func(key string) string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.current.Load().client, nil
+	return s.Client(), nil
+}
+
+// Client is the TLS configuration for outgoing connections, without ServerName.
+func (s *Store) Client() *tls.Config { return s.current.Load().client }
+
+// Warnings name the values of settings, and the certificates of the trust store, that are ignored.
+func (s *Store) Warnings() []string {
+	if trusted := s.current.Load().trusted; trusted != nil {
+		return slices.Concat(s.policy.warnings, trusted.warnings)
+	}
+	return s.policy.warnings
 }
 
 // CheckServer tells why the store cannot take connections.

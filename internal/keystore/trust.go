@@ -10,6 +10,8 @@ import (
 type trust struct {
 	pool  *x509.CertPool
 	roots map[string]bool // the same, by their bytes
+
+	warnings []string // about certificates of the store that are not among them
 }
 
 func (t *trust) certPool() *x509.CertPool {

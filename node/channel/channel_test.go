@@ -299,3 +299,12 @@ func TestAnEmptyFileOfCAsDoesNotStandForThoseOfTheMachine(t *testing.T) {
 		}
 	}, "listener.name.ssl.ssl.client.auth=none")
 }
+
+func TestF168IgnoredVersionsAreLogged(t *testing.T) {
+	atDoor(t, func(d *door) {
+		if !works(d.connect(d.as(d.ca.Issue("c")))) {
+			d.t.Error("the client is rejected")
+		}
+		d.expectLines(1, "TLSv1.1 is ignored")
+	}, "ssl.enabled.protocols=TLSv1.2,TLSv1.1")
+}

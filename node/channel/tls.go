@@ -81,6 +81,9 @@ func (t *TLS) renew() {
 
 // describe logs the certificate in use, and what clients will not like about it.
 func (t *TLS) describe(message string) {
+	for _, warning := range t.store.Warnings() {
+		t.logger.Warn("a part of the TLS configuration is ignored", "reason", warning)
+	}
 	own := t.store.Certificate()
 	if own == nil {
 		t.logger.Info(message)

@@ -35,6 +35,9 @@ func addConfigFlag(cmd *cobra.Command) *configFlag {
 		if err != nil {
 			return nil, UsageError(cmd, fmt.Errorf("client properties of %s: %w", cmp.Or(file, "the environment"), err))
 		}
+		for _, warning := range cfg.Warnings {
+			fmt.Fprintln(cmd.ErrOrStderr(), "firn: warning:", warning)
+		}
 		return cfg, nil
 	})
 	cmd.Flags().Var(flag, configFlagName,

@@ -18,6 +18,7 @@ type Config struct {
 	ClientID string      // client.id
 	TLS      *tls.Config // nil: none
 	Login    *Login      // nil: none
+	Warnings []string    // about properties that are ignored
 }
 
 // Load reads a properties file, or none for "", and the variables FIRN_CLIENT_… of an environment, which win.
@@ -32,9 +33,11 @@ func Load(file string, environ []string) (*Config, error) {
 	}
 	cfg := &Config{Brokers: p.brokers(), HTTP: p["http.url"], ClientID: p["client.id"]}
 	if strings.HasSuffix(protocol, "SSL") {
-		if cfg.TLS, err = p.tls(); err != nil {
+		store, err := p.tls()
+		if err != nil {
 			return nil, err
 		}
+		cfg.TLS, cfg.Warnings = store.Client(), store.Warnings()
 	}
 	if strings.HasPrefix(protocol, "SASL") {
 		if cfg.Login, err = p.login(); err != nil {
@@ -74,7 +77,7 @@ func (p properties) protocol() (string, error) {
 }
 
 // tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.
-func (p properties) tls() (*tls.Config, error) {
+func (p properties) tls() (*keystore.Store, error) {
 	const identification = "ssl.endpoint.identification.algorithm"
 	if p["ssl.crl.location"] != "" {
 		return nil, errors.New("ssl.crl.location: firn checks no revocation lists; take it out to connect without")
@@ -91,8 +94,12 @@ func (p properties) tls() (*tls.Config, error) {
 	} {
 		var content []byte
 		if file := p[piece.theirs+".location"]; file != "" && file != "probe" { // probe: the system's authorities
+			read := readFile
+			if piece.theirs == "ssl.ca" {
+				read = readCAs
+			}
 			var err error
-			if content, err = readFile(file); err != nil {
+			if content, err = read(file); err != nil {
 				return nil, fmt.Errorf("%s.location: %w", piece.theirs, err)
 			}
 			if len(content) == 0 { // or the CAs of the machine would take its place
@@ -103,5 +110,5 @@ func (p properties) tls() (*tls.Config, error) {
 			java[piece.store+".type"], java[piece.store+"."+piece.field] = "PEM", text
 		}
 	}
-	return keystore.ClientConfig(func(key string) string { return java[key] })
+	return keystore.Open(func(key string) (string, error) { return java[key], nil })
 }

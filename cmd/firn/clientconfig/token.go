@@ -68,8 +68,10 @@ func newTokenSource(p, options properties) (*tokenSource, error) {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	s.client = &http.Client{
-		Timeout:       issuerTimeout,
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
+		Timeout: issuerTimeout,
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust.Client(), DisableKeepAlives: true,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return s, nil

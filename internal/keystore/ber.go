@@ -1,0 +1,78 @@
+package keystore
+
+import (
+	"bytes"
+	"encoding/asn1"
+	"errors"
+)
+
+// maxBERDepth is more than twice the nesting of PKCS12.
+const maxBERDepth = 32
+
+var errBER = errors.New("its ASN.1 structure is malformed or cut off")
+
+// unmarshalBER is asn1.Unmarshal for exactly one value, which may have indefinite lengths and octet strings in pieces.
+// Bouncy Castle and NSS write PKCS12 files like that.
+func unmarshalBER(data []byte, into any) error {
+	value, rest, err := readBER(data, maxBERDepth)
+	if err != nil || len(rest) > 0 {
+		return errBER
+	}
+	der, err := asn1.Marshal(value)
+	if err == nil {
+		_, err = asn1.Unmarshal(der, into)
+	}
+	if err != nil {
+		return errBER // the library's errors print Go's structures
+	}
+	return nil
+}
+
+// readBER reads one value, and gives its content definite lengths.
+func readBER(data []byte, depth int) (value asn1.RawValue, rest []byte, err error) {
+	const longTag, indefinite = 0x1f, 0x80
+	if len(data) < 2 || depth == 0 || data[0]&longTag == longTag {
+		return value, nil, errBER
+	}
+	value = asn1.RawValue{Class: int(data[0] >> 6), IsCompound: data[0]&0x20 != 0, Tag: int(data[0] & longTag)}
+	content, open := data[2:], data[1] == indefinite && value.IsCompound
+	if !open {
+		if content, rest, err = cutByLength(data[1:]); err != nil || !value.IsCompound {
+			value.Bytes = content
+			return value, rest, err
+		}
+	}
+	pieces := value.Class == asn1.ClassUniversal && value.Tag == asn1.TagOctetString
+	for value.IsCompound = !pieces; open || len(content) > 0; {
+		if after, ends := bytes.CutPrefix(content, []byte{0, 0}); open && ends {
+			return value, after, nil
+		}
+		var inner asn1.RawValue
+		if inner, content, err = readBER(content, depth-1); err == nil && !pieces {
+			inner.Bytes, err = asn1.Marshal(inner)
+		}
+		if err != nil {
+			return value, nil, err
+		}
+		value.Bytes = append(value.Bytes, inner.Bytes...)
+	}
+	return value, rest, nil
+}
+
+// cutByLength reads a definite length, and cuts as many bytes off what follows.
+func cutByLength(data []byte) (content, rest []byte, err error) {
+	length, data := uint64(data[0]), data[1:]
+	if length >= 0x80 {
+		size := int(length - 0x80)
+		if size == 0 || size > 4 || size > len(data) {
+			return nil, nil, errBER
+		}
+		for length = 0; size > 0; size-- {
+			length, data = length<<8|uint64(data[0]), data[1:]
+		}
+	}
+	if length > uint64(len(data)) {
+		return nil, nil, errBER
+	}
+	return data[:length], data[length:], nil
+}
