@@ -3,18 +3,24 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	node "github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/keystore/certtest"
 )
 
 // startWithKeyStore runs a node with TLS on both listeners, and returns their addresses under the name localhost.
 func startWithKeyStore(t *testing.T, keyStore []byte) (broker, http string) {
-	cfg, err := node.LoadConfig(node.Sources{DataDir: "data", Set: []string{
-		"listeners=SSL://localhost:0", "firn.http.listener=localhost:0", "firn.http.security.listener=ssl",
-		"ssl.keystore.location=" + certtest.Write(".", "node.pem", keyStore),
+	dir := t.TempDir()
+	broker = fmt.Sprint("localhost:", freeRange(t, 1))
+	cfg, err := node.LoadConfig(node.Sources{DataDir: filepath.Join(dir, "data"), Set: []string{
+		"listeners=SSL://" + broker, "advertised.listeners=SSL://" + broker,
+		"firn.http.listener=localhost:0", "firn.http.security.listener=ssl",
+		"ssl.keystore.location=" + certtest.Write(dir, "node.pem", keyStore),
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -28,8 +34,7 @@ func startWithKeyStore(t *testing.T, keyStore []byte) (broker, http string) {
 			t.Error(err)
 		}
 	})
-	byName := strings.NewReplacer("127.0.0.1", "localhost").Replace
-	return byName(running.Addrs()[0]), byName(running.HTTPAddr())
+	return broker, strings.Replace(running.HTTPAddr(), "127.0.0.1", "localhost", 1)
 }
 
 func TestF168ANodeMaySendACAWithANegativeSerialNumber(t *testing.T) {
@@ -42,4 +47,17 @@ func TestF168ANodeMaySendACAWithANegativeSerialNumber(t *testing.T) {
 	writeFile("client", "security.protocol=SSL", "ssl.enabled.protocols=TLSv1.3,TLSv1",
 		"ssl.ca.location="+certtest.Write(".", "ca.pem", ca.PEM()))
 	expect(t, 0, "topic list --command-config client -b "+broker, "TLSv1 is ignored")
+}
+
+func TestF169CommandsAcceptACommonName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ca := certtest.NewCA("ca")
+	writeFile("client", "security.protocol=SSL", "ssl.ca.location="+certtest.Write(".", "ca.pem", ca.PEM()))
+	broker, http := startWithKeyStore(t, ca.Issue("localhost").PEM())
+	expect(t, 0, "topic list --command-config client -b "+broker)
+	expect(t, 0, "healthcheck --command-config client --http https://"+http)
+
+	broker, _ = startWithKeyStore(t, ca.Issue("127.0.0.1").PEM())
+	expect(t, cli.ExitFailed, "topic list --command-config client -b "+strings.Replace(broker, "localhost", "127.0.0.1", 1),
+		"subject alternative names")
 }

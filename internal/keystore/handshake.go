@@ -73,9 +73,7 @@ func (s *Store) ServerConfig() *tls.Config {
 
 // Connect shakes hands with the server on a host.
 func (s *Store) Connect(ctx context.Context, conn net.Conn, host string) (*tls.Conn, error) {
-	config := s.current.Load().client.Clone()
-	config.ServerName = host
-	secured := tls.Client(conn, config)
+	secured := tls.Client(conn, ForHost(s.Client(), host))
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, explain(err)
 	}

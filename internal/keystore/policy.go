@@ -172,7 +172,8 @@ func (p *policy) client(own *tls.Certificate, trusted *trust) *tls.Config {
 	if !p.checksHost {
 		c.InsecureSkipVerify = true // the next line checks all but the name
 		c.VerifyConnection = func(state tls.ConnectionState) error {
-			return trusted.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, time.Now())
+			_, err := trusted.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, time.Now())
+			return err
 		}
 	}
 	return c

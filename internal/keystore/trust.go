@@ -22,17 +22,18 @@ func (t *trust) certPool() *x509.CertPool {
 }
 
 // verify checks the certificates that the other end has sent, but not the name of a host.
-func (t *trust) verify(sent []*x509.Certificate, usage x509.ExtKeyUsage, at time.Time) error {
+func (t *trust) verify(sent []*x509.Certificate, usage x509.ExtKeyUsage, at time.Time) ([][]*x509.Certificate, error) {
 	options := x509.VerifyOptions{
 		Roots: t.certPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at,
 	}
 	for _, intermediate := range sent[1:] {
 		options.Intermediates.AddCert(intermediate)
 	}
-	if _, err := sent[0].Verify(options); err != nil {
-		return &tls.CertificateVerificationError{UnverifiedCertificates: sent, Err: err}
+	chains, err := sent[0].Verify(options)
+	if err != nil {
+		return nil, &tls.CertificateVerificationError{UnverifiedCertificates: sent, Err: err}
 	}
-	return nil
+	return chains, nil
 }
 
 // stillHolds tells whether a CA vouches for the other end of an open connection. That its certificate has expired since
@@ -50,5 +51,6 @@ func (t *trust) stillHolds(state tls.ConnectionState) error {
 	if end := state.PeerCertificates[0].NotAfter; end.Before(at) {
 		at = end
 	}
-	return t.verify(state.PeerCertificates, x509.ExtKeyUsageAny, at) // the CA may have a new certificate for its key
+	_, err := t.verify(state.PeerCertificates, x509.ExtKeyUsageAny, at) // the CA may have a new certificate for its key
+	return err
 }

@@ -308,3 +308,36 @@ func TestF168IgnoredVersionsAreLogged(t *testing.T) {
 		d.expectLines(1, "TLSv1.1 is ignored")
 	}, "ssl.enabled.protocols=TLSv1.2,TLSv1.1")
 }
+
+func TestF169TheCommonNameCountsWithoutAlternativeDNSNames(t *testing.T) {
+	atDoor(t, func(d *door) {
+		limited := certtest.Template("limited")
+		limited.IsCA, limited.KeyUsage, limited.PermittedDNSDomains = true, x509.KeyUsageCertSign, []string{"example.com"}
+		constrained := (*certtest.CA)(d.ca.Sign(limited))
+		d.put("trusted", slices.Concat(d.ca.PEM(), constrained.PEM()))
+		for _, test := range []struct {
+			name   string
+			server *certtest.Identity
+			want   bool
+		}{
+			{"only a common name", d.ca.Issue("N"), true},
+			{"a common name and an IP address", d.ca.Issue("n", "127.0.0.1"), true},
+			{"another common name", d.ca.Issue("m"), false},
+			{"a common name and another DNS name", d.ca.Issue("n", "m"), false},
+			{"an unknown CA", certtest.NewCA("other").Issue("n"), false},
+			{"a CA for other names", constrained.Issue("n"), false},
+		} {
+			d.put("chain", test.server.CertPEM())
+			d.put("key", test.server.KeyPEM())
+			d.hangUp()
+			conn, err := d.ToBrokers(d.memory.Host("m"), d.cfg).Dial(d.t.Context(), "n:1")
+			if (err == nil) != test.want {
+				d.t.Errorf("%s: %v", test.name, err)
+			}
+			if err == nil {
+				conn.Close()
+			}
+		}
+		d.expectLines(4, "only as its common name")
+	})
+}

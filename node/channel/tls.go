@@ -94,7 +94,12 @@ func (t *TLS) describe(message string) {
 	if t.listener.Advertised != nil {
 		host = t.listener.Advertised.Host
 	}
-	if err := own.VerifyHostname(host); err != nil && host != "" && !net.ParseIP(host).IsUnspecified() {
+	switch err := own.VerifyHostname(host); {
+	case err == nil, host == "", net.ParseIP(host).IsUnspecified():
+	case keystore.CommonNameMatches(own, host):
+		t.logger.Warn("the certificate has the advertised host only as its common name, which Go clients "+
+			"reject: add it as a subject alternative name", "host", host)
+	default:
 		t.logger.Warn("the certificate does not cover the advertised host, so clients will refuse it: give it that "+
 			"subject alternative name", "host", host, "reason", err)
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/keystore"
 )
 
 const (
@@ -160,9 +162,8 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	options = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
-		kgo.DialTLSConfig(cfg.TLS),
+		kgo.Dialer(dialer(cfg.TLS)),
 		kgo.SoftwareNameAndVersion("firn", softwareVersion()),
-		kgo.DialTimeout(dialTimeout),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // kgo's 5 s would make a new topic look missing for as long
@@ -188,6 +189,18 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		return nil, unreachable(cfg, seeds, err)
 	}
 	return s, nil
+}
+
+// dialer connects to brokers, with TLS unless config is nil.
+func dialer(config *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: dialTimeout}
+	if config == nil {
+		return plain.DialContext
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, _ := net.SplitHostPort(address) // DialContext reports a malformed address
+		return (&tls.Dialer{NetDialer: plain, Config: keystore.ForHost(config, host)}).DialContext(ctx, network, address)
+	}
 }
 
 // ConnectBeyond is connect for a command that has to finish something when it is interrupted. The session ends with ctx

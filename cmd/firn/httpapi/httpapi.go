@@ -18,6 +18,7 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/keystore"
 )
 
 const (
@@ -151,8 +152,9 @@ func (c Client) exchange(ctx context.Context, method, path string, sent []byte) 
 		}
 		request.Header.Set("Authorization", header)
 	}
+	config := keystore.ForHost(c.TLS, request.URL.Hostname())
 	client := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}, // nothing is left open
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, // nothing is left open
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(request)
