@@ -3,14 +3,13 @@ package login
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +29,8 @@ const (
 	maxKeysTried = 8
 	// maxRedirects ends a loop of them.
 	maxRedirects = 5
+	// maxKeysLogged keeps the line about dropped keys short.
+	maxKeysLogged = 10
 )
 
 // keySet has the public keys of an issuer of tokens.
@@ -39,6 +40,7 @@ type keySet struct {
 	metrics *metrics
 	client  *http.Client
 	wanted  chan struct{} // asks run for a fetch
+	dropped []string      // as logged last; belongs to run
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	keys    []jose.JSONWebKey
@@ -66,7 +68,7 @@ func newKeySet(logger *slog.Logger, via network.Network, config *TokenConfig, me
 		},
 	}
 	if config.KeySet.Scheme == "file" {
-		if _, err := k.fetch(context.Background()); err != nil {
+		if _, err := k.fetch(context.Background()); err != nil && !errors.Is(err, errNoUsableKey) {
 			return nil, fmt.Errorf("sasl.oauthbearer.jwks.endpoint.url: %w", err)
 		}
 	}
@@ -135,17 +137,21 @@ func (k *keySet) run(ctx context.Context) {
 	}
 }
 
-// refresh replaces all keys, so that those which the issuer has withdrawn are gone.
+// refresh replaces all keys, so that those which the issuer has withdrawn are gone. A set without a usable key is a
+// failure, and replaces nothing.
 func (k *keySet) refresh(ctx context.Context) error {
 	k.mu.Lock()
 	awaited := k.awaited
 	k.mu.Unlock()
 	k.metrics.keyFetches.Inc()
 	keys, err := k.fetch(ctx)
+	if err == nil || errors.Is(err, errNoUsableKey) {
+		k.report(keys.dropped)
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err == nil {
-		k.keys = keys
+		k.keys = keys.usable
 	} else {
 		k.metrics.keyFailures.Inc()
 	}
@@ -156,50 +162,37 @@ func (k *keySet) refresh(ctx context.Context) error {
 	return err
 }
 
-func (k *keySet) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
+// report counts the dropped keys of a fetch, and logs them unless they are those of the fetch before.
+func (k *keySet) report(dropped []string) {
+	k.metrics.keysDropped.Add(float64(len(dropped)))
+	if len(dropped) > 0 && !slices.Equal(dropped, k.dropped) {
+		k.logger.Warn("keys of the token issuer cannot be used, so tokens signed with them are rejected",
+			"count", len(dropped), "keys", dropped[:min(len(dropped), maxKeysLogged)])
+	}
+	k.dropped = dropped
+}
+
+func (k *keySet) fetch(ctx context.Context) (fetchedKeys, error) {
 	at := k.config.KeySet
 	if at.Scheme == "file" {
 		file, err := os.Open(cmp.Or(at.Opaque, at.Path))
 		if err != nil {
-			return nil, err
+			return fetchedKeys{}, err
 		}
 		defer file.Close()
 		return readKeys(file)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
-		return nil, err
+		return fetchedKeys{}, err
 	}
 	response, err := k.client.Do(request)
 	if err != nil {
-		return nil, err
+		return fetchedKeys{}, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer has status %d", response.StatusCode)
+		return fetchedKeys{}, fmt.Errorf("the answer has status %d", response.StatusCode)
 	}
 	return readKeys(response.Body)
-}
-
-// readKeys reads a JSON Web Key Set (RFC 7517). Keys of other kinds or uses are left out.
-func readKeys(from io.Reader) (keys []jose.JSONWebKey, err error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if err := json.NewDecoder(io.LimitReader(from, maxKeySetBytes)).Decode(&set); err != nil {
-		return nil, fmt.Errorf("it is no key set in JSON of up to %d bytes: %w", maxKeySetBytes, err)
-	}
-	if set.Keys == nil {
-		return nil, errors.New(`it has no "keys": the URL is what the issuer calls jwks_uri`)
-	}
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
-		}
-		if public := key.Public(); public.Valid() {
-			keys = append(keys, public)
-		}
-	}
-	return keys, nil
 }

@@ -8,6 +8,7 @@ type metrics struct {
 	expired, revoked        prometheus.Counter
 	repeatedNonces          prometheus.Counter
 	keyFetches, keyFailures prometheus.Counter
+	keysDropped             prometheus.Counter
 	reasons                 *prometheus.CounterVec
 }
 
@@ -35,6 +36,7 @@ func newMetrics(registry prometheus.Registerer, listener string) *metrics {
 		repeatedNonces: counter("firn_login_repeated_nonces_total", "SCRAM logins as librdkafka before 2.6.1 makes them."),
 		keyFetches:     counter("firn_login_key_set_fetches_total", "Tries to fetch the keys of the issuer of tokens."),
 		keyFailures:    counter("firn_login_key_set_failures_total", "Those of these tries that have failed."),
+		keysDropped:    counter("firn_login_key_set_dropped_keys_total", "Unusable keys, counted at each fetch."),
 		reasons: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_login_failures_total", Help: "Failed logins, those over HTTP included.", ConstLabels: labels,
 		}, []string{"reason"}),
