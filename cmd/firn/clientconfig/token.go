@@ -23,6 +23,8 @@ const (
 	clientSecretProperty = "sasl.oauthbearer.client.credentials.client.secret" //nolint:gosec // a name
 	assertionProperty    = "sasl.oauthbearer.assertion.file"
 
+	jwtBearerGrant = "urn:ietf:params:oauth:grant-type:jwt-bearer" //nolint:gosec // a name
+
 	// issuerTimeout is shorter than a command's wait for its first answer, so that the issuer is blamed, not the broker.
 	issuerTimeout = 8 * time.Second
 )
@@ -30,11 +32,16 @@ const (
 // ErrNoToken is why a login by OAUTHBEARER did not begin.
 var ErrNoToken = errors.New("no token from " + endpointProperty)
 
-// tokenSource takes tokens from a file, or from an issuer by the grants of RFC 6749 4.4 and RFC 7523 2.1.
+// errRejected marks a response of the issuer that a retry would not change.
+var errRejected = errors.New("check the URL, the client's credentials, and the scope")
+
+// tokenSource takes tokens from a file, or from an issuer as in RFC 6749 4.4 and RFC 7523 2.1 and 2.2.
 type tokenSource struct {
 	endpoint          *url.URL
 	id, secret, scope string
 	assertionFile     string
+	encodeHeader      bool // id and secret are URL-encoded in the Authorization header
+	jwtBearer         bool // the assertion is only sent as a grant
 	client            *http.Client
 	last              atomic.Pointer[issued]
 }
@@ -60,9 +67,9 @@ func newTokenSource(p, options properties) (*tokenSource, error) {
 		return nil, fmt.Errorf("the issuer of tokens wants to know who asks: set %s and %s, or %s", clientIDProperty,
 			clientSecretProperty, assertionProperty)
 	}
-	if strings.EqualFold(p["sasl.oauthbearer.header.urlencode"], "true") {
-		s.id, s.secret = url.QueryEscape(s.id), url.QueryEscape(s.secret)
-	}
+	s.encodeHeader = strings.EqualFold(p["sasl.oauthbearer.header.urlencode"], "true")
+	s.jwtBearer = strings.HasSuffix(p["sasl.oauthbearer.jwt.retriever.class"], ".JwtBearerJwtRetriever") ||
+		p["sasl.oauthbearer.grant.type"] == jwtBearerGrant // librdkafka's
 	trust, err := options.tls() // as in Java, the issuer's trust store is named in the JAAS entry
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
@@ -106,9 +113,39 @@ func readToken(file string) (string, error) {
 	return words[0], nil
 }
 
-// ask has the issuer make a token, which serves for half of its life.
+// ask gets a token from the issuer. An assertion authenticates the client (KIP-1258), unless the properties ask for the
+// jwt-bearer grant or the issuer rejects that request.
 func (s *tokenSource) ask(ctx context.Context) (string, error) {
-	request, err := s.request(ctx)
+	form := url.Values{"grant_type": {"client_credentials"}}
+	if s.assertionFile == "" {
+		return s.post(ctx, form)
+	}
+	assertion, err := readToken(s.assertionFile)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", assertionProperty, err)
+	}
+	asGrant := url.Values{"grant_type": {jwtBearerGrant}, "assertion": {assertion}}
+	if s.jwtBearer {
+		return s.post(ctx, asGrant)
+	}
+	form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
+	form.Set("client_assertion", assertion)
+	if s.id != "" {
+		form.Set("client_id", s.id)
+	}
+	token, first := s.post(ctx, form)
+	if !errors.Is(first, errRejected) {
+		return token, first
+	}
+	if token, err = s.post(ctx, asGrant); err != nil {
+		return "", fmt.Errorf("with a client assertion: %w; with the jwt-bearer grant: %w", first, err)
+	}
+	return token, nil
+}
+
+// post sends one token request. The token is used for half of its lifetime.
+func (s *tokenSource) post(ctx context.Context, form url.Values) (string, error) {
+	request, err := s.request(ctx, form)
 	if err != nil {
 		return "", err
 	}
@@ -124,23 +161,19 @@ func (s *tokenSource) ask(ctx context.Context) (string, error) {
 	}
 	err = json.NewDecoder(io.LimitReader(response.Body, maxFileBytes)).Decode(&answer)
 	if err != nil || response.StatusCode != http.StatusOK || answer.Token == "" {
-		return "", fmt.Errorf("%s answers %s, %.100q; check the URL, the client's id and secret, and the scope",
-			s.endpoint.Host, response.Status, cmp.Or(answer.Error, "no access_token"))
+		advice := errRejected
+		if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
+			advice = errors.New("try again later")
+		}
+		return "", fmt.Errorf("%s answers %s, %.100q; %w", s.endpoint.Host, response.Status,
+			cmp.Or(answer.Error, "no access_token"), advice)
 	}
 	seconds, _ := answer.Seconds.Int64() // without a life it serves once
 	s.last.Store(&issued{token: answer.Token, renewAt: time.Now().Add(time.Duration(seconds) * time.Second / 2)})
 	return answer.Token, nil
 }
 
-func (s *tokenSource) request(ctx context.Context) (*http.Request, error) {
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if s.assertionFile != "" {
-		assertion, err := readToken(s.assertionFile)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", assertionProperty, err)
-		}
-		form = url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {assertion}}
-	}
+func (s *tokenSource) request(ctx context.Context, form url.Values) (*http.Request, error) {
 	if s.scope != "" {
 		form.Set("scope", s.scope)
 	}
@@ -150,8 +183,11 @@ func (s *tokenSource) request(ctx context.Context) (*http.Request, error) {
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("Accept", "application/json")
-	if s.secret != "" {
-		request.SetBasicAuth(s.id, s.secret)
+	if id, secret := s.id, s.secret; secret != "" && !form.Has("client_assertion") { // RFC 6749 allows only one of them
+		if s.encodeHeader {
+			id, secret = url.QueryEscape(id), url.QueryEscape(secret)
+		}
+		request.SetBasicAuth(id, secret)
 	}
 	return request, nil
 }
