@@ -126,7 +126,7 @@ func (b *fakeBroker) metadata(response *kmsg.MetadataResponse) {
 	topic, partition := kmsg.NewMetadataResponseTopic(), kmsg.NewMetadataResponseTopicPartition()
 	topic.Topic = kmsg.StringPtr("t")
 	topic.Partitions = append(topic.Partitions, partition)
-	response.Brokers = append(response.Brokers, broker)
+	response.Brokers, response.ControllerID = append(response.Brokers, broker), broker.NodeID
 	response.Topics = append(response.Topics, topic)
 }
 

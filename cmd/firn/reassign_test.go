@@ -189,3 +189,11 @@ func TestABrokerIsNotEmptyForATopicThatTheUserMayNotSee(t *testing.T) {
 	s.says(t, "reassign plan", 0, "you may not describe topic secret")
 	s.says(t, "broker unregister 1", cli.ExitDenied, "topic secret")
 }
+
+// The fake broker has no features, and fails the test at any request that reads or changes settings or replicas.
+func TestF172CommandsThatNeedFirnChangeNothingElsewhere(t *testing.T) {
+	s := shell{broker: newFakeBroker(t, 0)}
+	for _, line := range []string{"reassign execute", "broker drain 0", "broker drain 0 --undo"} {
+		s.says(t, line, cli.ExitFailed, "needs a firn cluster", "nothing was changed", "kafka-reassign-partitions")
+	}
+}

@@ -54,6 +54,11 @@ func drainCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
+		if !d.dryRun {
+			if err := client.RequireFirn(); err != nil {
+				return nil, err
+			}
+		}
 		if d.undo {
 			return d.open(client)
 		}

@@ -163,7 +163,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
 		kgo.Dialer(dialer(cfg.TLS)),
-		kgo.SoftwareNameAndVersion("firn", softwareVersion()),
+		kgo.SoftwareNameAndVersion(Software()),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // kgo's 5 s would make a new topic look missing for as long
@@ -228,6 +228,9 @@ func AfterPatience(interrupt context.Context, giveUp func()) (stop func()) {
 		impatient.Stop()
 	}
 }
+
+// Software is how the commands introduce themselves in ApiVersions.
+func Software() (name, version string) { return "firn", softwareVersion() }
 
 // softwareVersion is our version in the characters that KIP-511 allows.
 func softwareVersion() string {

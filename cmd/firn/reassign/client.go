@@ -23,6 +23,8 @@ const (
 	pollInterval = 250 * time.Millisecond
 	// patience is how long a request is repeated: longer than the election of a controller.
 	patience = 30 * time.Second
+	// firnFeature is supported by every firn that can reassign partitions.
+	firnFeature = "firn.version"
 )
 
 // Client is a session that asks one broker for as long as it answers, and so reads what it has written.
@@ -48,6 +50,25 @@ func Connect(cmd *cobra.Command, brokers *cli.BrokerFlag) (*Client, error) {
 func (c *Client) Close() {
 	c.stop()
 	c.Session.Close()
+}
+
+// RequireFirn fails unless the cluster is firn's. Commands that keep their state in firn's own cluster settings call it
+// before their first change: Apache Kafka stores unknown settings, but never returns their values.
+func (c *Client) RequireFirn() error {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = cli.Software()
+	response, err := ask(c, request, func(r *kmsg.ApiVersionsResponse) error { return kerr.ErrorForCode(r.ErrorCode) })
+	if err != nil {
+		return fmt.Errorf("read the features of the cluster: %w", err)
+	}
+	for _, feature := range response.SupportedFeatures {
+		if feature.Name == firnFeature {
+			return nil
+		}
+	}
+	return fmt.Errorf("`%s` needs a firn cluster, and this one lacks the feature %s; nothing was changed. For Apache "+
+		"Kafka, run `firn reassign plan -o plan.json` and give the file to kafka-reassign-partitions",
+		c.cmd.CommandPath(), firnFeature)
 }
 
 // pause waits for the next look, unless the command is interrupted or the cluster is gone.

@@ -201,6 +201,9 @@ func executeCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
+		if err := client.RequireFirn(); err != nil {
+			return nil, err
+		}
 		work, err := client.Prepare(r.work)
 		if err != nil {
 			return nil, err
