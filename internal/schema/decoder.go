@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/firnlog/firn/internal/jsonscan"
@@ -68,32 +67,4 @@ func decodeJSON(data []byte) ([]byte, error) {
 		return nil, jsonscan.Fault(data)
 	}
 	return data, nil
-}
-
-func newAvro(text string, referred []source) (*decoder, error) {
-	var types avro.SchemaCache
-	for _, other := range referred {
-		if _, err := types.Parse(other.text); err != nil {
-			return nil, fmt.Errorf("read %s: %w", other.name, err)
-		}
-	}
-	parsed, err := types.Parse(text)
-	if err != nil {
-		return nil, fmt.Errorf("read it: %w", err)
-	}
-	return &decoder{kind: Avro, decode: func(data []byte) ([]byte, error) {
-		if text == `"bytes"` { // which serializers write without a length
-			return parsed.EncodeJSON(data)
-		}
-		// With their tags, the values of unions keep the branch that they were written in.
-		var value any
-		rest, err := parsed.Decode(data, &value, avro.TaggedUnions())
-		if err != nil {
-			return nil, err
-		}
-		if len(rest) > 0 {
-			return nil, fmt.Errorf("%d bytes are left over", len(rest))
-		}
-		return parsed.EncodeJSON(value)
-	}}, nil
 }

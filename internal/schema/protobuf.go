@@ -26,34 +26,13 @@ const (
 	maxAnys = 8
 )
 
-// builtIn are files that Kafka Connect's schemas import without a reference, as far as reading data needs them.
-func builtIn() map[string]string {
-	const syntax = `syntax = "proto3"; `
-	return map[string]string{
-		"confluent/meta.proto": syntax + `package confluent; import "google/protobuf/descriptor.proto";
-			message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
-			extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-			extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-			extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-			extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-			extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
-		"confluent/type/decimal.proto": syntax + `package confluent.type;
-			message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
-		"google/type/date.proto": syntax + `package google.type;
-			message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
-		"google/type/timeofday.proto": syntax + `package google.type;
-			message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
-	}
-}
-
 func newProtobuf(ctx context.Context, text string, referred []source) (*decoder, error) {
 	texts := builtIn()
 	for _, other := range referred {
 		texts[other.name] = other.text
 	}
 	texts[rootFile] = text
-	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(
-		&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)})}
+	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: texts}
 	files, err := compiler.Compile(ctx, rootFile)
 	if err != nil {
 		return nil, fmt.Errorf("read it: %w", err)
