@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -19,9 +20,11 @@ func newAvro(text string, referred []source) (*decoder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read it: %w", err)
 	}
+	root := parsed.Root()
+	writer := newAvroWriter(root)
 	return &decoder{kind: Avro, decode: func(data []byte) ([]byte, error) {
-		if text == `"bytes"` { // which serializers write without a length
-			return parsed.EncodeJSON(data)
+		if root.Type == "bytes" { // which serializers write without a length
+			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}
 		// With their tags, the values of unions keep the branch that they were written in.
 		var value any
@@ -32,7 +35,7 @@ func newAvro(text string, referred []source) (*decoder, error) {
 		if len(rest) > 0 {
 			return nil, fmt.Errorf("%d bytes are left over", len(rest))
 		}
-		return parsed.EncodeJSON(value)
+		return writer.appendValue(nil, root, "", value)
 	}}, nil
 }
 

@@ -87,3 +87,58 @@ func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
 		c.check(t, d, err)
 	}
 }
+
+func TestF175MessageIndexesCountDeclaredMessages(t *testing.T) {
+	const inner = ` message Inner { string name = 1; } }`
+	for _, c := range []decoding{
+		{"after a map", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x00\x0a\x01x", `{"name":"x"}`},
+		{"past the last", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x02", "there is no message [0 1]"},
+		{
+			"after a declared entry", proto3 + `message M { repeated TagsEntry tags = 1;
+				message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }` + inner,
+			"\x04\x00\x02\x0a\x01x", `{"name":"x"}`,
+		},
+		{
+			"after a group", `syntax = "proto2"; message M { optional group G = 1 { optional string other = 1; }
+				message Inner { optional string name = 1; } }`, "\x04\x00\x00\x0a\x01x", `{"name":"x"}`,
+		},
+	} {
+		d, err := newProtobuf(t.Context(), c.schema, nil)
+		c.check(t, d, err)
+	}
+}
+
+func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
+	const decimal = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`
+	referred := []source{{"a", `{"type":"fixed","name":"Price","namespace":"shop","size":2,"logicalType":"decimal","precision":4,"scale":3}`}}
+	for _, c := range []decoding{
+		{"a decimal", avroRecord(`{"name":"a","type":` + decimal + `}`), "\x0409", `{"a":123.45}`},
+		{"one that is the whole value", decimal, "09", `123.45`},
+		{
+			"negative, whole and long ones", `{"type":"array","items":["null","string",` + decimal + `]}`,
+			"\x0a\x04\x02\xff\x04\x02\x64\x04\x12\x01" + strings.Repeat("\x00", 8) + "\x00\x02\x02x\x00",
+			`[-0.01,1.00,184467440737095516.16,null,"x"]`,
+		},
+		{
+			"a referred type, twice", `{"type":"record","name":"shop.R","fields":[{"name":"a","type":"Price"},
+				{"name":"b","type":{"type":"map","values":["null","shop.Price"]}},{"name":"next","type":["null","R"]}]}`,
+			"\x00\x01\x04\x02z\x00\x02y\x02\x00\x02\x00\x02\x00\x03\x00\x00",
+			`{"a":0.001,"b":{"y":0.002,"z":null},"next":{"a":0.003,"b":{},"next":null}}`,
+		},
+		{"a big-decimal", avroRecord(`{"name":"a","type":{"type":"bytes","logicalType":"big-decimal"}}`), "\x08\x0409\x04", `{"a":123.45}`},
+		{"a UUID", `{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, "0123456789abcdef", `"30313233-3435-3637-3839-616263646566"`},
+		{
+			"a duration", `{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`,
+			"\x01\x00\x00\x00\x02\x00\x00\x00\x03\x00\x00\x00", `{"months":1,"days":2,"milliseconds":3}`,
+		},
+		{
+			"other types as in Avro's JSON", avroRecord(`{"name":"t","type":{"type":"long","logicalType":"timestamp-millis"}},
+				{"name":"f","type":"float"},{"name":"b","type":"boolean"},{"name":"x","type":["bytes",{"type":"array","items":"int"}]},
+				{"name":"e","type":{"type":"record","name":"Empty","fields":[]}},{"name":"u","type":["null","Empty"]}`),
+			"\x02\x00\x00\xc0\x7f\x01\x02\x02\x02\x00\x02", `{"t":1,"f":"NaN","b":true,"x":[1],"e":{},"u":{}}`,
+		},
+	} {
+		d, err := newAvro(c.schema, referred)
+		c.check(t, d, err)
+	}
+}

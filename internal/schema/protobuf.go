@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -37,11 +38,16 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 	if err != nil {
 		return nil, fmt.Errorf("read it: %w", err)
 	}
+	parsed, err := parseProto(rootFile, text)
+	if err != nil {
+		return nil, fmt.Errorf("read it: %w", err)
+	}
+	declared := declaredIn(parsed.AST().Decls, files[0].Messages())
 	types := files.AsResolver()
 	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
 	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
 	return &decoder{kind: Protobuf, decode: func(data []byte) ([]byte, error) {
-		named, data, err := messageOf(files[0], data)
+		named, data, err := messageOf(declared, data)
 		if err != nil {
 			return nil, err
 		}
@@ -83,20 +89,35 @@ func check(at protopath.Values) error {
 	return nil
 }
 
-// messageOf reads which message of a file the data is.
-func messageOf(file protoreflect.FileDescriptor, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
+// declaration is a message that the text of a schema declares. Message indexes count only these, and not the types
+// that maps and groups imply.
+type declaration struct {
+	message protoreflect.MessageDescriptor
+	nested  []declaration
+}
+
+func declaredIn[Element ast.Node](elements []Element, compiled protoreflect.MessageDescriptors) (all []declaration) {
+	for _, element := range elements {
+		if node, ok := ast.Node(element).(*ast.MessageNode); ok {
+			message := compiled.ByName(protoreflect.Name(node.Name.Val))
+			all = append(all, declaration{message, declaredIn(node.Decls, message.Messages())})
+		}
+	}
+	return all
+}
+
+// messageOf reads which of the messages of a file the data is.
+func messageOf(choice []declaration, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
 	path, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
 	if err != nil {
 		return nil, nil, errors.New("it does not say which message it is")
 	}
 	var named protoreflect.MessageDescriptor
-	choice := file.Messages()
 	for _, at := range path {
-		if at < 0 || at >= choice.Len() {
+		if at < 0 || at >= len(choice) {
 			return nil, nil, fmt.Errorf("there is no message %v", path)
 		}
-		named = choice.Get(at)
-		choice = named.Messages()
+		named, choice = choice[at].message, choice[at].nested
 	}
 	return named, data, nil
 }
