@@ -117,6 +117,7 @@ func (p *partition) newRecord(a *actor, from origin) (*kgo.Record, *write) {
 
 // note adds a committed record to the ledger, and fails the run if that contradicts it.
 func (p *partition) note(a *actor, record *kgo.Record, how string) {
+	a.tracef("offset %d of %v is %s as %v", record.Offset, p, how, contentOf(record))
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
 	p.observe(a, record, &fact{how: how})
@@ -176,6 +177,9 @@ type contents struct {
 
 // judge fails the run if a range of a partition lacks or contradicts a record that it must have.
 func (p *partition) judge(a *actor, c contents) {
+	if c.end > c.start {
+		a.tracef("read %d records in [%d, %d) of %v", len(c.records), c.start, c.end, p)
+	}
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
 	next, last := c.start, map[string]*write{}
@@ -320,6 +324,7 @@ func (t *transaction) decide(a *actor, committed bool, evidence string) {
 	default:
 		return
 	}
+	a.tracef("transaction %s: %s", t.name, evidence)
 	if committed && !t.mayCommit {
 		t.model.suspect(a, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
 	} else if t.committed != "" && t.aborted != "" {

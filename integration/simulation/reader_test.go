@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -121,6 +120,7 @@ func (c *rawClient) fetch(a *actor, p *partition, from int64, committedOnly, any
 		}
 		return response.Topics[0].Partitions[0].ErrorCode
 	}); err != nil {
+		a.tracef("failed to fetch offset %d of %v from broker %d: %v", from, p, source, err)
 		return got, err
 	}
 	raw := &response.Topics[0].Partitions[0]
@@ -169,7 +169,7 @@ func (c *rawClient) scan(a *actor, p *partition, committedOnly bool) (all conten
 		}
 		time.Sleep(time.Since(progress) / 2)
 	}
-	return all, errors.New(fmt.Sprint("the leader returns nothing at offset ", all.end))
+	return all, fmt.Errorf("the leader returns nothing at offset %d", all.end)
 }
 
 // read reads a whole partition from its leader, up to a high watermark that is not older than the call.

@@ -29,7 +29,8 @@ func accessRules(a *actor) {
 				g = given[at]
 				given = slices.Delete(given, at, at+1)
 			}
-			if known.change(client.Broker(oneOf(a.random, a.brokers()...).id), g) == nil && known[g] {
+			err := known.change(client.Broker(oneOf(a.random, a.brokers()...).id), g)
+			if a.tracef("changed the %s of %s: %v", g.kind, g.user, err); err == nil && known[g] {
 				given = append(given, g)
 			}
 			time.Sleep(upTo(a.random, 2*time.Second))

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -113,7 +112,7 @@ func (m *groupMember) take(record *kgo.Record) {
 			m.name, o.from.offset, o.partition, record.Offset)
 	}
 	o.next = record.Offset + 1
-	o.partition.note(m.a, record, fmt.Sprint("read by ", m.name))
+	o.partition.note(m.a, record, "read")
 }
 
 // commit commits what was read, in the generation that was current before.
@@ -142,6 +141,7 @@ func (m *groupMember) commit(client *kgo.Client) {
 	defer m.mu.Unlock()
 	for i, p := range partitions {
 		if err == nil && response.Topics[0].Partitions[i].ErrorCode == 0 {
+			m.a.tracef("committed offset %d of %v", topic.Partitions[i].Offset, p)
 			m.committed[p] = groupCommit{topic.Partitions[i].Offset, begun}
 		}
 	}

@@ -39,7 +39,9 @@ func (c *committer) commit(a *actor, admin *kadm.Client) {
 	offsets.AddOffset(a.sharedTopics()[0].name, 0, c.sent, -1)
 	ctx, cancel := request()
 	defer cancel()
-	if asked := time.Now(); admin.CommitAllOffsets(ctx, committerGroup, offsets) == nil {
+	asked := time.Now()
+	err := admin.CommitAllOffsets(ctx, committerGroup, offsets)
+	if a.tracef("committed offset %d: %v", c.sent, err); err == nil {
 		c.acknowledged, c.asked = c.sent, asked
 	}
 }

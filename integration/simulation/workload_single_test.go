@@ -48,7 +48,10 @@ func (c *rawClient) produce(a *actor, p *partition, acksAll bool) error {
 	ctx, cancel := request()
 	defer cancel()
 	response, err := asked.RequestWith(ctx, c.Broker(int(route.Leader)))
-	switch err = c.checked(p, err, func() int16 { return response.Topics[0].Partitions[0].ErrorCode }); {
+	if err = c.checked(p, err, func() int16 { return response.Topics[0].Partitions[0].ErrorCode }); err != nil || !acksAll {
+		a.tracef("wrote %v to %v on broker %d: %v", w, p, route.Leader, err)
+	}
+	switch {
 	case err == nil && acksAll:
 		r.Offset = response.Topics[0].Partitions[0].BaseOffset
 		p.note(a, r, "acknowledged")
