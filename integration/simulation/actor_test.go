@@ -45,15 +45,20 @@ func (a *actor) work(client func(a *actor)) {
 	})
 }
 
-// over reports whether the clients are to finish.
-func (a *actor) over() bool { return a.since(healing) }
+// over reports whether the clients are to finish. It blocks during a quiet stretch.
+func (a *actor) over() bool {
+	a.awaitActivity()
+	return a.since(healing)
+}
 
 // every calls a check at an interval, from the start of the storm until checks may stop the cluster.
 func (a *actor) every(interval time.Duration, check func(a *actor)) {
 	child := a.child()
 	a.behind.Go(func() {
 		for <-a.begun[storm]; !a.since(dismantling); time.Sleep(interval) {
-			check(child)
+			if check(child); a.quiet() {
+				time.Sleep(quietCheckInterval)
+			}
 		}
 	})
 }

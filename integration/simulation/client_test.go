@@ -19,7 +19,7 @@ import (
 func (s *simulation) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // like the client's own dialer
 	defer cancel()
-	return s.network.Host(clientHost).Dial(ctx, address)
+	return s.network.Host(clientHost).Dial(ctx, s.wires.resolve(address))
 }
 
 // client returns a client that gives up on a silent broker about as soon as the cluster does. The caller closes it.

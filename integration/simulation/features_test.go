@@ -23,5 +23,7 @@ func features() []part {
 		{name: "unclean-elections", chance: 0.3, begin: uncleanElections},
 		{name: "rebalance", chance: 0.2, begin: automaticRebalance},
 		{name: "files-disagree", chance: 0.2, begin: filesDisagree},
+		{name: "two-directories", chance: 0.4, begin: twoDirectories},
+		{name: "old-level", chance: 0.12, begin: oldLevel},
 	}
 }

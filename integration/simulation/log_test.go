@@ -21,6 +21,9 @@ func (l nodeLog) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (l nodeLog) Handle(_ context.Context, record slog.Record) error {
+	if l.process.awaitResume(); l.process.crashed.Load() {
+		return nil
+	}
 	record = record.Clone()
 	record.AddAttrs(l.attrs...)
 	var attrs strings.Builder

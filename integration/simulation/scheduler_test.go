@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,48 +12,65 @@ type scheduler struct {
 	transient sync.WaitGroup // episodes, until they end or become permanent
 	all       sync.WaitGroup
 	healed    chan struct{} // closed when the permanent faults are to end
+	// permanence is the chance that a fault stays. In most seeds it is 0, because maintenance needs all nodes.
+	permanence float64
+	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
+	replicasMoved atomic.Bool
 
-	mu       sync.Mutex // guards the fields below
-	claimed  map[any]bool
-	outcasts []*node  // nodes with a permanent fault
-	lasting  []string // the names of the permanent faults
+	mu         sync.Mutex // guards the fields below
+	claimed    map[any]bool
+	outcasts   []*node  // nodes with a permanent fault
+	lasting    []string // the names of the permanent faults
+	quietUntil time.Time
 }
 
-// episode is one occurrence of a fault.
-type episode struct {
-	*actor
-	claims    []any
-	permanent bool
-}
+// faultsTimeout is far above what all episodes of a run take.
+const faultsTimeout = 3 * time.Hour
 
 // storm starts episodes of the drawn faults, and returns when all have ended that are not permanent.
 func (s *simulation) storm() {
-	s.faults.healed = make(chan struct{})
 	random := s.plan.random("storm")
-	length := time.Duration(oneOf(random, 15, 30, 60)) * s.session
+	length := time.Duration(oneOf(random, 10, 20, 40)) * s.session
+	s.faults.permanence = oneOf(random, 0, 0, 0, 0.3, 0.7)
 	for _, p := range s.parts {
 		if p.strike == nil {
 			continue
 		}
 		a := s.actor(p.name)
-		for range 1 + a.random.IntN(3) {
-			e, at := &episode{actor: a.child()}, upTo(a.random, length)
+		for range oneOf(a.random, 1, 1, 2, 3) {
+			e := &episode{actor: a.child()}
 			s.faults.transient.Add(1)
 			s.faults.all.Go(func() {
 				defer e.end()
-				time.Sleep(at)
+				e.awaitTurn(length)
 				p.strike(e)
 			})
 		}
 	}
 	time.Sleep(length)
-	s.actor("simulation").await(time.Hour, "the faults end", s.faults.transient.Wait)
+	s.actor("simulation").await(faultsTimeout, "the faults end", s.faults.transient.Wait)
+}
+
+// awaitTurn waits for a random time of the storm. Half of the episodes then wait for another fault to begin or end, so
+// that they hit a fail-over or a recovery in progress.
+func (e *episode) awaitTurn(length time.Duration) {
+	if e.random.IntN(8) == 0 {
+		length = e.session // partitions are still in their first leader epoch
+	}
+	if time.Sleep(upTo(e.random, length)); e.random.IntN(2) == 0 {
+		return
+	}
+	select {
+	case <-e.past.nextChange():
+		time.Sleep(upTo(e.random, oneOf(e.random, 10*time.Millisecond, e.session/4, 2*e.session)))
+	case <-time.After(4 * e.session):
+	}
 }
 
 // heal ends the permanent faults, and waits for all nodes.
 func (s *simulation) heal(a *actor) {
 	close(s.faults.healed)
-	a.await(time.Hour, "the permanent faults end", s.faults.all.Wait)
+	a.await(faultsTimeout, "the permanent faults end", s.faults.all.Wait)
 	a.awaitServing(s.nodes()...)
 }
 
@@ -63,72 +81,28 @@ func (s *simulation) permanentFaults() (outcasts []*node, names []string) {
 	return slices.Clone(s.faults.outcasts), slices.Clone(s.faults.lasting)
 }
 
-func (e *episode) end() {
-	e.faults.mu.Lock()
-	defer e.faults.mu.Unlock()
-	for _, thing := range e.claims {
-		delete(e.faults.claimed, thing)
+// quietCheckInterval is added to the interval of periodic checks during a quiet stretch.
+const quietCheckInterval = 10 * time.Second
+
+// keepQuiet makes the clients rest for a time, and waits for that. Faults that are in force last as long.
+func (e *episode) keepQuiet(length time.Duration) {
+	if e.claim("quiet stretch") {
+		e.claims = e.claims[:len(e.claims)-1] // never released: one stretch in a run costs enough
+		e.tracef("clients rest for %v", length)
+		e.faults.mu.Lock()
+		e.faults.quietUntil = time.Now().Add(length)
+		e.faults.mu.Unlock()
 	}
-	if !e.permanent {
-		e.faults.transient.Done()
-	}
+	e.awaitActivity()
 }
 
-// claim reserves things, such as a node or "bucket", until the episode ends. It reports false, and reserves nothing, if
-// another episode has one of them.
-func (e *episode) claim(things ...any) bool {
-	e.faults.mu.Lock()
-	defer e.faults.mu.Unlock()
-	if slices.ContainsFunc(things, func(thing any) bool { return e.faults.claimed[thing] }) {
-		return false
-	}
-	if e.faults.claimed == nil {
-		e.faults.claimed = map[any]bool{}
-	}
-	for _, thing := range things {
-		e.faults.claimed[thing] = true
-	}
-	e.claims = append(e.claims, things...)
-	return true
+func (s *simulation) quietLeft() time.Duration {
+	s.faults.mu.Lock()
+	defer s.faults.mu.Unlock()
+	return time.Until(s.faults.quietUntil)
 }
 
-// victim claims a node, and with it the right to stop and start it. It returns nil if all are claimed.
-func (e *episode) victim() *node {
-	nodes := e.nodes()
-	for _, i := range e.random.Perm(len(nodes)) {
-		if e.claim(nodes[i]) {
-			return nodes[i]
-		}
-	}
-	return nil
-}
+// quiet reports whether the clients are resting.
+func (s *simulation) quiet() bool { return s.quietLeft() > 0 }
 
-// pause waits for less than a session or for several.
-func (e *episode) pause() {
-	time.Sleep(upTo(e.random, time.Duration(oneOf(e.random, 1, 3, 8))*e.session))
-}
-
-// last waits while a fault lasts. Sometimes that is until after the liveness phase, but for at most one node. The node
-// is nil for a fault that leaves all nodes healthy, such as an unreachable bucket.
-func (e *episode) last(n *node) {
-	if e.random.IntN(4) > 0 || !e.becomePermanent(n) {
-		e.pause()
-		return
-	}
-	e.tracef("the fault is permanent")
-	e.faults.transient.Done()
-	<-e.faults.healed
-}
-
-func (e *episode) becomePermanent(n *node) bool {
-	e.faults.mu.Lock()
-	defer e.faults.mu.Unlock()
-	if n != nil && !slices.Contains(e.faults.outcasts, n) {
-		if len(e.faults.outcasts) > 0 {
-			return false
-		}
-		e.faults.outcasts = append(e.faults.outcasts, n)
-	}
-	e.permanent, e.faults.lasting = true, append(e.faults.lasting, e.name)
-	return true
-}
+func (s *simulation) awaitActivity() { time.Sleep(s.quietLeft()) }

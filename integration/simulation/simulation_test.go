@@ -49,6 +49,7 @@ type simulation struct {
 	settings []string      // of all nodes
 	hooks    [phases][]func()
 	equip    []func(*node, *firn.Dependencies) // called before each start of a node
+	onStart  []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving
 	onLog    []func(*node, slog.Record)        // called for each line that a node logs
 
 	begun   [phases]chan struct{} // closed when a phase begins
@@ -57,6 +58,8 @@ type simulation struct {
 	ended   context.Context       // is done at the end of the run
 	faults  scheduler
 	model   model
+	past    faultHistory
+	wires   wires
 
 	mu      sync.Mutex // guards the fields below
 	members []*node
@@ -69,6 +72,7 @@ func newSimulation(p plan, trace *trace) *simulation {
 		plan: p, parts: p.draw(allParts()), trace: trace, network: network.NewMemory(), bucket: objectstore.NewMemory(),
 		session: time.Second, reached: map[string]int{},
 	}
+	s.faults.healed, s.past.changed = make(chan struct{}), make(chan struct{})
 	for i := range s.begun {
 		s.begun[i] = make(chan struct{})
 	}

@@ -1,0 +1,25 @@
+package simulation
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// bucketOutage makes requests to the bucket fail, hang or arrive late: those of one node or of all, and of one kind or all.
+func bucketOutage(e *episode) {
+	var n *node
+	if e.random.IntN(3) == 0 {
+		n = e.target(e.nodes())
+	}
+	when := objectstore.Always()
+	if e.random.IntN(3) == 0 {
+		when = objectstore.On(oneOf(e.random, objectstore.OpPut, objectstore.OpGet, objectstore.OpDelete, objectstore.OpList))
+	}
+	then := oneOf(e.random, objectstore.Refuse(), objectstore.Refuse(), objectstore.LoseAnswer(), objectstore.Stall(),
+		objectstore.CutAfter(e.random.IntN(2000)), objectstore.Delay(upTo(e.random, 4*e.session)))
+	repair := e.breakBucket(n, objectstore.Rule{When: when, Then: then})
+	time.Sleep(upTo(e.random, 8*e.session))
+	e.last(nil)
+	repair()
+}

@@ -1,0 +1,10 @@
+package simulation
+
+// firewall keeps other nodes from connecting to a broker. Clients reach it, and so do the responses to its heartbeats.
+func firewall(e *episode) {
+	n := e.target(e.brokers())
+	defer e.afflict(portBlocked, n, nil)()
+	e.wires.block(n.address(), 1)
+	e.lastSick(n)
+	e.wires.block(n.address(), -1)
+}

@@ -1,0 +1,10 @@
+package simulation
+
+// powerLoss ends a machine without a word to its peers. Writes that were not flushed may be lost or torn.
+func powerLoss(e *episode) {
+	if n := e.victim(e.nodes()); n != nil {
+		e.cutPower(n)
+		e.last(n)
+		n.start()
+	}
+}

@@ -1,0 +1,11 @@
+package simulation
+
+// remount detaches a volume and mounts it again without a reboot, often before anybody has noticed.
+func remount(e *episode) {
+	if n := e.victim(e.nodes()); n != nil {
+		if e.dropVolume(n); e.random.IntN(2) == 0 {
+			e.pause()
+		}
+		n.start()
+	}
+}
