@@ -299,6 +299,10 @@ type transaction struct {
 	begun      time.Time
 	partitions []*partition
 
+	// reusesEpoch: a coordinator that lost its state has handed out the producer epoch again. Brokers may then take a
+	// batch for a retry of an earlier one.
+	reusesEpoch bool
+
 	mayCommit          bool   // its producer has asked for a commit
 	committed, aborted string // the first evidence of each outcome
 }
@@ -310,7 +314,7 @@ const (
 
 // excused reports whether a record, a marker or the coordinator's state of the transaction was allowed to be lost.
 func (t *transaction) excused() bool {
-	return t.model.lostSince(t.begun, transactionsTopic) ||
+	return t.reusesEpoch || t.model.lostSince(t.begun, transactionsTopic) ||
 		slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.lost(anyOffset, t.begun) })
 }
 

@@ -15,7 +15,7 @@ import (
 func transactions(a *actor) {
 	a.set("transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")
 	for i := range 2 {
-		t := &transactor{id: fmt.Sprint("transactor-", i)}
+		t := &transactor{id: fmt.Sprint("transactor-", i), unused: map[int64]int{}}
 		a.work(t.run)
 		a.on(checking, t.checkOffset)
 	}
@@ -27,6 +27,7 @@ func transactionalOffsets(*actor) {}
 // transactor is a transactional id, and a group of the same name.
 type transactor struct {
 	id      string
+	unused  map[int64]int // by producer id: the first epoch that no transaction has had
 	history []*transaction
 	offsets []int // the numbers of the transactions that have an offset
 }
@@ -47,7 +48,11 @@ var errAbandoned = errors.New("the transaction is left open")
 
 // transact writes one transaction. After an error the client is of no use.
 func (t *transactor) transact(a *actor, client *kgo.Client) error {
-	if err := identify(client); err != nil {
+	ctx, cancel := request()
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // the client waits without limit for a record that it has sent
+	id, epoch, err := client.ProducerID(ctx)
+	if err != nil {
 		return err
 	}
 	if err := client.BeginTransaction(); err != nil {
@@ -59,15 +64,18 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 		txn.partitions = append(txn.partitions, oneOf(a.random, a.sharedPartitions()...))
 	}
 	t.history = append(t.history, txn)
-	ctx, cancel := request()
-	defer cancel()
-	defer context.AfterFunc(ctx, client.Close)() // the client waits without limit for a record that it has sent
+	if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch {
+		a.suspectUnlessLost(time.Time{}, []string{transactionsTopic}, "%s gets producer epoch %d again", t.id, epoch)
+	}
+	t.unused[id] = max(t.unused[id], int(epoch)+1)
 	for _, p := range txn.partitions {
 		record, _ := p.newRecord(a, origin{once: true, transaction: txn})
 		if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
 			return err
 		}
-		p.note(a, record, "acknowledged")
+		if !txn.reusesEpoch {
+			p.note(a, record, "acknowledged")
+		}
 		time.Sleep(upTo(a.random, oneOf(a.random, time.Millisecond, time.Millisecond, a.session)))
 	}
 	if a.has("transactional-offsets") && a.random.IntN(4) > 0 {
