@@ -61,6 +61,7 @@ func newMachine(t testing.TB, db *state.DB) *machine {
 		db:      db,
 		image:   img,
 		metrics: newMetrics(nil),
+		logger:  quiet(),
 		emit:    func(update) {},
 		fail:    func(err error) { t.Errorf("the state machine has stopped: %v", err) },
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,7 @@ type machine struct {
 	// committed is told of the last entry that is committed, before it is applied; nil: nobody cares.
 	committed func(index, term uint64)
 	metrics   *metrics
+	logger    *slog.Logger
 
 	image *image.Image // after the last applied command
 	err   error        // what stopped it
@@ -74,6 +76,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		responses[i] = outcome
 		updates = append(updates, update{image: next, delta: step.delta})
 		m.metrics.applied(entry)
+		m.logApplied(entry, outcome.err)
 	}
 	if len(updates) == 0 {
 		return responses

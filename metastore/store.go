@@ -161,6 +161,7 @@ func (s *Store) open() error {
 		db:      s.options.State,
 		image:   img,
 		metrics: s.metrics,
+		logger:  s.options.Logger,
 		emit:    s.watchers.publish,
 		fail:    s.fail,
 		behind:  s.restoreAtStart,

@@ -1,0 +1,37 @@
+package metastore
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// LevelApplied is the level at which each applied command is logged. It is below every level that a setting selects;
+// the simulation enables it for its trace.
+const LevelApplied = slog.LevelDebug - 4
+
+// AppliedCommand is the only attribute of a line at LevelApplied.
+type AppliedCommand struct {
+	Index   uint64
+	Command command.Command
+	Err     error // why the state machine has rejected it
+}
+
+// LogValue leaves out the content of the command, which may be a secret.
+func (a AppliedCommand) LogValue() slog.Value {
+	return slog.GroupValue(slog.Uint64("index", a.Index), slog.String("type", a.Command.Type().String()))
+}
+
+func (m *machine) logApplied(entry *raft.Log, rejection error) {
+	ctx := context.Background()
+	if !m.logger.Enabled(ctx, LevelApplied) {
+		return
+	}
+	if cmd, err := command.Decode(entry.Data); err == nil {
+		m.logger.LogAttrs(ctx, LevelApplied, "metadata command applied",
+			slog.Any("command", AppliedCommand{Index: entry.Index, Command: cmd, Err: rejection}))
+	}
+}
