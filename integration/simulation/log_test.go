@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/metastore"
 )
 
 // nodeLog passes the log lines of one process to the run's log and to the parts that watch them.
@@ -17,11 +19,19 @@ type nodeLog struct {
 }
 
 func (l nodeLog) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= slog.LevelInfo && !l.process.crashed.Load()
+	return (level >= slog.LevelInfo || level == metastore.LevelApplied) && !l.process.crashed.Load()
 }
 
 func (l nodeLog) Handle(_ context.Context, record slog.Record) error {
 	if l.process.awaitResume(); l.process.crashed.Load() {
+		return nil
+	}
+	if record.Level == metastore.LevelApplied {
+		for attr := range record.Attrs {
+			if applied, ok := attr.Value.Any().(metastore.AppliedCommand); ok {
+				l.process.owner.s.trace.applied(l.process.owner, applied)
+			}
+		}
 		return nil
 	}
 	record = record.Clone()

@@ -94,6 +94,7 @@ func (s *simulation) run() {
 		}
 	}
 	s.runHooks(configuring)
+	s.equip = append(s.equip, s.trace.hashBytes)
 	for _, n := range s.nodes() {
 		n.start()
 	}

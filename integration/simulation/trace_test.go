@@ -1,22 +1,29 @@
 package simulation
 
 import (
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"os"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/metastore"
 )
 
-// trace records what happens in a run. Two runs of one seed must write the same trace.
+// trace records what happens in a run. Two runs of one seed must write the same trace. Each line has the fake
+// time and a hash of all earlier lines and of all bytes on the network, the disks and the bucket until then.
+//
+// The work that a run does must not depend on which files it writes, since even taking a lock may change its course.
 type trace struct {
 	begun     time.Time
 	file, log *os.File // may be nil; the log has the trace together with the logs of nodes and clients
 
-	mu   sync.Mutex // guards the fields below
-	hash uint32
-	tail []string // the last lines of the log
+	mu       sync.Mutex // guards the fields below
+	hash     uint32
+	tail     []string     // the last lines of the log
+	commands [1024]string // the last applied ones, by index
 }
 
 func newTrace(file, log *os.File) *trace { return &trace{begun: time.Now(), file: file, log: log} }
@@ -32,6 +39,31 @@ func (t *trace) event(source, text string) {
 		t.file.WriteString(line)
 	}
 	t.keep(line)
+}
+
+// mix adds bytes to the hash.
+func (t *trace) mix(data []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.hash = crc32.Update(t.hash, crc32.IEEETable, data)
+}
+
+// applied records a metadata command. Its content is left out if another node has just applied it.
+func (t *trace) applied(n *node, applied metastore.AppliedCommand) {
+	text := fmt.Sprintf("applies %d %v", applied.Index, applied.Command.Type())
+	t.mu.Lock()
+	last := &t.commands[applied.Index%uint64(len(t.commands))]
+	known := *last == text
+	*last = text
+	t.mu.Unlock()
+	if !known {
+		content, _ := json.Marshal(applied.Command) // fmt would print the addresses of pointers
+		text += fmt.Sprintf(" %.600s", content)
+	}
+	if applied.Err != nil {
+		text += fmt.Sprint(", rejected: ", applied.Err)
+	}
+	t.event(n.host(), text)
 }
 
 // logf adds a line to the log only.
