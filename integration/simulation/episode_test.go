@@ -131,6 +131,7 @@ func (e *episode) last(n *node) {
 		return
 	}
 	e.tracef("the fault is permanent")
+	e.scheduleAftershocks()
 	e.faults.transient.Done()
 	<-e.faults.healed
 }

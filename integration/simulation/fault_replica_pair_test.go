@@ -17,7 +17,7 @@ func replicaPair(e *episode) {
 	if e.random.IntN(4) == 0 {
 		first, second = second, first
 	}
-	endFirst, endSecond := e.endSomehow, e.endWithoutLoss
+	endFirst, endSecond := oneOf(e.random, e.endSomehow, e.endSomehow, e.dropVolume), e.endWithoutLoss
 	if e.random.IntN(2) == 0 {
 		endFirst, endSecond = endSecond, endFirst
 	}
@@ -46,9 +46,9 @@ func replicaPair(e *episode) {
 }
 
 // claimPair claims the leader and a follower of a partition, if possible of a preferred one. It may return nil.
-func (e *episode) claimPair(preferred func(placement) bool) (leader, follower *node) {
+func (e *episode) claimPair(preferred ...func(placement) bool) (leader, follower *node) {
 	if !e.soon(func() bool {
-		p, found := e.ledPartition(preferred)
+		p, found := e.ledPartition(preferred...)
 		if !found {
 			return false
 		}
@@ -64,13 +64,15 @@ func (e *episode) claimPair(preferred func(placement) bool) (leader, follower *n
 	return leader, follower
 }
 
-// ledPartition draws a partition that has a leader and followers, if possible a preferred one.
-func (e *episode) ledPartition(preferred func(placement) bool) (placement, bool) {
+// ledPartition draws a partition that has a leader and followers, and meets the preferences as far as possible.
+func (e *episode) ledPartition(preferred ...func(placement) bool) (placement, bool) {
 	all := slices.DeleteFunc(e.placements(), func(p placement) bool {
 		return p.Leader == kafka.NoBroker || len(p.Replicas) < 2
 	})
-	if slices.ContainsFunc(all, preferred) {
-		all = slices.DeleteFunc(all, func(p placement) bool { return !preferred(p) })
+	for _, fits := range preferred {
+		if slices.ContainsFunc(all, fits) {
+			all = slices.DeleteFunc(all, func(p placement) bool { return !fits(p) })
+		}
 	}
 	if len(all) == 0 {
 		return placement{}, false

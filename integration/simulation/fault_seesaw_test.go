@@ -8,22 +8,29 @@ import (
 )
 
 // seesaw lets two replicas run in turn and never together. Where unclean elections are allowed or requested, their logs
-// diverge, from each other and from the bucket.
+// diverge. The bucket is unreachable during the first turns, so that they can also diverge from what is uploaded later.
 func seesaw(e *episode) {
-	up, down := e.claimPair(func(p placement) bool { return len(p.Replicas) == 2 && p.Minimum() == 1 })
+	up, down := e.claimPair(
+		func(p placement) bool { return len(p.Replicas) == 2 && p.Minimum() == 1 },
+		func(p placement) bool { return p.topic.Configs["remote.storage.enable"] == "true" },
+	)
 	if up == nil {
 		return
 	}
-	elects := e.random.IntN(2) == 0
+	elects, turnsWithoutBucket := e.random.IntN(3) > 0, oneOf(e.random, 0, 1, 2, 2)
+	repair := func() {}
+	if turnsWithoutBucket > 0 {
+		repair = e.breakBucket(nil, objectstore.Rule{When: objectstore.Always(), Then: objectstore.Refuse()})
+	}
 	e.endWithoutLoss(down)
-	for range 2 + e.random.IntN(3) {
-		repair := func() {}
-		if e.random.IntN(2) == 0 {
-			repair = e.breakBucket(nil, objectstore.Rule{When: objectstore.Always(), Then: objectstore.Refuse()})
+	for turn := range 2 + e.random.IntN(3) {
+		time.Sleep(between(e.random, e.session, 5*e.session))
+		if turn > 0 && e.random.IntN(2) == 0 {
+			e.rest(10 * e.session) // the next leader writes nothing in its epoch
 		}
-		time.Sleep(between(e.random, 2*e.session, 6*e.session))
-		e.endWithoutLoss(up)
-		repair()
+		if e.endWithoutLoss(up); turn+1 == turnsWithoutBucket {
+			repair()
+		}
 		up, down = down, up
 		up.start()
 		if e.soon(func() bool { return up.serving() != nil }) && elects {

@@ -8,11 +8,11 @@ func faults() []part {
 		{name: "power-loss", chance: 0.3, strike: powerLoss},
 		{name: "remount", chance: 0.25, strike: remount},
 		{name: "interrupted-stop", chance: 0.1, strike: interruptedStop},
-		{name: "slow-start", chance: 0.2, strike: slowStart},
+		{name: "slow-start", chance: 0.25, strike: slowStart},
 		{name: "pause", chance: 0.25, overlay: true, strike: pauseProcess},
-		{name: "all-crash", chance: 0.25, strike: allCrash},
+		{name: "all-crash", chance: 0.35, strike: allCrash},
 		{name: "replica-pair", chance: 0.3, strike: replicaPair},
-		{name: "seesaw", chance: 0.15, strike: seesaw},
+		{name: "seesaw", chance: 0.2, early: true, strike: seesaw},
 
 		{name: "slow-disk", chance: 0.15, strike: slowDisk},
 		{name: "hung-disk", chance: 0.2, strike: hungDisk},
@@ -35,6 +35,7 @@ func faults() []part {
 		{name: "bucket-outage", chance: 0.35, strike: bucketOutage},
 		{name: "long-bucket-outage", chance: 0.05, strike: longBucketOutage},
 		{name: "clock-step", chance: 0.2, strike: clockStep},
+		{name: "short-rest", chance: 0.15, strike: shortRest},
 		{name: "quiet-stretch", chance: 0.05, strike: quietStretch},
 
 		{name: "reassignments", chance: 0.5, begin: reassignments},

@@ -8,6 +8,7 @@ func features() []part {
 		{name: "topics", chance: 1, begin: drawTopics},
 		{name: "more-brokers", chance: 0.5, begin: moreBrokers},
 		{name: "dedicated-controllers", chance: 0.25, begin: dedicatedControllers},
+		{name: "one-voter", chance: 0.15, begin: oneVoter},
 		{name: "flush-policy", chance: 0.45, begin: flushPolicy},
 		{name: "racks", chance: 0.4, begin: racks},
 		{name: "follower-fetching", chance: 0.6, needs: []string{"racks"}, begin: followerFetching},

@@ -18,6 +18,8 @@ type part struct {
 	needs []string
 	// overlay marks a part that makes a goroutine wait while it holds a mutex. That stops fake time in Go's own runtime.
 	overlay bool
+	// early marks a fault that mostly strikes at the start of the storm, in the first leader epoch.
+	early bool
 	// begin runs before the nodes start. It changes settings, and registers what the part does later.
 	begin func(a *actor)
 	// strike takes the place of begin in a fault. It runs once for each episode.

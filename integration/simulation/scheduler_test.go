@@ -12,10 +12,11 @@ type scheduler struct {
 	transient sync.WaitGroup // episodes, until they end or become permanent
 	all       sync.WaitGroup
 	healed    chan struct{} // closed when the permanent faults are to end
-	// permanence is the chance that a fault stays. In most seeds it is 0, because maintenance needs all nodes.
+	// permanence is the chance that a fault stays. In half of the seeds it is 0, because maintenance needs all nodes.
 	permanence float64
 	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
 	replicasMoved atomic.Bool
+	aftershocks   atomic.Bool // they have been scheduled
 
 	mu         sync.Mutex // guards the fields below
 	claimed    map[any]bool
@@ -31,32 +32,53 @@ const faultsTimeout = 3 * time.Hour
 func (s *simulation) storm() {
 	random := s.plan.random("storm")
 	length := time.Duration(oneOf(random, 10, 20, 40)) * s.session
-	s.faults.permanence = oneOf(random, 0, 0, 0, 0.3, 0.7)
-	for _, p := range s.parts {
-		if p.strike == nil {
-			continue
-		}
+	s.faults.permanence = oneOf(random, 0, 0, 0.3, 0.7)
+	for _, p := range s.drawnFaults() {
 		a := s.actor(p.name)
 		for range oneOf(a.random, 1, 1, 2, 3) {
-			e := &episode{actor: a.child()}
-			s.faults.transient.Add(1)
-			s.faults.all.Go(func() {
-				defer e.end()
-				e.awaitTurn(length)
-				p.strike(e)
-			})
+			within := length
+			if a.random.IntN(8) == 0 || p.early && a.random.IntN(3) > 0 {
+				within = s.session
+			}
+			s.schedule(p, a.child(), 0, within)
 		}
 	}
 	time.Sleep(length)
 	s.actor("simulation").await(faultsTimeout, "the faults end", s.faults.transient.Wait)
 }
 
-// awaitTurn waits for a random time of the storm. Half of the episodes then wait for another fault to begin or end, so
+func (s *simulation) drawnFaults() []part {
+	return slices.DeleteFunc(slices.Clone(s.parts), func(p part) bool { return p.strike == nil })
+}
+
+// schedule starts an episode at a random time of an interval that begins after a delay.
+func (s *simulation) schedule(p part, a *actor, delay, interval time.Duration) {
+	e := &episode{actor: a}
+	s.faults.transient.Add(1)
+	s.faults.all.Go(func() {
+		defer e.end()
+		time.Sleep(delay)
+		e.awaitTurn(interval)
+		p.strike(e)
+	})
+}
+
+// scheduleAftershocks repeats some of the drawn faults once the cluster has adapted to a permanent one.
+func (e *episode) scheduleAftershocks() {
+	if e.faults.aftershocks.Swap(true) {
+		return
+	}
+	for _, p := range e.drawnFaults() {
+		if a := e.simulation.actor(p.name + "/again"); e.random.IntN(2) == 0 {
+			a.name = p.name
+			e.schedule(p, a, 3*e.session, 10*e.session)
+		}
+	}
+}
+
+// awaitTurn waits for a random time. Half of the episodes then wait for another fault to begin or end, so
 // that they hit a fail-over or a recovery in progress.
 func (e *episode) awaitTurn(length time.Duration) {
-	if e.random.IntN(8) == 0 {
-		length = e.session // partitions are still in their first leader epoch
-	}
 	if time.Sleep(upTo(e.random, length)); e.random.IntN(2) == 0 {
 		return
 	}
@@ -88,12 +110,19 @@ const quietCheckInterval = 10 * time.Second
 func (e *episode) keepQuiet(length time.Duration) {
 	if e.claim("quiet stretch") {
 		e.claims = e.claims[:len(e.claims)-1] // never released: one stretch in a run costs enough
-		e.tracef("clients rest for %v", length)
-		e.faults.mu.Lock()
-		e.faults.quietUntil = time.Now().Add(length)
-		e.faults.mu.Unlock()
+		e.rest(length)
 	}
 	e.awaitActivity()
+}
+
+// rest makes the clients rest for a time, and does not wait.
+func (e *episode) rest(length time.Duration) {
+	e.tracef("clients rest for %v", length)
+	e.faults.mu.Lock()
+	defer e.faults.mu.Unlock()
+	if until := time.Now().Add(length); until.After(e.faults.quietUntil) {
+		e.faults.quietUntil = until
+	}
 }
 
 func (s *simulation) quietLeft() time.Duration {
@@ -102,7 +131,11 @@ func (s *simulation) quietLeft() time.Duration {
 	return time.Until(s.faults.quietUntil)
 }
 
-// quiet reports whether the clients are resting.
-func (s *simulation) quiet() bool { return s.quietLeft() > 0 }
+// quiet reports whether the clients are going to rest for long.
+func (s *simulation) quiet() bool { return s.quietLeft() > 3*quietCheckInterval }
 
-func (s *simulation) awaitActivity() { time.Sleep(s.quietLeft()) }
+func (s *simulation) awaitActivity() {
+	for left := s.quietLeft(); left > 0; left = s.quietLeft() {
+		time.Sleep(left)
+	}
+}
