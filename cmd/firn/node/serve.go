@@ -80,6 +80,7 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
 		}
 		logger.Log(ctx, level, notice.Text)
 	}
+	warnOfOpenDirectories(logger, cfg)
 	reload := make(chan os.Signal, 1)
 	if cfg.UsesTLS() { // else SIGHUP ends the process, as it ends most
 		signal.Notify(reload, syscall.SIGHUP)

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/firnlog/firn"
+)
+
+// warnOfOpenDirectories names the existing directories whose records or credentials all users of the machine can read.
+// It does not change them, because their owner may share them on purpose.
+func warnOfOpenDirectories(logger *slog.Logger, cfg firn.Config) {
+	dirs := append([]string{
+		cfg.MetadataDir, filepath.Join(cfg.DataDir, "cache"), filepath.Join(cfg.DataDir, "compaction"),
+	}, cfg.LogDirs...)
+	if store, err := url.Parse(cfg.ObjectStore); err == nil && store.Scheme == "file" {
+		dirs = append(dirs, store.Path)
+	}
+	if dirs = slices.DeleteFunc(dirs, closedToOthers); len(dirs) > 0 {
+		logger.Warn("all users of this machine can read the node's data: run `chmod o-rwx` on these directories",
+			"directories", dirs)
+	}
+}
+
+// closedToOthers reports whether a directory is missing, or whether it or one of its parents keeps other users out.
+func closedToOthers(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	if err != nil {
+		return true
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err != nil || info.Mode()&0o001 == 0 {
+			return true
+		}
+	}
+	return false
+}
