@@ -53,7 +53,7 @@ func (u *upkeep) Health(_ context.Context, seesTopic, seesGroup func(string) boo
 	return health
 }
 
-func (u *upkeep) Pin(context.Context, *image.Topic, []command.PartitionRange, time.Duration) (view.Pin, error) {
+func (u *upkeep) Pin(context.Context, kafka.UUID, *image.Topic, []command.PartitionRange, time.Duration) (view.Pin, error) {
 	return view.Pin{}, u.act()
 }
 

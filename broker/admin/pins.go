@@ -25,7 +25,8 @@ import (
 type Pins interface {
 	// Pin pins ranges of a topic, all of it if there are none, and tells what is in the bucket of them. What is not there
 	// is cut off.
-	Pin(ctx context.Context, topic *image.Topic, ranges []command.PartitionRange, lease time.Duration) (view.Pin, error)
+	Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange, lease time.Duration) (
+		view.Pin, error)
 	// Extend gives a pin another lease from now on, and Unpin ends it; command.ErrNoPin if there is none.
 	Extend(ctx context.Context, id kafka.UUID, lease time.Duration) error
 	Unpin(ctx context.Context, id kafka.UUID) error
@@ -57,15 +58,23 @@ func (s *Server) pin(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
 	wish, err := s.pinRequest(r)
+	if err == nil {
+		err = s.checkPinShare(r, 1)
+	}
 	if err != nil {
 		s.failPin(w, err)
 		return
 	}
-	pin, err := s.options.Pins.Pin(ctx, wish.topic, wish.ranges, wish.lease)
+	id := newPinID(callerOf(r).Principal)
+	pin, err := s.options.Pins.Pin(ctx, id, wish.topic, wish.ranges, wish.lease)
+	if err == nil {
+		err = s.confirmPinShare(r, id)
+	}
 	if err != nil {
 		s.failPin(w, fmt.Errorf("pin topic %s: %w", wish.topic.Name, err))
 		return
 	}
+	s.caller(r).Audit("pin created", "pin", id.Hex(), "topic", wish.topic.Name)
 	s.write(w, http.StatusOK, pin)
 }
 
@@ -227,8 +236,8 @@ func (s *Server) changePin(w http.ResponseWriter, r *http.Request,
 	s.write(w, http.StatusOK, shown)
 }
 
-// authorizePin lets those change a pin that may read its topic, or alter the cluster. A deleted topic has no name that
-// a rule could match, which leaves the latter.
+// authorizePin requires the pin's owner with Read on its topic, or Alter on the cluster. A deleted topic has no name
+// that an ACL could match, which leaves the latter.
 func (s *Server) authorizePin(r *http.Request, id kafka.UUID) error {
 	if s.may(r, access.Alter, acl.Cluster()) {
 		return nil
@@ -241,6 +250,10 @@ func (s *Server) authorizePin(r *http.Request, id kafka.UUID) error {
 		return s.authorize(r, access.Alter, acl.Cluster())
 	case s.authorize(r, access.Read, acl.Topic(pin.Topic)) != nil:
 		return call.Refuse(http.StatusForbidden, "%s may not READ its topic", callerOf(r).Principal) // nor learn the name
+	case belongsToAnother(id, callerOf(r).Principal):
+		if err := s.authorize(r, access.Alter, acl.Cluster()); err != nil {
+			return fmt.Errorf("it belongs to another user: %w", err)
+		}
 	}
 	return nil
 }

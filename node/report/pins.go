@@ -34,14 +34,14 @@ const unpinTimeout = 5 * time.Second
 // Pin implements admin.Pins. The manifest is read only when the pin is part of the metadata: what it then lists cannot
 // be collected, and what was taken out of it before, which may be collected, is not in it. What has come to the log
 // meanwhile is above the pinned range, and cut off.
-func (p *Pins) Pin(ctx context.Context, topic *image.Topic, ranges []command.PartitionRange, lease time.Duration) (
-	view.Pin, error,
-) {
+func (p *Pins) Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange,
+	lease time.Duration,
+) (view.Pin, error) {
 	meta := p.Metadata
 	if len(ranges) == 0 {
 		ranges = wholeTopic(topic)
 	}
-	pin := command.Pin{ID: kafka.NewUUID(), TopicID: topic.ID, DeadlineMs: meta.ElapsedMs() + lease.Milliseconds()}
+	pin := command.Pin{ID: id, TopicID: topic.ID, DeadlineMs: meta.ElapsedMs() + lease.Milliseconds()}
 	for _, wanted := range ranges {
 		known, err := p.partition(topic, wanted)
 		if err != nil {

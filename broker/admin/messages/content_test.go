@@ -101,21 +101,31 @@ func TestTheCommandOfASearch(t *testing.T) {
 	}
 }
 
-func TestOneUserLeavesOthersRoom(t *testing.T) {
+func TestF183ReadersLeaveRoomForOtherUsersAndAdministrators(t *testing.T) {
 	var all readers
-	var leave func()
-	for i := range maxCalls + 2 {
-		user := map[bool]string{true: "alice", false: "bob"}[i <= maxUserCalls]
-		_, left, err := all.enter(user, 0)
-		if refused := i == maxUserCalls || i > maxCalls; refused != (err != nil) {
-			t.Fatalf("call %d, of %s: %v", i, user, err)
+	var leaves []func()
+	expect := func(user string, want int) {
+		t.Helper()
+		before := len(leaves)
+		for {
+			_, leave, err := all.enter(user, user == "root", 0)
+			if err != nil {
+				break
+			}
+			leaves = append(leaves, leave)
 		}
-		if err == nil {
-			leave = left
+		if got := len(leaves) - before; got != want {
+			t.Fatalf("%s gets %d calls, want %d", user, got, want)
 		}
 	}
-	leave()
-	if _, _, err := all.enter("carol", 0); err != nil {
-		t.Error(err)
+	expect("alice", maxUserCalls)
+	for _, user := range []string{"bob", "carol", "dave", "erin"} {
+		expect(user, 1)
 	}
+	expect("frank", 0)
+	expect("root", reservedCalls)
+	for _, leave := range leaves {
+		leave()
+	}
+	expect("root", maxUserCalls)
 }

@@ -68,7 +68,7 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	if err := p.finish(); err != nil {
 		return nil, shown, call.Refuse(http.StatusBadRequest, "%w", err)
 	}
-	_, leave, err := s.readers.enter(c.Who.Principal, s.BytesPerSecond)
+	_, leave, err := s.enter(c)
 	if err != nil {
 		return nil, shown, err
 	}

@@ -54,7 +54,7 @@ func TestAUserPaysForOneCallInTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var all readers
 		read := func(user string) time.Duration {
-			bytes, leave, err := all.enter(user, 1000)
+			bytes, leave, err := all.enter(user, false, 1000)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -52,7 +52,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	if err != nil {
 		return nil, call.Refuse(http.StatusBadRequest, "%w", err)
 	}
-	bytes, leave, err := s.readers.enter(c.Who.Principal, s.BytesPerSecond)
+	bytes, leave, err := s.enter(c)
 	if err != nil {
 		return nil, err
 	}
