@@ -43,7 +43,9 @@ func CompleteNames(
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveError
 		}
-		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(args, name) })
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return slices.Contains(args, name) || Printable(name) != name
+		})
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -119,7 +119,7 @@ func ErrorLine(ctx context.Context, err error) string {
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
-	line := strings.Join(lines, "; ")
+	line := Printable(strings.Join(lines, "; "))
 	if advice := adviceFor(err); advice != "" {
 		line = strings.TrimRight(line, ".") + "; " + advice
 	}

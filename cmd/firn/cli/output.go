@@ -59,7 +59,10 @@ func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command,
 		if errors.As(err, new(soleError)) {
 			return err // a table would only say the same
 		}
-		return errors.Join(err, value.WriteText(out))
+		var text strings.Builder
+		err = errors.Join(err, value.WriteText(&text))
+		_, writeErr := io.WriteString(out, escapeExcept(text.String(), "\n\t"))
+		return errors.Join(err, writeErr)
 	}
 	return cmd
 }
@@ -131,12 +134,15 @@ func SchemaOf(t reflect.Type, indent string) string {
 	return "integer"
 }
 
-// Table prints rows under a header, columns aligned, one row a line.
+// Table prints rows under a header, columns aligned, one row a line. It makes each cell Printable.
 func Table(w io.Writer, header []string, rows [][]string) error {
 	tabs := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tabs, strings.Join(header, "\t"))
-	for _, row := range rows {
-		fmt.Fprintln(tabs, strings.Join(row, "\t"))
+	for _, row := range append([][]string{header}, rows...) {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = Printable(cell)
+		}
+		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
 	}
 	return tabs.Flush()
 }

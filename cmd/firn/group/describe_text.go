@@ -22,8 +22,9 @@ func (d *groupDescriptions) WriteText(w io.Writer) error {
 }
 
 func (g *groupDescription) WriteText(w io.Writer) error {
-	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d\n", g.Group, g.Type, g.State,
-		cli.OrDash(g.Assignor), g.Coordinator, cli.Counted(len(g.Members), "member"), g.Lag)
+	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d\n", cli.Printable(g.Group),
+		cli.Printable(g.Type), g.State, cli.OrDash(cli.Printable(g.Assignor)), g.Coordinator,
+		cli.Counted(len(g.Members), "member"), g.Lag)
 	if len(g.Members) > 0 {
 		fmt.Fprintln(w)
 		if err := g.writeMembers(w); err != nil {

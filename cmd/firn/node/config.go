@@ -119,7 +119,7 @@ func (r *configResult) WriteText(w io.Writer) error {
 		if setting.Value != nil {
 			value = *setting.Value
 		}
-		rows = append(rows, []string{setting.Name, oneLine(value), setting.Origin, setting.Effect})
+		rows = append(rows, []string{setting.Name, value, setting.Origin, setting.Effect})
 	}
 	if err := cli.Table(w, []string{"SETTING", "VALUE", "ORIGIN", "EFFECT"}, rows); err != nil {
 		return err
@@ -137,9 +137,4 @@ func (r *configResult) WriteText(w io.Writer) error {
 	}
 	_, err := fmt.Fprintln(w, b.String())
 	return err
-}
-
-// oneLine keeps a value in its row.
-func oneLine(value string) string {
-	return strings.NewReplacer("\n", `\n`, "\t", `\t`, "\r", `\r`).Replace(value)
 }

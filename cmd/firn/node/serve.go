@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"time"
 
@@ -126,8 +127,18 @@ func newLogger(w io.Writer, format string, level slog.Level) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level}))
 	case cli.IsTerminal(w):
 		return slog.New(tint.NewTextHandler(w, &tint.Options{
-			Level: level, TimeFormat: time.TimeOnly, NoColor: !cli.HasColours(w),
+			Level: level, TimeFormat: time.TimeOnly, NoColor: !cli.HasColours(w), ReplaceAttr: printableAttr,
 		}))
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
+}
+
+// printableAttr keeps escape sequences in the names that clients send from the terminal, to which tint passes them.
+func printableAttr(_ []string, attr slog.Attr) slog.Attr {
+	if kind := attr.Value.Kind(); kind == slog.KindString || kind == slog.KindAny {
+		if text := attr.Value.String(); strings.Contains(text, "\x1b") {
+			attr.Value = slog.StringValue(strings.ReplaceAll(text, "\x1b", "^["))
+		}
+	}
+	return attr
 }
