@@ -120,7 +120,7 @@ func New(options Options) *Handlers {
 // Dispatch serves one request. It has the form that the server calls.
 func (h *Handlers) Dispatch(ctx context.Context, req *wire.Request) wire.Reply {
 	if client := h.quotasOf(req); client != nil {
-		return h.metered(ctx, req, client)
+		return h.metered(ctx, req, client, len(req.Body))
 	}
 	return h.routes[req.Key](ctx, req)
 }

@@ -89,7 +89,7 @@ func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error)
 		req.Conn.Remote = &net.TCPAddr{}
 	}
 	req.Conn.Local = &net.TCPAddr{}
-	response, err := complete(ctx, o.handlers.Dispatch(ctx, req))
+	response, err := complete(ctx, o.dispatch(ctx, req))
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +109,37 @@ func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error)
 		rest = rest[chunk.Size():]
 	}
 	return frame, nil
+}
+
+// dispatch rejects a Produce request over its quota before the append. A client's connection is paused instead, but an
+// HTTP caller can send further requests without waiting for responses.
+func (o *OnBehalf) dispatch(ctx context.Context, req *wire.Request) wire.Reply {
+	client := o.handlers.quotasOf(req)
+	if client == nil || req.Key != wire.KeyProduce {
+		return o.handlers.Dispatch(ctx, req)
+	}
+	wait := client.AdmitProduce(len(req.Body), time.Now())
+	if wait == 0 {
+		return o.handlers.metered(ctx, req, client, 0)
+	}
+	request := &kmsg.ProduceRequest{Version: req.Version}
+	if err := request.ReadFrom(req.Body); err != nil {
+		return malformed(err)
+	}
+	response := &kmsg.ProduceResponse{ThrottleMillis: int32(wait.Milliseconds())}
+	for _, asked := range request.Topics {
+		topic := kmsg.ProduceResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
+		for _, partition := range asked.Partitions {
+			rejected := kmsg.NewProduceResponseTopicPartition()
+			rejected.Partition, rejected.BaseOffset = partition.Partition, -1
+			rejected.ErrorCode, rejected.ErrorMessage = fail(fmt.Errorf(
+				"nothing was written, because the user is over its producer_byte_rate: retry later: %w",
+				kafka.ThrottlingQuotaExceeded))
+			topic.Partitions = append(topic.Partitions, rejected)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return now(req, response)
 }
 
 // readResponse decodes a frame, which the response then aliases.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,4 +35,35 @@ func TestOnlyAProduceGoesToAnotherBrokerOnce(t *testing.T) {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}
+}
+
+func TestF186AnHTTPProducerThatDoesNotWaitIsRejectedBeforeTheAppend(t *testing.T) {
+	withQuotas(t, func(t *testing.T, n *testNode) {
+		id := n.createTopic("a", 1)
+		n.setQuota("user=alice", "producer_byte_rate", 1000)
+		o, who := &OnBehalf{handlers: n.handlers}, audit.Who{Principal: "User:alice"}
+		send := func() kafka.Errno {
+			request := produceRequest("a", id, 0, -1, batch(strings.Repeat("x", 4000)))
+			request.SetVersion(9)
+			response := must(o.Send(t.Context(), who, testBroker, request)).(*kmsg.ProduceResponse)
+			return kafka.Errno(response.Topics[0].Partitions[0].ErrorCode)
+		}
+		codes := make(chan kafka.Errno, 20)
+		for range cap(codes) {
+			go func() { codes <- send() }()
+		}
+		counts := map[kafka.Errno]int{}
+		for range cap(codes) {
+			counts[<-codes]++
+		}
+		// The burst of 10 000 bytes ends within the third request.
+		if end := n.produce("a", 0, "end"); counts[kafka.None] != 3 || counts[kafka.ThrottlingQuotaExceeded] != 17 || end != 3 {
+			t.Errorf("responses %v, and %d records", counts, end)
+		}
+		for i := range 5 {
+			if code := send(); code != kafka.None {
+				t.Errorf("request %d of a caller that waits: %v", i, code)
+			}
+		}
+	})
 }

@@ -25,8 +25,9 @@ func (h *Handlers) quotasOf(req *wire.Request) *quota.Client {
 }
 
 // metered serves a request of a client that has quotas. The answer goes out when it is ready and says how long to wait;
-// the server reads no further request for as long (KIP-219). Of several waits the longest counts.
-func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota.Client) wire.Reply {
+// the server reads no further request for as long (KIP-219). Of several waits the longest counts. unpaid is the
+// number of bytes that a Produce request is still to be charged.
+func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota.Client, unpaid int) wire.Reply {
 	began := time.Now()
 	reply := h.routes[req.Key](ctx, req)
 	if h.amongBrokers(req) {
@@ -35,7 +36,7 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 	ended := time.Now()
 	wait := client.Handled(ended.Sub(began), ended)
 	if req.Key == wire.KeyProduce {
-		wait = max(wait, client.Produced(len(req.Body), ended))
+		wait = max(wait, client.Produced(unpaid, ended))
 	}
 	if wait == 0 && refusesMutationsFrom(req.Key) == 0 { // else the controller may have put a wait into the answer
 		return reply

@@ -69,6 +69,15 @@ func (c *Client) Produced(bytes int, now time.Time) time.Duration {
 	return c.charge(access.ProducerByteRate, bytes, now)
 }
 
+// AdmitProduce charges the bytes of a Produce request unless the quota is overdrawn already. A wait is a rejection.
+func (c *Client) AdmitProduce(bytes int, now time.Time) time.Duration {
+	m := c.meters[access.ProducerByteRate]
+	if m == nil {
+		return 0
+	}
+	return m.throttle(atMost(m.admit(float64(bytes), 0, now), c.window.sample()), now)
+}
+
 // Mutated charges partitions that are created or deleted for a client that cannot be refused.
 func (c *Client) Mutated(partitions int, now time.Time) time.Duration {
 	return c.charge(access.ControllerMutationRate, partitions, now)

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,9 @@ type Producer struct {
 	most        int // records of a batch: fewer than the topic has refused as too large
 	// Records, Bytes and Headers count what waits for Flush.
 	Records, Bytes, Headers int64
+	// Throttled, if set, makes Flush retry while the user is over its quota. It is called before each retry, and its
+	// error ends Flush.
+	Throttled func() error
 }
 
 // Producer makes one for the topic.
@@ -67,6 +71,14 @@ func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
 	for moved := time.Now(); len(p.waiting) > 0; {
 		switch stuck, err := p.send(ctx, offsets); {
 		case err == nil:
+			moved = time.Now()
+		case errors.Is(err, kafka.ThrottlingQuotaExceeded): // Send has waited
+			if p.Throttled == nil {
+				return nil, err
+			}
+			if err := cmp.Or(ctx.Err(), p.Throttled()); err != nil {
+				return nil, err
+			}
 			moved = time.Now()
 		case !stuck || time.Since(moved) > electionTime:
 			return nil, err
@@ -110,7 +122,7 @@ func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck boo
 // notStored tells whether an error may go away, and has come before anything was appended. NOT_LEADER_OR_FOLLOWER may
 // come after.
 func notStored(err error) bool {
-	return err == ErrNoLeader || errors.Is(err, kafka.NotEnoughReplicas)
+	return err == ErrNoLeader || errors.Is(err, kafka.NotEnoughReplicas) || errors.Is(err, kafka.ThrottlingQuotaExceeded)
 }
 
 // build compresses as the first record was: what has fitted into a batch of one topic then fits into one of another.

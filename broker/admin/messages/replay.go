@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -53,6 +54,7 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 		return err
 	}
 	p.producer, p.rate = target.Producer(), budget.New(float64(p.RecordsPerSecond))
+	p.producer.Throttled = func() error { return cmp.Or(s.checkStop(r), c.Valid()) }
 	err = p.run(r.Context())
 	if !p.Preview {
 		c.Audit("messages replayed", "topic", read.topic.Name, "to", p.To, "records", p.done.Records)
