@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // fetchCall is one Fetch request from its first look to its answer. Calls are pooled: a fetch is the most frequent
@@ -21,6 +22,7 @@ type fetchCall struct {
 	correlationID int32
 	conn          *wire.Conn
 	caller        caller
+	aclVersion    image.ACLVersion // when the request was authorized
 	request       kmsg.FetchRequest
 
 	session    *fetchSession    // nil without one
@@ -77,7 +79,9 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	if err := wire.BoundedDecode(req, &call.request); err != nil {
 		return malformed(err)
 	}
-	call.caller = h.caller(req)
+	if call.caller = h.caller(req); !call.caller.unchecked() {
+		call.aclVersion = call.caller.metadata.Image().ACLVersion()
+	}
 	follower, err := call.admit()
 	if err == nil {
 		err = call.begin()
@@ -189,6 +193,7 @@ const fetchTopicIDsFrom = 13
 func (c *fetchCall) finish() *wire.Response {
 	results := c.fetch.Results()
 	c.results, c.partitions = results, c.fetch.Partitions()
+	c.reauthorize()
 	if cap(c.answers) < len(results) {
 		c.answers = make([]wire.FetchPartitionResponse, 0, len(results)) // grown once: topics hold parts of it
 	}

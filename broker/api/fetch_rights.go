@@ -70,3 +70,27 @@ func (c *fetchCall) review() {
 		}
 	}
 }
+
+// reauthorize replaces the results that the caller has lost the permission for while the fetch waited. A session keeps
+// those partitions, and its next request reviews them.
+func (c *fetchCall) reauthorize() {
+	if c.caller.unchecked() || c.caller.metadata.Image().ACLVersion() == c.aclVersion {
+		return
+	}
+	for i := range c.results {
+		p := c.partitions[i].Partition
+		if p == nil {
+			continue
+		}
+		op, resource := access.Read, acl.Topic(p.TopicPartition().Topic)
+		if c.replicates {
+			op, resource = access.ClusterAction, acl.Cluster()
+		}
+		if c.caller.needOften(op, resource) != nil {
+			c.results[i].Release()
+			c.results[i] = replica.FetchResult{
+				Err: kafka.TopicAuthorizationFailed, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1,
+			}
+		}
+	}
+}
