@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -21,6 +22,27 @@ func (s *Settings) String() string { return hidden }
 
 // Provided tells whether a config provider gave some of a setting's value. It is then hidden like a password.
 func (s *Settings) Provided(name string) bool { return len(s.values[name].pieces) > 0 }
+
+// Hides reports whether a setting that is no password has a value that must not be shown: one from a config provider,
+// or a URL with credentials.
+func (s *Settings) Hides(name string) bool {
+	return s.Provided(name) || hasURLCredentials(s.values[name].text)
+}
+
+// hasURLCredentials does not parse the URL, because a password with a slash makes it invalid and is still a secret.
+func hasURLCredentials(text string) bool {
+	if !strings.Contains(text, "://") {
+		return false
+	}
+	const (
+		userInfo  = `://([^/?@]*|[^/@]*:[^@]*)@`
+		parameter = `[?&][^=&]*(secret|passw|token|signature|credential|(api|access).?key)[^=&]*=`
+	)
+	if unescaped, err := url.PathUnescape(text); err == nil { // a parameter may be a URL itself
+		text = unescaped
+	}
+	return regexp.MustCompile(`(?i)` + userInfo + `|` + parameter).MatchString(text)
+}
 
 // LiesElsewhere tells whether the value of a setting comes from a file or a config provider.
 func (s *Settings) LiesElsewhere(name string) bool { return s.values[name].reread != nil }

@@ -79,7 +79,7 @@ func (s *Settings) All() []SettingView {
 			view.Origin = s.values[setting.Name].origin
 		}
 		if explicit || setting.HasDefault || text != "" {
-			if setting.Sensitive || s.Provided(setting.Name) {
+			if setting.Sensitive || s.Hides(setting.Name) {
 				text = hidden
 			}
 			view.Value = &text
@@ -138,7 +138,7 @@ func (s *Settings) judge() error {
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
 		setting, _ := settings.LookupBroker(name)
 		value := s.values[name]
-		setting.Sensitive = setting.Sensitive || s.Provided(name)
+		setting.Sensitive = setting.Sensitive || s.Hides(name)
 		if setting.Effect == settings.Refused && !harmless(setting, value.text) {
 			errs = append(errs, fmt.Errorf("%s: %s is refused: %s", value.origin, name, notSupported))
 			continue

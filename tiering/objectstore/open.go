@@ -80,6 +80,9 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 ) {
 	location, err := url.Parse(text)
 	if err != nil {
+		if strings.Contains(text, "@") { // the error would quote a password up to its first slash
+			err = errors.New("it must not hold credentials")
+		}
 		return nil, fmt.Errorf("the object store's URL cannot be read (%w); it is one of %s", withoutURL(err), Accepted)
 	}
 	if location.User != nil {

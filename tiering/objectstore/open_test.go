@@ -70,6 +70,7 @@ func TestURLsThatNameNoStoreAreRefusedWithWhatWouldDo(t *testing.T) {
 		"s3://bucket?region=%zz":                               "invalid URL escape",
 		"s3://bucket/a//b":                                     "the folder in the object store's URL",
 		"s3://bucket/a":                                        "set region= in the URL or AWS_REGION",
+		"s3://id:topsecret/x@bucket":                           "must not hold credentials",
 		"s3://id:topsecret%zz@bucket":                          "cannot be read",
 		"file://data/bucket":                                   "three slashes",
 		"file:///data?x=y":                                     "three slashes",
