@@ -65,6 +65,7 @@ type Registry struct {
 	missed   map[int32]error // since restEnds - rest
 	away     error           // likewise: why no id is asked for
 	restEnds time.Time
+	subjects map[int32]knownSubjects
 }
 
 // New makes the client of a registry, and connects to nothing. Without URLs it gives nil.

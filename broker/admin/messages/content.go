@@ -33,6 +33,8 @@ type viewer struct {
 	schemas  bool   // whether keys and values may have one
 	format   string // that was asked for; "" chooses one
 	limit    int    // rowBytes, or wholeBytes, with which JSON is laid out
+	// mayRead reports whether the caller may read a topic; nil if the caller may see all schemas.
+	mayRead func(topic string) bool
 }
 
 func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.Message {
@@ -104,7 +106,7 @@ func (v viewer) decode(ctx context.Context, id int32, data []byte) (decoded sche
 		return decoded, fmt.Sprintf("If it was written with schema %d of a registry, the node needs "+
 			"firn.console.schema.registry.url to decode it.", id)
 	}
-	decoded, err := v.registry.Decode(ctx, data)
+	decoded, err := v.decodePermitted(ctx, id, data)
 	if err != nil {
 		return decoded, fmt.Sprintf("It is not decoded: %v.", err)
 	}

@@ -64,7 +64,7 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	p := parseParameters(r.URL.RawQuery)
 	partition := p.number("partition", r.PathValue("partition"), 0, int64(len(log.Topic.Partitions)-1))
 	offset := p.number("offset", r.PathValue("offset"), 0, 1<<62)
-	shown := s.viewer(log.Topic, p.format(), wholeBytes)
+	shown := s.viewer(c, log.Topic, p.format(), wholeBytes)
 	if err := p.finish(); err != nil {
 		return nil, shown, call.Refuse(http.StatusBadRequest, "%w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/broker/admin/call"
 	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/search"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema"
@@ -59,7 +60,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	c.Audit(audited, "topic", log.Topic.Name, "start", q.start, "filtered", q.filters())
 	log.Committed = q.committed
 	read := &reading{
-		query: q, topic: log.Topic, viewer: s.viewer(log.Topic, q.format, rowBytes), leave: leave,
+		query: q, topic: log.Topic, viewer: s.viewer(c, log.Topic, q.format, rowBytes), leave: leave,
 		between: func(context.Context) error { return nil }, w: w, began: time.Now(),
 	}
 	read.search = &search.Search{Log: log, Match: read.matcher(r.Context()), Markers: q.markers, Heavy: s.Heavy}
@@ -78,8 +79,12 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	return read, nil
 }
 
-func (s *service) viewer(topic *image.Topic, format string, limit int) viewer {
-	return viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
+func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
+	v := viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
+	if !c.May(access.Alter, acl.Cluster()) {
+		v.mayRead = func(topic string) bool { return c.May(access.Read, acl.Topic(topic)) }
+	}
+	return v
 }
 
 // matcher lets filters see keys and values as people do: decoded, where they have a schema.
@@ -92,10 +97,11 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 	}
 	noted := false
 	readable := func(data []byte, filtered bool) []byte {
-		if _, framed := schema.ID(data); !framed || !filtered {
+		id, framed := schema.ID(data)
+		if !framed || !filtered {
 			return data
 		}
-		decoded, err := r.viewer.registry.Decode(ctx, data)
+		decoded, err := r.viewer.decodePermitted(ctx, id, data)
 		if err == nil {
 			return decoded.JSON
 		}

@@ -1,0 +1,34 @@
+package messages
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/schema"
+)
+
+// decodePermitted decodes data by its schema, if the caller may see that schema. A producer can put any id into a
+// record, and the node's account at the registry can read them all.
+func (v viewer) decodePermitted(ctx context.Context, id int32, data []byte) (schema.Decoded, error) {
+	if v.mayRead != nil {
+		subjects, err := v.registry.Subjects(ctx, id)
+		if err != nil {
+			return schema.Decoded{}, fmt.Errorf("the subjects of schema %d: %w", id, err)
+		}
+		if !slices.ContainsFunc(subjects, func(subject string) bool { return v.mayRead(topicOf(subject)) }) {
+			return schema.Decoded{}, fmt.Errorf("the registry has no usable schema %d for a topic that you may read", id)
+		}
+	}
+	return v.registry.Decode(ctx, data)
+}
+
+// topicOf returns the topic of a subject TOPIC-key, TOPIC-value or TOPIC-RECORD. The name of a record has no hyphen. A
+// subject without a topic stands for a topic of its own name.
+func topicOf(subject string) string {
+	if at := strings.LastIndexByte(subject, '-'); at >= 0 {
+		return subject[:at]
+	}
+	return subject
+}

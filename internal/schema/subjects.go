@@ -1,0 +1,55 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// knownSubjects is the last response about a schema. It expires, because a schema can gain subjects.
+type knownSubjects struct {
+	names   []string
+	err     error
+	expires time.Time
+}
+
+// Subjects returns the subjects under which a schema is registered, and none for a schema that cannot be used. Its
+// errors reveal nothing about the schema.
+func (r *Registry) Subjects(ctx context.Context, id int32) ([]string, error) {
+	if _, err := r.decoder(ctx, id); err != nil { // which limits the requests for unknown ids
+		if errors.Is(err, errAway) {
+			return nil, err
+		}
+		return nil, ctx.Err()
+	}
+	r.mu.Lock()
+	known := r.subjects[id]
+	r.mu.Unlock()
+	if time.Now().Before(known.expires) {
+		return known.names, known.err
+	}
+	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	versions, err := r.client.SchemaVersionsByID(sr.WithParams(lookup, sr.ShowDeleted), int(id))
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err == nil:
+		known = knownSubjects{}
+		for _, version := range versions {
+			known.names = append(known.names, version.Subject)
+		}
+	case known.names == nil: // known subjects stay valid while the registry is down
+		known.err = explain(err)
+	}
+	known.expires = time.Now().Add(rest)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.subjects == nil || len(r.subjects) >= maxSchemas {
+		r.subjects = map[int32]knownSubjects{}
+	}
+	r.subjects[id] = known
+	return known.names, known.err
+}
