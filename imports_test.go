@@ -82,7 +82,7 @@ var imports = []importRow{
 		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
-	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/image", never: pebbleAndRaft},
+	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/command metastore/image", never: pebbleAndRaft},
 	{
 		packages: "broker/server", may: "broker/auth/login broker/wire broker/record",
 		testsMay: "metastore/image", // which has the users

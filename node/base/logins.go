@@ -105,3 +105,16 @@ func (m *Metadata) warnOfNoUsers() {
 		}
 	}
 }
+
+// storeSaltSecret reports whether it succeeded or had nothing to do. Of several nodes that try at once, the last wins.
+func (m *Metadata) storeSaltSecret(ctx context.Context) bool {
+	store, due := login.MissingSecret(m.Meta.Image(), m.Config.SASL.Listeners)
+	if !due || m.Restoring {
+		return true
+	}
+	_, err := m.Meta.Propose(ctx, store)
+	if err != nil && ctx.Err() == nil {
+		m.Logger.Warn("failed to store the secret for the salts of unknown users", "err", err)
+	}
+	return err == nil
+}

@@ -23,7 +23,7 @@ const (
 
 // PublishSettings stores the cluster-wide settings of this node's file in the metadata, where all nodes compare them,
 // and keeps them there. It makes the first attempt before it returns, so call it before clients are served. A single
-// node stores nothing.
+// node stores no settings. The secret for SCRAM salts is stored in the same way.
 func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
 	changed := make(chan struct{}, 1)
@@ -82,7 +82,7 @@ func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 			return false
 		}
 	}
-	return true
+	return m.storeSaltSecret(ctx)
 }
 
 // replacing returns the operations that turn one set of settings into another.

@@ -29,8 +29,11 @@ func newUsers(first []access.Credential) *users {
 func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !img.ClusterID.IsZero() && (u.image == nil || u.image.ClusterID != img.ClusterID) {
-		// Nobody learns it before a login, and with it a decoy is the same on every node and after every start.
+	// A decoy must be the same on every node and after every start. Older releases use the cluster id, which all
+	// authenticated users know.
+	if stored := img.BrokerConfig(secretResource)[secretKey]; stored != "" {
+		u.secret = stored
+	} else if !img.ClusterID.IsZero() {
 		u.secret = img.ClusterID.String()
 	}
 	u.image = img

@@ -1,0 +1,46 @@
+package login
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+func TestF189SaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
+	listeners, bare := map[string]Config{"L": byPassword()}, *image.Empty()
+	bare.ClusterID[0] = 1
+	withSecret := func() *image.Image {
+		store, due := MissingSecret(&bare, listeners)
+		if !due {
+			t.Fatal("no secret is stored")
+		}
+		return bare.WithBrokerConfig(store.Name, map[string]string{store.Ops[0].Name: *store.Ops[0].Value})
+	}
+	saltAt := func(img *image.Image) []byte { // of another node each time
+		u := newUsers(nil)
+		u.apply(&bare, image.Delta{})
+		u.apply(img, image.Delta{})
+		credential, _ := u.credential(access.CredentialID{User: "nobody", Mechanism: access.ScramSHA256})
+		return credential.Salt
+	}
+	one, other := withSecret(), withSecret()
+	if salt := saltAt(one); !bytes.Equal(salt, saltAt(one)) || bytes.Equal(salt, saltAt(other)) || bytes.Equal(salt, saltAt(&bare)) {
+		t.Error("the salt differs between nodes, or follows from the cluster id")
+	}
+	if _, due := MissingSecret(one, listeners); due {
+		t.Error("the secret is replaced")
+	}
+	if _, due := MissingSecret(&bare, map[string]Config{"L": {Mechanisms: []string{Plain}}}); due {
+		t.Error("a secret is stored without SCRAM")
+	}
+	for level, want := range map[int16]bool{1: false, 2: true} {
+		mixed := bare
+		mixed.Voters = []image.Voter{{ID: 1}}
+		mixed.Brokers = []*image.Broker{{ID: 1, Features: []image.FeatureRange{{Max: level}}}}
+		if _, due := MissingSecret(&mixed, listeners); due != want {
+			t.Errorf("with a broker that knows level %d: due is %v", level, due)
+		}
+	}
+}
