@@ -110,6 +110,13 @@ func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
 		if !g.logged(`msg="offsets reset"`) || !g.logged("audit.principal=User:alice") || !g.logged(`msg="ACL created"`) {
 			t.Error("the audit log lacks a change")
 		}
+		root.calls("DELETE /groups/ours/offsets?topic=open", nil, 200)
+		root.calls("DELETE /groups/theirs?confirm=theirs", nil, 200)
+		for _, line := range []string{"audit.group=ours audit.topic=open\n", "audit.group=theirs\n", `msg="group deleted"`} {
+			if !g.logged(line) {
+				t.Errorf("the coordinator's audit log lacks %q", line)
+			}
+		}
 	})
 }
 

@@ -178,13 +178,3 @@ func (h *Handlers) alterACLs(ctx context.Context, who audit.Who, change command.
 	}
 	return err
 }
-
-// auditChange also tells of a change that was not seen to be committed: else a client could hide one by hanging up.
-func (h *Handlers) auditChange(who audit.Who, outcome error, what string, attrs ...any) {
-	switch kafka.CodeOf(outcome) {
-	case kafka.None:
-		h.options.Audit.Changed(who, what, attrs...)
-	case kafka.RequestTimedOut, kafka.UnknownServerError:
-		h.options.Audit.Changed(who, what, append(attrs, "outcome", "unknown")...)
-	}
-}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -32,11 +33,12 @@ func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wir
 			}
 		}
 	}
-	return later(req, func(context.Context) kmsg.Response { return h.moveAll(destinations) })
+	who := whoOf(req.Conn)
+	return later(req, func(context.Context) kmsg.Response { return h.moveAll(who, destinations) })
 }
 
 // moveAll waits for the disk, which has a note of each move before it begins.
-func (h *Handlers) moveAll(destinations map[kafka.TopicPartition]string) kmsg.Response {
+func (h *Handlers) moveAll(who audit.Who, destinations map[kafka.TopicPartition]string) kmsg.Response {
 	directories := h.options.LogDirectories()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	for _, tp := range slices.SortedFunc(maps.Keys(destinations), byName) {
@@ -47,7 +49,10 @@ func (h *Handlers) moveAll(destinations map[kafka.TopicPartition]string) kmsg.Re
 		}
 		answer := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 		answer.Partition = tp.Partition
-		answer.ErrorCode = int16(kafka.CodeOf(h.move(tp, destinations[tp], directories)))
+		err := h.move(tp, destinations[tp], directories)
+		h.auditChange(who, err, "log directory set",
+			"topic", tp.Topic, "partition", tp.Partition, "directory", destinations[tp])
+		answer.ErrorCode = int16(kafka.CodeOf(err))
 		last := &resp.Topics[len(resp.Topics)-1]
 		last.Partitions = append(last.Partitions, answer)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,7 +22,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 	if err != nil {
 		return malformed(err)
 	}
-	c := h.caller(req)
+	c, who := h.caller(req), whoOf(req.Conn)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
@@ -45,7 +46,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 			default:
 				err = c.need(access.Alter, acl.Topic(asked.Topic))
 				for again := err == nil; again; {
-					again, err = h.addPartitions(ctx, asked, request.ValidateOnly)
+					again, err = h.addPartitions(ctx, who, asked, request.ValidateOnly)
 				}
 			}
 			answer.ErrorCode, answer.ErrorMessage = fail(err)
@@ -57,7 +58,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 
 // addPartitions is to be called again where another request has changed the topic meanwhile: the answer depends on what
 // it is like then.
-func (h *Handlers) addPartitions(ctx context.Context, asked *kmsg.CreatePartitionsRequestTopic,
+func (h *Handlers) addPartitions(ctx context.Context, who audit.Who, asked *kmsg.CreatePartitionsRequestTopic,
 	validateOnly bool,
 ) (again bool, err error) {
 	img := h.options.Metadata.Image()
@@ -78,6 +79,7 @@ func (h *Handlers) addPartitions(ctx context.Context, asked *kmsg.CreatePartitio
 	_, err = h.options.Metadata.Propose(ctx, command.CreatePartitions{
 		TopicID: topic.ID, Existing: int32(len(topic.Partitions)), Partitions: partitions,
 	})
+	h.auditChange(who, commitError(err), "partitions added", "topic", topic.Name, "total", asked.Count)
 	return errors.Is(err, kafka.UnknownTopicID) || errors.Is(err, kafka.InvalidPartitions), commitError(err)
 }
 

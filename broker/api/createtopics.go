@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -33,15 +34,15 @@ func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
-	c := h.caller(req)
+	c, who := h.caller(req), whoOf(req.Conn)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
-		return h.createAll(ctx, c, request)
+		return h.createAll(ctx, c, who, request)
 	})
 }
 
-func (h *Handlers) createAll(ctx context.Context, c caller, request *kmsg.CreateTopicsRequest,
+func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, request *kmsg.CreateTopicsRequest,
 ) *kmsg.CreateTopicsResponse {
 	img := h.options.Metadata.Image()
 	resp := kmsg.NewPtrCreateTopicsResponse()
@@ -79,6 +80,10 @@ func (h *Handlers) createAll(ctx context.Context, c caller, request *kmsg.Create
 		return resp
 	}
 	h.commitTopics(ctx, create, creating, resp)
+	for i, topic := range create.Topics {
+		h.auditChange(who, kafka.Errno(resp.Topics[creating[i]].ErrorCode), "topic created",
+			"topic", topic.Name, "id", topic.ID.String(), "partitions", len(topic.Partitions))
+	}
 	return resp
 }
 

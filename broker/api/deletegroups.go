@@ -17,7 +17,7 @@ func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
-	c := h.caller(req)
+	c, who := h.caller(req), whoOf(req.Conn)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDeleteGroupsResponse())
 	}
@@ -31,7 +31,7 @@ func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply
 		}
 		promised[i] = h.options.Groups.Delete(name)
 	}
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	reply := awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrDeleteGroupsResponse()
 		for i, body := range bodies {
 			deleted := body.(*kmsg.DeleteGroupsResponse).Groups[0]
@@ -39,5 +39,14 @@ func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply
 			resp.Groups = append(resp.Groups, deleted)
 		}
 		return resp
+	})
+	return afterwards(reply, func() {
+		for i, name := range request.Groups {
+			deleted, err := responseSoFar[*kmsg.DeleteGroupsResponse](promised[i])
+			if err == nil {
+				err = kafka.Errno(deleted.Groups[0].ErrorCode)
+			}
+			h.auditChange(who, err, "group deleted", "group", name)
+		}
 	})
 }

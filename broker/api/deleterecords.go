@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -36,10 +37,11 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 		}
 	}
 	timeout := max(time.Duration(request.TimeoutMillis)*time.Millisecond, minTimeout)
+	who := whoOf(req.Conn)
 	reply := later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
-		resp := h.deleteAll(ctx, request, &written)
+		resp := h.deleteAll(ctx, who, request, &written)
 		h.awaitDeletions(ctx, resp, timeout)
 		resp.Topics = append(resp.Topics, denied...)
 		return resp
@@ -48,7 +50,8 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 	return reply
 }
 
-func (h *Handlers) deleteAll(ctx context.Context, request *kmsg.DeleteRecordsRequest, written *ownWrites,
+func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.DeleteRecordsRequest,
+	written *ownWrites,
 ) *kmsg.DeleteRecordsResponse {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	for i := range request.Topics {
@@ -67,6 +70,8 @@ func (h *Handlers) deleteAll(ctx context.Context, request *kmsg.DeleteRecordsReq
 			}
 			if err == nil {
 				answer.LowWatermark, err = p.DeleteRecords(ctx, one.Offset)
+				h.auditChange(who, commitError(err), "records deleted",
+					"topic", asked.Topic, "partition", one.Partition, "before", max(one.Offset, answer.LowWatermark))
 			}
 			if err != nil {
 				answer.ErrorCode = int16(kafka.CodeOf(err))

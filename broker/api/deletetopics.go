@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -23,7 +24,7 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
-	c := h.caller(req)
+	c, who := h.caller(req), whoOf(req.Conn)
 	request.Topics = deletedTopics(request)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
@@ -40,7 +41,7 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 			if named[key] < 0 {
 				continue // answered, for all its places
 			}
-			resp.Topics = append(resp.Topics, h.deleteTopic(ctx, img, &request.Topics[i], named[key] > 1))
+			resp.Topics = append(resp.Topics, h.deleteTopic(ctx, who, img, &request.Topics[i], named[key] > 1))
 			named[key] = -1
 		}
 		return resp
@@ -123,7 +124,7 @@ func noTopic(name string) error {
 	return fmt.Errorf("there is no topic %q: %w", name, kafka.UnknownTopicOrPartition)
 }
 
-func (h *Handlers) dropTopic(ctx context.Context, img *image.Image, topic *image.Topic) error {
+func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Image, topic *image.Topic) error {
 	settings, err := settings.ResolveTopic(topic.Configs, h.options.Layers(img).Lookup)
 	if err != nil {
 		return fmt.Errorf("the settings of topic %q, which say what becomes of its objects: %w", topic.Name, err)
@@ -134,11 +135,13 @@ func (h *Handlers) dropTopic(ctx context.Context, img *image.Image, topic *image
 	_, err = h.options.Metadata.Propose(ctx, command.DeleteTopic{
 		ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !settings.RemoteDelete,
 	})
-	return commitError(err)
+	err = commitError(err)
+	h.auditChange(who, err, "topic deleted", "topic", topic.Name, "id", topic.ID.String())
+	return err
 }
 
-func (h *Handlers) deleteTopic(ctx context.Context, img *image.Image, asked *kmsg.DeleteTopicsRequestTopic,
-	repeated bool,
+func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Image,
+	asked *kmsg.DeleteTopicsRequestTopic, repeated bool,
 ) kmsg.DeleteTopicsResponseTopic {
 	answer := kmsg.NewDeleteTopicsResponseTopic()
 	answer.Topic, answer.TopicID = asked.Topic, asked.TopicID
@@ -158,7 +161,7 @@ func (h *Handlers) deleteTopic(ctx context.Context, img *image.Image, asked *kms
 		err = checkNotInternal(topic.Name, "deleted")
 	}
 	if err == nil {
-		err = h.dropTopic(ctx, img, topic)
+		err = h.dropTopic(ctx, who, img, topic)
 	}
 	if asked.Topic != nil && errors.Is(err, kafka.UnknownTopicID) { // another request was faster
 		err = noTopic(*asked.Topic)

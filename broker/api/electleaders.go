@@ -35,6 +35,7 @@ func (h *Handlers) electLeaders(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
@@ -60,6 +61,8 @@ func (h *Handlers) electLeaders(_ context.Context, req *wire.Request) wire.Reply
 				err := election(before, tp, request.ElectionType)
 				if elected(after, tp, err) || failure != nil && possible(err) {
 					err = failure
+					h.auditChange(who, err, "leader elected",
+						"topic", tp.Topic, "partition", partition, "unclean", request.ElectionType == electUnclean)
 				}
 				if all && errors.Is(err, kafka.ElectionNotNeeded) {
 					continue

@@ -35,7 +35,7 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 		if h.options.Metadata.CatchUp(ctx) != nil {
 			return h.metadataResponse(c, request, conn, failed) // nobody can create them; the others are not to wait
 		}
-		for _, created := range h.createAll(ctx, c, missing).Topics {
+		for _, created := range h.createAll(ctx, c, whoOf(conn), missing).Topics {
 			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) { // else it is unknown, and clients ask again
 				failed[created.Topic] = created.ErrorCode
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -50,13 +51,35 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 			unknown = append(unknown, missing)
 		}
 	}
-	return awaitAll(req, []*promise{h.options.Groups.DeleteOffsets(&known)}, func(bodies []kmsg.Response) kmsg.Response {
-		resp := bodies[0].(*kmsg.OffsetDeleteResponse)
+	promised, who := h.options.Groups.DeleteOffsets(&known), whoOf(req.Conn)
+	reply := awaitAll(req, []*promise{promised}, func(bodies []kmsg.Response) kmsg.Response {
+		resp := *bodies[0].(*kmsg.OffsetDeleteResponse)
 		if resp.ErrorCode == 0 {
 			resp.Topics = mergeDeleted(unknown, resp.Topics)
 		}
-		return resp
+		return &resp
 	})
+	return afterwards(reply, func() { h.auditDeletedOffsets(who, &known, promised) })
+}
+
+// auditDeletedOffsets writes a line for each topic of which the group has lost offsets, or may have.
+func (h *Handlers) auditDeletedOffsets(who audit.Who, request *kmsg.OffsetDeleteRequest, promised *promise) {
+	response, err := responseSoFar[*kmsg.OffsetDeleteResponse](promised)
+	if err == nil && response.ErrorCode != 0 {
+		err = kafka.Errno(response.ErrorCode)
+	}
+	if err != nil {
+		for _, topic := range request.Topics {
+			h.auditChange(who, err, "offsets deleted", "group", request.Group, "topic", topic.Topic)
+		}
+		return
+	}
+	deleted := func(partition kmsg.OffsetDeleteResponseTopicPartition) bool { return partition.ErrorCode == 0 }
+	for _, topic := range response.Topics {
+		if slices.ContainsFunc(topic.Partitions, deleted) {
+			h.auditChange(who, nil, "offsets deleted", "group", request.Group, "topic", topic.Topic)
+		}
+	}
 }
 
 // mergeDeleted puts what is said of a topic's partitions together.

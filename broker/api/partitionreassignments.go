@@ -19,6 +19,7 @@ func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Reques
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
@@ -32,6 +33,12 @@ func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Reques
 				answer := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 				answer.Partition = asked.Partition
 				answer.ErrorCode, answer.ErrorMessage = fail(outcomes[0])
+				what := "reassignment started"
+				if asked.Replicas == nil {
+					what = "reassignment cancelled"
+				}
+				h.auditChange(who, outcomes[0], what,
+					"topic", topic.Topic, "partition", asked.Partition, "replicas", asked.Replicas)
 				topic.Partitions, outcomes = append(topic.Partitions, answer), outcomes[1:]
 			}
 			resp.Topics = append(resp.Topics, topic)

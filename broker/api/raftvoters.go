@@ -24,9 +24,12 @@ func (h *Handlers) addRaftVoter(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrAddRaftVoterResponse()
-		resp.ErrorCode, resp.ErrorMessage = fail(h.addVoter(ctx, request))
+		err := h.addVoter(ctx, request)
+		h.auditChange(who, err, "voter added", "voter", request.VoterID)
+		resp.ErrorCode, resp.ErrorMessage = fail(err)
 		return resp
 	})
 }
@@ -63,6 +66,7 @@ func (h *Handlers) removeRaftVoter(_ context.Context, req *wire.Request) wire.Re
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
@@ -70,6 +74,7 @@ func (h *Handlers) removeRaftVoter(_ context.Context, req *wire.Request) wire.Re
 		if err == nil {
 			err = commitError(h.options.Quorum.RemoveVoter(ctx, kafka.BrokerID(request.VoterID), request.VoterDirectoryID))
 		}
+		h.auditChange(who, err, "voter removed", "voter", request.VoterID)
 		resp := kmsg.NewPtrRemoveRaftVoterResponse()
 		resp.ErrorCode, resp.ErrorMessage = fail(err)
 		return resp

@@ -20,11 +20,14 @@ func (h *Handlers) unregisterBroker(_ context.Context, req *wire.Request) wire.R
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		resp := kmsg.NewPtrUnregisterBrokerResponse()
-		resp.ErrorCode, resp.ErrorMessage = fail(h.forgetBroker(ctx, kafka.BrokerID(request.BrokerID)))
+		err := h.forgetBroker(ctx, kafka.BrokerID(request.BrokerID))
+		h.auditChange(who, err, "broker unregistered", "broker", request.BrokerID)
+		resp.ErrorCode, resp.ErrorMessage = fail(err)
 		return resp
 	})
 }

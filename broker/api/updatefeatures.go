@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -26,11 +27,12 @@ func (h *Handlers) updateFeatures(_ context.Context, req *wire.Request) wire.Rep
 	if err != nil {
 		return malformed(err)
 	}
+	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
 		defer cancel()
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
-		if resp.ErrorCode, resp.ErrorMessage = fail(h.setFeatures(ctx, request)); resp.ErrorCode != 0 {
+		if resp.ErrorCode, resp.ErrorMessage = fail(h.setFeatures(ctx, who, request)); resp.ErrorCode != 0 {
 			return resp
 		}
 		for _, update := range request.FeatureUpdates {
@@ -43,7 +45,7 @@ func (h *Handlers) updateFeatures(_ context.Context, req *wire.Request) wire.Rep
 	})
 }
 
-func (h *Handlers) setFeatures(ctx context.Context, request *kmsg.UpdateFeaturesRequest) error {
+func (h *Handlers) setFeatures(ctx context.Context, who audit.Who, request *kmsg.UpdateFeaturesRequest) error {
 	img := h.options.Metadata.Image()
 	var changes []command.SetFeatureLevel
 	for _, update := range request.FeatureUpdates {
@@ -65,7 +67,9 @@ func (h *Handlers) setFeatures(ctx context.Context, request *kmsg.UpdateFeatures
 		return nil
 	}
 	for _, change := range changes {
-		if _, err := h.options.Metadata.Propose(ctx, change); err != nil {
+		_, err := h.options.Metadata.Propose(ctx, change)
+		h.auditChange(who, commitError(err), "feature level set", "feature", change.Name, "level", change.Level)
+		if err != nil {
 			return commitError(err)
 		}
 	}

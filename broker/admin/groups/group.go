@@ -74,7 +74,6 @@ func (a *API) remove(r *http.Request, c *call.Caller) (done view.Done, err error
 	default:
 		return done, err
 	}
-	c.Audit("group deleted", "group", name)
 	return call.Done("Group %s is deleted.", name)
 }
 

@@ -42,7 +42,6 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	c.Audit("topic created", "topic", asked.Name)
 	return call.Done("Topic %s is created.", asked.Name)
 }
 
@@ -68,7 +67,6 @@ func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	c.Audit("topic deleted", "topic", name)
 	return call.Done("Topic %s is deleted.", name)
 }
 
@@ -91,6 +89,5 @@ func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	c.Audit("partitions added", "topic", name, "total", asked.Total)
 	return call.Done("Topic %s has %d partitions.", name, asked.Total)
 }
