@@ -20,7 +20,7 @@ func TestF4GroupsWhoseNamesAreNoUTF8(t *testing.T) {
 		s.produce(client, numbered("events", 0, 0, 10, 10)...)
 		s.commitOffset(client, offsetCommit(name, "events", 0, 3, -1))
 		listed := s.toCoordinator(client, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse)
-		if len(listed.Groups) != 1 || listed.Groups[0].Group != name {
+		if len(listed.Groups) != 1 || listed.Groups[0].Group != read {
 			t.Errorf("listed: %+v", listed.Groups)
 		}
 		status, body := s.get("/metrics")
@@ -71,6 +71,38 @@ func TestF4TransactionalIDsThatAreNoUTF8(t *testing.T) {
 		got := response.TransactionStates[0]
 		if got.ErrorCode != 0 || got.TransactionalID != "caf\uFFFD" || got.State == "" {
 			t.Errorf("described as %+v", got)
+		}
+		listed := s.toCoordinator(client, kmsg.NewPtrListTransactionsRequest()).(*kmsg.ListTransactionsResponse)
+		if len(listed.TransactionStates) != 1 || listed.TransactionStates[0].TransactionalID != "caf\uFFFD" {
+			t.Errorf("listed: %+v", listed.TransactionStates)
+		}
+	})
+}
+
+func TestF173MembersAreDescribedInValidUTF8(t *testing.T) {
+	const name, read = "caf\xe9", "caf\uFFFD"
+	run(t, 33, nil, func(s *scenario) {
+		s.createTopic("events", 1, nil)
+		client := s.client(kgo.ClientID(name))
+		s.commitOffset(client, offsetCommit("classic", "events", 0, 0, -1)) // the coordinator is ready then
+		s.commitOffset(client, offsetCommit("new", "events", 0, 0, -1))
+		join := kmsg.NewPtrJoinGroupRequest()
+		join.Group, join.InstanceID, join.ProtocolType = "classic", new(name), name
+		join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 30_000, 30_000
+		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: name}}
+		must(t, kerr.ErrorForCode(s.toCoordinator(client, join).(*kmsg.JoinGroupResponse).ErrorCode))
+		classic := s.toCoordinator(client, &kmsg.DescribeGroupsRequest{Groups: []string{"classic"}}).(*kmsg.DescribeGroupsResponse).Groups[0]
+		if m := classic.Members[0]; classic.ProtocolType != read || m.ClientID != read || *m.InstanceID != read || !strings.HasPrefix(m.MemberID, read) {
+			t.Errorf("described as %+v", classic)
+		}
+
+		beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		beat.Group, beat.MemberID, beat.RackID, beat.RebalanceTimeoutMillis = "new", name, new(name), 30_000
+		beat.SubscribedTopicNames, beat.Topics = []string{name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		must(t, kerr.ErrorForCode(s.toCoordinator(client, beat).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode))
+		described := s.toCoordinator(client, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"new"}}).(*kmsg.ConsumerGroupDescribeResponse)
+		if m := described.Groups[0].Members[0]; m.MemberID != read || m.ClientID != read || *m.RackID != read || m.SubscribedTopics[0] != read {
+			t.Errorf("described as %+v", m)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,6 +43,9 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 				described.ErrorCode, described.ErrorMessage = fail(err)
 			}
 			described.Group = request.Groups[i] // as the client compares it
+			for j := range described.Members {
+				validMember(&described.Members[j])
+			}
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
 				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.Group))
@@ -64,4 +68,14 @@ func needAssignedTopics(c caller, members []kmsg.ConsumerGroupDescribeResponseGr
 		}
 	}
 	return nil
+}
+
+// validMember makes the names that a member has chosen valid UTF-8.
+func validMember(member *kmsg.ConsumerGroupDescribeResponseGroupMember) {
+	validText(&member.MemberID, &member.ClientID)
+	member.InstanceID, member.RackID = validOptional(member.InstanceID), validOptional(member.RackID)
+	member.SubscribedTopics = slices.Clone(member.SubscribedTopics) // the group may still use it
+	for i := range member.SubscribedTopics {
+		validText(&member.SubscribedTopics[i])
+	}
 }

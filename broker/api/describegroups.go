@@ -40,6 +40,12 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 		for i, body := range bodies {
 			described := body.(*kmsg.DescribeGroupsResponse).Groups[0]
 			described.Group = request.Groups[i] // as the client compares it
+			validText(&described.ProtocolType, &described.Protocol)
+			for j := range described.Members {
+				member := &described.Members[j]
+				validText(&member.MemberID, &member.ClientID)
+				member.InstanceID = validOptional(member.InstanceID)
+			}
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
 				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.Group))

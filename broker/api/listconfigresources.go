@@ -42,7 +42,7 @@ func (h *Handlers) listConfigResources(_ context.Context, req *wire.Request) wir
 	}
 	add := func(kind int8, name string) {
 		resource := kmsg.NewListConfigResourcesResponseConfigResource()
-		resource.Name, resource.Type = name, kind
+		resource.Name, resource.Type = listedName(name), kind
 		resp.ConfigResources = append(resp.ConfigResources, resource)
 	}
 	img := h.options.Metadata.Image()

@@ -26,6 +26,9 @@ func (h *Handlers) listGroups(_ context.Context, req *wire.Request) wire.Reply {
 				return !c.may(access.Describe, acl.Group(listed.Group))
 			})
 		}
+		for i := range resp.Groups {
+			validText(&resp.Groups[i].Group, &resp.Groups[i].ProtocolType)
+		}
 		return resp
 	})
 }

@@ -50,7 +50,7 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 				continue
 			}
 			state := kmsg.NewListTransactionsResponseTransactionState()
-			state.TransactionalID, state.ProducerID = one.TransactionalID, one.ID
+			state.TransactionalID, state.ProducerID = listedName(one.TransactionalID), one.ID
 			state.TransactionState = one.State.String()
 			resp.TransactionStates = append(resp.TransactionStates, state)
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/internal/kafka"
@@ -38,7 +39,7 @@ func firstThatReads(name string, each func(visit func(kept string)) error) strin
 	exact, found := false, ""
 	err := each(func(kept string) {
 		exact = exact || kept == name
-		if kafka.Text(kept) == name && (found == "" || kept < found) {
+		if (kafka.Text(kept) == name || listedName(kept) == name) && (found == "" || kept < found) {
 			found = kept
 		}
 	})
@@ -46,4 +47,28 @@ func firstThatReads(name string, each func(visit func(kept string)) error) strin
 		return name // the coordinator says what is wrong
 	}
 	return found
+}
+
+// listedName replaces each byte that is not UTF-8 with U+FFFD: one such name would make a whole list unreadable for
+// Java and Python clients. Unlike kafka.Text, the result always has the same coordinator as the name.
+func listedName(name string) string {
+	if utf8.ValidString(name) {
+		return name
+	}
+	return string([]rune(name))
+}
+
+// validText replaces names with their listedName.
+func validText(names ...*string) {
+	for _, name := range names {
+		*name = listedName(*name)
+	}
+}
+
+// validOptional is listedName for a nullable name, which it does not modify.
+func validOptional(name *string) *string {
+	if name == nil {
+		return nil
+	}
+	return new(listedName(*name))
 }
