@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/broker/admin/call"
@@ -16,19 +17,39 @@ import (
 // maxLoginBytes has room for the largest token. Anybody may send a login.
 const maxLoginBytes = 160 << 10
 
-// cookie is that of a session. Browsers do not tell ports apart, so each node of one machine has a name of its own.
-func (s *Server) cookie(secret string, maxAge int) *http.Cookie {
-	return &http.Cookie{
-		Name: "__Host-firn-" + strconv.Itoa(int(s.options.NodeID)), Value: secret, Path: "/", MaxAge: maxAge,
+// securePrefix makes browsers accept a cookie only if it is Secure and for one host.
+const securePrefix = "__Host-"
+
+// cookieName differs for each node of a machine, because browsers do not tell ports apart.
+func (s *Server) cookieName() string { return "firn-" + strconv.Itoa(int(s.options.NodeID)) }
+
+// cookie is the session cookie for the browser that has sent a request.
+func (s *Server) cookie(r *http.Request, secret string, maxAge int) *http.Cookie {
+	cookie := &http.Cookie{
+		Name: securePrefix + s.cookieName(), Value: secret, Path: "/", MaxAge: maxAge,
 		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	}
+	if plainLoopback(r) { // where Safari drops a Secure cookie
+		cookie.Name, cookie.Secure = s.cookieName(), false
+	}
+	return cookie
+}
+
+// plainLoopback reports whether the browser uses HTTP without TLS to its own machine. Origin reveals a proxy with TLS.
+func plainLoopback(r *http.Request) bool {
+	host := hostOf(r.Host)
+	address, _ := netip.ParseAddr(host) // zero if it is a name
+	return r.TLS == nil && (address.IsLoopback() || strings.EqualFold(host, "localhost")) &&
+		!strings.HasPrefix(r.Header.Get("Origin"), "https:")
 }
 
 // secretOf is what the cookie of a request has, or empty.
 func (s *Server) secretOf(r *http.Request) string {
-	cookie, err := r.Cookie(s.cookie("", 0).Name)
-	if err != nil {
-		return ""
+	cookie, err := r.Cookie(s.cookieName())
+	if err != nil || !plainLoopback(r) {
+		if cookie, err = r.Cookie(securePrefix + s.cookieName()); err != nil {
+			return ""
+		}
 	}
 	return cookie.Value
 }
@@ -107,7 +128,7 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	s.sessions.End(s.secretOf(r))
 	secret, opened := s.sessions.Open(ticket.Principal, ticket.Expires, ticket.Holds)
-	http.SetCookie(w, s.cookie(secret, max(int(time.Until(opened.Expires).Seconds()), 1)))
+	http.SetCookie(w, s.cookie(r, secret, max(int(time.Until(opened.Expires).Seconds()), 1)))
 	s.writeSession(w, r, "session", opened)
 }
 
@@ -138,7 +159,7 @@ func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 
 func (s *Server) logOut(w http.ResponseWriter, r *http.Request) {
 	s.sessions.End(s.secretOf(r))
-	http.SetCookie(w, s.cookie("", -1))
+	http.SetCookie(w, s.cookie(r, "", -1))
 	s.whoAmI(w, r)
 }
 

@@ -75,8 +75,7 @@ func TestASessionLastsFromLoginToLogout(t *testing.T) {
 	p.expect("POST /session", `{"password":7}`, 400, "a login is")
 	p.expect("POST /session", alicesLogin, 200, `"principal":"User:alice","by":"session"`)
 	kept := p.cookie
-	if !strings.HasPrefix(kept.Name, "__Host-") || !kept.Secure || !kept.HttpOnly || kept.SameSite != http.SameSiteStrictMode ||
-		kept.Path != "/" || kept.Domain != "" || len(kept.Value) != 43 {
+	if !kept.HttpOnly || kept.SameSite != http.SameSiteStrictMode || kept.Path != "/" || kept.Domain != "" || len(kept.Value) != 43 {
 		t.Errorf("the cookie: %v", kept)
 	}
 	p.expect("POST /me", "", 200, "User:alice")
@@ -133,5 +132,30 @@ func TestAnOpenListenerWithoutLoginsOnlyReads(t *testing.T) {
 	p.expect("GET /me", "", 200, "User:ANONYMOUS")
 	if action := p.caller.ChangeSome(0, 0); action.Allowed || !strings.Contains(action.Why, "firn.http.write") {
 		t.Errorf("a change is offered: %+v", action)
+	}
+}
+
+func TestF178TheCookieIsSecureExceptOnPlainLoopback(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*http.Request)
+		secure bool
+	}{
+		"localhost":         {func(*http.Request) {}, false},
+		"127.0.0.1":         {func(r *http.Request) { r.Host = "127.0.0.1:9644" }, false},
+		"TLS":               {func(r *http.Request) { r.TLS = &tls.ConnectionState{} }, true},
+		"a proxy's address": {func(r *http.Request) { r.Host = "192.0.2.1" }, true},
+		"a proxy with TLS": {func(r *http.Request) {
+			if r.Method != http.MethodGet {
+				r.Header.Set("Origin", "https://localhost")
+			}
+		}, true},
+	} {
+		p := newPage(t, withSessions())
+		p.change = c.change
+		p.expect("POST /session", alicesLogin, 200, "User:alice")
+		if p.cookie.Secure != c.secure || strings.HasPrefix(p.cookie.Name, "__Host-") != c.secure {
+			t.Errorf("%s: %v", name, p.cookie)
+		}
+		p.expect("GET /me", "", 200, "User:alice")
 	}
 }
