@@ -4,8 +4,10 @@ package packaging
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -32,7 +34,12 @@ func TestTheUnitStartsANode(t *testing.T) {
 	job := Job{Firn: []string{process.Firn(t)}, Kafka: network.At("127.0.0.1:9092"), HTTP: network.All("127.0.0.1:9644"), Replicas: 1}
 	AwaitReady(t, job.HTTP...)
 	job.Write(t)
-	job.Read(t)
+	reload := exec.Command("sh", "-c", unit["ExecReload"])
+	reload.Env = []string{"MAINPID=" + strconv.Itoa(node.PID())}
+	if output, err := reload.CombinedOutput(); err != nil || unit["ExecReload"] == "" {
+		t.Errorf("ExecReload=%s: %v %s", unit["ExecReload"], err, output)
+	}
+	job.Read(t) // a node without TLS survives it
 	node.Interrupt()
 	if _, err := os.Stat(filepath.Join(dir, "state", "log", "meta.properties")); err != nil {
 		t.Errorf("the data is not in the unit's StateDirectory: %v", err)

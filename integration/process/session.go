@@ -71,6 +71,9 @@ func (s *Session) Tell(line string) {
 	}
 }
 
+// PID is the id of the program's process.
+func (s *Session) PID() int { return s.running.cmd.Process.Pid }
+
 // Kill ends the program with SIGKILL.
 func (s *Session) Kill() { s.running.kill() }
 

@@ -59,9 +59,9 @@ func TestStoresOfOpenSSLAndKeytoolServeAfterSIGHUP(t *testing.T) {
 		"ssl.keystore.location=" + certtest.Write(dir, "current", read("rsa.store")), "ssl.keystore.password.file=" + password,
 		"ssl.truststore.location=" + filepath.Join(dir, "trusted"), "ssl.truststore.password.file=" + password,
 	}})
-	for _, kind := range []string{"rsa", "encrypted", "pkcs12", "jks"} {
+	for i, kind := range []string{"rsa", "encrypted", "pkcs12", "jks"} {
 		certtest.Write(dir, "current", read(kind+".store"))
-		if err := node.running.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := node.running.cmd.Process.Signal([]os.Signal{syscall.SIGHUP, syscall.SIGUSR1}[i%2]); err != nil {
 			t.Fatal(err)
 		}
 		node.AwaitLog("CN=" + kind)
@@ -72,7 +72,7 @@ func TestStoresOfOpenSSLAndKeytoolServeAfterSIGHUP(t *testing.T) {
 		}
 	}
 	node.Stop()
-	if log := node.Log(); strings.Contains(log, "hush-hush") || !strings.Contains(log, "are read again") {
+	if log := node.Log(); strings.Contains(log, "hush-hush") || strings.Count(log, "are read again") < 3 {
 		t.Error("the log has the password, or nothing of the signal")
 	}
 }

@@ -83,8 +83,8 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
 	}
 	warnOfOpenDirectories(logger, cfg)
 	reload := make(chan os.Signal, 1)
-	if cfg.UsesTLS() { // else SIGHUP ends the process, as it ends most
-		signal.Notify(reload, syscall.SIGHUP)
+	if cfg.UsesTLS() { // else SIGHUP ends the process, as it ends most, and Go ignores SIGUSR1
+		signal.Notify(reload, syscall.SIGHUP, syscall.SIGUSR1)
 		defer signal.Stop(reload)
 	}
 	deps.Reload = reload
