@@ -17,7 +17,7 @@ import (
 )
 
 func TestTheCommandsOfTheSecurityPage(t *testing.T) {
-	for _, program := range []string{"bash", "openssl"} {
+	for _, program := range []string{"bash", "openssl", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			Missing(t, program, err)
 		}
@@ -41,12 +41,18 @@ func TestTheCommandsOfTheSecurityPage(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, printed, logs)
 	}
-	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice may not ALTER"} {
+	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice may not ALTER", "this needs a login"} {
 		if !strings.Contains(string(printed), want) {
 			t.Errorf("the commands do not print %q", want)
 		}
 	}
-	for _, user := range []string{"admin", "alice"} {
+	if !strings.Contains(read("metrics.txt"), "kafka_server_kafkaserver_brokerstate") {
+		t.Error("the user for metrics gets none")
+	}
+	if entries, _ := os.ReadDir(filepath.Join(dir, "bucket")); len(entries) == 0 {
+		t.Error("the nodes do not use the common object store")
+	}
+	for _, user := range []string{"admin", "alice", "metrics"} {
 		if strings.Contains(string(printed)+logs, strings.TrimSpace(read(user+".password"))) {
 			t.Errorf("the password of %s is shown", user)
 		}
