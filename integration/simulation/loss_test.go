@@ -9,7 +9,6 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	broker "github.com/firnlog/firn/node"
-	"github.com/firnlog/firn/node/registration"
 )
 
 // lossHistory says when docs/guarantees.md allows a partition to lose committed records: after an unclean election,
@@ -157,7 +156,7 @@ func (s *simulation) noteRestore() {
 // followLeadership notices unclean elections, and damaged replicas that have recovered.
 func (h *history) followLeadership(before *image.Partition) {
 	m, spec := h.model, h.spec
-	m.hadLowerLevel = m.hadLowerLevel || m.newest.FeatureLevel(registration.Feature) < 2
+	m.hadLowerLevel = m.hadLowerLevel || m.newest.FeatureLevel(command.Feature) < command.Level2
 	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
 			spec.Epoch == before.Epoch+1 // no node reports elections while all of them are starting
