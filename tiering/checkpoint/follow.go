@@ -90,12 +90,15 @@ func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte)
 	if err := c.Finish(); err != nil {
 		return nil, fmt.Errorf("what broker %d asks the writer of checkpoints: %w: %w", from, kafka.InvalidRequest, err)
 	}
+	// A broker that becomes the controller receives its own questions until its image says so. An order would wake the
+	// writer that has just asked, and a report would replace the newer offsets that it writes from now on.
+	if from == w.options.BrokerID {
+		return nil, nil
+	}
 	if index > 0 {
 		w.tracker.order(index)
 	}
-	// A broker that becomes the controller while it reports receives its own report. It writes its own offsets from now
-	// on, and the report would replace newer ones.
-	if len(reports) == 0 || from == w.options.BrokerID {
+	if len(reports) == 0 {
 		return nil, nil
 	}
 	term, err := w.options.Quorum.Reign()

@@ -28,3 +28,17 @@ func TestOnlyWhatACheckpointSaysMakesAShardDirty(t *testing.T) {
 		}
 	}
 }
+
+// A new controller receives its own questions until its image names it, which a hung log disk delays without limit. If
+// such a question woke the writer, it would ask again at once.
+func TestAWriterIsNotWokenByItsOwnQuestion(t *testing.T) {
+	for from, wakes := range map[kafka.BrokerID]bool{1: false, 2: true} {
+		w := NewWriter(Options{BrokerID: 1})
+		if _, err := w.Answer(t.Context(), from, encodeQuestion(7, nil)); err != nil {
+			t.Fatal(err)
+		}
+		if woken := len(w.tracker.wake) > 0; woken != wakes {
+			t.Errorf("a question of broker %d wakes the writer of broker 1: %t", from, woken)
+		}
+	}
+}
