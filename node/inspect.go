@@ -93,7 +93,8 @@ type Replica struct {
 
 	LogStart, LocalStart, LastStable, HighWatermark, Flushed, End int64
 
-	log *storage.Log
+	partition *replica.Partition
+	log       *storage.Log
 }
 
 func inspectReplica(p *replica.Partition) Replica {
@@ -104,12 +105,15 @@ func inspectReplica(p *replica.Partition) Replica {
 		err = log.Err()
 	}
 	if r.Err = err; err == nil {
-		r.log = log
+		r.partition, r.log = p, log
 		r.LogStart, r.LocalStart, r.LastStable = log.LogStartOffset(), log.LocalLogStartOffset(), log.LastStableOffset()
 		r.HighWatermark, r.Flushed, r.End = log.HighWatermark(), log.FlushedOffset(), log.EndOffset()
 	}
 	return r
 }
+
+// Followers returns what a leader knows of its followers; nil on a follower, and while the log is blocked.
+func (r Replica) Followers() []replica.FollowerLag { return r.partition.FollowerLags() }
 
 // Epochs returns where each leader epoch starts.
 func (r Replica) Epochs() []storage.EpochEntry { return slices.Clone(r.log.Epochs()) }

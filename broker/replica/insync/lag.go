@@ -18,6 +18,8 @@ type Lag struct {
 	Time time.Duration
 	// Idle has passed since it last fetched new records or had them all.
 	Idle time.Duration
+	// Fetched is when its last fetch came; zero if there was none in this leader epoch, or since it left the ISR.
+	Fetched time.Time
 	// CaughtUp says that its log is long enough for the ISR.
 	CaughtUp bool
 }
@@ -29,7 +31,7 @@ func (l *Ledger) Lags(now time.Time) []Lag {
 		f := &l.followers[i]
 		lag := Lag{
 			Follower: f.ID, InSync: l.inSync(f), EndOffset: f.end, Records: max(l.end-f.end, 0),
-			CaughtUp: f.end >= l.committed && f.end >= l.begin,
+			Fetched: f.fetched, CaughtUp: f.end >= l.committed && f.end >= l.begin,
 		}
 		if f.end == unknown {
 			lag.Records = l.end - l.committed
