@@ -76,9 +76,11 @@ func (r *recovery) publish(start, flushed int64) {
 	})
 }
 
-// highWatermark is restored within what is left. What the bucket has was below it.
+// highWatermark is restored within what is left, and covers the records that only the bucket has. The remote end says
+// nothing about local records: a former leader may have others at those offsets.
 func (r *recovery) highWatermark(start int64) int64 {
-	return max(start, min(max(r.saved.HighWatermark, r.log.remoteEnd()), r.end))
+	onlyRemote := min(r.log.remoteEnd(), r.log.segments[0].baseOffset)
+	return max(start, min(max(r.saved.HighWatermark, onlyRemote), r.end))
 }
 
 // forgetLost removes what the state database has of segments that are not there any more.

@@ -95,3 +95,30 @@ func TestALogThatEndsBelowTheRemoteEndTakesNoRecordsThere(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A former leader may have uncommitted records at offsets that its successor has uploaded since.
+func TestRecoveryDoesNotTakeTheRemoteEndForTheHighWatermark(t *testing.T) {
+	remote := RemoteRange{}
+	d := newDisk()
+	tiered := func(opts *ManagerOptions) {
+		opts.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return remote, true }
+	}
+	m, l := d.open(t, Config{}, tiered)
+	appendBatch(t, l, batchOf(3, 1000), 1, 1000)
+	appendBatch(t, l, batchOf(4, 1000), 1, 1000)
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	l.SetHighWatermark(3)
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	remote.EndOffset = 20
+	m, l = d.open(t, Config{}, tiered)
+	if got := l.HighWatermark(); got != 3 {
+		t.Errorf("3 of 7 records were committed, and the high watermark is %d", got)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
