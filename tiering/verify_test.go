@@ -103,6 +103,8 @@ func TestVerification(t *testing.T) {
 			}},
 		{name: "what waits to be collected", depth: verify.Listing,
 			harm: func(b *broker, _ []string) { advance(b, 25) }},
+		{name: "what was collected from a sealed part", depth: verify.Listing,
+			harm: func(b *broker, _ []string) { advance(b, 25); b.sleep(2 * time.Hour) }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

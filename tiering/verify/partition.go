@@ -121,7 +121,8 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	wanted := map[string]command.Item{}
 	var segments []command.SegmentEntry
 	next, end = tree.End, true
-	for item, err := range tree.Walk(ctx, from, tree.End) {
+	// A sealed part still lists the segments below the log start offset, which garbage collection deletes.
+	for item, err := range tree.Walk(ctx, max(from, tree.Start), tree.End) {
 		if err != nil && !manifest.IsDamaged(err) {
 			return 0, false, err
 		}
@@ -226,6 +227,10 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 	}
 	if err != nil {
 		return err
+	}
+	if now, found := p.options.Metadata.Image().PartitionByID(p.tp); found && now.Tier != nil &&
+		key.EndOffset <= now.Tier.Start {
+		return nil
 	}
 	still, err := p.options.Manifests.Has(ctx, key)
 	if still && err == nil {
