@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -55,6 +56,29 @@ func TestLeadersAreElectedWhileTheControllerOpensItsLogs(t *testing.T) {
 				t.Fatalf("a minute after node %d was killed it still opens its logs, and nobody has taken over: %+v", killed, p)
 			}
 			c.inSync(topic)
+		}
+	})
+}
+
+// A node that opens its logs votes, and may be elected. It serves no admin requests yet, so it must not stay controller.
+func TestTopicsAreCreatedWhileAVoterOpensItsLogs(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		c.begin(1, 2, 3)
+		c.createReplicated("t", 1)
+		c.batches("t", 0, 0, 20)
+		c.crash(loseNothing, 3)
+		hung := &hungDisks{}
+		hung.set(true, false)
+		defer hung.set(false, false)
+		c.member(3).hung = hung
+		c.start(3)
+		for round := range 10 { // each election is between node 3 and one other
+			c.sleep(70 * time.Second)
+			c.create(1, fmt.Sprint("new-", round))
+			controller := c.controllerOf(1)
+			c.crash(loseNothing, controller)
+			c.sleep(10 * time.Second)
+			c.begin(controller)
 		}
 	})
 }

@@ -154,9 +154,11 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options, deps, meta) }
 	}
 	var membership *membership
+	opened := make(chan struct{})
 	options.Opening = func(b *base.Base) {
 		membership = newMembership(b)
 		membership.control(n.parts)
+		yieldWhileOpening(n.parts, b, opened)
 	}
 	if n.base, err = base.Open(ctx, n.parts, options); err != nil {
 		return err
@@ -169,6 +171,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
+	close(opened)
 	if err := n.history.proof.Give(ctx); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/health"
+	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/node/registration"
 	"github.com/firnlog/firn/node/selfcheck"
 )
@@ -26,6 +27,27 @@ func (p *partitions) checkSelf(b *base.Base, disconnect func()) {
 		SendStatus: func(ctx context.Context, status *controller.Status) (controller.Verdict, error) {
 			return registration.SendStatus(ctx, metastore.ControllerView{Store: b.Meta}, status)
 		},
+	})
+}
+
+// yieldWhileOpening has a node give up the leadership of the quorum while it takes longer than the disk timeout to open
+// its logs. It holds elections meanwhile, but serves no admin requests and writes no checkpoints.
+func yieldWhileOpening(parts *lifecycle.Parts, b *base.Base, opened <-chan struct{}) {
+	if !b.Meta.Clustered() || b.Config.Log.DiskTimeout == 0 {
+		return
+	}
+	parts.Run("slow start", func(ctx context.Context) error {
+		for late := time.After(b.Config.Log.DiskTimeout); ; {
+			select {
+			case <-late:
+				b.Meta.SetSick(true)
+			case <-opened:
+				b.Meta.SetSick(false) // the self-check decides from here on
+				opened, late = nil, nil
+			case <-ctx.Done():
+				return nil
+			}
+		}
 	})
 }
 
