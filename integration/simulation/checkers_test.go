@@ -1,8 +1,31 @@
 package simulation
 
-// checkers judge the cluster, whatever the workloads are.
+// checkers judge the cluster, whatever the workloads are. The expensive ones are drawn.
 func checkers() []part {
+	observer := []string{"observer"}
 	return []part{
+		{name: "observer", chance: 1, begin: observe},
+		{name: "rare-paths", chance: 1, needs: observer, begin: countRarePaths},
+
+		{name: "one-leader-per-epoch", chance: 1, needs: observer, begin: oneLeaderPerEpoch},
+		{name: "committed-everywhere", chance: 1, needs: observer, begin: committedEverywhere},
+		{name: "offsets-in-order", chance: 1, needs: observer, begin: offsetsInOrder},
+		{name: "joins-by-fetching", chance: 1, needs: observer, begin: joinsByFetching},
+		{name: "same-lineage", chance: 1, begin: sameLineage},
+		{name: "own-words", chance: 1, begin: ownWords},
+		{name: "bounded-retries", chance: 1, begin: boundedRetries},
+		{name: "progress", chance: 1, begin: progress},
+
+		{name: "replicas-agree", chance: 1, needs: observer, begin: replicasAgree},
 		{name: "ledgers", chance: 1, begin: ledgers},
+		{name: "metadata-agrees", chance: 1, begin: metadataAgrees},
+		{name: "bucket-in-order", chance: 1, begin: bucketInOrder},
+		{name: "truthful-health", chance: 1, needs: observer, begin: truthfulHealth},
+
+		{name: "every-replica-leads", chance: 0.5, needs: observer, begin: everyReplicaLeads},
+		{name: "no-leaked-objects", chance: 0.4, needs: []string{"tiered-storage"}, begin: noLeakedObjects},
+		{name: "restore-at-the-end", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtTheEnd},
+		{name: "restore-at-any-time", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtAnyTime},
+		{name: "bounded-resources", chance: 0.25, begin: boundedResources},
 	}
 }

@@ -33,6 +33,7 @@ func quorumRecovery(e *episode) {
 	time.Sleep(upTo(e.random, 2*e.session))
 	left := slices.DeleteFunc(e.nodes(), func(n *node) bool { return slices.Contains(lost, n) })
 	e.crash(machine.LoseNothing, left...)
+	e.observer.forget()
 	e.recoverOn(survivor, options)
 	e.reach("the quorum was recovered", 1)
 	for _, n := range left {

@@ -52,14 +52,15 @@ type simulation struct {
 	onStart  []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving
 	onLog    []func(*node, slog.Record)        // called for each line that a node logs
 
-	begun   [phases]chan struct{} // closed when a phase begins
-	working sync.WaitGroup        // the goroutines of workloads
-	behind  sync.WaitGroup        // other goroutines, which must end with the run
-	ended   context.Context       // is done at the end of the run
-	faults  scheduler
-	model   model
-	past    faultHistory
-	wires   wires
+	begun    [phases]chan struct{} // closed when a phase begins
+	working  sync.WaitGroup        // the goroutines of workloads
+	behind   sync.WaitGroup        // other goroutines, which must end with the run
+	ended    context.Context       // is done at the end of the run
+	faults   scheduler
+	observer observer
+	model    model
+	past     faultHistory
+	wires    wires
 
 	mu      sync.Mutex // guards the fields below
 	members []*node

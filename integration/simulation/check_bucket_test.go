@@ -1,0 +1,136 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/metastore/command"
+	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+	"github.com/firnlog/firn/tiering/upload"
+	"github.com/firnlog/firn/tiering/verify"
+)
+
+// retryTimeout covers the longest wait of uploads and garbage collection after a failure.
+const retryTimeout = 6 * time.Minute
+
+// bucketInOrder checks that uploads catch up, and that the product's own verification finds nothing. replicasAgree
+// compares the contents of the objects.
+func bucketInOrder(a *actor) {
+	a.on(checking, func(a *actor) {
+		a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
+		for _, finding := range a.verifyBucket().Findings {
+			if finding.Kind != verify.Unknown || !a.observer.wasReset() { // a restore leaves objects behind
+				a.failf("the verification of the bucket has found %+v", finding)
+			}
+		}
+	})
+}
+
+// verifyBucket runs a verifier beside the cluster, since the HTTP API may require a login.
+func (a *actor) verifyBucket() verify.Progress {
+	inspector := product.Inspect(a.nodeOf(a.sample().image.Controller).serving())
+	verifier := verify.New(verify.Options{
+		Logger: slog.New(slog.DiscardHandler), ClusterID: inspector.Image().ClusterID, Bucket: a.bucket,
+		Metadata: currentMetadata{inspector}, Manifests: a.manifests(inspector), Store: noStore{},
+	})
+	a.must("start a verification", verifier.Start(verify.Request{Depth: verify.Tails}))
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	a.behind.Go(func() { verifier.Run(ctx) })
+	a.within(time.Minute, "the verification ends", func() error {
+		if progress := verifier.Progress(); progress.Running {
+			return fmt.Errorf("%+v", progress)
+		}
+		return nil
+	})
+	return verifier.Progress()
+}
+
+// currentMetadata is that of the controller, which has nothing to wait for.
+type currentMetadata struct{ product.Inspector }
+
+func (currentMetadata) WaitReady(context.Context) error { return nil }
+
+type noStore struct{}
+
+func (noStore) Get([]byte) ([]byte, error) { return nil, nil }
+func (noStore) Set(_, _ []byte) error      { return nil }
+
+func (a *actor) uploadsDone() error {
+	for _, p := range a.awaitWhole().partitions {
+		leader, _ := p.leader()
+		config, remoteEnd := leader.Config, leader.LogStart
+		if p.Tier != nil {
+			remoteEnd = max(remoteEnd, p.Tier.End)
+		}
+		if hold := upload.HoldOf(config); !config.RemoteStorageEnable || config.RemoteCopyDisable ||
+			hold.LagMs > 0 && hold.LagBytes > 0 {
+			continue
+		}
+		for _, s := range leader.Segments() {
+			if s.Sealed && s.EndOffset > remoteEnd && s.EndOffset <= leader.LastStable {
+				return fmt.Errorf("%v has a sealed segment up to %d on %v", p.placed, s.EndOffset, leader)
+			}
+		}
+	}
+	return nil
+}
+
+// noLeakedObjects checks that every object that no manifest lists is deleted, with its entry in the metadata.
+func noLeakedObjects(a *actor) {
+	a.on(probing, func(a *actor) {
+		config, err := a.nodes()[0].config()
+		a.must("load the configuration", err)
+		tier := config.Tier
+		takes := tier.Grace + 2*tier.Reservation + tier.UploadDeadline + 3*tier.CheckpointInterval
+		objects, garbage := a.unlisted()
+		if a.observer.wasReset() { // a restore or a quorum recovery leaves objects behind
+			objects = nil
+		}
+		a.within(takes+retryTimeout, "garbage collection ends", func() error {
+			time.Sleep(time.Second)
+			objectsNow, garbageNow := a.unlisted()
+			objects = slices.DeleteFunc(objects, func(key string) bool { return !slices.Contains(objectsNow, key) })
+			garbage = slices.DeleteFunc(garbage, func(g command.Garbage) bool { return !slices.Contains(garbageNow, g) })
+			if len(objects)+len(garbage) > 0 {
+				return fmt.Errorf("the bucket still has %v, and the metadata %+v", objects, garbage)
+			}
+			return nil
+		})
+		a.reach(leaksSearched, 1)
+	})
+}
+
+// unlisted returns the objects of partitions that no manifest lists, and the garbage that the metadata knows of.
+func (a *actor) unlisted() (objects []string, garbage []command.Garbage) {
+	s, listed := a.awaitWhole(), map[string]bool{}
+	if len(s.partitions) == 0 {
+		return nil, nil
+	}
+	process := s.partitions[0].replicas[0].process
+	for _, p := range s.partitions {
+		keys, err := a.remoteKeys(process, p.id)
+		a.must(fmt.Sprint("read the manifest of ", p.placed), err)
+		for _, key := range keys {
+			listed[key] = true
+		}
+	}
+	deleted, err := product.Inspect(process).DeletedTopics()
+	a.must("list the deleted topics", err)
+	a.must("list the bucket", a.bucket.List(context.Background(), "", "", func(object objectstore.ObjectInfo) error {
+		key, err := segment.ParseKey(object.Key)
+		kept := func(t command.DeletedTopic) bool { return t.Kept && t.ID == key.Partition.ID }
+		if err == nil && !listed[object.Key] && !slices.ContainsFunc(deleted, kept) {
+			objects = append(objects, object.Key)
+		}
+		return nil
+	}))
+	garbage, err = product.Inspect(process).Garbage()
+	a.must("list the garbage", err)
+	return objects, garbage
+}

@@ -1,0 +1,89 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// committedRange is what the leaders of a partition have declared: records in [start, end) must not be lost.
+type committedRange struct {
+	start, end int64
+	endEpoch   kafka.LeaderEpoch // the latest in which the high watermark was at end
+	endSince   time.Time         // the high watermark reached end after this time
+	sampled    time.Time         // when a leader was last seen
+	// firstEpoch is the one that began with an allowed loss. High watermarks of earlier leaders no longer count.
+	firstEpoch kafka.LeaderEpoch
+	leader     seenReplica // in the previous sample; zero if there was none
+}
+
+// committedEverywhere checks that every replica that may be elected has all committed records, on its disk or in the
+// bucket.
+func committedEverywhere(a *actor) {
+	known := remember[committedRange](a)
+	a.eachSample(func(a *actor, s *sample) {
+		for _, p := range s.partitions {
+			c := known.of(p.placed)
+			c.learn(p)
+			for _, r := range p.replicas {
+				// A restarted replica is compared with others before it may lead.
+				if p.CountsOn(r.broker()) && !slices.Contains(p.Restarted, r.broker()) {
+					c.expectOn(a, p, r)
+				}
+			}
+		}
+	})
+}
+
+func (c *committedRange) learn(p sampled) {
+	leader, led := p.leader()
+	// Only a leader moves the log start offset. One that was not seen in both samples may have done so unseen.
+	watched := led && leader.process == c.leader.process && leader.LeaderEpoch == c.leader.LeaderEpoch
+	c.leader = leader
+	if p.Tier != nil {
+		c.start = max(c.start, p.Tier.Start)
+	}
+	for _, r := range p.replicas {
+		leads := r.Leader == r.broker()
+		if leads || !watched {
+			c.start = max(c.start, r.LogStart)
+		}
+		switch {
+		case !leads || r.LeaderEpoch < c.firstEpoch:
+		case r.HighWatermark > c.end:
+			c.end, c.endEpoch, c.endSince = r.HighWatermark, r.LeaderEpoch, c.sampled
+		case r.HighWatermark == c.end:
+			c.endEpoch = max(c.endEpoch, r.LeaderEpoch)
+		}
+	}
+	if led {
+		c.sampled = time.Now()
+	}
+}
+
+func (c *committedRange) expectOn(a *actor, p sampled, r seenReplica) {
+	remoteEnd := c.start
+	if p.Tier != nil {
+		remoteEnd = max(remoteEnd, p.Tier.End)
+	}
+	switch {
+	case r.LogStart > c.start:
+		a.failf("%v starts at %d, but later on %v", p.placed, c.start, r)
+	case r.LocalStart > remoteEnd:
+		a.failf("offsets [%d, %d) of %v are neither in the bucket nor on %v", remoteEnd, r.LocalStart, p.placed, r)
+	case max(r.End, remoteEnd) >= c.end:
+	case p.Epoch > c.endEpoch && a.lossPermitted(p.id, max(r.End, remoteEnd), c.endSince):
+		a.reach(allowedLoss, 1)
+		c.end, c.firstEpoch = 0, p.Epoch
+	default:
+		a.failf("%v had high watermark %d in epoch %d, but relies on %v", p.placed, c.end, c.endEpoch, r)
+	}
+}
+
+// lossPermitted reports whether the model allows the loss of an offset that was committed after a time.
+func (s *simulation) lossPermitted(id kafka.TopicIDPartition, offset int64, committed time.Time) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return s.model.historyByID[id].lost(offset, committed)
+}

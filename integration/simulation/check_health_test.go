@@ -1,0 +1,102 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/admin/view"
+	product "github.com/firnlog/firn/node"
+)
+
+// healthDelay is how long clients may be unable to write before health must say so.
+const healthDelay = 30 * time.Second
+
+// stall is a time during which a partition has committed nothing although it had to.
+type stall struct {
+	since         time.Time // zero while there is none
+	highWatermark int64
+	asked         bool
+}
+
+// truthfulHealth checks that health is critical while a partition cannot be written, and well at the end.
+func truthfulHealth(a *actor) {
+	stalls := remember[stall](a)
+	a.eachSample(func(a *actor, s *sample) {
+		for _, p := range s.partitions {
+			known := stalls.of(p.placed)
+			if highWatermark, stalled := stalledAt(p); !stalled {
+				*known = stall{}
+			} else if known.since.IsZero() || highWatermark != known.highWatermark {
+				*known = stall{since: time.Now(), highWatermark: highWatermark}
+			} else if !known.asked && time.Since(known.since) > healthDelay {
+				known.asked = true
+				child := a.child()
+				a.behind.Go(func() { child.expectCritical(p.placed, highWatermark) })
+			}
+		}
+	})
+	a.on(liveness, func(a *actor) {
+		time.Sleep(5 * a.session)
+		if s := a.sample(); s != nil && a.random.IntN(3) == 0 && slices.ContainsFunc(s.partitions, func(p sampled) bool {
+			_, stalled := stalledAt(p)
+			return stalled
+		}) {
+			time.Sleep(healthDelay + 5*time.Second)
+		}
+	})
+	a.on(checking, func(a *actor) { a.within(wholeTimeout, "health is well", a.healthIsWell) })
+}
+
+// stalledAt reports whether a write with acks=all would wait or fail now.
+func stalledAt(p sampled) (highWatermark int64, stalled bool) {
+	leader, led := p.leader()
+	if !led {
+		return -1, true
+	}
+	return leader.HighWatermark, leader.HighWatermark < leader.End || len(p.ISR) < minimumISR(p)
+}
+
+// expectCritical asks one broker about a stalled partition. The response counts if the stall outlasts it.
+func (a *actor) expectCritical(stalled placed, highWatermark int64) {
+	brokers := slices.DeleteFunc(a.brokers(), func(n *node) bool { return n.serving() == nil || n.frozen() })
+	if len(brokers) == 0 {
+		return
+	}
+	n := oneOf(a.random, brokers...)
+	process := n.serving()
+	health := product.Inspect(process).Health(context.Background())
+	time.Sleep(a.session)
+	s := a.sample()
+	if s == nil || n.serving() != process {
+		return
+	}
+	for _, p := range s.partitions {
+		if now, still := stalledAt(p); p.id == stalled.id && p.Epoch == stalled.Epoch && still && now == highWatermark {
+			a.reach(healthWhileStalled, 1)
+			if health.Status != view.Critical {
+				a.failf("%v has committed nothing for %v, with the logs %v, and the health by %v is %s: %+v", p.placed,
+					healthDelay, p.replicas, n, health.Status, health.Findings)
+			}
+		}
+	}
+}
+
+func (a *actor) healthIsWell() error {
+	for _, n := range a.brokers() {
+		if n.serving() == nil {
+			continue
+		}
+		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
+			// The operator's reassignments ignore racks.
+			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" {
+				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
+			}
+		}
+		if err := n.serving().Ready(); err != nil {
+			return fmt.Errorf("%v is not ready: %w", n, err)
+		}
+	}
+	return nil
+}

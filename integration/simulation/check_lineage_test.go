@@ -1,0 +1,73 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// sameLineage checks that in-sync replicas, and the bucket, agree on the leader epoch of each committed offset. A
+// replica that is wrong about that has other records, or will let another replica keep them.
+func sameLineage(a *actor) {
+	compared := perPartition[kafka.LeaderEpoch]{} // the last epoch whose leader was compared with the bucket
+	a.every(a.session, func(a *actor) {
+		sleepAlone(time.Millisecond)
+		s, begun := a.sample(), time.Now()
+		if s == nil {
+			return
+		}
+		for _, p := range s.partitions {
+			leader, led := p.leader()
+			if !led || leader.on.frozen() {
+				continue
+			}
+			var err error
+			for _, r := range p.replicas {
+				if err == nil && slices.Contains(p.ISR, r.broker()) && !r.on.frozen() {
+					err = compareLineage(leader, r)
+				}
+			}
+			if last := compared.of(p.placed); err == nil && *last != p.Epoch {
+				*last, err = p.Epoch, a.compareRemoteLineage(p.placed, leader)
+			}
+			if !time.Now().Equal(begun) {
+				return // it has waited for a lock, so the sample is out of date
+			}
+			if err != nil {
+				a.failf("%v: %v", p.placed, err)
+			}
+		}
+	})
+}
+
+func compareLineage(leader, r seenReplica) error {
+	from, to := max(leader.LocalStart, r.LocalStart), min(leader.HighWatermark, r.End)
+	for _, entry := range slices.Concat(leader.Epochs(), r.Epochs()) {
+		if at := max(entry.StartOffset, from); at < to && leader.EpochAt(at) != r.EpochAt(at) {
+			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, leader, leader.Epochs(), r,
+				r.Epochs())
+		}
+	}
+	return nil
+}
+
+// compareRemoteLineage compares a leader with the newest remote batches, of which it also has a local copy.
+func (a *actor) compareRemoteLineage(p placed, leader seenReplica) error {
+	if p.Tier == nil || p.Tier.End <= leader.LocalStart {
+		return nil
+	}
+	remote, err := a.readRemote(leader.process, p.id, p.Tier.End-1)
+	if err != nil {
+		return err
+	}
+	for _, batch := range remote.batches {
+		at := batch.LastOffset()
+		if at >= leader.LocalStart && at < leader.End && leader.EpochAt(at) != batch.LeaderEpoch() {
+			return fmt.Errorf("the bucket has offset %d in epoch %d, and %v has the epochs %v", at, batch.LeaderEpoch(),
+				leader, leader.Epochs())
+		}
+	}
+	return nil
+}

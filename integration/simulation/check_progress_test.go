@@ -1,0 +1,199 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// progressTimeout is how long a request may keep failing that the guarantees promise to succeed. They allow 15 seconds
+// for a fail-over; the rest is for the retries of clients, whose requests may hang on the faulty node.
+const progressTimeout = time.Minute
+
+// progress checks that writes, offset commits, transactions and admin requests succeed while the permanent faults last.
+func progress(a *actor) {
+	a.on(liveness, func(a *actor) {
+		a.awaitActivity()
+		outcasts, _ := a.permanentFaults()
+		healthy := slices.DeleteFunc(a.nodes(), func(n *node) bool { return slices.Contains(outcasts, n) })
+		a.awaitServing(healthy...)
+		o := outlook{outcasts, slices.DeleteFunc(healthy, func(n *node) bool { return !n.broker })}
+		var probes sync.WaitGroup
+		probe := func(run func(a *actor)) {
+			child := a.child()
+			probes.Go(func() { run(child) })
+		}
+		for _, p := range a.allPartitions() {
+			probe(func(a *actor) {
+				o.expect(a, fmt.Sprint("a write to ", p), func() error { return a.writeOne(p, o.brokers) }, p.name)
+			})
+		}
+		probe(o.useNewTopic)
+		probes.Wait()
+		a.reach(progressBesideOutcast, len(outcasts))
+		if a.bucketFails() {
+			a.reach(progressWithoutBucket, 1)
+		}
+	})
+}
+
+// outlook derives from docs/guarantees.md what must be available.
+type outlook struct {
+	outcasts []*node
+	brokers  []*node // the healthy ones
+}
+
+// expect repeats a request until it succeeds, or until one of the partitions that it needs is not promised.
+func (o outlook) expect(a *actor, what string, attempt func() error, needs ...kafka.TopicPartition) {
+	a.within(progressTimeout, what+" succeeds", func() error {
+		var states []string
+		for _, p := range a.sample().partitions {
+			if !slices.Contains(needs, p.name()) {
+				continue
+			}
+			if !o.promises(a, p) {
+				a.tracef("%s is not promised: %v", what, p.placed)
+				return nil
+			}
+			states = append(states, fmt.Sprint(p.placed, p.replicas))
+		}
+		if err := attempt(); err != nil {
+			return fmt.Errorf("%w; faulty nodes: %v; partitions: %v", err, o.outcasts, states)
+		}
+		return nil
+	})
+}
+
+// promises reports whether a partition must accept writes with acks=all.
+func (o outlook) promises(a *actor, p sampled) bool {
+	healthy := func(id kafka.BrokerID) bool { return !slices.Contains(o.outcasts, a.nodeOf(id)) }
+	usable := slices.DeleteFunc(slices.Clone(p.Original()), func(id kafka.BrokerID) bool { return !healthy(id) })
+	if a.bucketFails() && (p.Tier != nil || p.topic == offsetsTopic) {
+		// A log that was lost, or that starts anew, needs the bucket.
+		if a.mayHaveLost(p.topic, p.id.Partition) {
+			return false
+		}
+		if p.Tier != nil && p.Leader != kafka.NoBroker {
+			usable = slices.DeleteFunc(usable, func(id kafka.BrokerID) bool { return !p.CountsOn(id) })
+		}
+	}
+	if len(usable) < minimumISR(p) {
+		return false
+	}
+	complete := func(id kafka.BrokerID) bool { return healthy(id) && !slices.Contains(p.Restarted, id) }
+	switch {
+	case slices.ContainsFunc(p.ISR, complete):
+		return true
+	case p.Leader != kafka.NoBroker:
+		return false // a sick leader stays if it is the only replica in sync
+	case slices.ContainsFunc(p.Eligible, complete):
+		return true
+	}
+	return !slices.ContainsFunc(o.outcasts, func(n *node) bool { return a.mayWaitFor(n, p.name()) })
+}
+
+// minimumISR is that of the topic's settings, not what the controller has made of them.
+func minimumISR(p sampled) int {
+	if len(p.replicas) == 0 {
+		return len(p.Original())
+	}
+	return min(int(p.replicas[0].Config.MinInsyncReplicas), len(p.Original()))
+}
+
+func (s *simulation) bucketFails() bool {
+	return slices.ContainsFunc(s.conditions(), func(c condition) bool { return c.kind == bucketAway && c.until.IsZero() })
+}
+
+// writeOne writes a record with acks=all by a new client, which knows only one of the given brokers at first.
+func (a *actor) writeOne(p *partition, brokers []*node) error {
+	client := a.rawClient(kgo.DisableIdempotentWrite(), kgo.SeedBrokers(oneOf(a.random, brokers...).address()))
+	defer client.Close()
+	return client.produce(a, p, true)
+}
+
+// attempt runs one try of a request on a new client, which knows only one of the given brokers at first.
+func (a *actor) attempt(brokers []*node, try func(context.Context, *kgo.Client) error, options ...kgo.Opt) error {
+	client := a.client(append(options, kgo.SeedBrokers(oneOf(a.random, brokers...).address()))...)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // a producer ignores the context of a record that it has sent
+	return try(ctx, client)
+}
+
+// useNewTopic creates a topic, changes it, commits offsets and transactions with each coordinator, and deletes it.
+func (o outlook) useNewTopic(a *actor) {
+	const name = "progress"
+	admin := func(what string, try func(context.Context, *kadm.Client) error, needs ...kafka.TopicPartition) {
+		o.expect(a, what, func() error {
+			return a.attempt(o.brokers, func(ctx context.Context, client *kgo.Client) error {
+				return try(ctx, kadm.NewClient(client))
+			})
+		}, needs...)
+	}
+	admin("CreateTopics", func(ctx context.Context, client *kadm.Client) error {
+		_, err := client.CreateTopic(ctx, 1, int16(min(3, len(o.brokers))), nil, name)
+		return unless(err, kerr.TopicAlreadyExists)
+	})
+	admin("IncrementalAlterConfigs", func(ctx context.Context, client *kadm.Client) error {
+		altered, err := client.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}, name)
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
+	})
+	for _, id := range []string{"progress-0", "progress-1"} { // their coordinators are neighboring partitions
+		admin("the first commit of group "+id, func(ctx context.Context, client *kadm.Client) error {
+			var offsets kadm.Offsets
+			offsets.AddOffset(name, 0, 1, -1)
+			return client.CommitAllOffsets(ctx, id, offsets)
+		}, a.coordinatorPartition(offsetsTopic, id))
+		o.expect(a, "a transaction of "+id, func() error {
+			return a.attempt(o.brokers, func(ctx context.Context, client *kgo.Client) error {
+				if err := client.BeginTransaction(); err != nil {
+					return err
+				}
+				if err := client.ProduceSync(ctx, &kgo.Record{Topic: name}).FirstErr(); err != nil {
+					return err
+				}
+				return client.EndTransaction(ctx, kgo.TryCommit)
+			}, kgo.TransactionalID(id))
+		}, a.coordinatorPartition(transactionsTopic, id), kafka.TopicPartition{Topic: name})
+	}
+	admin("DeleteTopics", func(ctx context.Context, client *kadm.Client) error {
+		_, err := client.DeleteTopic(ctx, name)
+		return unless(err, kerr.UnknownTopicOrPartition)
+	})
+}
+
+// unless drops the error that a retry gets after an attempt whose response was lost.
+func unless(err, repeated error) error {
+	if errors.Is(err, repeated) {
+		return nil
+	}
+	return err
+}
+
+// coordinatorPartition is the partition of an internal topic that Kafka's hash assigns to an ASCII key.
+func (a *actor) coordinatorPartition(topic, key string) kafka.TopicPartition {
+	config, err := a.nodes()[0].config()
+	a.must("load the configuration", err)
+	partitions := config.OffsetsTopic.Partitions
+	if topic == transactionsTopic {
+		partitions = config.TransactionTopic.Partitions
+	}
+	var hash int32
+	for _, c := range key {
+		hash = 31*hash + c
+	}
+	return kafka.TopicPartition{Topic: topic, Partition: max(hash, -hash) % partitions}
+}

@@ -1,0 +1,124 @@
+package simulation
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	product "github.com/firnlog/firn/node"
+)
+
+// rarePath is something that a batch of seeds must reach. Otherwise the checks say nothing about it.
+type rarePath struct {
+	name string
+	// logs is the beginning of the message by which a node reports it.
+	logs string
+	// changes recognizes it in a change of a partition. With neither, a part counts it with reach.
+	changes func(from, to placed) bool
+}
+
+func rarePaths() []rarePath {
+	return []rarePath{
+		{name: "a follower truncated its log", logs: "a follower's log is cut to what its leader has"},
+		{name: "a follower's log started again", logs: "a follower's log begins again"},
+		{name: "recovery truncated a log", logs: "recovery after an unclean stop has cut a log"},
+		{name: "the longest log was elected", logs: "elected the replica with the longest log"},
+		{name: "a corrupt log was re-replicated", logs: "a damaged log is given up"},
+		{name: "a log moved to another directory", logs: "a log has moved to another directory"},
+		{name: "a sick broker handed over", logs: "a broker is sick"},
+		{name: "a broker noticed that it was cut off", logs: "rejecting acks=all and sending producers to other brokers"},
+		{name: "a voter was suspended", logs: "suspended this node's part in the metadata quorum"},
+		{name: "a leader discarded its log for the bucket's", logs: "a local log without the newest records"},
+		{name: "tiered storage was disabled", logs: "remote storage was switched off"},
+		{name: "a replica was re-replicated to disable tiered storage", logs: "re-replicating a log that lacks records"},
+		{name: "a part of a manifest was sealed", logs: "a part of the manifest is sealed"},
+		{name: "small objects were merged", logs: "small objects are merged"},
+		{name: "a merge failed", logs: "a merge of small objects has failed"},
+		{name: "a compaction was overtaken", logs: "compaction was overtaken by a change of the log"},
+		{name: "a deleted topic left the bucket", logs: "a deleted topic has nothing in the bucket any more"},
+		{name: "a transaction timed out", logs: "a transaction past its time is aborted"},
+		{name: "a leader ended an orphaned transaction", logs: "a transaction that no coordinator would end"},
+		{name: "a coordinator rebuilt its view", logs: "the view of a journal is built anew"},
+
+		{name: "an eligible replica was elected", changes: func(from, to placed) bool {
+			return slices.Contains(from.Eligible, to.Leader)
+		}},
+		{name: "a replica was elected uncleanly", changes: func(from, to placed) bool {
+			return to.Leader != kafka.NoBroker && !from.CountsOn(to.Leader) && !slices.Contains(from.Witnesses, to.Leader)
+		}},
+		{name: "a reassignment changed its leader halfway", changes: func(from, to placed) bool {
+			return from.Moving() && to.Moving() && from.Leader != to.Leader
+		}},
+		{name: "a new leader continued the uploads", changes: func(from, to placed) bool {
+			return from.Tier != nil && from.Tier.Segments > 0 && to.Tier.End > from.Tier.End &&
+				to.Tier.LeaderEpoch > from.Tier.LeaderEpoch
+		}},
+		{name: "remote segments were deleted", changes: func(from, to placed) bool {
+			return from.Tier != nil && to.Tier.Start > from.Tier.Start && to.Tier.Segments < from.Tier.Segments
+		}},
+
+		{name: snapshotInstalled},
+		{name: allowedLoss},
+		{name: rejoinedISR},
+		{name: uploadsPaused},
+		{name: healthWhileStalled},
+		{name: progressBesideOutcast},
+		{name: progressWithoutBucket},
+		{name: leaksSearched},
+		{name: restoreFoundSegments},
+		{name: restoreRewound},
+	}
+}
+
+const (
+	snapshotInstalled     = "a running node installed a snapshot of the metadata"
+	allowedLoss           = "committed records were lost as the settings allow"
+	rejoinedISR           = "a follower returned to the ISR of the same leader"
+	uploadsPaused         = "uploads failed until the broker stopped reserving ids"
+	healthWhileStalled    = "health was asked while clients could not write"
+	progressBesideOutcast = "clients made progress beside a permanently faulty node"
+	progressWithoutBucket = "clients made progress during a permanent fault of the bucket"
+	leaksSearched         = "garbage collection left no object behind"
+	restoreFoundSegments  = "a restore found segments that no checkpoint lists"
+	restoreRewound        = "a restore rewound a group"
+)
+
+// countRarePaths puts the count of each rare path into the result of the run.
+func countRarePaths(a *actor) {
+	paths := rarePaths()
+	for _, path := range paths {
+		a.reach(path.name, 0)
+	}
+	a.onLog = append(a.onLog, func(_ *node, record slog.Record) {
+		for _, path := range paths {
+			if path.logs != "" && strings.HasPrefix(record.Message, path.logs) {
+				a.reach(path.name, 1)
+			}
+		}
+	})
+	newest := remember[change](a)
+	a.eachChange(func(a *actor, c change) {
+		before := newest.of(c.placed)
+		if c.index <= before.index {
+			return
+		}
+		for _, path := range paths {
+			if path.changes != nil && before.Partition != nil && path.changes(before.placed, c.placed) {
+				a.reach(path.name, 1)
+			}
+		}
+		*before = c
+	})
+	a.onStart = append(a.onStart, func(_ *node, started *firn.Node) {
+		first := true
+		product.Inspect(started).Watch(func(_ *image.Image, delta image.Delta) {
+			if delta.Reset && !first {
+				a.reach(snapshotInstalled, 1)
+			}
+			first = false
+		})
+	})
+}

@@ -1,0 +1,228 @@
+package simulation
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+)
+
+// wholeTimeout bounds the return of all replicas to the ISR. It covers the longest backoff of the product's retries.
+const wholeTimeout = 3 * time.Minute
+
+// replicasAgree waits until all replicas are in sync, and compares their logs with each other and with the bucket.
+func replicasAgree(a *actor) {
+	a.on(settling, func(a *actor) { a.awaitWhole() })
+	a.on(checking, func(a *actor) { a.compareReplicas() })
+}
+
+// awaitWhole returns a sample in which no partition moves, and all replicas are in sync and have the same offsets.
+func (a *actor) awaitWhole() (s *sample) {
+	a.within(wholeTimeout, "all replicas are in sync", func() error {
+		sleepAlone(time.Millisecond)
+		if s = a.sample(); s == nil {
+			return errors.New("no node serves")
+		}
+		for _, p := range s.partitions {
+			leader, led := p.leader()
+			if !led || p.Moving() || len(p.ISR) != len(p.Replicas) || len(p.replicas) != len(p.Replicas) {
+				return fmt.Errorf("%v has the logs %v", p.placed, p.replicas)
+			}
+			for _, r := range p.replicas {
+				// Without tiered storage, a former leader may have applied retention further than its successor.
+				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
+				if !sameStart || r.HighWatermark != leader.End || r.End != leader.End ||
+					r.LastStable != max(leader.LastStable, r.LogStart) {
+					return fmt.Errorf("%v has the logs %v; the last stable offset is %d on the leader and %d on %v", p.placed,
+						p.replicas, leader.LastStable, r.LastStable, r.on)
+				}
+			}
+		}
+		return nil
+	})
+	return s
+}
+
+// compareReplicas does not retry a comparison: retention or compaction could remove the difference meanwhile.
+func (a *actor) compareReplicas() {
+	for _, p := range a.awaitWhole().partitions {
+		if err := a.compareCopies(p); err != nil {
+			a.failf("%v: %v", p.placed, err)
+		}
+	}
+}
+
+func (a *actor) compareCopies(p sampled) error {
+	leader, _ := p.leader()
+	remote, err := a.readRemote(leader.process, p.id, 0)
+	if err != nil {
+		return err
+	}
+	compacted := a.observer.wasCompacted(p.id.ID)
+	copies, served := []logCopy{remote}, []logCopy(nil)
+	for _, r := range p.replicas {
+		local, err := readLocal(r)
+		if err != nil {
+			return err
+		}
+		whole := local.behind(remote)
+		copies, served = append(copies, local), append(served, whole)
+		if whole.start != r.LogStart {
+			return fmt.Errorf("%v serves only %v", r, whole)
+		}
+		err = errors.Join(expectEpochs(r, whole), expectAborted(whole, local, r.LastStable), a.expectProducers(r, whole))
+		if err != nil {
+			return err
+		}
+	}
+	if err := expectAborted(served[0], remote, remote.end); err != nil {
+		return err
+	}
+	if compacted {
+		return errors.Join(sameRecords(copies), sameLatestValues(served))
+	}
+	return sameBatches(copies)
+}
+
+// sameBatches checks that no copy has a gap, and that all have the same bytes where they overlap.
+func sameBatches(copies []logCopy) error {
+	type found struct {
+		batch record.Batch
+		in    string
+	}
+	known := map[int64]found{} // by last offset
+	for _, c := range copies {
+		next := c.start
+		for _, batch := range c.batches {
+			if batch.BaseOffset() > next || next > c.start && batch.BaseOffset() < next {
+				return fmt.Errorf("%v continues after offset %d with %v", c, next, batch)
+			}
+			next = batch.NextOffset()
+			if other, seen := known[batch.LastOffset()]; seen && !bytes.Equal(other.batch, batch) {
+				return fmt.Errorf("%s has %v, and %v has %v", other.in, other.batch, c, batch)
+			}
+			known[batch.LastOffset()] = found{batch, c.where}
+		}
+		if next < c.end {
+			return fmt.Errorf("%v has no batch after offset %d", c, next)
+		}
+	}
+	return nil
+}
+
+// sameRecords checks that compacted copies have the same record wherever two of them have kept an offset.
+func sameRecords(copies []logCopy) error {
+	known := map[int64]storedRecord{}
+	for _, c := range copies {
+		records, err := c.records()
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			r.aborted = false // the marker may be outside this copy
+			if other, seen := known[r.offset]; seen && other != r {
+				return fmt.Errorf("%v has %v, and another copy has %v", c, r, other)
+			}
+			known[r.offset] = r
+		}
+	}
+	return nil
+}
+
+// sameLatestValues checks that a read_committed consumer ends up with the same table, whichever replica it reads.
+func sameLatestValues(served []logCopy) error {
+	var first map[string]storedRecord
+	start := slices.MaxFunc(served, func(a, b logCopy) int { return cmp.Compare(a.start, b.start) }).start
+	for i, c := range served {
+		c.start = start
+		records, err := c.records()
+		if err != nil {
+			return err
+		}
+		latest := map[string]storedRecord{}
+		for _, r := range records {
+			switch {
+			case !r.keyed || r.control || r.aborted:
+			case r.tombstone:
+				delete(latest, r.key)
+			default:
+				latest[r.key] = r
+			}
+		}
+		if i == 0 {
+			first = latest
+		}
+		for _, key := range slices.Concat(slices.Sorted(maps.Keys(first)), slices.Sorted(maps.Keys(latest))) {
+			if first[key] != latest[key] {
+				return fmt.Errorf("the latest record of key %q is %v on %v, and %v on %v", key, first[key], served[0],
+					latest[key], c)
+			}
+		}
+	}
+	return nil
+}
+
+// expectEpochs compares a replica's leader epoch cache with the batches that it serves.
+func expectEpochs(r seenReplica, served logCopy) error {
+	for _, batch := range served.batches {
+		if at := max(batch.BaseOffset(), served.start); r.EpochAt(at) != batch.LeaderEpoch() {
+			return fmt.Errorf("%v has offset %d in epoch %d, but its epochs are %v", served, at, batch.LeaderEpoch(),
+				r.Epochs())
+		}
+	}
+	return nil
+}
+
+// expectAborted compares the index of aborted transactions of one copy, below an offset, with the markers in the log.
+func expectAborted(served, indexed logCopy, below int64) error {
+	outcomes := served.outcomes()
+	for _, batch := range indexed.batches {
+		aborted, decided := outcomes[batch.BaseOffset()]
+		listed := slices.ContainsFunc(indexed.aborted, func(t storage.AbortedTransaction) bool {
+			return t.ProducerID == batch.ProducerID() && t.FirstOffset <= batch.LastOffset() &&
+				batch.LastOffset() < t.LastOffset
+		})
+		if decided && batch.BaseOffset() < below && listed != aborted {
+			return fmt.Errorf("by its marker, aborted is %t for %v, but %v lists %v", aborted, batch, indexed, indexed.aborted)
+		}
+	}
+	return nil
+}
+
+// expectProducers compares a replica's producer state with the last batch of each producer that cannot have expired.
+func (a *actor) expectProducers(r seenReplica, served logCopy) error {
+	config, err := r.on.config()
+	if err != nil {
+		return err
+	}
+	last := map[int64]record.Batch{}
+	for _, batch := range served.batches {
+		if batch.HasProducerID() {
+			last[batch.ProducerID()] = batch
+		}
+	}
+	producers := r.Producers()
+	for _, id := range slices.Sorted(maps.Keys(last)) {
+		batch := last[id]
+		age := time.Since(time.UnixMilli(batch.MaxTimestamp())) + 2*a.clockSkew()
+		at := slices.IndexFunc(producers, func(p storage.ProducerInfo) bool { return p.ProducerID == id })
+		if at < 0 {
+			if age < config.Log.ProducerIDExpiration {
+				return fmt.Errorf("%v does not know the producer of %v", r, batch)
+			}
+			continue
+		}
+		p, data := producers[at], !batch.IsControl()
+		if p.Epoch != batch.ProducerEpoch() || data && batch.BaseSequence() >= 0 && p.LastSequence != batch.LastSequence() ||
+			(p.TxnStartOffset >= 0) != (data && batch.IsTransactional()) {
+			return fmt.Errorf("%v has the producer state %+v after %v", r, p, batch)
+		}
+	}
+	return nil
+}

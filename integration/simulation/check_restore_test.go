@@ -1,0 +1,268 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/kafka"
+	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const restoredAddress = "restored:9092"
+
+// backup is a copy of the bucket, with what a restore from it must bring back.
+type backup struct {
+	bucket  *objectstore.Memory
+	cluster kafka.UUID
+	logs    []remoteLog
+	// The other fields are set if the cluster was quiet and its last checkpoint complete.
+	configs map[string]map[string]string
+	offsets map[groupPartition]int64
+}
+
+type remoteLog struct {
+	placed
+	records []storedRecord
+}
+
+type groupPartition struct {
+	group string
+	kafka.TopicPartition
+}
+
+// restoreAtTheEnd restores a node from the bucket of the quiet cluster, with or without --rewind-groups.
+func restoreAtTheEnd(a *actor) {
+	a.on(probing, func(a *actor) {
+		var b *backup
+		a.within(retryTimeout, "a checkpoint has all topics, settings and committed offsets", func() (err error) {
+			b, err = a.completeBackup()
+			return err
+		})
+		a.restoreAndCompare(b, a.random.IntN(2) == 0)
+	})
+}
+
+// restoreAtAnyTime restores a node from the bucket as it was at some instant of the storm.
+func restoreAtAnyTime(a *actor) {
+	taken := make(chan *backup, 1)
+	a.work(func(a *actor) {
+		time.Sleep(between(a.random, 5*a.session, 40*a.session))
+		taken <- a.takeBackup()
+	})
+	a.on(probing, func(a *actor) {
+		if b := <-taken; b != nil && len(b.logs) > 0 {
+			a.restoreAndCompare(b, a.random.IntN(2) == 0)
+		}
+	})
+}
+
+// takeBackup returns nil unless a node serves that has the newest metadata.
+func (a *actor) takeBackup() *backup {
+	sleepAlone(time.Millisecond)
+	for _, n := range a.nodes() {
+		process := n.serving()
+		if process == nil || n.frozen() {
+			continue
+		}
+		img := product.Inspect(process).Image()
+		if img.Controller != n.brokerID() || img.Index < a.sample().image.Index {
+			continue
+		}
+		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
+		for _, p := range placedIn(img) {
+			if topic, _ := img.Heading(p.topic); p.Tier == nil || p.Tier.Segments == 0 ||
+				topic.Configs["remote.storage.enable"] == "false" {
+				continue
+			}
+			remote, err := a.readRemote(process, p.id, 0)
+			a.must(fmt.Sprint("read the remote part of ", p), err)
+			records, err := remote.records()
+			a.must(fmt.Sprint("read the remote part of ", p), err)
+			b.logs = append(b.logs, remoteLog{p, records})
+		}
+		return b
+	}
+	return nil
+}
+
+// completeBackup returns an error until the newest checkpoint matches the cluster.
+func (a *actor) completeBackup() (*backup, error) {
+	time.Sleep(time.Second)
+	offsets, err := a.committedOffsets()
+	if err != nil {
+		return nil, err
+	}
+	img := a.sample().image
+	saved, err := checkpoint.Read(context.Background(), a.bucket, img.ClusterID)
+	if err != nil {
+		return nil, err
+	}
+	savedOffsets, configs := map[groupPartition]int64{}, map[string]map[string]string{}
+	for _, group := range saved.Groups {
+		for _, o := range group.Offsets {
+			savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.Offset
+		}
+	}
+	if !maps.Equal(offsets, savedOffsets) {
+		return nil, fmt.Errorf("groups have committed %v, and the checkpoint has %v", offsets, savedOffsets)
+	}
+	for topic := range img.Headings() {
+		if topic.Internal {
+			continue
+		}
+		if there, _ := saved.Image().HeadingByID(topic.ID); there.PartitionCount != topic.PartitionCount ||
+			!maps.Equal(there.Configs, topic.Configs) {
+			return nil, fmt.Errorf("the cluster has %+v, and the checkpoint %+v", topic, there)
+		}
+		configs[topic.Name] = topic.Configs
+	}
+	b := a.takeBackup()
+	if b == nil {
+		return nil, fmt.Errorf("the controller lacks index %d", img.Index)
+	}
+	b.configs, b.offsets = configs, offsets
+	return b, nil
+}
+
+func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, error) {
+	admin := a.admin(options...)
+	defer admin.Close()
+	ctx, cancel := request()
+	defer cancel()
+	groups, err := admin.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[groupPartition]int64{}
+	for _, group := range groups.Groups() {
+		fetched, err := admin.FetchOffsets(ctx, group)
+		if err != nil {
+			return nil, err
+		}
+		fetched.Each(func(o kadm.OffsetResponse) {
+			offsets[groupPartition{group, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.At
+		})
+	}
+	return offsets, nil
+}
+
+// restoreAndCompare restores a single node beside the cluster. Retention and compaction are off on it.
+func (a *actor) restoreAndCompare(b *backup, rewind bool) {
+	config, err := firn.LoadConfig(firn.Sources{Set: []string{
+		"listeners=PLAINTEXT://" + restoredAddress, "firn.http.listener=restored:9644", "firn.data.dir=" + machine.DataDir,
+		"firn.object.store=" + bucketURL, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
+		"log.retention.check.interval.ms=86400000", "log.cleaner.enable=false", "firn.tier.merge.bytes=0",
+	}})
+	a.must("load the configuration of the restored node", err)
+	disks := machine.NewDisks()
+	a.network.Delay("restored", clientHost, lan)
+	dependencies := firn.Dependencies{
+		Logger: slog.New(slog.NewTextHandler(restoredLog{a.trace}, nil)), FS: disks.Files, PebbleFS: disks.Metadata(),
+		Bucket: b.bucket, Network: a.network.Host("restored"),
+	}
+	report, err := firn.Restore(a.ended, config, dependencies, firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind})
+	a.must("restore the cluster", err)
+	if len(report.Damaged)+len(report.NotCommitted) > 0 {
+		a.failf("the restore reports %+v", report)
+	}
+	restored, err := firn.Start(a.ended, config, dependencies)
+	a.must("start the restored node", err)
+	ends := map[kafka.TopicPartition]firn.RestoredPartition{}
+	for _, topic := range report.Topics {
+		for _, p := range topic.Partitions {
+			ends[kafka.TopicPartition{Topic: topic.Name, Partition: p.Partition}] = p
+			a.reach(restoreFoundSegments, p.Found)
+		}
+	}
+	for _, log := range b.logs {
+		a.expectRestoredLog(log, ends[log.name()])
+	}
+	if b.configs != nil {
+		img := product.Inspect(restored).Image()
+		for _, name := range slices.Sorted(maps.Keys(b.configs)) {
+			if topic, found := img.Heading(name); !found || !maps.Equal(topic.Configs, b.configs[name]) {
+				a.failf("topic %s had the settings %v, and comes back as %+v", name, b.configs[name], topic)
+			}
+		}
+		a.expectRestoredOffsets(b, report, ends)
+	}
+	a.must("stop the restored node", restored.Stop(context.Background()))
+	a.reach(restoreRewound, len(report.Rewinds))
+}
+
+// restoredLog passes the log of the restored node to the run's log.
+type restoredLog struct{ trace *trace }
+
+func (l restoredLog) Write(line []byte) (int, error) {
+	l.trace.logf("restored", "%s", bytes.TrimSpace(line))
+	return len(line), nil
+}
+
+// expectRestoredLog reads a partition from the restored node. It may have more than the manifest had, since the log
+// start offset and compaction are as of the checkpoint, and an upload may not have been committed yet.
+func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition) {
+	if restored.Start > log.Tier.Start || restored.End < log.Tier.End || len(restored.Damaged) > 0 {
+		a.failf("%v comes back as %+v", log.placed, restored)
+	}
+	client := a.client(kgo.SeedBrokers(restoredAddress), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{log.topic: {log.id.Partition: kgo.NewOffset().At(restored.Start)}}))
+	defer client.Close()
+	read := contents{start: restored.Start}
+	for wanted := log.records; len(wanted) > 0; {
+		ctx, cancel := request()
+		fetches := client.PollFetches(ctx)
+		cancel()
+		a.must(fmt.Sprintf("read %v from the restored node up to %v", log.placed, wanted[0]), fetches.Err())
+		for _, got := range fetches.Records() {
+			read.end, read.records = got.Offset+1, append(read.records, got)
+			if len(wanted) == 0 || got.Offset < wanted[0].offset {
+				continue
+			}
+			if want := wanted[0]; got.Offset != want.offset || string(got.Key) != want.key || string(got.Value) != want.value {
+				a.failf("%v had %v, and the restored node has %.40q at offset %d", log.placed, want, got.Value, got.Offset)
+			}
+			wanted = wanted[1:]
+		}
+	}
+	for _, p := range a.allPartitions() {
+		if p.id == log.id {
+			p.judge(a, read)
+		}
+	}
+}
+
+// expectRestoredOffsets checks that each offset is back, moved to the end of its log at most, or as the report says.
+func (a *actor) expectRestoredOffsets(
+	b *backup, report *firn.RestoreReport, ends map[kafka.TopicPartition]firn.RestoredPartition,
+) {
+	want := map[groupPartition]int64{}
+	for key, offset := range b.offsets {
+		want[key] = min(offset, ends[key.TopicPartition].End)
+	}
+	for _, moved := range report.Rewinds {
+		key := groupPartition{moved.Group, kafka.TopicPartition{Topic: moved.Topic, Partition: moved.Partition}}
+		if !report.GroupsRewound || moved.Restored > want[key] {
+			a.failf("the restore has moved an offset forward, or without being asked: %+v", moved)
+		}
+		want[key] = moved.Restored
+	}
+	a.within(time.Minute, "the committed offsets are back", func() error {
+		got, err := a.committedOffsets(kgo.SeedBrokers(restoredAddress))
+		if err == nil && !maps.Equal(got, want) {
+			err = fmt.Errorf("they are %v instead of %v", got, want)
+		}
+		return err
+	})
+}

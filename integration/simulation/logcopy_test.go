@@ -1,0 +1,200 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// logCopy is one copy of a partition's offsets [start, end): on the disk of a replica, or in the bucket. It is read
+// without the Kafka protocol, so faults of the network or of the bucket do not affect it.
+type logCopy struct {
+	where      string
+	start, end int64
+	batches    []record.Batch
+	aborted    []storage.AbortedTransaction
+}
+
+func (c logCopy) String() string { return fmt.Sprintf("%s [%d, %d)", c.where, c.start, c.end) }
+
+// add appends the batches of some data that reach past the start of the copy.
+func (c *logCopy) add(data []byte) error {
+	for len(data) > 0 {
+		batch, rest, err := record.Next(data)
+		if err == nil {
+			err = batch.VerifyCRC()
+		}
+		if err != nil {
+			return fmt.Errorf("%v is corrupt: %w", c, err)
+		}
+		if data = rest; batch.NextOffset() > c.start {
+			c.batches = append(c.batches, batch)
+		}
+	}
+	return nil
+}
+
+// readLocal reads the committed part of a replica's local log.
+func readLocal(r seenReplica) (logCopy, error) {
+	c := logCopy{where: r.on.host(), start: r.LocalStart, end: r.HighWatermark}
+	data, err := r.Batches(c.start, c.end)
+	if err == nil && c.start < r.LastStable {
+		c.aborted, err = r.Aborted(c.start, r.LastStable)
+	}
+	if err != nil {
+		return c, fmt.Errorf("read %v: %w", c, err)
+	}
+	return c, c.add(data)
+}
+
+// manifestOf returns a node's manifest of a partition; nil if tiering has not begun.
+func (s *simulation) manifestOf(by *firn.Node, id kafka.TopicIDPartition) (*manifest.Tree, error) {
+	inspector := product.Inspect(by)
+	if tier, _, err := inspector.Items(id); tier == nil {
+		return nil, err
+	}
+	return s.manifests(inspector).Get(context.Background(), id)
+}
+
+func (s *simulation) manifests(of product.Inspector) *manifest.Manifests {
+	return manifest.New(manifest.Options{Source: of, Bucket: s.bucket, ClusterID: of.Image().ClusterID, CacheBytes: 1 << 20})
+}
+
+// remoteKeys returns the keys of a partition's remote segments, and of the sealed parts of its manifest.
+func (s *simulation) remoteKeys(by *firn.Node, id kafka.TopicIDPartition) (keys []string, err error) {
+	tree, err := s.manifestOf(by, id)
+	if tree == nil {
+		return nil, err
+	}
+	for item, err := range tree.Walk(context.Background(), tree.Start, math.MaxInt64) {
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, tree.Key(item).String())
+	}
+	return keys, nil
+}
+
+// readRemote reads and verifies the objects that a node's manifest of a partition lists, from an offset on.
+func (s *simulation) readRemote(by *firn.Node, id kafka.TopicIDPartition, from int64) (logCopy, error) {
+	c := logCopy{where: "the bucket"}
+	tree, err := s.manifestOf(by, id)
+	if tree == nil {
+		return c, err
+	}
+	c.start, c.end = max(from, tree.Start), tree.End
+	covered, count := c.start, int64(0)
+	for item, err := range tree.Walk(context.Background(), c.start, math.MaxInt64) {
+		if err != nil {
+			return c, fmt.Errorf("read the manifest: %w", err)
+		}
+		key := tree.Key(item).String()
+		if entry, is := item.(command.SegmentEntry); is {
+			if entry.BaseOffset > covered || count > 0 && entry.BaseOffset < covered {
+				return c, fmt.Errorf("the manifest continues after offset %d with %s", covered, key)
+			}
+			if err := c.addObject(s.bucket, key, entry); err != nil {
+				return c, fmt.Errorf("object %s: %w", key, err)
+			}
+			covered, count = entry.EndOffset, count+1
+		}
+	}
+	if c.start < c.end && (covered != c.end || c.start == tree.Start && count != tree.Count) {
+		return c, fmt.Errorf("the manifest has %d segments up to offset %d, and the tier state %d up to %d", count, covered,
+			tree.Count, tree.End)
+	}
+	return c, nil
+}
+
+func (c *logCopy) addObject(bucket objectstore.Bucket, key string, entry command.SegmentEntry) error {
+	object := make([]byte, entry.ObjectBytes)
+	if _, err := bucket.Get(context.Background(), key, 0, object); err != nil {
+		return err
+	}
+	tail, err := segment.Verify(context.Background(), bytes.NewReader(object), entry.ObjectBytes)
+	if err != nil {
+		return err
+	}
+	for _, aborted := range tail.AbortedTransactions {
+		c.aborted = append(c.aborted, storage.AbortedTransaction(aborted))
+	}
+	return c.add(object[:tail.DataBytes])
+}
+
+// behind returns the log as a replica serves it: the bucket's batches before the first local one, then the local ones.
+func (c logCopy) behind(remote logCopy) logCopy {
+	if remote.start >= min(remote.end, c.start) {
+		return c
+	}
+	earlier := slices.DeleteFunc(slices.Clone(remote.batches), func(b record.Batch) bool { return b.NextOffset() > c.start })
+	return logCopy{
+		where: c.where + " with the bucket", start: remote.start, end: c.end, batches: append(earlier, c.batches...),
+		aborted: slices.Concat(remote.aborted, c.aborted),
+	}
+}
+
+// outcomes returns, by base offset, whether each transactional batch is aborted. Batches without a marker are left out.
+func (c logCopy) outcomes() map[int64]bool {
+	aborted, open := map[int64]bool{}, map[int64][]int64{}
+	for _, batch := range c.batches {
+		marker, ends, _ := batch.EndMarker()
+		switch producer := batch.ProducerID(); {
+		case ends:
+			for _, base := range open[producer] {
+				aborted[base] = marker.Type == record.Abort
+			}
+			delete(open, producer)
+		case batch.IsTransactional() && !batch.IsControl() && batch.Count() > 0:
+			open[producer] = append(open[producer], batch.BaseOffset())
+		}
+	}
+	return aborted
+}
+
+// storedRecord is a record of a logCopy, without the batch's fields that compaction may change.
+type storedRecord struct {
+	offset, timestamp int64
+	epoch             kafka.LeaderEpoch
+	key, value        string
+	keyed, tombstone  bool
+	control, aborted  bool
+}
+
+func (r storedRecord) String() string {
+	return fmt.Sprintf("%.30q=%.40q at offset %d of epoch %d", r.key, r.value, r.offset, r.epoch)
+}
+
+func (c logCopy) records() (records []storedRecord, err error) {
+	outcomes := c.outcomes()
+	var it record.Iterator
+	for _, batch := range c.batches {
+		for err = it.Reset(batch); err == nil && it.Next(); {
+			if r := it.Record(); it.Offset() >= c.start {
+				records = append(records, storedRecord{
+					offset: it.Offset(), timestamp: it.Timestamp(), epoch: batch.LeaderEpoch(), key: string(r.Key),
+					value: string(r.Value), keyed: r.Key != nil, tombstone: r.Value == nil, control: batch.IsControl(),
+					aborted: outcomes[batch.BaseOffset()],
+				})
+			}
+		}
+		if err == nil {
+			err = it.Err()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("decode %v at offset %d: %w", c, batch.BaseOffset(), err)
+		}
+	}
+	return records, nil
+}
