@@ -99,6 +99,27 @@ func TestAConsumerGroupIsWhatItsJournalSays(t *testing.T) {
 }
 
 // Members commit in their epoch; who is none may when there are none.
+func TestAnExpiredMemberIsRemovedWithABackoffWhileAppendsFail(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		reject := func(err error) (rejections int) {
+			h.journal.mu.Lock()
+			defer h.journal.mu.Unlock()
+			h.journal.refused = err
+			return h.journal.rejections
+		}
+		h.expectCode("joined", h.beat("g", "m", 0).ErrorCode, kafka.None)
+		reject(kafka.NotEnoughReplicas)
+		time.Sleep(h.intervals.Session + 10*time.Second)
+		if rejections := reject(nil); rejections == 0 || rejections > 100 {
+			t.Errorf("%d attempts in ten seconds", rejections)
+		}
+		time.Sleep(time.Second)
+		if state := h.describeConsumers("g").State; state != "Empty" {
+			t.Errorf("the group is %s", state)
+		}
+	})
+}
+
 func TestCommitsOfConsumerMembers(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.beat("g", "m", 0)

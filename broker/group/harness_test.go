@@ -39,6 +39,9 @@ type memoryJournal struct {
 	high    int64
 	held    bool
 	refused error
+	// rejections counts the appends that got the error refused. After maxRejections they succeed, so that a test of a
+	// busy loop ends.
+	rejections int
 }
 
 func (j *memoryJournal) Append(producer *coordinator.Producer, list []coordinator.Record) (int64, error) {
@@ -56,7 +59,9 @@ func (j *memoryJournal) Append(producer *coordinator.Producer, list []coordinato
 func (j *memoryJournal) append(batch record.Batch) (int64, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.refused != nil {
+	const maxRejections = 1000
+	if j.refused != nil && j.rejections < maxRejections {
+		j.rejections++
 		return 0, j.refused
 	}
 	batch.SetBaseOffset(j.end)

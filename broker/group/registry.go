@@ -44,6 +44,8 @@ type slot struct {
 
 	timer *time.Timer // calls tick; nil until the group first has a deadline
 	armed time.Time   // when the timer fires; zero: it does not
+	// retryAt delays the timer after a failed append. The deadline that led to the append may still be due.
+	retryAt time.Time
 }
 
 // waiting is a request without an answer.

@@ -13,6 +13,9 @@ type owed struct {
 	reply machine.Reply
 }
 
+// appendBackoff is the pause before a timer repeats an append that failed, for example below min.insync.replicas.
+const appendBackoff = 250 * time.Millisecond
+
 // carryOut does what an event of a group leads to, see machine.Step.
 func (r *registry) carryOut(s *slot, step machine.Step) {
 	defer r.settle(s)
@@ -28,6 +31,7 @@ func (r *registry) carryOut(s *slot, step machine.Step) {
 	}
 	end, err := r.shard.Append(nil, step.Records...)
 	if err != nil {
+		s.retryAt = time.Now().Add(appendBackoff)
 		r.durable(s, step, replies, err)
 		return
 	}
@@ -121,6 +125,9 @@ func (s *slot) idle() bool {
 // again, which is cheaper than to set it with each heartbeat.
 func (r *registry) arm(s *slot) {
 	deadline, ok := s.group.NextDeadline()
+	if deadline.Before(s.retryAt) {
+		deadline = s.retryAt
+	}
 	switch {
 	case !ok || !s.armed.IsZero() && !deadline.Before(s.armed):
 		return
