@@ -53,7 +53,7 @@ func (s *Store) Run(ctx context.Context) error {
 		// Each follower is sent the newest entries, which need not be read for each of them.
 		log, _ = raft.NewLogCache(cachedEntries, s.log) // fails for a size of 0 only
 	}
-	quorum, err := raft.NewRaft(s.raftConfig(leadership), s.machine, log, s.stable, s.snapshots, transport)
+	quorum, err := raft.NewRaft(s.raftConfig(leadership), s.machine, log, s.stable.ForRaft(), s.snapshots, transport)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the metadata quorum: %w", err), transport.Close())
 	}

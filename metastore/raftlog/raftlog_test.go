@@ -10,10 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
@@ -159,6 +161,31 @@ func TestAVoteIsNeverPutTogetherFromTwo(t *testing.T) {
 	candidate, err := stable.Get([]byte("LastVoteCand"))
 	if term != 4 || candidate != nil || errors.Join(termErr, err) != nil {
 		t.Errorf("term %d, candidate %q, %v, %v", term, candidate, termErr, err)
+	}
+}
+
+// raft panics if it cannot store its term. The node must instead stop in order, and flush its logs.
+func TestRaftOutlivesAFailedWriteOfItsTermAndCannotVote(t *testing.T) {
+	failing := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.Writes)}
+	var fatal atomic.Bool
+	db, err := state.Open(state.Options{
+		FS: errorfs.Wrap(vfs.NewMem(), failing), Dir: "raft", Logger: quiet(), OnFatal: func(error) { fatal.Store(true) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { failing.Off(); _ = db.Close() }()
+	stable := NewStable(db).ForRaft()
+	failing.On()
+	if err := stable.SetUint64([]byte("CurrentTerm"), 2); err != nil || !fatal.Load() {
+		t.Errorf("raft gets the error %v, and the node is told to stop: %v", err, fatal.Load())
+	}
+	failing.Off()
+	if stable.SetUint64([]byte("LastVoteTerm"), 2) == nil || stable.Set([]byte("LastVoteCand"), []byte("a")) == nil {
+		t.Error("a vote was stored in a term that is not")
+	}
+	if openLog(t, db).StoreLog(entry(1)) == nil {
+		t.Error("an entry was stored in a term that is not")
 	}
 }
 

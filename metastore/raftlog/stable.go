@@ -62,6 +62,22 @@ func (s *Stable) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
+// ForRaft returns the store that a running raft uses. raft panics if it cannot store its term, so that error is hidden
+// once the database has failed. That is safe: the node is stopping, and can store neither a vote nor an entry any more.
+func (s *Stable) ForRaft() raft.StableStore { return runningStable{s} }
+
+type runningStable struct{ *Stable }
+
+const currentTermKey = "CurrentTerm"
+
+func (s runningStable) SetUint64(key []byte, value uint64) error {
+	err := s.Stable.SetUint64(key, value)
+	if string(key) == currentTermKey && s.db.Failed() {
+		return nil
+	}
+	return err
+}
+
 // GetUint64 reads a number; an absent one is 0.
 func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	value, err := s.Get(key)

@@ -134,6 +134,9 @@ func (db *DB) Writes() *stall.Watch { return &db.writes }
 // Space gives access to one key space.
 func (db *DB) Space(space Space) *Keyspace { return &Keyspace{db: db, space: space} }
 
+// Failed reports whether a write has failed, after which the database rejects all others.
+func (db *DB) Failed() bool { return db.fatal.err() != nil }
+
 // write runs a write and finds out about the failures that Pebble does not return: those that it hands to its logger's
 // Fatalf, expecting the process to end there, and those that it panics with.
 func (db *DB) write(write func() error) (err error) {
