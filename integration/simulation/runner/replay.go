@@ -14,7 +14,7 @@ import (
 // replays reports whether a seed runs twice. It counts from the start of the batch, so a single seed runs once.
 func (b batch) replays(seed uint64) bool { return b.replay != 0 && (seed-b.first+1)%b.replay == 0 }
 
-// runSeed runs a seed of the batch, twice if it is to be replayed. Traces that differ are kept.
+// runSeed runs a seed of the batch, twice if it is to be replayed. The files of runs that differ are kept.
 func (b batch) runSeed(seed uint64) (outcome, error) {
 	first := b.job(seed)
 	if !b.replays(seed) {
@@ -41,10 +41,9 @@ func (b batch) runSeed(seed uint64) (outcome, error) {
 		}
 		return found, errors.Join(err, os.Remove(second.trace))
 	}
-	found.output = append(found.output, again.output...)
 	found.Failure = &simulation.Failure{Check: diverged, Message: fmt.Sprintf("the first run %s, and the second %s%s",
 		describe(found.Failure), describe(again.Failure), difference)}
-	return found, nil
+	return found, os.WriteFile(filepath.Join(b.directory, fmt.Sprint(seed, ".second.txt")), again.output, 0o644)
 }
 
 func describe(failure *simulation.Failure) string {
