@@ -42,7 +42,7 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 		err := m.deleteLog(l, dispose)
 		return l.dir().judge(err)
 	}
-	if err := deleteKeys(m.env.store, keysOf(offline.TopicID, tp.Partition)); err != nil {
+	if err := m.forgetDurably(keysOf(offline.TopicID, tp.Partition)); err != nil {
 		return fmt.Errorf("delete log %s: %w", tp, err)
 	}
 	return dispose(offline.Dir, newFolder(offline.Dir, tp.String()), offline.TopicID, 0)
@@ -88,7 +88,7 @@ func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 	l.flushing <- struct{}{} // a flush would find its files renamed
 	delay := l.leave()
 	defer func() { <-l.flushing }()
-	if err := deleteKeys(m.env.store, l.keys); err != nil {
+	if err := m.forgetDurably(l.keys); err != nil {
 		return fmt.Errorf("delete log %s: %w", l.topicPartition, err)
 	}
 	return dispose(l.dir().path, l.folder(), l.id, delay)
@@ -96,7 +96,7 @@ func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 
 // deleteOffline deletes a log that was never opened, and whose folder may be missing.
 func (m *Manager) deleteOffline(offline OfflineLog) error {
-	if err := deleteKeys(m.env.store, keysOf(offline.TopicID, offline.TopicPartition.Partition)); err != nil {
+	if err := m.forgetDurably(keysOf(offline.TopicID, offline.TopicPartition.Partition)); err != nil {
 		return fmt.Errorf("delete log %s: %w", offline.TopicPartition, err)
 	}
 	folder := newFolder(offline.Dir, offline.TopicPartition.String())
@@ -125,6 +125,15 @@ func (m *Manager) removeLater(folder string, delay time.Duration) {
 	m.removal = append(m.removal, removal{folder: folder, at: time.Now().Add(delay)})
 	m.mu.Unlock()
 	signal(m.changed)
+}
+
+// forgetDurably deletes the state of a log whose folder is about to go. State that outlived the folder in a power loss
+// would make the next log of the partition seem to have lost flushed records.
+func (m *Manager) forgetDurably(keys logKeys) error {
+	if err := deleteKeys(m.env.store, keys); err != nil {
+		return err
+	}
+	return m.env.syncStore()
 }
 
 // deleteKeys forgets a log, except for some kinds of keys.
