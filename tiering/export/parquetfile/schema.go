@@ -39,9 +39,9 @@ func nodeOf(column *columns.Column) parquet.Node {
 	case columns.Int:
 		node = parquet.Leaf(parquet.Int32Type)
 	case columns.Long:
-		node = parquet.Encoded(parquet.Leaf(parquet.Int64Type), &parquet.DeltaBinaryPacked)
+		node = parquet.Leaf(parquet.Int64Type)
 	case columns.Timestamp:
-		node = parquet.Encoded(parquet.Timestamp(parquet.Microsecond), &parquet.DeltaBinaryPacked)
+		node = parquet.Timestamp(parquet.Microsecond)
 	case columns.Double:
 		node = parquet.Leaf(parquet.DoubleType)
 	case columns.Binary:

@@ -36,7 +36,8 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 	if !known {
 		return nil, fmt.Errorf("unknown compression %q", compression)
 	}
-	options := withoutBounds(schema, nil)
+	// Every reader knows plain and dictionary encodings in version 1 pages. The library's defaults are newer.
+	options := append(withoutBounds(schema, nil), parquet.DefaultEncoding(&parquet.Plain), parquet.DataPageVersion(1))
 	if compression == "zstd" && schema.TypeOf(columns.Value) != "" {
 		options = append(options, parquet.PageBufferSize(zstdBlockBytes/2))
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/firnlog/firn/tiering/export/columns"
 )
@@ -82,6 +83,28 @@ func TestAValueOfTheLibraryBeginsWithItsContent(t *testing.T) {
 		theirs, _ := reflect.TypeFor[parquet.Value]().FieldByName(ours.Name)
 		if theirs.Type != ours.Type || theirs.Offset != ours.Offset {
 			t.Errorf("the library has %+v, want %+v", theirs, ours)
+		}
+	}
+}
+
+// fastparquet and Spark 3.3 do not read all the delta encodings.
+func TestFilesUseOnlyPlainAndDictionaryEncodings(t *testing.T) {
+	value := []byte(`{"n":1,"f":1.5,"b":true,"t":"2013-01-01T10:15:00Z","s":"x","long":"more than sixteen bytes","l":[1]}`)
+	var sample columns.Sample
+	sample.SeeFields(value)
+	for _, schema := range []columns.Schema{sample.Extend(columns.Typed(columns.String)), columns.Raw(columns.Binary, columns.String)} {
+		rows := columns.NewRows(schema, "t")
+		rows.Add(&columns.Record{Value: value})
+		w, _ := NewWriter(schema, "zstd")
+		for _, column := range write(t, w, rows, 1).Metadata().RowGroups[0].Columns {
+			if len(column.MetaData.EncodingStats) == 0 {
+				t.Errorf("%s has no page statistics", column.MetaData.PathInSchema)
+			}
+			for _, pages := range column.MetaData.EncodingStats {
+				if pages.PageType == format.DataPageV2 || pages.Encoding != format.Plain && pages.Encoding != format.RLEDictionary {
+					t.Errorf("%s has %s with %s", column.MetaData.PathInSchema, pages.PageType, pages.Encoding)
+				}
+			}
 		}
 	}
 }

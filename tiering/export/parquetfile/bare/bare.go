@@ -16,8 +16,8 @@ type row struct {
 	Value         []byte `parquet:"value,optional"`
 	Topic         string `parquet:"topic,dict"`
 	Partition     int32  `parquet:"partition"`
-	Offset        int64  `parquet:"offset,delta"`
-	Timestamp     int64  `parquet:"timestamp,optional,delta"`
+	Offset        int64  `parquet:"offset"`
+	Timestamp     int64  `parquet:"timestamp,optional"`
 	TimestampType int32  `parquet:"timestampType"`
 	Headers       []struct {
 		Key   string `parquet:"key"`
