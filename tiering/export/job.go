@@ -78,6 +78,7 @@ func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
 	if err := j.later.drain(&j.record, j.add, func() error { return j.endFile(ctx) }); err != nil {
 		return Totals{}, err
 	}
+	j.made.Misfits = j.rows.TakeMisfits()
 	if j.made.Dead > 0 {
 		if err := j.publish(ctx, DeadFolder+j.plan.name(r)+".jsonl", &j.dead); err != nil {
 			return Totals{}, err

@@ -28,6 +28,8 @@ type Plan struct {
 	Gaps []Range `json:"gaps"`
 	// Next is where the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
+	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
+	Unseen []string `json:"-"`
 }
 
 // Layout is how a table is written. In a request, an empty field means: as before.
@@ -36,6 +38,8 @@ type Layout struct {
 	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
 	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
 	Compression string       `json:"compression"`
+	// Types are the types that the user has declared, by field. A request adds to those of the table.
+	Types map[string]columns.Type `json:"types,omitempty"`
 }
 
 // The values of a Layout.
@@ -112,10 +116,15 @@ type Totals struct {
 	Bytes int64   `json:"bytes"` // of the files
 	Dead  int64   `json:"dead"`  // records that lie beside the table
 	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
+	// Misfits are the values that are only in the column "other".
+	Misfits []columns.Misfit `json:"misfits,omitzero"`
 }
 
 // Add adds other totals.
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
 	t.Gaps = append(t.Gaps, more.Gaps...)
+	for _, misfit := range more.Misfits {
+		t.Misfits = columns.AddMisfit(t.Misfits, misfit)
+	}
 }

@@ -3,8 +3,10 @@ package export
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/export/columns"
@@ -82,9 +84,15 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (*Plan, 
 }
 
 func (l Layout) or(before Layout) Layout {
+	types := before.Types
+	if len(l.Types) > 0 {
+		types = map[string]columns.Type{}
+		maps.Copy(types, before.Types)
+		maps.Copy(types, l.Types)
+	}
 	return Layout{
 		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
-		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression),
+		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
 	}
 }
 
@@ -98,13 +106,33 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 		return fmt.Errorf("the table was begun with --schema %s: %s", p.Layout.Schema, advice)
 	case layout.PartitionBy != p.Layout.PartitionBy:
 		return fmt.Errorf("the table was begun with --partition-by %s: %s", p.Layout.PartitionBy, advice)
+	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
+		return errors.New("--types needs a table with --schema infer")
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
 		if has := p.Columns.TypeOf(part); has != "" && layout.Bytes != "" && has != layout.Bytes {
 			return fmt.Errorf("the table's %s has the type %s: %s", part, has, advice)
 		}
 	}
-	return nil
+	_, err := declare(new(columns.Sample), p.Columns, layout.Types)
+	return err
+}
+
+// declare applies declared types to a sample. It returns the fields that neither the sample nor the schema has.
+func declare(sample *columns.Sample, schema columns.Schema, types map[string]columns.Type) (unseen []string, _ error) {
+	for _, field := range slices.Sorted(maps.Keys(types)) {
+		known, err := sample.Declare(schema, field, types[field])
+		if err != nil && len(schema) > 0 {
+			return nil, fmt.Errorf("--types: %w. A table keeps its columns: export to another directory", err)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--types: %w", err)
+		}
+		if !known {
+			unseen = append(unseen, field)
+		}
+	}
+	return unseen, nil
 }
 
 // follow makes the next plan without its splits, and says which offsets it covers.
@@ -140,7 +168,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 }
 
 // settleColumns gives the plan the columns of the table so far, and those that the sample adds.
-func (p *Plan) settleColumns(glances []glance) error {
+func (p *Plan) settleColumns(glances []glance) (err error) {
 	var sample columns.Sample
 	typed := p.Layout.Schema == SchemaInfer
 	for _, g := range glances {
@@ -149,6 +177,9 @@ func (p *Plan) settleColumns(glances []glance) error {
 				sample.SeeFields(r.Value)
 			}
 		}
+	}
+	if p.Unseen, err = declare(&sample, p.Columns, p.Layout.Types); err != nil {
+		return err
 	}
 	if len(p.Columns) == 0 {
 		if err := sample.Fault(); err != nil {

@@ -18,6 +18,8 @@ func Command() *cobra.Command {
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
 			"A record that cannot be a row goes to " + export.DeadFolder + " with the reason. The exit status is 3 if that\n" +
 			"happened, or if records were deleted before they were exported.\n\n" +
+			"With --schema infer, a value that does not fit its column is null there and is kept in the column other.\n" +
+			"The command reports such values by field. --types sets the type of a column beforehand.\n\n" +
 			"plan, run and commit are the same work in steps, for many machines. To export a topic that has one of\n" +
 			"these names, give it last, after --.",
 		Example: "  firn export flights --to out\n" +
@@ -37,6 +39,7 @@ func Command() *cobra.Command {
 		defer s.close()
 		done := newResult(args[0], s.destination)
 		err = s.Ledger.Alone(s.ctx, thisRunner(), isDead, func() error { return s.exportAll(done) })
+		s.noteMisfits(done.Misfits)
 		if err != nil {
 			if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
 				s.note("%s", problems)

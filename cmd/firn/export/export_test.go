@@ -269,3 +269,39 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 		t.Error("a refused command has made its folder")
 	}
 }
+
+func TestMisfitsAreReportedAndTypesCanBeDeclared(t *testing.T) {
+	c := start(t)
+	c.produce(c.client, 0, `{"price":10}`)
+	c.export("t --to inferred --schema infer -f json", 0, `"misfits": []`)
+	c.export("t --to declared --schema infer --types price=double,tip=double", 0, "no sampled record has the field tip")
+	c.produce(c.client, 0, `{"price":19.99}`, `{"price":0.5}`)
+	c.export("t --to inferred --types price=double", cli.ExitFailed, "price has the type long, not double")
+	c.export("plan t --to inferred", 0, "")
+	c.export("run inferred --split 0", 0, `field "price": 2 values did not fit its column of type long`)
+	var done result
+	must(t, json.Unmarshal(c.export("commit inferred -f json", 0, `--types "price=double"`), &done))
+	if fmt.Sprint(done.Misfits) != "[{price long 2 double}]" {
+		t.Errorf("misfits: %v", done.Misfits)
+	}
+	c.produce(c.client, 0, `{"price":0.25}`)
+	c.export("t --to inferred", 0, "1 value did not fit")
+
+	c.export("t --to declared -f json", 0, `"misfits": []`)
+	var prices []float64
+	names, _ := filepath.Glob("declared/*.parquet")
+	for _, name := range names {
+		rows, err := parquet.ReadFile[struct {
+			Price float64 `parquet:"price,optional"`
+		}](name)
+		must(t, err)
+		for _, row := range rows {
+			prices = append(prices, row.Price)
+		}
+	}
+	if !slices.Equal(prices, []float64{10, 19.99, 0.5, 0.25}) {
+		t.Errorf("prices: %v", prices)
+	}
+	c.export("t --to raw --types price=double", cli.ExitFailed, "--schema infer")
+	c.export("t --to new --schema infer --types price=money", cli.ExitUsage, "FIELD=TYPE")
+}

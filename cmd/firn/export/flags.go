@@ -40,6 +40,7 @@ type flags struct {
 	offsets      records.OffsetRange
 	partitions   []int32
 	layout       export.Layout
+	types        []string
 	text, binary bool
 	splitBytes   cli.BytesFlag
 	lease        time.Duration
@@ -88,6 +89,8 @@ func (f *flags) addPlanFlags() {
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export these partitions only")
 	f.addChoice(&f.layout.Schema, "schema", "infer makes typed columns of JSON values (default as before, at first raw)",
 		export.SchemaRaw, export.SchemaInfer)
+	set.StringSliceVar(&f.types, "types", nil,
+		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",
 		"day makes a folder for each day of the timestamps, in UTC (default as before, at first none)",
 		export.ByNothing, export.ByDay)
@@ -153,6 +156,9 @@ func (f *flags) checkPlan() (err error) {
 		f.layout.Bytes = columns.String
 	case f.binary:
 		f.layout.Bytes = columns.Binary
+	}
+	if f.layout.Types, err = columns.ParseTypes(f.types); err != nil {
+		return fmt.Errorf("--types: %w", err)
 	}
 	f.offsets, err = records.ParseOffsetRange(f.offset, time.Now())
 	return err

@@ -93,6 +93,9 @@ func (s *session) beginPlan(last *export.Plan) (*export.Plan, error) {
 		s.unpin()
 		return plan, err
 	}
+	for _, field := range plan.Unseen {
+		s.note("--types: no sampled record has the field %s; its column is null unless other records have it", field)
+	}
 	var pin json.RawMessage
 	if s.pin != nil {
 		if pin, err = json.Marshal(s.pin); err != nil {

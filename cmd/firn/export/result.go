@@ -1,14 +1,17 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/tiering/export/columns"
 	"github.com/firnlog/firn/tiering/export/source"
 )
 
@@ -25,7 +28,8 @@ type result struct {
 }
 
 func newResult(topic string, to destination) *result {
-	return &result{Topic: topic, To: to.String(), Totals: export.Totals{Gaps: []export.Range{}}}
+	totals := export.Totals{Gaps: []export.Range{}, Misfits: []columns.Misfit{}}
+	return &result{Topic: topic, To: to.String(), Totals: totals}
 }
 
 func (r *result) countReads(from *source.Topic) {
@@ -69,6 +73,37 @@ func (r *result) problems() error {
 		return nil
 	}
 	return cli.Partial(errors.Join(found...))
+}
+
+// notedMisfits keeps the notes on one screen. The JSON result has all fields.
+const notedMisfits = 20
+
+// noteMisfits reports the values that queries on the columns do not find, the most frequent first.
+func (s *session) noteMisfits(misfits []columns.Misfit) {
+	misfits = slices.SortedStableFunc(slices.Values(misfits), func(a, b columns.Misfit) int {
+		return cmp.Compare(b.Values, a.Values)
+	})
+	var types []string
+	for _, m := range misfits[:min(len(misfits), notedMisfits)] {
+		values := cli.Counted(int(m.Values), "value")
+		switch {
+		case m.Type != "":
+			s.note("field %q: %s did not fit its column of type %s, which is null there", m.Field, values, m.Type)
+		case m.Field == columns.OtherFields:
+			s.note("further fields: %s had no column", values)
+			continue
+		default:
+			s.note("field %q: %s had no column", m.Field, values)
+		}
+		types = append(types, m.Field+"="+string(m.Fits))
+	}
+	if len(misfits) > notedMisfits {
+		s.note("and so on for %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
+	}
+	if len(types) > 0 {
+		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+
+			"--schema infer --types %q", strings.Join(types, ","))
+	}
 }
 
 // printedPlan is what a scheduler needs to know of a plan.

@@ -63,6 +63,7 @@ func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
 		return nil, s.explain(err)
 	}
 	done.Add(totals)
+	s.noteMisfits(done.Misfits)
 	done.countReads(&s.source)
 	return done, nil
 }
@@ -99,6 +100,7 @@ func commitCommand() *cobra.Command {
 			}
 			s.unpin()
 			done.Add(totals)
+			s.noteMisfits(done.Misfits)
 			return done, done.problems()
 		})
 	})

@@ -3,6 +3,7 @@ package columns
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -54,7 +55,8 @@ func TestColumnsFollowTheSample(t *testing.T) {
 		"b:boolean n:long f:double t:timestamp zip:string …": {`{"b":true,"n":1,"f":1,"t":"2013-01-01T10:15:00Z","zip":"01569"}`, `{"f":1.5,"n":null}`},
 		"s<a:long> l<element<x:string>> …":                   {`{"s":{"a":1},"l":[{"x":"y"}]}`},
 		"…":                                                  {`{"a":null,"b":[],"c":{},"d":[null]}`, `{"torn":1`},
-		"mixed:json huge:json t:string …":                    {`{"mixed":1,"huge":18446744073709551615,"t":"2013-01-01T10:15:00.000000001Z"}`, `{"mixed":"1"}`},
+		"mixed:json huge:json t:string …":                    {`{"mixed":1,"huge":18446744073709551615,"t":"2013-01-01 10:15"}`, `{"mixed":"1"}`},
+		"go:timestamp net:timestamp …":                       {`{"go":"2013-01-01T10:15:00.123456789Z","net":"2013-01-01T10:15:00.1234567+01:00"}`},
 		"mostly:long …":                                      append(numbered(20, `{"mostly":%d}`), `{"mostly":"NA"}`),
 		"map:json …":                                         numbered(50, `{"map":{"k%d":1}}`),
 		"id_2:long id:long Id_3:long partition:long other_2:long day_2:long a_ü:long field:long …": {`{"_id":1,"id":1,"Id":1,"_partition":1,"other":1,"day":1,"a.\u00fc":1,"":1}`},
@@ -110,7 +112,12 @@ var spreads = map[string]string{
 	`{"x":1,"o":{"c":[2],"b":true},"t":"soon"}`:                      `o02=1 +01={"x":1,"o":{"c":[2]},"t":"soon"}`,
 	`{"o":{},"l":[]}`:                         `o01=0 l01=0`,
 	`{"l":[{"m":[7,null]},null,{},{"m":[]}]}`: `l06=7 l25=0 l12=0 l13=0 l14=0`,
-	`{"l":[{"m":[1]},{"m":[2,"x"]}],"n":1}`:   `n01=1 +01={"l":[{"m":[1]},{"m":[2,"x"]}]}`,
+	`{"l":[{"m":[1]},{"m":[2,"x"]}],"n":1}`:   `n01=1 l06=1 l16=2 l25=0 +01={"l":[{"m":[1]},{"m":[2,"x"]}]}`,
+
+	`{"l":[{"m":[1],"coupon":null}]}`:              `l06=1`,
+	`{"l":[{"tags":[],"m":[1]}, 5 ],"n":1}`:        `n01=1 l06=1 l12=0 +01={"l":[{"tags":[],"m":[1]}, 5 ]}`,
+	`{"t":"1970-01-01T00:00:00.000001999Z","n":1}`: `n01=1 t01=1 +01={"t":"1970-01-01T00:00:00.000001999Z"}`,
+	`{"t":"1970-01-01T01:00:00.0000010+01:00"}`:    `t01=1`,
 }
 
 func TestWhatFitsNoColumnGoesToOther(t *testing.T) {
@@ -195,4 +202,87 @@ func TestRowsDoNotAllocate(t *testing.T) {
 			t.Errorf("%v allocations for %d rows", n, rows.Count)
 		}
 	}
+}
+
+func TestValuesThatAreOnlyInOtherAreCounted(t *testing.T) {
+	rows := NewRows(extended(t, Typed(String), example), "t")
+	for _, value := range []string{
+		example, `{"n":19.99}`, `{"n":0.5,"t":"soon"}`, `{"f":9007199254740993,"o":{"b":1,"c":"x"}}`,
+		`{"l":[{"m":[1,2.5,3.5],"new":true}],"o":{"\u0063" : "y"}}`,
+		`{"t":"2013-01-01T10:15:00.123456789Z","empty":{"a":[null,{}]},"none":null}`, // nothing to count
+		`{"n":"in a record that is no row",`,
+	} {
+		rows.Add(&Record{Value: []byte(value)})
+		rows.Reset()
+	}
+	want := []Misfit{{"f", Double, 1, JSON}, {"l[].m[]", Long, 2, Double}, {"l[].new", "", 1, Boolean}, {"n", Long, 2, Double},
+		{"o.b", Boolean, 1, JSON}, {"o.c", "", 2, String}, {"t", Timestamp, 1, String}}
+	if got := rows.TakeMisfits(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for _, value := range numbered(3*maxMisfits, `{"k%d":1}`) {
+		rows.Add(&Record{Value: []byte(value)})
+	}
+	got, values := rows.TakeMisfits(), int64(0)
+	for _, misfit := range got {
+		values += misfit.Values
+	}
+	if len(got) > maxMisfits+1 || got[0].Field != OtherFields || values != 3*maxMisfits {
+		t.Errorf("%d values in %d counts, the first %v", values, len(got), got[0])
+	}
+}
+
+func TestDeclaredTypesOverrideTheSample(t *testing.T) {
+	table := extended(t, Typed(String), `{"n":1,"l":[{"x":1}]}`)
+	for _, c := range []struct {
+		schema      Schema
+		types, want string
+		values      []string
+	}{
+		{nil, "price=double,t=TEXT", "price:double t:string …", []string{`{"price":10,"t":"2013-01-01T10:15:00Z"}`}},
+		{nil, "o=json,late=long", "o:json late:long …", []string{`{"o":{"a":1},"late":null}`}},
+		{nil, "l.x=double,m[]=double", "l<element<x:double y:long>> m<element:double> …", []string{`{"l":[{"x":1,"y":1}],"m":[1]}`}},
+		{nil, "a.b=double,c.d[].e=long", "unseen c.d[].e: a_b:double c<d<element<e:long>>> …", []string{`{"a.b":1}`}},
+		{nil, "map.k1=double", "map<k1:double> …", numbered(50, `{"map":{"k%d":1}}`)},
+		{table, "n=long,l.y=text", "unseen l.y: n:long l<element<x:long y:string>> …", nil},
+		{table, "n=double", "n has the type long, not double", nil},
+		{table, "l[].x.y=long", "l[].x has the type long, so it has no column l[].x.y", nil},
+		{nil, "a=long,a.b=long", "a has the type long, so it has no column a.b", nil},
+		{nil, "a.a.a.a.a.a.a.a.a.a=long", "a.a.a.a.a.a.a.a.a.a is nested in more than 8 levels", nil},
+		{nil, "a=long,a=double", "field a has two types", nil},
+		{nil, "double", `"double" is not FIELD=TYPE with boolean, long, double, timestamp, text or json`, nil},
+	} {
+		if c.schema == nil {
+			c.schema = Typed(String)
+		}
+		if got := declared(t, c.schema, c.types, c.values); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.types, got, c.want)
+		}
+	}
+	if got := declared(t, Typed(String), "k700=double", numbered(900, `{"k%d":1}`)); !strings.Contains(got, "k700:double") {
+		t.Error("inferred columns took the room of a declared one")
+	}
+}
+
+func declared(t *testing.T, schema Schema, list string, values []string) (text string) {
+	var sample Sample
+	for _, value := range values {
+		sample.SeeFields([]byte(value))
+	}
+	types, err := ParseTypes(strings.Split(list, ","))
+	if err != nil {
+		return err.Error()
+	}
+	for _, field := range slices.Sorted(maps.Keys(types)) {
+		if known, err := sample.Declare(schema, field, types[field]); err != nil {
+			return err.Error()
+		} else if !known {
+			text += "unseen " + field + ": "
+		}
+	}
+	schema = sample.Extend(schema)
+	if err := schema.Check(); err != nil {
+		t.Error(err)
+	}
+	return text + describe(schema)
 }

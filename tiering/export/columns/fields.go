@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 )
@@ -8,6 +9,7 @@ import (
 // node is a column as JSON is read into it.
 type node struct {
 	kind       Type
+	path       string
 	first, end int   // its leaves
 	definition uint8 // of a value that is not null
 	repetition uint8 // of a list: that of its elements after the first
@@ -19,14 +21,18 @@ type node struct {
 }
 
 // newNode adds the leaves of a column whose parent has the given levels.
-func (r *Rows) newNode(column *Column, repetition, definition uint8) *node {
+func (r *Rows) newNode(column *Column, path string, repetition, definition uint8) *node {
 	definition++
-	n := &node{kind: column.Type, first: len(r.Leaves), definition: definition}
+	n := &node{kind: column.Type, path: path, first: len(r.Leaves), definition: definition}
 	if column.Type == List {
 		repetition, definition = repetition+1, definition+1
 	}
 	for i := range column.Children {
-		n.adopt(r.newNode(&column.Children[i], repetition, definition), column.Children[i].Field)
+		child, childPath := &column.Children[i], path+elementPath
+		if column.Type != List {
+			childPath = joinPath(path, child.Field)
+		}
+		n.adopt(r.newNode(child, childPath, repetition, definition), child.Field)
 	}
 	if len(column.Children) == 0 {
 		r.Leaves = append(r.Leaves, Leaf{Type: column.Type})
@@ -58,13 +64,14 @@ func (r *Rows) addFields(value []byte) error {
 		return err
 	}
 	kept := len(r.bytes)
-	r.other = r.other[:0]
+	r.other, r.misses = r.other[:0], r.misses[:0]
 	r.object(r.fields, 0)
 	if err := r.scanner.end(); err != nil {
 		r.bytes = r.bytes[:kept]
 		r.dropFields()
 		return err
 	}
+	r.countMisses()
 	if r.scanned += len(value); len(r.other) == 0 {
 		r.put(r.value, Cell{})
 	} else {
@@ -96,14 +103,17 @@ func (r *Rows) object(n *node, repetition uint8) {
 		s.peek()
 		start, before := s.at, len(r.other)
 		place := r.member(n, expected)
-		value := s.at
+		value, inColumn := s.at, false
 		if place >= 0 && n.children[place].visit != visit {
 			child := n.children[place]
 			if expected = place + 1; child.kind == Struct { // what it leaves over stands under its name
 				r.other = append(append(r.other, separator), s.data[start:value]...)
 			}
-			if named := len(r.other); r.read(child, repetition) {
+			named := len(r.other)
+			if inColumn = r.read(child, repetition); inColumn {
 				child.visit, filled = visit, filled+1
+			}
+			if inColumn && !r.partial {
 				if len(r.other) == named {
 					r.other = r.other[:before]
 				} else {
@@ -112,9 +122,10 @@ func (r *Rows) object(n *node, repetition uint8) {
 				continue
 			}
 		}
-		s.at = value
-		s.skip()
-		r.other, separator = append(append(r.other[:before], separator), s.data[start:s.at]...), ','
+		s.at, r.partial, r.other = value, false, r.other[:before]
+		if s.skip(); inColumn || r.leaveOver(n, place, s.data[start:value], s.data[value:s.at]) {
+			r.other, separator = append(append(r.other, separator), s.data[start:s.at]...), ','
+		}
 	}
 	if separator == ',' {
 		r.other = append(r.other, '}')
@@ -127,6 +138,17 @@ func (r *Rows) object(n *node, repetition uint8) {
 			r.fill(child, Cell{Repetition: repetition, Definition: n.definition})
 		}
 	}
+}
+
+// leaveOver counts a member that is not in a column, and reports whether "other" needs it. A null within a list is
+// dropped, as it is in a column: to keep it, "other" would need a copy of the whole list.
+func (r *Rows) leaveOver(object *node, place int, lead, value []byte) bool {
+	if place >= 0 {
+		r.missColumn(object.children[place], value)
+		return true
+	}
+	r.missMember(object, lead, value)
+	return object.repetition == 0 || string(bytes.TrimSpace(value)) != "null"
 }
 
 // member reads a name and finds its child; −1 if there is none. Most values have their fields in the same order.
@@ -171,27 +193,36 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	return true
 }
 
-// list takes a list as a whole or not at all: in "other", a part of an element would have lost its place.
+// list puts into the column what fits of each element. If anything is left over, the list is partial: in "other", a
+// part of an element would have lost its position.
 func (r *Rows) list(n *node, repetition uint8) bool {
-	if !r.scanner.enter(']') {
+	s, element := &r.scanner, n.children[0]
+	if !s.enter(']') {
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition})
 		return true
 	}
-	marks, other, fits := len(r.marks), len(r.other), true
+	marks, other, misses, fits, partial := len(r.marks), len(r.other), len(r.misses), true, false
 	for leaf := n.first; leaf < n.end; leaf++ {
 		r.marks = append(r.marks, len(r.Leaves[leaf].Cells))
 	}
-	for more := true; more; more = fits && r.scanner.more(']') {
-		fits = r.read(n.children[0], repetition) && len(r.other) == other &&
-			(len(r.Leaves[n.first].Cells)-r.marks[marks])*(n.end-n.first) <= maxListCells
+	for more := true; more; more = fits && s.more(']') {
+		if start := s.at; !r.read(element, repetition) {
+			s.at, partial = start, true
+			s.skip()
+			r.missColumn(element, s.data[start:s.at])
+			r.fill(element, Cell{Repetition: repetition, Definition: element.definition - 1})
+		}
+		partial, r.partial, r.other = partial || r.partial || len(r.other) > other, false, r.other[:other]
+		fits = (len(r.Leaves[n.first].Cells)-r.marks[marks])*(n.end-n.first) <= maxListCells
 		repetition = n.repetition
 	}
 	if !fits {
 		for i, length := range r.marks[marks:] {
 			r.Leaves[n.first+i].Cells = r.Leaves[n.first+i].Cells[:length]
 		}
+		r.misses = r.misses[:misses]
 	}
-	r.marks = r.marks[:marks]
+	r.marks, r.partial = r.marks[:marks], fits && partial
 	return fits
 }
 
@@ -213,6 +244,7 @@ func (r *Rows) scalar(column *node, c byte) (bits uint64, fits bool) {
 	case c == '"' && kind == Timestamp:
 		text, _ := s.text()
 		micros, fits := column.clock.parse(text)
+		r.partial = fits && isFinerThanMicros(text)
 		return uint64(micros), fits
 	case kind == Long && beginsNumber(c):
 		n, fits := s.long()

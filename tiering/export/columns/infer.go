@@ -25,7 +25,7 @@ const (
 // order. The first fields take the front, later ones the end. No new column gets a reserved name.
 func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
 	fields := schema.leaves() - Typed(Binary).leaves()
-	room := maxLeaves - fields
+	room := maxLeaves - fields - s.newLeaves
 	extended := s.root.extend(schema, &room, reserved)
 	if fields == 0 {
 		return slices.Concat(extended[len(schema):], schema)
@@ -37,7 +37,10 @@ func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
 func (s *shape) extend(known Schema, room *int, reserved []string) Schema {
 	schema := slices.Clone(known)
 	for _, field := range s.names {
-		if i := slices.IndexFunc(known, func(c Column) bool { return c.Holds == "" && c.Field == field }); i >= 0 {
+		if s.declaredOnly && s.members[field].declared == "" {
+			continue
+		}
+		if i := known.indexOf(field); i >= 0 {
 			schema[i] = s.members[field].grow(known[i], room)
 		} else if column, typed := s.members[field].column(room); typed {
 			column.Field = field
@@ -51,7 +54,7 @@ func (s *shape) extend(known Schema, room *int, reserved []string) Schema {
 // grow adds to the structs within a column.
 func (s *shape) grow(column Column, room *int) Column {
 	switch {
-	case column.Type == Struct && !s.isMap():
+	case column.Type == Struct && (s.declared != "" || !s.isMap()):
 		column.Children = s.extend(column.Children, room, nil)
 	case column.Type == List && s.element != nil:
 		column.Children = Schema{s.element.grow(column.Children[0], room)}
@@ -61,10 +64,10 @@ func (s *shape) grow(column Column, room *int) Column {
 
 // column makes a column without a name. Null, [] and {} show no type and get none.
 func (s *shape) column(room *int) (column Column, typed bool) {
-	if len(s.seen) == 0 || *room == 0 {
+	if s.declared == "" && (len(s.seen) == 0 || *room <= 0) {
 		return column, false
 	}
-	switch column.Type = s.usualType(); column.Type {
+	switch column.Type = s.columnType(); column.Type {
 	case Struct:
 		column.Children = s.extend(nil, room, nil)
 		return column, len(column.Children) > 0
@@ -74,10 +77,20 @@ func (s *shape) column(room *int) (column Column, typed bool) {
 		column.Children = Schema{element}
 		return column, typed
 	case String:
-		column.Short = s.longest <= shortBytes
+		column.Short = len(s.seen) > 0 && s.longest <= shortBytes
 	}
-	*room--
+	if s.declared == "" {
+		*room--
+	}
 	return column, true
+}
+
+// columnType is empty if nothing shows a type.
+func (s *shape) columnType() Type {
+	if s.declared != "" || len(s.seen) == 0 {
+		return s.declared
+	}
+	return s.usualType()
 }
 
 func (s *shape) usualType() Type {

@@ -54,6 +54,9 @@ type Rows struct {
 	name    []byte // of the present member, if it has escapes
 	marks   []int  // a stack of lengths of leaves, to go back to
 	visits  uint64 // of objects, counted
+	partial bool   // the column has only a part of the value just read, so "other" needs all of it
+	misses  []miss // of the present record
+	misfits map[misfitPlace]*Misfit
 }
 
 // The leaves that follow the topic's.
@@ -76,12 +79,12 @@ var (
 // NewRows makes rows of a schema that passes Check.
 func NewRows(schema Schema, topic string) *Rows {
 	r := &Rows{
-		bytes: []byte(topic), topicBytes: len(topic),
+		bytes: []byte(topic), topicBytes: len(topic), misfits: map[misfitPlace]*Misfit{},
 		keyText: schema.TypeOf(Key) == String, valueText: schema.TypeOf(Value) == String,
 	}
 	root := &node{}
 	for i := range schema {
-		switch n := r.newNode(&schema[i], 0, 0); schema[i].Holds {
+		switch n := r.newNode(&schema[i], schema[i].Field, 0, 0); schema[i].Holds {
 		case "":
 			root.adopt(n, schema[i].Field)
 		case Key:

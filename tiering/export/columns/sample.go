@@ -18,6 +18,7 @@ type Sample struct {
 	binaryKey, binaryValue bool
 	root                   shape
 	shapes                 int
+	newLeaves              int   // that Declare has asked for
 	objects                int   // values that are JSON objects
 	firstFault             error // of a value that is none
 	scanner                scanner
@@ -31,6 +32,10 @@ type shape struct {
 	members map[string]*shape
 	named   int // members of all objects together
 	element *shape
+
+	visited      bool // also by null
+	declared     Type // of a declared field, and of the structs and lists on its path
+	declaredOnly bool // it is a map, so its other members get no columns
 }
 
 // SeeBytes notes whether a key and a value are text.
@@ -84,6 +89,9 @@ func (s *Sample) Fault() error {
 
 func (s *Sample) see(place *shape, depth int) {
 	c := s.scanner.peek()
+	if place != nil {
+		place.visited = true
+	}
 	if place == nil || c == 'n' {
 		s.scanner.skip()
 		return
@@ -91,7 +99,9 @@ func (s *Sample) see(place *shape, depth int) {
 	kind := JSON
 	switch {
 	case c != '{' && c != '[':
-		kind = s.scalar(place, c)
+		var length int
+		kind, length = s.scanner.scalarType(c)
+		place.longest = max(place.longest, length)
 	case depth > maxDepth:
 		s.scanner.skip()
 	case c == '{':
@@ -126,35 +136,42 @@ func (s *Sample) member(object *shape) *shape {
 	}
 	member := object.members[string(name)]
 	if member == nil && s.shapes < maxShapes && len(object.names) < maxMembers {
-		if object.members == nil {
-			object.members = map[string]*shape{}
-		}
-		member = &shape{}
-		object.members[string(name)], object.names = member, append(object.names, string(name))
+		member = object.add(string(name))
 		s.shapes++
 	}
 	return member
 }
 
-func (s *Sample) scalar(place *shape, c byte) Type {
+// add returns the shape of a member, which may be new.
+func (s *shape) add(name string) *shape {
+	if s.members == nil {
+		s.members = map[string]*shape{}
+	}
+	if s.members[name] == nil {
+		s.members[name], s.names = &shape{}, append(s.names, name)
+	}
+	return s.members[name]
+}
+
+// scalarType reads a scalar that starts with c and is not null. The length is that of a string.
+func (s *scanner) scalarType(c byte) (kind Type, length int) {
 	switch {
 	case c == '"':
-		text, _ := s.scanner.text()
-		place.longest = max(place.longest, len(text))
+		text, _ := s.text()
 		if _, fits := parseTime(text); fits {
-			return Timestamp
+			return Timestamp, len(text)
 		}
-		return String
+		return String, len(text)
 	case beginsNumber(c):
-		text, whole := s.scanner.number()
+		text, whole := s.number()
 		if _, fits := parseLong(text, whole); fits && whole {
-			return Long
+			return Long, 0
 		}
 		if _, fits := parseDouble(text, whole); fits {
-			return Double
+			return Double, 0
 		}
-		return JSON
+		return JSON, 0
 	}
-	s.scanner.skip()
-	return Boolean
+	s.skip()
+	return Boolean, 0
 }

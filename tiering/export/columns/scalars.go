@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // escape reads the escape sequence that text begins with; the size is 0 if there is none.
@@ -91,7 +93,7 @@ func parseDouble(text []byte, whole bool) (float64, bool) {
 	return f, digits == 0 || f != 0 && digits <= mostDigits
 }
 
-// parseTime reads a time of RFC 3339 that microseconds can hold.
+// parseTime reads a time of RFC 3339, and truncates it to microseconds.
 func parseTime(text []byte) (micros int64, fits bool) {
 	if len(text) < len("2006-01-02T15:04:05Z") || len(text) > len(time.RFC3339Nano) || text[len(time.DateOnly)] != 'T' {
 		return 0, false
@@ -100,7 +102,17 @@ func parseTime(text []byte) (micros int64, fits bool) {
 	if t.UnmarshalText(text) != nil {
 		return 0, false
 	}
-	return t.UnixMicro(), t.Nanosecond()%int(time.Microsecond) == 0
+	return t.UnixMicro(), true
+}
+
+// isFinerThanMicros reports whether parseTime has dropped a digit other than 0.
+func isFinerThanMicros(text []byte) bool {
+	const fraction, micros = len("2006-01-02T15:04:05."), len("2006-01-02T15:04:05.000000")
+	if len(text) <= micros+1 {
+		return false
+	}
+	end := jsonscan.SkipDigits(text, fraction)
+	return end > micros && len(bytes.TrimLeft(text[micros:end], "0")) > 0
 }
 
 // clock reads the times of a column. It remembers the last date, which the next time mostly shares.

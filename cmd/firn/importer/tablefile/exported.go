@@ -135,7 +135,8 @@ func (p *Piece) keep(value parquet.Value) []byte {
 	return p.text[start:]
 }
 
-// appendMerged appends an object with the members of two. Objects of the same name are merged likewise.
+// appendMerged appends an object with the members of two. Objects of the same name are merged likewise. Of other values
+// with the same name the second counts: a column may have only a part of a list or a time.
 func appendMerged(dst, first, second []byte) []byte {
 	type member struct{ name, value []byte }
 	var others []member
@@ -143,14 +144,16 @@ func appendMerged(dst, first, second []byte) []byte {
 	dst = append(dst, '{')
 	jsonscan.Members(first, func(name, value []byte) {
 		dst = append(append(dst, name...), ':')
-		at := slices.IndexFunc(others, func(m member) bool {
-			return value[0] == '{' && m.value[0] == '{' && bytes.Equal(textOf(m.name), textOf(name))
-		})
+		at := slices.IndexFunc(others, func(m member) bool { return bytes.Equal(textOf(m.name), textOf(name)) })
 		if at < 0 {
 			dst = append(append(dst, value...), ',')
 			return
 		}
-		dst = append(appendMerged(dst, value, others[at].value), ',')
+		if other := others[at].value; value[0] == '{' && other[0] == '{' {
+			dst = append(appendMerged(dst, value, other), ',')
+		} else {
+			dst = append(append(dst, other...), ',')
+		}
 		others = slices.Delete(others, at, at+1)
 	})
 	for _, m := range others {

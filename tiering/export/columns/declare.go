@@ -1,0 +1,95 @@
+package columns
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// elementPath follows the path of a list to name its elements.
+const elementPath = "[]"
+
+// ParseTypes reads a list of FIELD=TYPE.
+func ParseTypes(list []string) (map[string]Type, error) {
+	known := map[string]Type{
+		"boolean": Boolean, "long": Long, "double": Double, "timestamp": Timestamp, "string": String, "json": JSON,
+		"text": String, "number": Double, // as in firn import
+	}
+	var types map[string]Type
+	for _, item := range list {
+		at := strings.LastIndexByte(item, '=')
+		field, kind := strings.TrimSpace(item[:max(at, 0)]), known[strings.ToLower(strings.TrimSpace(item[at+1:]))]
+		switch {
+		case field == "" || kind == "":
+			return nil, fmt.Errorf("%q is not FIELD=TYPE with boolean, long, double, timestamp, text or json", item)
+		case cmp.Or(types[field], kind) != kind:
+			return nil, fmt.Errorf("field %s has two types", field)
+		case types == nil:
+			types = map[string]Type{}
+		}
+		types[field] = kind
+	}
+	return types, nil
+}
+
+// Declare makes Extend give a field a column of a type, whatever the sample shows. Call it after SeeFields. The field
+// is a path such as a.b or items[].price; [] may be omitted between two names. It fails if the schema or an earlier
+// call contradicts it. It reports whether the schema or the sample has the field.
+func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, err error) {
+	place, children := &s.root, schema
+	place.declared = Struct
+	for rest, depth := field, 0; rest != ""; depth++ {
+		container := Struct
+		if depth > 0 && (strings.HasPrefix(rest, elementPath) || place.columnType() == List) {
+			container = List
+		}
+		if has := cmp.Or(place.declared, container); has != container {
+			return false, fmt.Errorf("%s has the type %s, so it has no column %s", field[:len(field)-len(rest)], has, field)
+		}
+		if depth > maxDepth {
+			return false, fmt.Errorf("%s is nested in more than %d levels", field, maxDepth)
+		}
+		var at int // of the child's column
+		if place.declared = container; container == List {
+			place.element = cmp.Or(place.element, &shape{})
+			place, rest = place.element, strings.TrimPrefix(rest, elementPath)
+		} else {
+			if depth > 0 {
+				rest, place.declaredOnly = strings.TrimPrefix(rest, "."), place.isMap()
+			}
+			name := place.firstName(children, rest)
+			place, rest, at = place.add(name), rest[len(name):], children.indexOf(name)
+		}
+		if known = at >= 0 && at < len(children); known {
+			place.declared, children = children[at].Type, children[at].Children
+		} else {
+			children = nil
+		}
+	}
+	if has := cmp.Or(place.declared, kind); has != kind {
+		return false, fmt.Errorf("%s has the type %s, not %s", field, has, kind)
+	}
+	if place.declared == "" {
+		if s.newLeaves++; max(schema.leaves()-Typed(Binary).leaves(), 0)+s.newLeaves > maxLeaves {
+			return false, fmt.Errorf("there is no room for %s: a table has at most %d columns of fields", field, maxLeaves)
+		}
+	}
+	place.declared = kind
+	return known || place.visited, nil
+}
+
+// firstName returns the name with which a path starts. A name may contain dots, so the longest known one counts.
+func (s *shape) firstName(children Schema, path string) (name string) {
+	for end := len(path); end > 0; end = max(strings.LastIndex(name, "."), strings.LastIndex(name, elementPath)) {
+		if name = path[:end]; s.members[name] != nil || children.indexOf(name) >= 0 {
+			break
+		}
+	}
+	return name
+}
+
+// indexOf returns the position of a field's column, or −1.
+func (s Schema) indexOf(field string) int {
+	return slices.IndexFunc(s, func(c Column) bool { return c.Holds == "" && c.Field == field })
+}

@@ -1,0 +1,159 @@
+package columns
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+const (
+	// maxMisfits bounds the fields that are counted by name: the names in a value may be data.
+	maxMisfits = 100
+	// OtherFields is the Field of the misfits beyond that limit.
+	OtherFields = "*"
+)
+
+// Misfit counts the values of a field that are only in the column "other".
+type Misfit struct {
+	Field  string `json:"field"`          // a path, such as items[].price
+	Type   Type   `json:"type,omitempty"` // of its column; empty if it has none
+	Values int64  `json:"values"`
+	Fits   Type   `json:"fits"` // a type for a column that would hold them
+}
+
+// AddMisfit adds a count to a list that is sorted by field.
+func AddMisfit(list []Misfit, more Misfit) []Misfit {
+	at, found := slices.BinarySearchFunc(list, more, func(a, b Misfit) int {
+		return cmp.Or(strings.Compare(a.Field, b.Field), cmp.Compare(a.Type, b.Type))
+	})
+	switch {
+	case found:
+		list[at].Values += more.Values
+		list[at].Fits = widen(list[at].Fits, more.Fits)
+		return list
+	case len(list) >= maxMisfits && more.Type == "" && more.Field != OtherFields:
+		return AddMisfit(list, Misfit{Field: OtherFields, Values: more.Values, Fits: JSON})
+	}
+	return slices.Insert(list, at, more)
+}
+
+// widen returns the narrowest type that holds the values of both types. The first may be empty.
+func widen(a, b Type) Type {
+	switch low, high := min(a, b), max(a, b); {
+	case a == "" || a == b:
+		return b
+	case low == Double && high == Long:
+		return Double
+	case low == String && high == Timestamp:
+		return String
+	}
+	return JSON
+}
+
+// misfitPlace is a column, or with a lead a member of that column's objects.
+type misfitPlace struct {
+	column *node
+	lead   string // "name": as the value has it
+}
+
+// miss is a value of the current record that is not in a column. It counts only if the record becomes a row.
+type miss struct {
+	count *Misfit
+	kind  Type
+}
+
+// TakeMisfits returns the counts since the last call, sorted by field. Reset does not affect them.
+func (r *Rows) TakeMisfits() (list []Misfit) {
+	var counts []Misfit
+	for _, count := range r.misfits {
+		if count.Values > 0 {
+			counts = append(counts, *count)
+		}
+	}
+	clear(r.misfits)
+	slices.SortFunc(counts, func(a, b Misfit) int { return strings.Compare(a.Field, b.Field) })
+	for _, count := range counts {
+		if count.Fits == count.Type { // such as an integer that a double would round
+			count.Fits = JSON
+		}
+		list = AddMisfit(list, count)
+	}
+	return list
+}
+
+// missColumn records a value that does not fit its column.
+func (r *Rows) missColumn(column *node, value []byte) {
+	count := r.misfits[misfitPlace{column: column}]
+	if count == nil {
+		count = &Misfit{Field: column.path, Type: column.kind, Fits: column.kind}
+		r.misfits[misfitPlace{column: column}] = count
+	}
+	r.misses = append(r.misses, miss{count, typeOfValue(value)})
+}
+
+// missMember records the value of a member that has no column.
+func (r *Rows) missMember(object *node, lead, value []byte) {
+	if !hasData(value) {
+		return
+	}
+	count := r.misfits[misfitPlace{object, string(lead)}]
+	if count == nil {
+		place, field := misfitPlace{}, OtherFields
+		if len(r.misfits) < maxMisfits && len(lead) <= maxNameBytes {
+			_ = json.Unmarshal(bytes.TrimRight(lead, ": \t\r\n"), &field) // if it is invalid, the record is no row
+			place, field = misfitPlace{object, string(lead)}, joinPath(object.path, field)
+		}
+		if count = r.misfits[place]; count == nil {
+			count = &Misfit{Field: field}
+			r.misfits[place] = count
+		}
+	}
+	r.misses = append(r.misses, miss{count, typeOfValue(value)})
+}
+
+func (r *Rows) countMisses() {
+	for _, m := range r.misses {
+		m.count.Values++
+		m.count.Fits = widen(m.count.Fits, m.kind)
+	}
+}
+
+func joinPath(parent, field string) string {
+	if parent == "" {
+		return field
+	}
+	return parent + "." + field
+}
+
+// typeOfValue returns the type of a scalar, and JSON for other values.
+func typeOfValue(value []byte) Type {
+	s := scanner{data: value}
+	if c := s.peek(); c != '{' && c != '[' && c != 'n' {
+		kind, _ := s.scalarType(c)
+		return kind
+	}
+	return JSON
+}
+
+// hasData reports whether a value contains a string, a number or a boolean. Other values show no type.
+func hasData(value []byte) bool {
+	for at := 0; at < len(value); at++ {
+		switch c := value[at]; {
+		case c == '"':
+			end := jsonscan.SkipString(value, at)
+			if end == jsonscan.Invalid {
+				return true
+			}
+			if at = jsonscan.SkipSpace(value, end); jsonscan.ByteAt(value, at) != ':' {
+				return true
+			}
+		case c == 't' || c == 'f' || beginsNumber(c):
+			return true
+		}
+	}
+	return false
+}
