@@ -104,7 +104,7 @@ func parseNumberBorder(text string, plus BorderKind) (Border, error) {
 // Span is the offsets of one partition that a range means: [Start, End).
 type Span struct {
 	Start, End int64
-	Note       string // says which part of the request the partition does not have
+	Note       string // says which part of the request the partition does not have, or is probably a mistake
 }
 
 // PartitionBorders are the offsets that a partition has, and the offsets of the range's times in it.
@@ -129,6 +129,10 @@ func (r OffsetRange) Resolve(b PartitionBorders) Span {
 		resolved.Note = fmt.Sprintf("offset %d is no longer there: reading from the log start offset %d", start, b.LogStart)
 	case r.From.Kind == AtOffset && start > b.End:
 		resolved.Note = fmt.Sprintf("offset %d is not there yet: the log ends at %d", start, b.End)
+	case r.From.Kind == AtTimestamp && LooksLikeSeconds(r.From.Value):
+		resolved.Note = SecondsNote(r.From.Value)
+	case r.To.Kind == AtTimestamp && LooksLikeSeconds(r.To.Value):
+		resolved.Note = SecondsNote(r.To.Value)
 	}
 	return resolved
 }

@@ -187,3 +187,13 @@ func TestAResolvedSpanLiesWithinItsLog(t *testing.T) {
 		}
 	})
 }
+
+func TestTimesThatLookLikeSecondsAreNoted(t *testing.T) {
+	const note = "timestamps are in milliseconds, so 1700000000 is 1970-01-20; for 2023-11-14T22:13:20Z give 1700000000000"
+	for text, want := range map[string]string{"@1700000000": note, "@0:1700000000": note, "@1700000000000": "", "@0": ""} {
+		parsed, err := ParseOffsetRange(text, time.Time{})
+		if got := parsed.Resolve(PartitionBorders{End: 20}).Note; err != nil || got != want {
+			t.Errorf("-o %s notes %q, %v; want %q", text, got, err, want)
+		}
+	}
+}

@@ -92,6 +92,16 @@ func ParseMoment(text string) (time.Time, error) {
 		"such as 2013-01-31T10:00:00Z", text)
 }
 
+// LooksLikeSeconds reports whether a count of Unix milliseconds is in early 1970, but as seconds would be from 2001
+// to 2286, as the output of date +%s is.
+func LooksLikeSeconds(ms int64) bool { return ms >= 1e9 && ms < 1e10 }
+
+// SecondsNote explains a timestamp that LooksLikeSeconds.
+func SecondsNote(ms int64) string {
+	return fmt.Sprintf("timestamps are in milliseconds, so %d is %s; for %s give %d", ms,
+		time.UnixMilli(ms).UTC().Format(time.DateOnly), time.Unix(ms, 0).UTC().Format(time.RFC3339), ms*1000)
+}
+
 // parseDuration reads Go's durations, and days.
 func parseDuration(text string) (time.Duration, error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {

@@ -78,6 +78,7 @@ type delivery struct {
 	limits   *records.TopicLimits
 	stop     chan struct{} // closed at the first failure
 	number   int64         // of the record that was given to the client last
+	early    bool          // a timestamp that looks like seconds was noted; only the goroutine that reads uses it
 	report   *report       // guarded by mu once records are under way
 	progress *cli.Progress // the same
 
@@ -198,6 +199,10 @@ func (d *delivery) read(ctx context.Context, input records.Input, defaults *reco
 func (d *delivery) prepare(record *kgo.Record, defaults *recordDefaults) error {
 	if err := defaults.apply(record); err != nil {
 		return err
+	}
+	if ms := record.Timestamp.UnixMilli(); !d.early && records.LooksLikeSeconds(ms) {
+		d.early = true
+		d.note(records.SecondsNote(ms) + ". Retention deletes such old records at its next check")
 	}
 	limit, err := d.limits.Of(d.client.Ctx, d.client.Admin, record.Topic)
 	if err != nil {
