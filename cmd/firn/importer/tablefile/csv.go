@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"unicode/utf8"
 )
 
@@ -23,28 +22,39 @@ type table struct {
 	totalIsRow bool // rows in the middle are called "Total", too
 	allQuoted  bool // so "" says no more than an empty cell
 
+	sample          tableSample // of this file alone
+	watchCommas     bool        // numbers such as 1.500 are read as fractions only because no decimal comma was seen
+	commas, escapes doubt
+
 	mayBePlain bool
 	endsText   [256]bool // the bytes that a plain text does not have
 }
 
 type column struct {
-	name    string
-	label   []byte // "name":
-	unnamed bool   // left out where it is empty
-	kind    Type
-	fields  []int       // that are picked from it
-	noted   atomic.Bool // that a value is not of the type
+	name        string
+	label       []byte // "name":
+	unnamed     bool   // left out where it is empty
+	given, kind Type
+	fields      []int // that are picked from it
+
+	odd         string // the first sampled value that is no number, with its line
+	noThousands bool   // a number such as 1.500 is ambiguous, and the sample had none
+	misfits     doubt
 }
 
+// noColumn is the column of a field that is a Constant.
+const noColumn = -1
+
 func (r *Reader) openCSV(start sample, c *cutter) error {
-	t := &table{reader: r, dialect: dialect{delimiter: r.options.Delimiter, keepSpaces: r.options.KeepSpaces}}
+	delimiter := r.options.Delimiter
 	if announced := start.announcedDelimiter(); announced != 0 {
-		t.delimiter, c.skip = cmp.Or(t.delimiter, announced), 1
+		delimiter, c.skip = cmp.Or(delimiter, announced), 1
 	}
 	from := max(r.options.HeaderLine, c.skip+1)
-	if t.delimiter == 0 {
-		t.delimiter = start.delimiter(from)
+	if delimiter == 0 {
+		delimiter = start.delimiter(from, &r.options)
 	}
+	t := &table{reader: r, dialect: start.dialect(delimiter, &r.options), allQuoted: true}
 	c.split, r.decode = t.split, t.decode
 	rows := start.rows(t.dialect, from, typeRows)
 	names := r.options.Columns
@@ -64,6 +74,7 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 				names = append(names, strings.TrimSpace(string(cell.text)))
 			}
 		}
+		t.allQuoted = rows[at].allQuoted()
 		t.header, c.skip, rows = bytes.Clone(rows[at].text), rows[at].line, rows[at+1:]
 	}
 	if !utf8.ValidString(strings.Join(names, ",")) {
@@ -71,13 +82,14 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 	}
 	names = t.nameColumns(names)
 	for _, field := range r.options.Fields {
-		at, err := findColumn(names, field)
+		at, err := t.findColumn(names, field)
 		if err != nil {
 			return err
 		}
 		t.picked = append(t.picked, at)
 	}
 	t.preparePlain()
+	r.table, c.split, t.escapes.reason = t, t.splitRows(c.skip), t.escapeAdvice(rows)
 	return t.settleTypes(names, t.dataRows(rows))
 }
 
@@ -111,17 +123,20 @@ func (t *table) nameColumns(given []string) []string {
 		}
 		uses[c.name]++
 		names[i], c.label = c.name, append(appendString(nil, []byte(c.name)), ':')
+		c.misfits.column = c.name
+		c.misfits.reason = fmt.Sprintf("values that do not have the type of column %q stay text; see --types and --decimal",
+			c.name)
 	}
 	return names
 }
 
-// findColumn prefers the name as it is written to that in another case.
-func findColumn(names []string, wanted string) (int, error) {
+// findColumn prefers the name as it is written to that in another case. For a Constant it returns noColumn.
+func (t *table) findColumn(names []string, wanted string) (int, error) {
 	at := slices.Index(names, wanted)
 	if at < 0 {
 		at = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
 	}
-	if at < 0 {
+	if at == noColumn && !t.reader.options.hasConstant(wanted) {
 		return 0, fmt.Errorf("there is no column %q: it has %.500s", wanted, strings.Join(names, ", "))
 	}
 	return at, nil
@@ -130,6 +145,7 @@ func findColumn(names []string, wanted string) (int, error) {
 // dataRows finds out which rows of the sample will be rejected, and returns the others.
 func (t *table) dataRows(rows []sampleRow) []sampleRow {
 	if len(rows) == 0 {
+		t.allQuoted = false
 		return nil
 	}
 	if isUnits(rows) {
@@ -139,9 +155,8 @@ func (t *table) dataRows(rows []sampleRow) []sampleRow {
 	rows = slices.DeleteFunc(rows, func(row sampleRow) bool {
 		return t.check(&rawRow{number: row.line, text: row.text, last: true}, row.cells) != nil
 	})
-	t.allQuoted = !slices.ContainsFunc(rows, func(row sampleRow) bool {
-		return slices.ContainsFunc(row.cells, func(c cell) bool { return !c.quoted })
-	})
+	t.allQuoted = t.allQuoted && t.escape != EscapePostgres &&
+		!slices.ContainsFunc(rows, func(row sampleRow) bool { return !row.allQuoted() })
 	return rows
 }
 
@@ -149,11 +164,16 @@ func (t *table) dataRows(rows []sampleRow) []sampleRow {
 func (t *table) check(raw *rawRow, cells []cell) error {
 	extra := cells[min(len(cells), len(t.columns)):]
 	switch {
-	case !utf8.Valid(raw.text):
+	case !utf8.Valid(raw.text),
+		t.escape == EscapePostgres && slices.ContainsFunc(cells, func(c cell) bool { return !utf8.Valid(c.text) }):
 		return errNotUTF8
 	case len(cells) < t.needed || slices.ContainsFunc(extra, func(c cell) bool { return len(c.text) > 0 }):
-		return fmt.Errorf("the table has %d columns, and this row has %d (delimiter %q)",
-			len(t.columns), len(cells), t.delimiter)
+		var hint string
+		if t.escapes.reason != "" && bytes.IndexByte(raw.text, '\\') >= 0 {
+			hint = "; " + t.escapes.reason
+		}
+		return fmt.Errorf("the table has %d columns, and this row has %d (delimiter %q)%s",
+			len(t.columns), len(cells), t.delimiter, hint)
 	case raw.number == t.unitsLine:
 		return errors.New("it looks like a row of units")
 	case raw.last && !t.totalIsRow && isTotal(cells):
@@ -169,6 +189,8 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 	if err := t.check(raw, p.cells); err != nil {
 		return err
 	}
+	t.countEscapes(p, raw)
+	t.countCommas(p, raw)
 	cells := p.cells[:min(len(p.cells), len(t.columns))]
 	start := len(p.decoded)
 	p.decoded = append(p.decoded, '{')
@@ -182,7 +204,7 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 		case t.isNull(c, cell):
 			out = append(out, "null"...)
 		case c.kind != Text:
-			out = t.appendTyped(out, c, cell.text, raw.number)
+			out = t.appendTyped(out, p, c, cell.text, raw.number)
 		default:
 			out = appendString(out, cell.text)
 		}
@@ -191,7 +213,7 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 	p.decoded = closeList(out, '}')
 	row.Value = p.decoded[start:]
 	for i, at := range t.picked {
-		if at < len(cells) && !t.isNull(&t.columns[at], cells[at]) {
+		if at != noColumn && at < len(cells) && !t.isNull(&t.columns[at], cells[at]) {
 			row.Fields[i] = cells[at].text
 		}
 	}

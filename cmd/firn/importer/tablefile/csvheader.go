@@ -48,10 +48,10 @@ func (s sample) announcedDelimiter() byte {
 }
 
 // delimiter is the one that gives the most rows the same number of cells, and then the most cells.
-func (s sample) delimiter(from int64) byte {
+func (s sample) delimiter(from int64, options *Options) byte {
 	best, bestWidth, bestCount := byte(','), 0, 0
 	for _, delimiter := range []byte("\t;|,\x01") { // the last is Hive's
-		rows := s.rows(dialect{delimiter: delimiter}, from, shapeRows)
+		rows := s.rows(s.dialect(delimiter, options), from, shapeRows)
 		width, count := usualWidth(rows)
 		if width > 1 && (count > bestCount || count == bestCount && width > bestWidth) {
 			best, bestWidth, bestCount = delimiter, width, count
@@ -84,6 +84,10 @@ func (r sampleRow) filled() (count int) {
 		}
 	}
 	return count
+}
+
+func (r sampleRow) allQuoted() bool {
+	return !slices.ContainsFunc(r.cells, func(c cell) bool { return !c.quoted })
 }
 
 // hasData tells whether a cell is a number or a date, which names seldom are.

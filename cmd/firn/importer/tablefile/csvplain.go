@@ -24,7 +24,9 @@ func (t *table) preparePlain() {
 		t.endsText[c] = c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf || c == int(t.delimiter)
 	}
 	for field, at := range t.picked {
-		t.columns[at].fields = append(t.columns[at].fields, field)
+		if at != noColumn {
+			t.columns[at].fields = append(t.columns[at].fields, field)
+		}
 	}
 }
 
@@ -39,7 +41,7 @@ func (t *table) decodePlain(p *Piece, text []byte, row *Row) bool {
 		}
 		value := text[at:end]
 		switch out = append(append(out, separator), c.label...); {
-		case len(value) == 0 && c.unnamed:
+		case len(value) == 0 && (c.unnamed || t.escape == EscapePostgres), c.noThousands && mayMarkThousands(value):
 			return false
 		case len(value) == 0:
 			out, value = append(out, "null"...), nil

@@ -14,6 +14,7 @@ var errQuote = errors.New(`a quote is not closed, or text follows it: inside quo
 type dialect struct {
 	delimiter  byte
 	keepSpaces bool
+	escape     Escape // never EscapeBackslash
 }
 
 type cell struct {
@@ -22,6 +23,9 @@ type cell struct {
 }
 
 func (d dialect) split(text []byte, whole bool) cut {
+	if d.escape == EscapePostgres {
+		return splitPostgres(text, whole)
+	}
 	next := cut{size: lineEnd(text, 0, whole), count: 1}
 	for at := 0; next.size > 0; {
 		quote := bytes.IndexByte(text[at:next.size], '"')
@@ -41,7 +45,9 @@ func (d dialect) split(text []byte, whole bool) cut {
 				next.size = lineEnd(text, end, whole)
 			}
 		case d.delimiter != '\t': // with tabs, most programs write quotes as they come
-			next.err, at = errQuote, next.size
+			if next.err, at = errQuote, next.size; d.escape == "" && hasEscapedQuote(text[:next.size]) {
+				next.err = errBackslashQuote
+			}
 		}
 	}
 	next.row = d.content(text[:next.size])
@@ -81,7 +87,10 @@ func (d dialect) closingQuote(text []byte, at int) (closing, end int) {
 		if quote < 0 {
 			return jsonscan.Invalid, len(text)
 		}
-		if at += quote + 1; jsonscan.ByteAt(text, at) != '"' {
+		if at += quote + 1; d.escape == EscapeSpark && endsWithEscape(text[:at-1]) {
+			continue
+		}
+		if jsonscan.ByteAt(text, at) != '"' {
 			break
 		}
 		at++
@@ -98,6 +107,10 @@ func (d dialect) closingQuote(text []byte, at int) (closing, end int) {
 
 // cut sets the piece's cells to those of a row. They alias the row or the piece.
 func (d dialect) cut(p *Piece, row []byte) {
+	if d.escape == EscapePostgres {
+		d.cutPostgres(p, row)
+		return
+	}
 	cells := p.cells[:0]
 	for at := 0; at <= len(row); {
 		start := at
@@ -106,7 +119,7 @@ func (d dialect) cut(p *Piece, row []byte) {
 		}
 		if jsonscan.ByteAt(row, start) == '"' {
 			if closing, end := d.closingQuote(row, start+1); closing != jsonscan.Invalid {
-				cells, at = append(cells, cell{text: p.undouble(row[start+1 : closing]), quoted: true}), end+1
+				cells, at = append(cells, cell{text: d.unquote(p, row[start+1:closing]), quoted: true}), end+1
 				continue
 			}
 		}
@@ -124,6 +137,14 @@ func (d dialect) cut(p *Piece, row []byte) {
 		cells, at = append(cells, cell{text: text}), end+1
 	}
 	p.cells = cells
+}
+
+// unquote returns what the text between two quotes stands for.
+func (d dialect) unquote(p *Piece, text []byte) []byte {
+	if d.escape == EscapeSpark && bytes.IndexByte(text, '\\') >= 0 {
+		return p.unquoteSpark(text)
+	}
+	return p.undouble(text)
 }
 
 // undouble makes one quote of each pair.

@@ -2,7 +2,6 @@ package tablefile
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -37,77 +36,26 @@ func ParseTypes(list []string) (map[string]Type, error) {
 
 func (t *table) settleTypes(names []string, rows []sampleRow) error {
 	given := t.reader.options.Types
-	for name, kind := range given {
-		if name != "" {
-			at, err := findColumn(names, name)
-			if err != nil {
-				return fmt.Errorf("--types: %w", err)
-			}
-			t.columns[at].kind = kind
-		}
-	}
 	for i := range t.columns {
-		c := &t.columns[i]
-		if c.kind = cmp.Or(c.kind, given[""]); c.kind == 0 {
-			c.kind = t.inferType(i, rows)
-		}
+		t.columns[i].given = given[""]
 	}
-	return nil
-}
-
-// inferType chooses a type that all sampled values of a column have.
-func (t *table) inferType(at int, rows []sampleRow) Type {
-	var values, numbers, booleans, amounts, thousands int
-	var odd sampleRow // the first with an amount that is no number, or with a word
-	var scratch []byte
-	for _, row := range rows {
-		if at >= len(row.cells) || len(row.cells[at].text) == 0 || isMissing(row.cells[at].text) {
+	for name, kind := range given {
+		if name == "" {
 			continue
 		}
-		text := row.cells[at].text
-		values++
-		var ok bool
-		switch scratch, ok = t.appendNumber(scratch[:0], text); {
-		case ok:
-			numbers++
-			thousands += t.pointIsThousands(text)
-		case booleanOf(text) != "":
-			booleans++
-		case jsonscan.SkipDigits(text, 0) != len(text): // else it is a code, such as 01569
-			if odd.line == 0 {
-				odd = row
-			}
-			if isAmount(text) {
-				amounts++
-			}
+		at, err := t.findColumn(names, name)
+		if err != nil {
+			return fmt.Errorf("--types: %w", err)
+		}
+		if at != noColumn {
+			t.columns[at].given = kind
 		}
 	}
-	switch name := t.columns[at].name; {
-	case values == 0:
-	case numbers == values && thousands > 0:
-		t.reader.note(fmt.Sprintf("column %q stays text: its points may mark decimals or thousands; "+
-			"give --decimal point or --decimal comma", name))
-	case numbers == values:
-		return Number
-	case booleans == values:
-		return Boolean
-	case odd.line != 0 && 2*(numbers+amounts) > values:
-		t.reader.note(fmt.Sprintf("column %q stays text: %.40q in line %d is not a plain number; see --decimal and --types",
-			name, odd.cells[at].text, odd.line))
-	}
-	return Text
-}
-
-// pointIsThousands is a vote. Where semicolons separate, 1.545 is likely above a thousand; one 1.5 outvotes all such.
-func (t *table) pointIsThousands(number []byte) int {
-	number = bytes.TrimPrefix(number, []byte("-"))
-	switch point := bytes.IndexByte(number, '.'); {
-	case t.delimiter != ';' || t.reader.options.Decimal != 0 || point < 0:
-		return 0
-	case point <= 3 && len(number) == point+4 && number[0] != '0':
-		return 1
-	}
-	return -typeRows
+	t.commas.reason = "this may be a decimal comma, but numbers such as 1.500 are read as 1.5; " +
+		"give --decimal point or --decimal comma"
+	t.takeSample(rows)
+	t.chooseTypes(&t.sample)
+	return nil
 }
 
 // isAmount tells whether a person would read a number, with a sign or a unit.
@@ -122,9 +70,9 @@ func isAmount(text []byte) bool {
 }
 
 // appendTyped appends a value of a column that is not text. What does not fit is kept, as a string.
-func (t *table) appendTyped(dst []byte, c *column, text []byte, line int64) []byte {
+func (t *table) appendTyped(dst []byte, p *Piece, c *column, text []byte, line int64) []byte {
 	if c.kind == Number {
-		if with, ok := t.appendNumber(dst, text); ok {
+		if with, ok := t.appendNumber(dst, text); ok && !(c.noThousands && mayMarkThousands(text)) {
 			return with
 		}
 	} else if word := booleanOf(text); word != "" {
@@ -133,10 +81,7 @@ func (t *table) appendTyped(dst []byte, c *column, text []byte, line int64) []by
 	if isMissing(text) {
 		return append(dst, "null"...)
 	}
-	if !c.noted.Swap(true) {
-		t.reader.note(fmt.Sprintf("%.40q in line %d does not have the type of column %q; such values stay text",
-			text, line, c.name))
-	}
+	t.reader.count(p, &c.misfits, 1, func() string { return fmt.Sprintf("%.40q in line %d", text, line) })
 	return appendString(dst, text)
 }
 

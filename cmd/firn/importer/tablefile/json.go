@@ -95,16 +95,67 @@ func enterField(decoder *json.Decoder, name string) bool {
 	return false
 }
 
-// noteOuterObject points out that a text is one object around a list of others, as the answers of services are.
+// watchOuterObject calls noteOuterObject if the whole text is one value, also if it is longer than the sample.
+func (r *Reader) watchOuterObject(start sample) {
+	if start.whole {
+		r.noteOuterObject(start.text)
+		return
+	}
+	if jsonscan.ByteAt(start.text, jsonscan.SkipSpace(start.text, 0)) != '{' {
+		return
+	}
+	fill := r.fill
+	r.fill = func(p *Piece) error {
+		r.fill = fill
+		err := fill(p)
+		if err == nil && p.rows[0].last {
+			r.noteOuterObject(p.rows[0].text)
+		}
+		return err
+	}
+}
+
+// noteOuterObject points out that a text is one object that holds a table: a list of objects, as in the responses of
+// services, or the columns or rows that pandas writes without orient="records".
 func (r *Reader) noteOuterObject(text []byte) {
 	if text = bytes.TrimSpace(text); jsonscan.ByteAt(text, 0) != '{' || !jsonscan.Valid(text) {
 		return
 	}
+	var members, alike, split int
+	var first string
+	var hasRows bool
 	jsonscan.Members(text, func(name, value []byte) {
 		if value[0] == '[' && jsonscan.ByteAt(value, jsonscan.SkipSpace(value, 1)) == '{' {
+			hasRows = true
 			r.note(fmt.Sprintf("it is one object, so one record; --rows %s makes one of each element of that field", name))
 		}
+		if value[0] == '[' && (string(name) == `"columns"` || string(name) == `"data"`) {
+			split++
+		}
+		outline := outlineOf(value)
+		if members++; members == 1 {
+			first = outline
+		}
+		if outline != "" && outline == first {
+			alike++
+		}
 	})
+	if !hasRows && (split == 2 || alike == members && (members > 1 || strings.HasPrefix(first, `"0"`))) {
+		r.note(`it is one object, so one record; if it is a table from pandas, write it with to_json(orient="records")`)
+	}
+}
+
+// outlineOf is equal for the columns of a table: the names of an object, or the length of an array. It is empty for
+// other values.
+func outlineOf(value []byte) string {
+	var outline []byte
+	var elements []json.RawMessage
+	if value[0] == '{' {
+		jsonscan.Members(value, func(name, _ []byte) { outline = append(outline, name...) })
+	} else if json.Unmarshal(value, &elements) == nil && len(elements) > 0 {
+		outline = fmt.Append(nil, len(elements))
+	}
+	return string(outline)
 }
 
 // jsonValues cuts values that follow each other, and the elements of those that are arrays.

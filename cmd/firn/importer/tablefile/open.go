@@ -32,6 +32,9 @@ func Open(in io.Reader, options Options) (*Reader, error) {
 		r.Close()
 		return nil, err
 	}
+	if !r.Exported {
+		r.prepareConstants()
+	}
 	return r, nil
 }
 

@@ -2,6 +2,7 @@ package tablefile
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -36,6 +37,8 @@ type Options struct {
 	Format   string            // of a text
 	Encoding encoding.Encoding // of a text without a byte order mark
 	Array    string            // JSON: the field of the outer object that holds the rows
+	// Constants are added to each row, unless the rows are exported records.
+	Constants []Constant
 
 	// The rest is for CSV.
 	Delimiter  byte
@@ -44,6 +47,8 @@ type Options struct {
 	Types      map[string]Type // by column; "" stands for all others
 	Decimal    byte            // the decimal mark of numbers that are written for people
 	KeepSpaces bool            // around values without quotes
+	Escape     Escape
+	EmptyRows  EmptyRows
 }
 
 // Row is a row of a file. Its bytes are valid until its piece is filled again.
@@ -64,6 +69,7 @@ type Piece struct {
 	text    []byte // what the rows were cut from
 	decoded []byte // what was made of them
 	cells   []cell // of one row
+	peeked  bool   // Next has not returned it yet
 }
 
 // rawRow is a row before it is decoded.
@@ -86,22 +92,28 @@ type Reader struct {
 	Format   string
 	Exported bool // the rows have a Record
 
-	options Options
-	fill    func(*Piece) error // adds a row at least, or fails
-	decode  func(p *Piece, raw *rawRow, row *Row) error
-	peeked  *Piece
-	closers []io.Closer
+	options   Options
+	fill      func(*Piece) error // adds a row at least, or fails
+	decode    func(p *Piece, raw *rawRow, row *Row) error
+	peeked    *Piece
+	closers   []io.Closer
+	table     *table // nil unless the input is CSV with columns
+	constants []constant
 	// marksFaults says that the text's encoding has no replacement character, so each one stands for lost bytes.
 	marksFaults bool
 
-	mu    sync.Mutex // guards the field below
-	notes []string
+	mu        sync.Mutex // guards the fields below
+	notes     []string
+	typeNotes []string // about the types of columns, which Samples may change before the first row is read
+	unnoted   int      // notes beyond maxNotes
+	doubts    []*doubt
 }
 
 // Next fills a piece with the next rows. After the last it returns io.EOF.
 func (r *Reader) Next(p *Piece) error {
 	if r.peeked != nil {
 		*p, r.peeked = *r.peeked, nil
+		p.peeked = false
 		return nil
 	}
 	if cap(p.text) > 4*pieceBytes {
@@ -117,7 +129,7 @@ func (r *Reader) Peek() (*Piece, error) {
 	if err := r.Next(p); err != nil {
 		return nil, err
 	}
-	r.peeked = p
+	r.peeked, p.peeked = p, true
 	return p, nil
 }
 
@@ -134,6 +146,9 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 		}
 		if row.Err == nil {
 			row.Err = r.decode(p, raw, row)
+		}
+		if row.Err == nil && len(r.constants) > 0 {
+			r.addConstants(p, row)
 		}
 		if err := visit(row); err != nil {
 			return err
@@ -154,8 +169,11 @@ func (r *Reader) Unit() string {
 func (r *Reader) Notes() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	notes := r.notes
-	r.notes = nil
+	notes := slices.Concat(r.notes, r.typeNotes)
+	if more := r.unnoted + max(len(notes)-maxNotes, 0); more > 0 {
+		notes = append(notes[:maxNotes], fmt.Sprintf("further notes: %d", more))
+	}
+	r.notes, r.typeNotes, r.unnoted = nil, nil, 0
 	return notes
 }
 
@@ -164,6 +182,8 @@ func (r *Reader) note(text string) {
 	defer r.mu.Unlock()
 	if len(r.notes) < maxNotes {
 		r.notes = append(r.notes, text)
+	} else {
+		r.unnoted++
 	}
 }
 

@@ -58,13 +58,13 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 	default:
 		err = r.openCSV(start, c)
 	}
-	if r.Format != CSV && r.options.Array == "" && start.whole {
-		r.noteOuterObject(head)
-	}
 	if c.in = bytes.NewReader(head); !start.whole {
 		c.in = io.MultiReader(c.in, in)
 	}
 	c.unit, r.fill = r.Unit(), c.fill
+	if r.Format != CSV && r.options.Array == "" {
+		r.watchOuterObject(start)
+	}
 	return err
 }
 
@@ -141,6 +141,7 @@ type cut struct {
 	size  int    // 0: more text is needed
 	count int64  // of lines or rows
 	row   []byte // empty: what was cut is no row
+	keep  bool   // it is a row although it is empty
 	err   error  // of the row
 }
 
@@ -214,7 +215,7 @@ func (c *cutter) cutRows(p *Piece) (used int) {
 		if next.size == 0 {
 			break
 		}
-		if len(next.row) > 0 && c.count >= c.skip {
+		if (len(next.row) > 0 || next.keep) && c.count >= c.skip {
 			p.rows = append(p.rows, rawRow{number: c.count + 1, text: next.row, err: next.err})
 		}
 		used += next.size
