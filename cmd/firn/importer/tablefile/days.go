@@ -9,8 +9,12 @@ import (
 	"slices"
 )
 
+// maxOpenDays bounds memory and file descriptors: an open file holds a page of each column. Most records are in the
+// order of their times, and need one or two.
+const maxOpenDays = 8
+
 // OpenDays reads the files into which an export by day has divided one range of offsets, in the order of the offsets.
-// A file is open only from its first record to its last.
+// A file is open only from its first record to its last. If too many overlap, the others go through a temporary file.
 func OpenDays(names []string, options Options) (r *Reader, err error) {
 	defer catchDamage(&err)
 	merged := &days{}
@@ -32,6 +36,8 @@ func OpenDays(names []string, options Options) (r *Reader, err error) {
 type days struct {
 	waiting []*day // the lowest offset last
 	current *day
+	open    int // files
+	spool   spool
 }
 
 func (m *days) insert(d *day) {
@@ -39,27 +45,54 @@ func (m *days) insert(d *day) {
 	m.waiting = slices.Insert(m.waiting, at, d)
 }
 
-func (m *days) next() (*parquetFile, error) {
+// next copies the row with the next offset into a piece.
+func (m *days) next(p *Piece) (row rawRow, err error) {
 	if m.current != nil {
 		switch err := m.current.advance(); err {
 		case nil:
 			m.insert(m.current)
 		case io.EOF:
-			m.current.close()
+			m.release(m.current)
 		default:
-			return nil, fmt.Errorf("%s: %w", m.current.name, err)
+			return row, fmt.Errorf("%s: %w", m.current.name, err)
 		}
 	}
 	if m.current = nil; len(m.waiting) == 0 {
-		return nil, io.EOF
+		return row, io.EOF
 	}
 	last := len(m.waiting) - 1
-	if m.current, m.waiting = m.waiting[last], m.waiting[:last]; m.current.rows == nil {
-		if err := m.current.advance(); err != nil {
-			return nil, fmt.Errorf("%s: %w", m.current.name, err)
+	if m.current, m.waiting = m.waiting[last], m.waiting[:last]; m.current.rows == nil && m.current.spooled == nil {
+		if err := m.start(m.current); err != nil {
+			return row, fmt.Errorf("%s: %w", m.current.name, err)
 		}
 	}
-	return m.current.rows, nil
+	if m.current.spooled != nil {
+		return m.current.spooled.take(p)
+	}
+	return m.current.rows.take(p), nil
+}
+
+// start moves to the first row of a day.
+func (m *days) start(d *day) (err error) {
+	if err := d.advance(); err != nil {
+		return err
+	}
+	if m.open++; m.open <= maxOpenDays {
+		return nil
+	}
+	spooled, err := m.spool.add(d.rows)
+	if m.release(d); err != nil {
+		return err
+	}
+	d.spooled = spooled
+	return d.advance()
+}
+
+func (m *days) release(d *day) {
+	if d.rows != nil {
+		m.open--
+	}
+	d.close()
 }
 
 // Close closes the files that are open.
@@ -69,17 +102,25 @@ func (m *days) Close() error {
 			d.close()
 		}
 	}
+	if m.spool.file != nil {
+		m.spool.file.Close()
+	}
 	return nil
 }
 
 type day struct {
-	name   string
-	file   *os.File
-	rows   *parquetFile // nil while it is closed
-	offset int64        // of the present row, or of the first while it is closed
+	name    string
+	file    *os.File
+	rows    *parquetFile // nil while it is closed
+	spooled *spooledDay  // takes the place of both
+	offset  int64        // of the present row, or of the first while it is closed
 }
 
-func (d *day) advance() error {
+func (d *day) advance() (err error) {
+	if d.spooled != nil {
+		d.offset, err = d.spooled.advance()
+		return err
+	}
 	if d.rows == nil {
 		if err := d.open(); err != nil {
 			return err

@@ -95,6 +95,8 @@ func foreignFormat(head string) error {
 	case begins("7z\xbc\xaf"), begins("Rar!\x1a"),
 		strings.LastIndex(head, "\x00"+tarMagic) == tarMagicAt-1:
 		return errors.New("it is a tar, 7z or rar archive: unpack it, and import the folder")
+	case begins("PARE") && strings.ContainsFunc(head, func(r rune) bool { return r < '\t' }): // not PARENT_ID,…
+		return errEncrypted
 	case begins("\xd0\xcf\x11\xe0"):
 		return errSpreadsheet
 	case begins("Obj\x01"), begins("ARROW1\x00"), begins("SQLite format 3"):
@@ -150,12 +152,11 @@ func (r *Reader) seekable(in, buffered io.Reader) (*io.SectionReader, error) {
 			return io.NewSectionReader(file, 0, info.Size()), nil
 		}
 	}
-	file, err := os.CreateTemp("", "firn-import-")
+	file, err := temporaryFile()
 	if err != nil {
-		return nil, fmt.Errorf("%w; TMPDIR names another folder", err)
+		return nil, err
 	}
 	r.closers = append(r.closers, file)
-	_ = os.Remove(file.Name()) // at once, so that a kill leaves nothing behind
 	size, err := io.Copy(file, buffered)
 	return io.NewSectionReader(file, 0, size), damaged(err)
 }

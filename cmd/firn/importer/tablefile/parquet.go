@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
 )
+
+var errEncrypted = errors.New("it is an encrypted Parquet file: decrypt it first, with the program that has its keys")
 
 // parquetRows is how many rows are read at a time. Their pages stay in memory meanwhile.
 const parquetRows = 64
@@ -17,10 +22,11 @@ type parquetFile struct {
 	root     *node
 	exported *exportedColumns // nil in other files
 	groups   []parquet.RowGroup
+	schema   []format.SchemaElement
 	left     int64 // rows, by the footer
 
-	rows   parquet.Rows // of the present group
-	ended  bool         // rows has no more
+	rows   parquet.RowReadSeekCloser // of the present group
+	ended  bool                      // rows has no more
 	buffer []parquet.Row
 	ahead  []parquet.Row
 	leaves leaves // of the present row
@@ -35,11 +41,15 @@ func catchDamage(err *error) {
 
 func newParquetFile(in *io.SectionReader) (f *parquetFile, err error) {
 	defer catchDamage(&err)
-	file, err := parquet.OpenFile(in, in.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	file, err := parquet.OpenFile(in, in.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
+	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") { // the library has no error value for this
+		return nil, errEncrypted
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the Parquet file is cut off or damaged: %w", err)
 	}
 	f = &parquetFile{root: newNode(file.Root()), groups: file.RowGroups(), left: file.NumRows(), ended: true}
+	f.schema = file.Metadata().Schema
 	f.root.repeated = false // as some writers call it
 	f.buffer, f.leaves = make([]parquet.Row, parquetRows), make(leaves, f.root.endLeaf)
 	f.exported, err = findExportedColumns(f.root, file)
@@ -57,9 +67,12 @@ func (f *parquetFile) advance() error {
 			if len(f.groups) == 0 {
 				return io.EOF
 			}
-			f.rows, f.groups = f.groups[0].Rows(), f.groups[1:]
+			f.rows, f.groups = readRows(f.groups[0]), f.groups[1:]
 		}
 		n, err := f.rows.ReadRows(f.buffer)
+		if errors.Is(err, parquet.ErrCorrupted) {
+			return fmt.Errorf("the Parquet file is damaged: %w", err)
+		}
 		if f.ended = errors.Is(err, io.EOF) || n == 0; err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("read Parquet: %w", err)
 		}
@@ -97,7 +110,12 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 		return err
 	}
 	r.closers = append(r.closers, file)
-	r.readParquet(func() (*parquetFile, error) { return file, file.advance() })
+	r.readParquet(func(p *Piece) (rawRow, error) {
+		if err := file.advance(); err != nil {
+			return rawRow{}, err
+		}
+		return file.take(p), nil
+	})
 	if r.Exported = file.exported != nil; r.Exported {
 		if foreign := file.exported.foreign; len(foreign) > 0 {
 			r.note(fmt.Sprintf("it has the columns of exported records, so %.60q are left out; without the column "+
@@ -105,6 +123,7 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 		}
 		return nil
 	}
+	r.countUnknownTypes(file)
 	var binary []int // of the fields; they are picked as their bytes
 	for i, field := range r.options.Fields {
 		if n := file.root.child(field); n != nil && n.binary && !n.repeated {
@@ -127,14 +146,38 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 	return nil
 }
 
-// readParquet has the reader take its rows from the file that next has moved on. They are decoded as exported records.
-func (r *Reader) readParquet(next func() (*parquetFile, error)) {
+// countUnknownTypes counts the values of columns whose annotation is not understood.
+func (r *Reader) countUnknownTypes(file *parquetFile) {
+	leaves := slices.DeleteFunc(slices.Clone(file.schema[1:]), func(e format.SchemaElement) bool {
+		return e.NumChildren.V > 0 || !e.Type.Valid
+	})
+	file.root.eachLeaf("", func(path string, leaf *node) {
+		if !leaf.opaque || leaf.firstLeaf >= len(leaves) || annotationOf(&leaves[leaf.firstLeaf]) == "" {
+			return
+		}
+		form, write := "numbers", leaf.write
+		if leaf.binary {
+			form = "bytes, in base64"
+		}
+		unknown := &doubt{column: path, reason: fmt.Sprintf("the Parquet type %s is not understood, so values are "+
+			"imported as the stored %s; cast the column to text when you write the file",
+			annotationOf(&leaves[leaf.firstLeaf]), form)}
+		leaf.write = func(dst []byte, value parquet.Value) []byte {
+			r.count(nil, unknown, 1, func() string { return fmt.Sprintf("column %q", path) })
+			return write(dst, value)
+		}
+	})
+}
+
+// readParquet has the reader take its rows from next, which copies one into a piece. They are decoded as exported
+// records.
+func (r *Reader) readParquet(next func(*Piece) (rawRow, error)) {
 	var count int64
 	r.Format, r.decode = Parquet, newPicker(r.options.Fields).decodeRecord
 	r.fill = func(p *Piece) (err error) {
 		defer catchDamage(&err)
 		for len(p.rows) < pieceRows && len(p.text) < pieceBytes {
-			file, err := next()
+			row, err := next(p)
 			if err == io.EOF && len(p.rows) > 0 {
 				break
 			}
@@ -142,7 +185,6 @@ func (r *Reader) readParquet(next func() (*parquetFile, error)) {
 				return err
 			}
 			count++
-			row := file.take(p)
 			row.number = count
 			p.rows = append(p.rows, row)
 		}

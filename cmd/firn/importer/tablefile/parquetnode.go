@@ -19,9 +19,10 @@ type node struct {
 	definition         int // the level at which it is there
 	repetition         int // the level at which it has another element
 	repeated           bool
-	wrapper            bool // it stands for its only child, as the levels of a list do
-	entry              bool // of a map: key and value
-	sparse             bool // children that are null are left out
+	wrapper            bool           // it stands for its only child, as the levels of a list do
+	entry              bool           // of a map: key and value
+	sparse             bool           // children that are null are left out
+	variant            *variantColumn // nil unless it is a VARIANT column, or an element or a field within one
 
 	scalar   // of a leaf
 	hasBytes bool
@@ -42,6 +43,9 @@ func newNode(column *parquet.Column) *node {
 			n.children = append(n.children, child)
 			n.firstLeaf, n.endLeaf = n.children[0].firstLeaf, child.endLeaf
 		}
+	}
+	if _, isVariant := logicalType(column.Type()).(*format.VariantType); isVariant && n.child("metadata") != nil {
+		n.markVariant(&variantColumn{})
 	}
 	if len(n.children) != 1 || !n.children[0].repeated {
 		return n
@@ -67,6 +71,23 @@ func (n *node) child(name string) *node {
 		return n.children[at]
 	}
 	return nil
+}
+
+// take uses up the next value of a leaf.
+func (n *node) take(row leaves) parquet.Value {
+	value := row[n.firstLeaf][0]
+	row[n.firstLeaf] = row[n.firstLeaf][1:]
+	return value
+}
+
+// eachLeaf visits the leaves below a node, with their names from there on.
+func (n *node) eachLeaf(prefix string, visit func(path string, leaf *node)) {
+	for _, child := range n.children {
+		if child.write != nil {
+			visit(prefix+child.name, child)
+		}
+		child.eachLeaf(prefix+child.name+".", visit)
+	}
 }
 
 // skipIfAbsent uses up the one value that each leaf has where the node is null or empty.
@@ -102,9 +123,10 @@ func (n *node) append(dst []byte, row leaves) []byte {
 func (n *node) appendOne(dst []byte, row leaves) []byte {
 	switch {
 	case n.write != nil:
-		value := row[n.firstLeaf][0]
-		row[n.firstLeaf] = row[n.firstLeaf][1:]
-		return n.write(dst, value)
+		return n.write(dst, n.take(row))
+	case n.variant != nil:
+		dst, _ = n.appendVariant(dst, row)
+		return dst
 	case n.wrapper:
 		return n.children[0].append(dst, row)
 	case n.entry:

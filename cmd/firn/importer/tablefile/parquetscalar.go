@@ -7,9 +7,11 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/firnlog/firn/internal/jsonscan"
@@ -20,7 +22,14 @@ type scalar struct {
 	write  func(dst []byte, value parquet.Value) []byte
 	moment func(value parquet.Value) time.Time // nil unless they are times
 	binary bool                                // they are written as base64
+	opaque bool                                // their type has no annotation, or one that is not understood
 }
+
+// The layouts of times without a zone.
+const (
+	timeOfDay = "15:04:05.999999999"
+	localTime = "2006-01-02T" + timeOfDay
+)
 
 const (
 	secondsPerDay = 24 * 60 * 60
@@ -42,10 +51,7 @@ func newScalar(t parquet.Type) scalar {
 	case *format.JsonType:
 		return scalar{write: appendEmbedded}
 	case *format.UUIDType:
-		return scalar{write: func(dst []byte, v parquet.Value) []byte {
-			id := v.ByteArray()
-			return fmt.Appendf(dst, `"%x-%x-%x-%x-%x"`, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
-		}}
+		return scalar{write: appendUUID}
 	case *format.Float16Type:
 		return scalar{write: appendHalf}
 	case *format.DecimalType:
@@ -53,16 +59,19 @@ func newScalar(t parquet.Type) scalar {
 	case *format.DateType:
 		return moments(time.DateOnly, func(v parquet.Value) time.Time { return time.Unix(integer(v)*secondsPerDay, 0) })
 	case *format.TimeType:
-		return moments("15:04:05.999999999", sinceEpoch(logical.Unit))
+		return moments(timeOfDay, sinceEpoch(logical.Unit))
 	case *format.TimestampType:
 		if logical.IsAdjustedToUTC {
 			return moments(time.RFC3339Nano, sinceEpoch(logical.Unit))
 		}
-		return moments("2006-01-02T15:04:05.999999999", sinceEpoch(logical.Unit))
+		return moments(localTime, sinceEpoch(logical.Unit))
 	case *format.IntType:
 		if !logical.IsSigned {
 			return scalar{write: appendUnsigned}
 		}
+		return scalar{write: appendPhysical}
+	case *format.NullType:
+		return scalar{write: appendPhysical}
 	}
 	if t.Kind() == parquet.Int96 { // Spark's and Hive's times: nanoseconds, and a Julian day
 		return moments(time.RFC3339Nano, func(v parquet.Value) time.Time {
@@ -71,7 +80,28 @@ func newScalar(t parquet.Type) scalar {
 			return time.Unix((int64(parts[2])-epochDay)*secondsPerDay, int64(parts[1])<<32|int64(parts[0]))
 		})
 	}
-	return scalar{write: appendPhysical, binary: isBytes(t.Kind())}
+	return scalar{write: appendPhysical, binary: isBytes(t.Kind()), opaque: true}
+}
+
+// annotationOf returns the name of a column's logical or converted type, or "".
+func annotationOf(element *format.SchemaElement) string {
+	switch converted := element.ConvertedType; {
+	case element.LogicalType.Value != nil:
+		name, _, _ := strings.Cut(element.LogicalType.String(), "(") // its parameters may fill a page
+		return name
+	case converted.Valid && converted.V == deprecated.Interval:
+		return "INTERVAL"
+	case converted.Valid && converted.V == deprecated.Bson:
+		return "BSON"
+	case converted.Valid:
+		return fmt.Sprintf("with the converted type %d", converted.V)
+	}
+	return ""
+}
+
+func appendUUID(dst []byte, v parquet.Value) []byte {
+	id := v.ByteArray()
+	return fmt.Appendf(dst, `"%x-%x-%x-%x-%x"`, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
 func isBytes(kind parquet.Kind) bool {
@@ -153,8 +183,12 @@ func decimals(scale int) scalar {
 
 func moments(layout string, moment func(parquet.Value) time.Time) scalar {
 	return scalar{moment: moment, write: func(dst []byte, v parquet.Value) []byte {
-		return append(moment(v).UTC().AppendFormat(append(dst, '"'), layout), '"')
+		return appendMoment(dst, moment(v), layout)
 	}}
+}
+
+func appendMoment(dst []byte, moment time.Time, layout string) []byte {
+	return append(moment.UTC().AppendFormat(append(dst, '"'), layout), '"')
 }
 
 func sinceEpoch(unit format.TimeUnit) func(parquet.Value) time.Time {
