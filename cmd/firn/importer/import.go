@@ -24,6 +24,7 @@ type request struct {
 	reading                      tablefile.Options
 	encoding, delimiter, decimal string
 	types                        []string
+	noDirectoryFields            bool
 
 	key, value, time, partition string
 	headers                     []string
@@ -52,7 +53,7 @@ func Command() *cobra.Command {
 		Long: "Send the rows of CSV, TSV, JSON Lines, JSON or Parquet files to a topic. Each row becomes a record with a\n" +
 			"JSON value. Files of firn export give back their keys, values, times, headers and partitions. The content\n" +
 			"tells the format, also inside gzip, zstd, bzip2, lz4 or zip. FILE may be a folder, a pattern with * and **,\n" +
-			"or - for standard input.\n\n" +
+			"or - for standard input. A directory such as year=2013 gives the rows below it that field.\n\n" +
 			"After a failure, run the same command again: it goes on where it stopped, and consumers that read committed\n" +
 			"records see each row once. The cluster knows a file by its content, for offsets.retention.minutes (a week).\n" +
 			"Standard input and pipes cannot go on.\n\n" +
@@ -81,6 +82,7 @@ func Command() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
+		j.addDirectoryFields(inputs)
 		return j.run(cmd.Context(), inputs)
 	})
 }
@@ -100,6 +102,11 @@ func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 		"CSV: text, number or boolean for all columns, or COLUMN=TYPE,… (default by the first rows)")
 	flags.StringVar(&r.decimal, "decimal", "", "CSV: comma reads numbers like 1.234,5 and point those like 1,234.5")
 	flags.BoolVar(&r.reading.KeepSpaces, "keep-spaces", false, "CSV: keep the spaces around values without quotes")
+	flags.StringVar((*string)(&r.reading.Escape), "escape", "",
+		`CSV: backslash reads \n, \t and \" as postgres or spark write them; or name one of these, or none (default none)`)
+	flags.StringVar((*string)(&r.reading.EmptyRows), "empty-rows", "",
+		"CSV: keep or skip rows whose cells are all empty (default keep in a table of one column, else skip)")
+	flags.BoolVar(&r.noDirectoryFields, "no-directory-fields", false, "make no fields of directories such as year=2013")
 }
 
 func (r *request) addRecordFlags(flags *pflag.FlagSet) {
@@ -166,6 +173,14 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 func (r *request) settleReading() (err error) {
 	if !slices.Contains([]string{"", tablefile.CSV, tablefile.JSONLines, tablefile.JSON}, r.reading.Format) {
 		return fmt.Errorf("unknown --input-format %q: csv (with any delimiter), jsonl and json are known", r.reading.Format)
+	}
+	if !slices.Contains([]tablefile.Escape{
+		"", tablefile.EscapeBackslash, tablefile.EscapePostgres, tablefile.EscapeSpark, tablefile.EscapeNone,
+	}, r.reading.Escape) {
+		return fmt.Errorf("unknown --escape %q: give backslash, postgres, spark or none", r.reading.Escape)
+	}
+	if empty := r.reading.EmptyRows; empty != "" && empty != tablefile.KeepEmptyRows && empty != tablefile.SkipEmptyRows {
+		return fmt.Errorf("unknown --empty-rows %q: give keep or skip", empty)
 	}
 	if r.reading.HeaderLine < 0 {
 		return errors.New("--header-line counts from 1")

@@ -17,9 +17,11 @@ import (
 
 // input is what has one position: a file, a stream, or the files of one range of an export by day.
 type input struct {
-	name   string
-	files  []string // none: it is a stream, which can be read once
-	stream func() (io.ReadCloser, error)
+	name      string
+	files     []string // none: it is a stream, which can be read once
+	stream    func() (io.ReadCloser, error)
+	warning   string // about the place of the file
+	constants []tablefile.Constant
 
 	reader *tablefile.Reader // nil while it is closed
 	source io.Closer         // under the reader
@@ -30,6 +32,7 @@ func findInputs(args []string, stdin io.Reader) ([]*input, error) {
 	exportedName := regexp.MustCompile(`^[0-9a-f]{32}-\d+-\d{20}-\d{20}\.parquet$`)
 	var inputs, exported []*input
 	seen, ranges := map[string]bool{}, map[string]*input{}
+	tables := managedTables{}
 	for _, arg := range args {
 		if stream := streamOf(arg, stdin); stream != nil {
 			if !seen[arg] {
@@ -41,8 +44,12 @@ func findInputs(args []string, stdin io.Reader) ([]*input, error) {
 		if err != nil {
 			return nil, err
 		}
+		warning, err := tables.check(arg, names)
+		if err != nil {
+			return nil, err
+		}
 		for _, name := range names {
-			in := &input{name: name, files: []string{name}}
+			in := &input{name: name, files: []string{name}, warning: warning}
 			if name, err = filepath.Abs(name); err != nil {
 				return nil, err
 			}
@@ -69,6 +76,22 @@ func findInputs(args []string, stdin io.Reader) ([]*input, error) {
 		return strings.Compare(filepath.Base(a.name), filepath.Base(b.name))
 	})
 	return append(inputs, exported...), nil
+}
+
+// addDirectoryFields gives each file the fields that the directories in its path name.
+func (r *request) addDirectoryFields(inputs []*input) {
+	if r.noDirectoryFields {
+		return
+	}
+	files := make([]string, len(inputs))
+	for i, in := range inputs {
+		if len(in.files) == 1 {
+			files[i] = in.name
+		}
+	}
+	for i, constants := range tablefile.DirectoryFields(files, r.reading.Types) {
+		inputs[i].constants = constants
+	}
 }
 
 // streamOf returns nil unless the argument is standard input or a pipe.
@@ -158,8 +181,10 @@ func (in *input) open(ctx context.Context, options tablefile.Options) (err error
 			return err
 		}
 	}
-	in.source = source
-	in.reader, err = tablefile.Open(source, options)
+	in.source, options.Constants = source, in.constants
+	if in.reader, err = tablefile.Open(source, options); err == nil && in.reader.Exported {
+		in.constants = nil
+	}
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -62,6 +63,20 @@ func fingerprint(ctx context.Context, in *input, topic target, id string) (strin
 		}
 	}
 	return hex.EncodeToString(digest.Sum(nil)[:16]), nil
+}
+
+// withConstants names the import of a file whose directories add fields to its rows.
+func withConstants(fingerprint string, constants []tablefile.Constant) string {
+	digest := sha256.New()
+	fmt.Fprintln(digest, fingerprint)
+	for _, c := range constants {
+		if c.Text == nil {
+			fmt.Fprintf(digest, "%x\n", c.Name)
+		} else {
+			fmt.Fprintf(digest, "%x=%x\n", c.Name, c.Text)
+		}
+	}
+	return hex.EncodeToString(digest.Sum(nil)[:16])
 }
 
 // sumFile writes a line for each block. Two CRCs have 64 bits, and take a fraction of the time of SHA-256.

@@ -100,6 +100,20 @@ func (p *producer) readPosition() error {
 	return err
 }
 
+// hasPosition reports whether another group has a committed position in the topic.
+func (p *producer) hasPosition(group string) (found bool, err error) {
+	err = p.ask("read the position in group "+group, func() error {
+		offsets, err := p.client.Admin.FetchOffsets(p.client.Ctx, group)
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return nil
+		}
+		offset, listed := offsets.Lookup(p.topic, 0)
+		found = listed && offset.At >= 0
+		return cmp.Or(err, offset.Err)
+	})
+	return found, err
+}
+
 // produce adds records to the transaction. It calls done when their memory is free.
 func (p *producer) produce(batch []kgo.Record, done func()) error {
 	if len(batch) == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 )
 
 // job is one run of the command.
@@ -22,6 +23,8 @@ type job struct {
 	messages      io.Writer
 	progress      *cli.Progress
 	result        imported
+	samples       tablefile.Samples
+	noted         map[string]bool
 }
 
 // imported is what the command has done.
@@ -44,6 +47,9 @@ type importedFile struct {
 	Rejected     int64  `json:"rejected"`
 	RejectedFile string `json:"rejected_file,omitempty"`
 	Done         bool   `json:"done"`
+	// Notes are the reader's decisions, and Doubts count the values that these affect. Both are of this run only.
+	Notes  []string          `json:"notes"`
+	Doubts []tablefile.Doubt `json:"doubts"`
 }
 
 func (i *imported) WriteText(w io.Writer) error {
@@ -101,11 +107,8 @@ func (j *job) send(ctx context.Context, in *input) error {
 	if err := in.open(ctx, j.reading); err != nil {
 		return err
 	}
-	name, err := fingerprint(ctx, in, j.topic, j.id)
-	if err != nil {
-		return err
-	}
-	producer, err := j.connect(ctx, name, in)
+	j.samples.Apply(in.reader)
+	name, producer, err := j.resume(ctx, in)
 	if err != nil {
 		return err
 	}
@@ -131,6 +134,42 @@ func (j *job) send(ctx context.Context, in *input) error {
 			in.name, in.reader.Unit(), producer.committed.row))
 	}
 	return err
+}
+
+// resume connects under the name that has the position of an input. Files with the same content in directories such as
+// day=1 and day=2 are different inputs. An import of that content without directory fields continues under its name.
+func (j *job) resume(ctx context.Context, in *input) (name string, p *producer, err error) {
+	if name, err = fingerprint(ctx, in, j.topic, j.id); err != nil {
+		return "", nil, err
+	}
+	if len(in.constants) > 0 {
+		own := withConstants(name, in.constants)
+		if p, err = j.connect(ctx, own, in); err != nil || p.committed != (position{}) {
+			return own, p, err
+		}
+		switch started, err := p.hasPosition(namePrefix + name); {
+		case err != nil:
+			p.close()
+			return "", nil, err
+		case !started:
+			return own, p, nil
+		}
+		p.close()
+	}
+	p, err = j.connect(ctx, name, in)
+	return name, p, err
+}
+
+// noteOnce ignores a text that is empty or was noted before.
+func (j *job) noteOnce(text string) {
+	if text == "" || j.noted[text] {
+		return
+	}
+	if j.noted == nil {
+		j.noted = map[string]bool{}
+	}
+	j.noted[text] = true
+	j.note(text)
 }
 
 func (j *job) note(text string) {

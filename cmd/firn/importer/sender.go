@@ -38,6 +38,7 @@ type sender struct {
 
 	at      position // behind what was sent
 	pending int64    // bytes of the open transaction
+	notes   []string // of the reader
 }
 
 // chunk is a piece of the input with its records. It is used again when the cluster has them all.
@@ -141,6 +142,7 @@ func (s *sender) decode(c *chunk, after int64) {
 func (s *sender) take(c *chunk) error {
 	for _, text := range s.in.reader.Notes() {
 		s.note(s.in.name + ": " + text)
+		s.notes = append(s.notes, text)
 	}
 	if c.err == io.EOF {
 		s.at.Done = true
@@ -208,6 +210,15 @@ func (s *sender) report(start position) {
 	end := s.producer.committed
 	file := importedFile{File: s.in.name, Format: s.in.reader.Format, Group: s.producer.group,
 		Records: end.Records - start.Records, Earlier: start.Records, Rejected: end.Rejected, Done: end.Done}
+	file.Notes, file.Doubts = append([]string{}, s.notes...), []tablefile.Doubt{}
+	if !start.Done {
+		file.Doubts = s.in.reader.Doubts()
+	}
+	for _, doubt := range file.Doubts {
+		if doubt.Count > 1 { // the first has a note
+			s.note(fmt.Sprintf("%s: %d times in all: %s", s.in.name, doubt.Count, doubt.Reason))
+		}
+	}
 	if file.Rejected > 0 {
 		file.RejectedFile = s.rejects.name
 	}

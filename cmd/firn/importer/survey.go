@@ -29,10 +29,16 @@ func (j *job) survey(ctx context.Context, inputs []*input) (survey, error) {
 	for _, in := range inputs {
 		err := cmp.Or(ctx.Err(), in.open(ctx, j.reading))
 		if err == nil {
-			err = found.add(in.reader, j.mapping)
+			j.samples.Add(in.reader)
+			err = found.add(in, j.mapping)
 		}
 		if err != nil {
 			return found, fmt.Errorf("%s: %w", in.name, err)
+		}
+		j.noteOnce(in.warning)
+		for _, c := range in.constants {
+			j.noteOnce(fmt.Sprintf("the directories %s=… give their rows the field %[1]s; --no-directory-fields omits it",
+				c.Name))
 		}
 		for _, name := range in.files {
 			if info, err := os.Stat(name); err == nil {
@@ -46,7 +52,8 @@ func (j *job) survey(ctx context.Context, inputs []*input) (survey, error) {
 	return found, nil
 }
 
-func (s *survey) add(reader *tablefile.Reader, m mapping) error {
+func (s *survey) add(in *input, m mapping) error {
+	reader := in.reader
 	piece, err := reader.Peek()
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -61,6 +68,9 @@ func (s *survey) add(reader *tablefile.Reader, m mapping) error {
 		example []byte
 		present = make([]bool, len(m.fields))
 	)
+	for i, field := range m.fields { // a directory may stand for null
+		present[i] = slices.ContainsFunc(in.constants, func(c tablefile.Constant) bool { return c.Name == field })
+	}
 	_ = reader.Decode(piece, func(row *tablefile.Row) error {
 		for i, field := range row.Fields {
 			present[i] = present[i] || field != nil
