@@ -55,7 +55,8 @@ func TestExportedFilesComeBackAsTheyWere(t *testing.T) {
 	s.oddRecords("typed", nil, []byte(`{"a b":1,"A b":"x","other":{"n":1.5,"l":[{"x-y":true}]},"any":1,"at":"2013-01-02T03:04:05Z"}`),
 		[]byte(`{"any":{"z":[]},"other":{"l":[]},"list":[1,null]}`), []byte(`{}`), []byte(`{"any":"s"}`))
 	s.sh(`firn export raw --to out; firn export raw --to days --partition-by day; firn export typed --to typed --schema infer`)
-	s.oddRecords("typed", []byte(`{"a b":"no number","other":{"n":"none","l":[{"x-y":false}]},"new":2}`))
+	s.oddRecords("typed", []byte(`{"a b":"no number","other":{"n":"none","l":[{"x-y":false}]},"new":2}`),
+		[]byte(`{"list":[2,"x"],"at":"2013-01-02T03:04:05.123456789Z","other":{"l":[{"x-y":true,"tags":[]}]}}`))
 	s.sh(`firn export typed --to typed
 		firn import raw2 out --create; firn import raw3 'days/**/*.parquet' --create; firn import typed2 typed --create`)
 	for _, topic := range []string{"raw", "raw2", "raw3", "typed", "typed2"} {

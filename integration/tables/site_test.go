@@ -114,8 +114,14 @@ func (s *site) sh(script string) string {
 // python runs a function of testdata/readers.py.
 func (s *site) python(args ...string) {
 	s.Helper()
+	s.script("readers.py", args...)
+}
+
+// script runs a Python file of testdata.
+func (s *site) script(name string, args ...string) {
+	s.Helper()
 	s.run(process.Program(s, "FIRN_PYTHON", "../../.cache/python/bin/python"),
-		append([]string{must(filepath.Abs("testdata/readers.py"))}, args...)...)
+		append([]string{must(filepath.Abs("testdata/" + name))}, args...)...)
 }
 
 func (s *site) save(name, content string) {
