@@ -146,7 +146,7 @@ func TestRefused(t *testing.T) {
 		{"no assignor", "group.consumer.assignors=", "at least one of uniform, range"},
 		{"an unknown flush policy", "firn.log.flush.policy=never", "must be one of auto, os, group"},
 		{"an HTTP listener without a port", "firn.http.listener=localhost", "firn.http.listener"},
-		{"logs beside the metadata", "log.dirs=/x metadata.log.dir=/x/", "/x is the place of two things"},
+		{"a log directory twice", "log.dirs=/x/,/x", "/x is the place of two things"},
 		{"limits of addresses", "max.connections.per.ip.overrides=x", "ADDRESS:COUNT"},
 		{"no replicas", "default.replication.factor=0", "must be between 1"},
 		{"no connections", "max.connections.per.ip=0", "no client could connect"},

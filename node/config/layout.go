@@ -27,6 +27,14 @@ func (r *reader) nestDataDir(cfg *Config) {
 	if len(logDirs) == 0 {
 		return
 	}
+	// Kafka keeps its metadata among the partitions if metadata.log.dir is a log directory.
+	metadata, hasMetadataDir := r.settings.values["metadata.log.dir"]
+	shared := slices.IndexFunc(logDirs, func(dir string) bool {
+		return metadata.text != "" && settings.SameDirectory(dir, metadata.text)
+	})
+	if shared >= 0 {
+		delete(r.settings.values, "metadata.log.dir")
+	}
 	// A node keeps its layout, whatever else changes in its settings.
 	at := slices.IndexFunc(logDirs, func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, nestedDataDir))
@@ -37,11 +45,17 @@ func (r *reader) nestDataDir(cfg *Config) {
 		if below, err := filepath.Rel(cfg.DataDir, logDirs[0]); err == nil && filepath.IsLocal(below) {
 			chosen = true // whoever puts the logs into the default data directory knows about it
 		}
-		_, hasMetadataDir := r.settings.values["metadata.log.dir"]
-		if hasMetadataDir || chosen && !strings.HasPrefix(dirs.origin, "KAFKA_") || !isNew(cfg.DataDir, logDirs[0]) {
+		at = max(shared, 0)
+		if shared < 0 && (hasMetadataDir || chosen && !strings.HasPrefix(dirs.origin, "KAFKA_")) {
 			return
 		}
-		at = 0
+		if !isNew(cfg.DataDir, logDirs[at]) {
+			if shared >= 0 {
+				r.settings.warn("metadata.log.dir (%s) is ignored: the node has data, and keeps its metadata under %s",
+					metadata.origin, cfg.DataDir)
+			}
+			return
+		}
 	}
 	r.settings.outerDataDir, cfg.DataDir = cfg.DataDir, filepath.Join(logDirs[at], nestedDataDir)
 	delete(r.settings.values, "firn.data.dir")
