@@ -148,7 +148,7 @@ func (f *front) httpListener() httpaddr.Listener {
 func httpHosts(cfg config.Config) []string {
 	hosts := append([]string{cfg.HTTPListener}, cfg.HTTPHosts...)
 	for _, listener := range cfg.Listeners {
-		if listener.Advertised != nil {
+		if listener.Advertised != nil && listener.Advertised.Host != "" {
 			hosts = append(hosts, listener.Advertised.Host)
 		}
 	}

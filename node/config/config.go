@@ -125,7 +125,7 @@ type Listener struct {
 	// Address is HOST:PORT; no host is all addresses of the machine, port 0 any free one.
 	Address string
 	// Advertised is the address that clients of this listener are told (advertised.listeners); nil tells each the one it
-	// has reached.
+	// has reached. An empty host is the name of the machine, and port 0 the port that is listened on.
 	Advertised *HostPort
 	// TLS and SASL are its security protocol (listener.security.protocol.map). Keys and users are among the Settings.
 	TLS, SASL bool
@@ -317,7 +317,7 @@ func (c Config) Validate() error {
 	for _, listener := range c.Listeners {
 		check(splits(listener.Address), "listeners: %q is not HOST:PORT", listener.Address)
 		if a := listener.Advertised; a != nil {
-			check(a.Host != "" && !unspecified(a.Host) && a.Port > 0 && a.Port <= 65535,
+			check(!unspecified(a.Host) && a.Port >= 0 && a.Port <= 65535,
 				"advertised.listeners: %s is no address that a client could connect to", a)
 		}
 	}

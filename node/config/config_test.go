@@ -132,7 +132,6 @@ func TestRefused(t *testing.T) {
 		{"the same listener twice", "listeners=PLAINTEXT://h:1,PLAINTEXT://h:2", "is there twice"},
 		{"no listener", "listeners=", "listeners: must not be empty"},
 		{"an advertised listener that is none", "advertised.listeners=FOO://h:1", "FOO is not among the listeners"},
-		{"an advertised listener without a host", "advertised.listeners=PLAINTEXT://:9092", "needs a host and a port"},
 		{"an upload longer than its name", "firn.tier.upload.deadline.ms=900000", "must be less than"},
 		{"more ahead than memory", "firn.tier.read.ahead.bytes=999999999999", "must not exceed"},
 		{"a heartbeat as long as a session", "group.consumer.heartbeat.interval.ms=15000 " +

@@ -14,13 +14,14 @@ import (
 // brokers tell clients of each other, so each must have a host: Endpoint finds it. several says that there are other
 // brokers although the settings name none.
 func (c Config) Endpoints(listening []net.Addr, several bool, machine func() (string, error)) ([]HostPort, error) {
-	if c.Alone() && !several {
-		machine = nil
-	}
 	endpoints := make([]HostPort, len(c.Listeners))
 	for i, listener := range c.Listeners {
+		named := machine
+		if c.Alone() && !several && listener.Advertised == nil {
+			named = nil
+		}
 		var err error
-		if endpoints[i], err = listener.Endpoint(listening[i], machine); err != nil {
+		if endpoints[i], err = listener.Endpoint(listening[i], named); err != nil {
 			return nil, err
 		}
 	}
@@ -28,24 +29,27 @@ func (c Config) Endpoints(listening []net.Addr, several bool, machine func() (st
 }
 
 // Endpoint returns what others are told of a listener, given the address on which it listens: what is advertised, else,
-// as in Kafka, the listener's own host. If that stands for all addresses, it is the name of the machine, for which see
+// as in Kafka, the listener's own host. If that is empty or a wildcard, it is the name of the machine, for which see
 // MachineName. Without machine, a listener that is not advertised has no host.
 func (l Listener) Endpoint(listening net.Addr, machine func() (string, error)) (HostPort, error) {
+	var told HostPort
 	if l.Advertised != nil {
-		return *l.Advertised, nil
+		told = *l.Advertised
+	} else if machine != nil {
+		told.Host = hostOf(l.Address)
 	}
-	port, err := strconv.ParseUint(portOf(listening.String()), 10, 16)
-	if err != nil {
-		return HostPort{}, fmt.Errorf("listener %s listens on %s, which has no port: %w", l.Name, listening, err)
+	if told.Port == 0 {
+		port, err := strconv.ParseUint(portOf(listening.String()), 10, 16)
+		if err != nil {
+			return HostPort{}, fmt.Errorf("listener %s listens on %s, which has no port: %w", l.Name, listening, err)
+		}
+		told.Port = int32(port)
 	}
-	told := HostPort{Port: int32(port)}
-	if machine == nil {
-		return told, nil
-	}
-	if told.Host = hostOf(l.Address); told.Host == "" || unspecified(told.Host) {
+	if machine != nil && (told.Host == "" || unspecified(told.Host)) {
+		var err error
 		if told.Host, err = machine(); err != nil {
 			return HostPort{}, fmt.Errorf("other machines are to be told how to reach listener %s, and the name of this one "+
-				"cannot be found: add %s://HOST:%d to advertised.listeners (%w)", l.Name, l.Name, port, err)
+				"cannot be found: add %s://HOST:%d to advertised.listeners (%w)", l.Name, l.Name, told.Port, err)
 		}
 	}
 	return told, nil

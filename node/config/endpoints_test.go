@@ -49,6 +49,18 @@ func TestWhatClientsAreTold(t *testing.T) {
 	}
 }
 
+func TestAnAdvertisedListenerIsCompletedAsInKafka(t *testing.T) {
+	for advertised, want := range map[string]HostPort{
+		"PLAINTEXT://:9092": {"m", 9092}, "PLAINTEXT://h:0": {"h", 5}, "PLAINTEXT://h:1,CONTROLLER://h:2": {"h", 1},
+	} {
+		cfg := set(t, "controller.listener.names=CONTROLLER", "advertised.listeners="+advertised)
+		told, err := cfg.Endpoints([]net.Addr{&net.TCPAddr{Port: 5}}, false, func() (string, error) { return "m", nil })
+		if err != nil || told[0] != want {
+			t.Errorf("%s: %v, %v; want %v", advertised, told, err, want)
+		}
+	}
+}
+
 // names is a table of names and addresses, either way.
 type names map[string][]string
 

@@ -61,7 +61,7 @@ func (r *reader) listeners(cfg *Config) {
 		r.failAt(listenersSetting, fmt.Errorf("there is no listener for clients: add %s://HOST:PORT", Plaintext))
 		return
 	}
-	advertised := r.advertised(clients, endpoints)
+	advertised := r.advertised(cfg, endpoints, ofControllers)
 	for _, client := range clients {
 		cfg.Listeners = append(cfg.Listeners, Listener{
 			Name: client.name, Address: client.address(), Advertised: advertised[client.name],
@@ -114,7 +114,7 @@ func split(endpoints []endpoint, names []string) (clients, controllers []endpoin
 }
 
 // advertised finds what clients, and other nodes, are told of each listener, by its name.
-func (r *reader) advertised(clients, listeners []endpoint) map[string]*HostPort {
+func (r *reader) advertised(cfg *Config, listeners []endpoint, ofControllers []string) map[string]*HostPort {
 	const setting = "advertised.listeners"
 	found := map[string]*HostPort{}
 	endpoints, ok := r.endpoints(setting)
@@ -122,16 +122,18 @@ func (r *reader) advertised(clients, listeners []endpoint) map[string]*HostPort 
 		return found
 	}
 	for _, e := range endpoints {
+		listens := slices.ContainsFunc(listeners, func(l endpoint) bool { return l.name == e.name })
+		ofController := slices.Contains(ofControllers, e.name)
 		switch {
-		case !slices.ContainsFunc(listeners, func(l endpoint) bool { return l.name == e.name }):
-			r.failAt(setting, fmt.Errorf("%s is not among the listeners", e.name))
+		case !listens && (ofController || !cfg.Quorum.Roles.Broker): // one template serves nodes of both roles
+			r.settings.warn("%s: %s is ignored: it is not among the listeners of this node", setting, e)
+		case !listens:
+			r.failAt(setting, fmt.Errorf("%s is not among the listeners: add %[1]s://:PORT to listeners", e.name))
 		case unspecified(e.host):
 			r.failAt(setting, fmt.Errorf("%s tells clients to connect to %s, which is no address of one machine: name the "+
 				"host as clients reach it, or leave the setting out", e, e.host))
-		case e.host != "" && e.port != 0:
+		case !ofController || e.host != "" && e.port != 0:
 			found[e.name] = &HostPort{Host: e.host, Port: int32(e.port)}
-		case slices.ContainsFunc(clients, func(l endpoint) bool { return l.name == e.name }):
-			r.failAt(setting, fmt.Errorf("%s needs a host and a port that clients can connect to", e))
 		}
 	}
 	return found
