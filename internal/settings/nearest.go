@@ -2,6 +2,7 @@ package settings
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,36 @@ func suggestion(nearest string) string {
 
 // NearestTopic is the topic setting whose name is most like the given one, or "".
 func NearestTopic(name string) string { return nearest(name, topicIndex) }
+
+// maxTypoEdits is how far a name may be from a setting to count as a typo of it.
+const maxTypoEdits = 3
+
+// UnsafeTypo returns the broker setting that an unknown name was meant to be, if ignoring the name could open the
+// broker or lose records. Otherwise it returns "".
+func UnsafeTypo(name string) string {
+	name = strings.ToLower(name)
+	if setting, ok := topicIndex.lookup(name); ok && len(setting.Synonyms) > 0 && protects(setting.Synonyms[0]) {
+		return setting.Synonyms[0]
+	}
+	best, bestEdits := "", maxTypoEdits+1
+	for _, row := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
+		if edits := editDistance(name, row.Name); edits < bestEdits {
+			best, bestEdits = row.Name, edits
+		}
+	}
+	if !protects(best) {
+		return ""
+	}
+	return best
+}
+
+// protects reports whether a setting is one of firn's own, or concerns security, retention, flushes or replication.
+func protects(name string) bool {
+	return strings.HasPrefix(name, Prefix) || slices.ContainsFunc([]string{
+		"ssl.", "sasl.", "security.", "authorizer.", "super.users", ".acl.", "principal.", ".reauth.",
+		"retention.", "cleanup.policy", "flush.", "replica", "min.isr", "unclean.",
+	}, func(part string) bool { return strings.Contains(name, part) })
+}
 
 // nearest finds the name with the fewest edits, if they are few enough to be a slip.
 func nearest(name string, known *index) string {

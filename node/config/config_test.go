@@ -173,12 +173,12 @@ func TestRefused(t *testing.T) {
 }
 
 func TestEveryFaultIsNamedAtOnceWithItsPlace(t *testing.T) {
-	file := "nope=1\nnum.partitions=x\ndelegation.token.secret.key=hush\n"
+	file := "firn.nope=1\nnum.partitions=x\ndelegation.token.secret.key=hush\n"
 	_, err := Load(Sources{FileName: "f", File: []byte(file), Set: []string{"fetch.max.bytes=1"}})
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"f line 1: nope", "f line 2: invalid value", "f line 3: delegation.token.secret.key",
+	for _, want := range []string{"f line 1: firn.nope", "f line 2: invalid value", "f line 3: delegation.token.secret.key",
 		"--set: invalid value \"1\" for fetch.max.bytes"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %v", want, err)

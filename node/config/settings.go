@@ -15,7 +15,8 @@ type Settings struct {
 	values   map[string]settingValue // what the sources set
 	defaults map[string]string       // defaults that depend on other settings
 	notices  []Notice
-	mistakes []error // that keep the node out of a cluster with others
+	ignored  []string // see Ignored
+	mistakes []error  // that keep the node out of a cluster with others
 	// outerDataDir is the value of firn.data.dir if the data directory was moved under a log directory instead.
 	outerDataDir string
 }
@@ -98,11 +99,8 @@ func named(name string) func(settings.Setting) bool {
 func (s *Settings) accept(a assignment) error {
 	setting, known := settings.LookupBroker(a.name)
 	switch {
-	case !known && a.lenient:
-		s.warn("%s is ignored: %s is not a setting%s", a.origin, a.name, didYouMean(a.name))
-		return nil
 	case !known:
-		return fmt.Errorf("%s: %s is not a setting%s", a.origin, a.name, didYouMean(a.name))
+		return s.unknown(a)
 	case setting.Effect == settings.Removed:
 		s.warn("%s (%s) is ignored, Kafka 4.4 no longer has it: %s", a.name, a.origin, setting.Doc)
 		return nil
@@ -123,13 +121,6 @@ func leftBlank(setting settings.Setting, value string) bool {
 	return strings.TrimSpace(value) == "" && setting.ValidateBroker("") != nil && slices.ContainsFunc([]string{
 		"ssl.", "sasl.", "security.inter.broker.protocol", "connections.max.reauth.ms", "allow.everyone.if.no.acl.found",
 	}, func(part string) bool { return strings.Contains(setting.Name, part) })
-}
-
-func didYouMean(name string) string {
-	if nearest := settings.Nearest(name); nearest != "" {
-		return "; did you mean " + nearest + "?"
-	}
-	return ""
 }
 
 // judge tells every value that is not allowed, with where it was set.

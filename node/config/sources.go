@@ -43,9 +43,17 @@ func (s *Sources) ReadFile(name string) error {
 // assignment is one word on one setting.
 type assignment struct {
 	name, value, origin string
-	// lenient names may be unknown: the environment holds names that others made.
-	lenient bool
+	kind                sourceKind
 }
+
+// sourceKind decides what an unknown name does.
+type sourceKind int
+
+const (
+	fromFlag        sourceKind = iota // written for firn, so it is an error
+	fromFile                          // may be written for Kafka's plug-ins, so only a typo that is unsafe is an error
+	fromEnvironment                   // holds names that others made, so it is never an error
+)
 
 // readSources puts the sources on top of each other: every name is judged, and the values that are left.
 func readSources(sources Sources) (*Settings, error) {
@@ -73,7 +81,7 @@ func parseFile(name string, data []byte) ([]assignment, error) {
 	entries, err := propfile.Parse(name, data)
 	assignments := make([]assignment, len(entries))
 	for i, entry := range entries {
-		assignments[i] = assignment{name: entry.Name, value: entry.Value, origin: entry.Origin}
+		assignments[i] = assignment{name: entry.Name, value: entry.Value, origin: entry.Origin, kind: fromFile}
 	}
 	return assignments, err
 }
@@ -104,7 +112,7 @@ func parseEnvironment(environ []string) []assignment {
 	}
 	var older, kafka, own []assignment
 	for _, variable := range slices.Sorted(maps.Keys(variables)) {
-		a := assignment{value: variables[variable], origin: variable, lenient: true}
+		a := assignment{value: variables[variable], origin: variable, kind: fromEnvironment}
 		if notForNode(variable) {
 			continue
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_CFG_"); ok {

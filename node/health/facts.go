@@ -38,6 +38,9 @@ type Report struct {
 	Bytes        int64 // of its logs
 	Bucket       Bucket
 
+	// IgnoredSettings are in its configuration, and are unknown or name a check that firn does not make.
+	IgnoredSettings []string `json:",omitempty"`
+
 	// Troubles of its logs.
 
 	Offline, SetAside, Uploads, StuckMoves []Trouble

@@ -79,6 +79,8 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4, Wanted: true}) }, "warning voters_missing", "survives the loss of 1 more voter"},
 		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4}) }, "", ""}, // an observer
 		{func(f *Facts) { f.Quorum.Nodes[1].CaughtUpMs -= 11_000 }, "warning voters_behind", "Voter 2 has not caught up"},
+		{func(f *Facts) { f.Reports[1].IgnoredSettings = []string{"logs.dir"} }, "notice settings_ignored",
+			"1 setting is ignored on node 2: logs.dir."},
 		{func(f *Facts) { f.broker(4, fence) }, "notice brokers_unused", "`firn broker unregister 4`"},
 		{func(f *Facts) {
 			f.broker(3, fence)

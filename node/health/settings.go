@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/broker/admin/view"
@@ -30,6 +31,33 @@ func (j *judge) settingsDiffer() {
 			"The nodes disagree on "+d.Setting.Name+": "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+". "+effect,
 			"Give the setting the same value on these nodes, and restart them one at a time.")
 	}
+}
+
+// settingsIgnored names what the nodes run without. It is a notice, because a file that also serves Kafka may keep it.
+func (j *judge) settingsIgnored() {
+	s := &subject{}
+	var names []string
+	for i := range j.Reports {
+		report := &j.Reports[i]
+		if len(report.IgnoredSettings) > 0 {
+			s.addBroker(report.Node)
+		}
+		for _, name := range report.IgnoredSettings {
+			names = append(names, foreign(name))
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if s.count = len(names); s.count == 0 {
+		return
+	}
+	listed := strings.Join(names[:min(len(names), maxListed)], ", ")
+	if len(names) > maxListed {
+		listed += " and " + counted(len(names)-maxListed, "other")
+	}
+	j.find("settings_ignored", view.Notice, s,
+		counted(s.count, "setting")+" {is|are} ignored on "+ids("node", s.brokers)+": "+listed+".",
+		"Run `firn config` with the node's configuration to see why, and correct or remove {it|them}.")
 }
 
 // shownValue returns a number or a boolean as it is. Other values, such as the super users, are not for every caller.

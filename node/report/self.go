@@ -34,7 +34,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	}
 	w.mu.Unlock()
 	report.Node, report.Release, report.Disks = b.Config.NodeID, release(), disks
-	report.Self = w.Self()
+	report.Self, report.IgnoredSettings = w.Self(), b.Config.Settings.Ignored()
 	if err := b.Trouble(); err != nil {
 		report.Unwritable = err.Error()
 	}

@@ -1,0 +1,41 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Ignored names the settings that the node runs without although the operator may rely on them. Health reports them.
+func (s *Settings) Ignored() []string { return slices.Clone(s.ignored) }
+
+// unknown decides on a name that is no setting.
+func (s *Settings) unknown(a assignment) error {
+	unsafe := settings.UnsafeTypo(a.name)
+	reason := a.name + " is not a setting"
+	if meant := cmp.Or(unsafe, settings.Nearest(a.name)); meant != "" {
+		reason += "; did you mean " + meant + "?"
+	}
+	switch {
+	case a.kind == fromFlag, a.kind == fromFile && (unsafe != "" || strings.HasPrefix(a.name, settings.Prefix)):
+		return fmt.Errorf("%s: %s", a.origin, reason)
+	case a.kind == fromFile && !looksLikeSetting(a.name): // perhaps a part of a key or a password
+		s.warn("%s is ignored: it is not a setting; if it continues the line above, end that with a backslash", a.origin)
+		s.ignored = append(s.ignored, a.origin)
+		return nil
+	case a.kind == fromFile:
+		s.ignored = append(s.ignored, a.name)
+	case unsafe != "": // Kubernetes sets many variables that are not meant as settings
+		s.ignored = append(s.ignored, a.origin)
+	}
+	s.warn("%s is ignored: %s", a.origin, reason)
+	return nil
+}
+
+func looksLikeSetting(name string) bool {
+	return regexp.MustCompile(`^[\w-]+(\.[\w-]+)+$`).MatchString(name)
+}

@@ -1,0 +1,38 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func fromText(lines ...string) Sources {
+	return Sources{FileName: "f", File: []byte(strings.Join(lines, "\n"))}
+}
+
+func TestAnUnknownNameInAFileIsAWarning(t *testing.T) {
+	for _, name := range []string{
+		"logs.dir", "num.partition", "security.protocol", "confluent.license.topic.replication.factor",
+		"cruise.control.metrics.reporter.ssl.keystore.type",
+	} {
+		cfg := load(t, fromText(name+"=x"))
+		if said := noticesOf(cfg); !strings.HasPrefix(said, "! f line 1 is ignored: "+name) {
+			t.Errorf("%s: %q", name, said)
+		}
+	}
+	if said := noticesOf(load(t, fromText("MIIEvQIBADANBgkq"))); strings.Contains(said, "MIIE") || said == "" {
+		t.Errorf("a line of a key: %q", said)
+	}
+}
+
+func TestATypoThatIsUnsafeToIgnoreStopsTheStart(t *testing.T) {
+	for name, meant := range map[string]string{
+		"firn.objectstore": "firn.object.store", "firn.something.else.entirely": "", "fern.object.store": "firn.object.store",
+		"ssl.client.aut": "ssl.client.auth", "super.user": "super.users", "authorizer.class.nam": "authorizer.class.name",
+		"log.retention.hour": "log.retention.hours", "retention.ms": "log.retention.ms",
+		"log.flush.interval.message": "log.flush.interval.messages", "min.insync.replica": "min.insync.replicas",
+	} {
+		if _, err := Load(fromText(name + "=1")); err == nil || !strings.Contains(err.Error(), meant) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
