@@ -36,3 +36,14 @@ func TestATypoThatIsUnsafeToIgnoreStopsTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestAPolicyThatIsNotEnforcedIsAWarning(t *testing.T) {
+	for _, name := range []string{
+		"create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class",
+	} {
+		cfg := load(t, fromText(name+"=com.example.Guard"))
+		if said := noticesOf(cfg); !strings.HasPrefix(said, "! "+name+" (f line 1) is ignored") {
+			t.Errorf("%s: %q", name, said)
+		}
+	}
+}

@@ -181,6 +181,9 @@ func (s *Settings) noteEffects() {
 	later, without := []string{}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
 		switch setting, _ := settings.LookupBroker(name); {
+		case settings.Unenforced(name) != "" && s.values[name].text != "":
+			s.warn("%s (%s) is ignored: %s", name, s.values[name].origin, settings.Unenforced(name))
+			s.ignored = append(s.ignored, name)
 		case setting.Effect == settings.Later:
 			later = append(later, name)
 		case setting.Doc == settings.MetadataTopicDoc:
