@@ -143,9 +143,9 @@ func TestTheEnvironmentKnowsOneSettingPerName(t *testing.T) {
 
 func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 	other := []string{
-		"delegation.token.secret.key", "principal.builder.class", "ssl.engine.factory.class", "ssl.provider",
+		"principal.builder.class", "ssl.engine.factory.class", "ssl.provider",
 		"ssl.trustmanager.algorithm",
-		"security.providers", "sasl.client.callback.handler.class", "sasl.login.class",
+		"security.providers", "sasl.login.class",
 	}
 	renewals := []string{
 		"sasl.kerberos.min.time.before.relogin", "sasl.kerberos.ticket.renew.jitter",
@@ -159,8 +159,7 @@ func TestSecurityIsRefusedAndNothingElse(t *testing.T) {
 			}
 			continue
 		}
-		security := strings.HasPrefix(setting.Name, "sasl.kerberos.") ||
-			slices.Contains(other, setting.Name)
+		security := slices.Contains(other, setting.Name)
 		if security != (setting.Effect == Refused) {
 			t.Errorf("%s: effect %s", setting.Name, setting.Effect)
 		}

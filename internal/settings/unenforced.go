@@ -11,6 +11,8 @@ func Unenforced(name string) string {
 		return classes + "every valid change of a setting is accepted; restrict that with ACLs"
 	case "client.quota.callback.class":
 		return classes + "only the quotas that are stored in the cluster apply"
+	case "delegation.token.secret.key":
+		return "firn has no delegation tokens, so clients cannot log in with them"
 	}
 	return ""
 }

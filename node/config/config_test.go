@@ -118,7 +118,6 @@ func TestRefused(t *testing.T) {
 		{"an authorizer of one's own", "authorizer.class.name=com.example.Authorizer", "loads no Java classes"},
 		{"TLS by a Java class", "ssl.engine.factory.class=a.B", "ssl.engine.factory.class is refused"},
 		{"an unknown word for one listener", "listener.name.x.ssl.client.auth=yes", "must be one of required"},
-		{"Kerberos", "sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name is refused"},
 		{"super users", "super.users=admin", "write User:admin"},
 		{"two listeners among brokers", "security.inter.broker.protocol=SSL inter.broker.listener.name=A", "set either"},
 		{"a listener mapped to SASL", "listeners=A://:9092 listener.security.protocol.map=A:SASL_PLAINTEXT",
@@ -173,12 +172,12 @@ func TestRefused(t *testing.T) {
 }
 
 func TestEveryFaultIsNamedAtOnceWithItsPlace(t *testing.T) {
-	file := "firn.nope=1\nnum.partitions=x\ndelegation.token.secret.key=hush\n"
+	file := "firn.nope=1\nnum.partitions=x\nsecurity.providers=hush\n"
 	_, err := Load(Sources{FileName: "f", File: []byte(file), Set: []string{"fetch.max.bytes=1"}})
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"f line 1: firn.nope", "f line 2: invalid value", "f line 3: delegation.token.secret.key",
+	for _, want := range []string{"f line 1: firn.nope", "f line 2: invalid value", "f line 3: security.providers",
 		"--set: invalid value \"1\" for fetch.max.bytes"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %v", want, err)

@@ -47,3 +47,13 @@ func TestAPolicyThatIsNotEnforcedIsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatOnlyLetsFewerClientsInDoesNotStopTheStart(t *testing.T) {
+	cfg := load(t, withSASL("sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-512", "sasl.kerberos.service.name=kafka",
+		"delegation.token.secret.key=hush", "ssl.trustmanager.algorithm=SunX509"))
+	said, offered := noticesOf(cfg), strings.Join(cfg.SASL.Listeners["A"].Mechanisms, ",")
+	if offered != "SCRAM-SHA-512" || !strings.Contains(said, "! listener A does not offer GSSAPI") ||
+		!strings.Contains(said, "! delegation.token.secret.key") || strings.Contains(said, "hush") {
+		t.Errorf("offers %s, and says %s", offered, said)
+	}
+}

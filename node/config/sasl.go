@@ -179,6 +179,11 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 		r.refuse("", "sasl.server.max.receive.size", "no client could log in: must be at least %d", leastRequestBytes)
 	}
 	known := knownMechanisms()
+	others := slices.DeleteFunc(slices.Clone(mechanisms), func(m string) bool { return m == "GSSAPI" })
+	if len(others) > 0 && len(others) < len(mechanisms) {
+		r.reader.settings.warn("listener %s does not offer GSSAPI: firn has no Kerberos", r.listener)
+		mechanisms = others
+	}
 	if len(mechanisms) == 0 || slices.ContainsFunc(mechanisms, func(m string) bool { return !slices.Contains(known, m) }) {
 		r.refuse("", mechanismsSetting, "listener %s needs some of %s, and no others: firn has no Kerberos (GSSAPI)",
 			r.listener, strings.Join(known, ", "))

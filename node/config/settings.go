@@ -147,13 +147,16 @@ func (s *Settings) judge() error {
 	return errors.Join(errs...)
 }
 
-const notSupported = "firn loads no Java classes and has neither Kerberos nor delegation tokens, and a node that " +
-	"ignored the setting might let the wrong clients in; take it out"
+const notSupported = "firn loads no Java classes, and a node that ignored the setting might let the wrong clients " +
+	"in; take it out"
 
 // harmless tells whether a security setting says what holds anyway: nothing, or Kafka's default.
 func harmless(setting settings.Setting, value string) bool {
 	if setting.Effect != settings.Refused {
 		return false
+	}
+	if strings.HasSuffix(setting.Name, "ssl.trustmanager.algorithm") && value == "SunX509" {
+		return true // Java's other built-in one, which checks less
 	}
 	return value == "" || setting.KafkaDefault != nil && value == settings.Canonical(setting.Type, *setting.KafkaDefault)
 }
