@@ -94,6 +94,42 @@ func TestDescribeConfigsOfBrokers(t *testing.T) {
 	}
 }
 
+func TestAThrottleIsDescribedOnlyWhileItIsSet(t *testing.T) {
+	n := newTestNode(t, nil)
+	for _, name := range []string{
+		"leader.replication.throttled.rate", "follower.replication.throttled.rate",
+		"replica.alter.log.dirs.io.max.bytes.per.second",
+	} {
+		for _, op := range []kmsg.IncrementalAlterConfigOp{set, remove} {
+			if code, message := n.alterOne(ofBroker, "7", op, name, "5"); code != 0 {
+				t.Fatal(code, message)
+			}
+			if _, described := n.describe(ofBroker, "7", []string{name}); (len(described) == 1) != (op == set) {
+				t.Errorf("%s after %v: %+v", name, op, described)
+			}
+		}
+	}
+}
+
+func TestAValueThatIsInEffectMayBeSetAgain(t *testing.T) {
+	n := newTestNode(t, map[string]string{
+		"listeners": "PLAINTEXT://:1", "ssl.keystore.location": "/keys", "ssl.keystore.password": "hush",
+	})
+	for change, want := range map[string]kafka.Errno{
+		"listeners= PLAINTEXT://:1": 0, "ssl.client.auth=none": 0, "listener.name.a.ssl.keystore.location=/keys": 0,
+		"listeners=PLAINTEXT://:2": kafka.InvalidRequest, "listener.name.a.ssl.keystore.location=/other": kafka.InvalidRequest,
+		"ssl.keystore.password=hush": kafka.InvalidRequest, "log.retention.hours=168": kafka.InvalidRequest,
+	} {
+		name, value, _ := strings.Cut(change, "=")
+		if code, message := n.alterOne(ofBroker, "7", set, name, value); code != want {
+			t.Errorf("%s: %v: %s", change, code, message)
+		}
+	}
+	if _, described := n.describe(ofBroker, "7", nil); described["listeners"].Source != kmsg.ConfigSourceStaticBrokerConfig {
+		t.Errorf("a copy was stored that would outlive a change of the file: %+v", described["listeners"])
+	}
+}
+
 func TestAlterConfigsOfATopic(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.createTopic("a", 1, "retention.ms", "5")

@@ -130,6 +130,9 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 	if err != nil {
 		return nil, err
 	}
+	ops = slices.DeleteFunc(ops, func(op command.ConfigOp) bool {
+		return asked.ResourceName != "" && op.Value != nil && layers.Restates(op.Name, *op.Value)
+	})
 	for _, op := range ops {
 		if err := settings.CheckBrokerChange(op.Name, op.Value, asked.ResourceName == ""); err != nil {
 			return nil, err

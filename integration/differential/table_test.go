@@ -146,8 +146,6 @@ func brokerSettingDifferences() []difference {
 		{all, of("firn.*"), "absent", "present", "what Kafka has no name for"},
 		{all, of("log.dirs"), "", "", ofTheTest},
 		{all, of("controller.quorum.voters"), "", "", ofTheTest},
-		{all, of("*.throttled.rate"), "absent", "present", "Kafka takes it, but does not tell it"},
-		{all, of("replica.alter.log.dirs.io.max.bytes.per.second"), "absent", "present", "as the one above"},
 	}
 	for _, setting := range settings.Departures() {
 		list = append(list, difference{all, of(setting.Name), "", "", strings.TrimSuffix(setting.Reason, ".")})

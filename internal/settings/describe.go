@@ -116,7 +116,7 @@ func DescribeBroker(layers BrokerLayers) []Entry {
 	var entries []Entry
 	for _, setting := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
 		value, explicit := layers.Lookup(setting.Name)
-		if setting.Internal && !explicit {
+		if (setting.Internal || isThrottle(setting.Name)) && !explicit {
 			continue
 		}
 		setting.Sensitive = setting.Sensitive || layers.hides(setting.Name)
@@ -130,6 +130,13 @@ func DescribeBroker(layers BrokerLayers) []Entry {
 		entries = append(entries, entry)
 	}
 	return entries
+}
+
+// isThrottle reports whether a setting is one of the rates that Kafka describes only while they are set. Tools wait for
+// them to vanish.
+func isThrottle(name string) bool {
+	return strings.HasSuffix(name, ".replication.throttled.rate") ||
+		name == "replica.alter.log.dirs.io.max.bytes.per.second"
 }
 
 // DescribeBrokerDefaults answers what was altered at run time for all brokers, sorted by name.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // leastConnections is what a client needs that is to change a setting: one connection finds the brokers, another one
@@ -25,6 +26,25 @@ func NearestRunning(name, value string) string {
 		return value
 	}
 	return strconv.FormatInt(lowest, 10)
+}
+
+// Restates reports whether a change sets a value that is already in effect, for a setting that Kafka can alter at run
+// time and firn cannot. Tools do that to apply a whole configuration, or to have a key store read again. Secrets are
+// never compared, since the response would confirm a guess.
+func (l BrokerLayers) Restates(name, value string) bool {
+	setting, known := LookupBroker(name)
+	if !known || !setting.ReadOnly || setting.Update == ReadOnly || setting.Sensitive {
+		return false
+	}
+	current, explicit := l.Lookup(name)
+	for rest, more := strings.CutPrefix(name, ListenerPrefix); more && !explicit; {
+		_, rest, more = strings.Cut(rest, ".")
+		if _, found := brokerIndex.lookup(rest); found { // the listener inherits it
+			name, more = rest, false
+			current, explicit = l.Lookup(name)
+		}
+	}
+	return !l.hides(name) && Canonical(setting.Type, value) == Canonical(setting.Type, current)
 }
 
 // Reachable tells whether a broker with these limits lets a client in that could change them: leastConnections of one
