@@ -1,3 +1,3 @@
-// Package jaas reads the value of sasl.jaas.config, for a node's listeners and for the command line. It loads no login
-// module, and its errors never quote the text, which holds passwords.
+// Package jaas reads the value of sasl.jaas.config and JAAS files, for a node's listeners and for the command line. It
+// loads no login module, and its errors never quote the text, which holds passwords.
 package jaas

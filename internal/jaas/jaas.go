@@ -15,6 +15,17 @@ type Entry struct {
 // Parse reads one entry: MODULE FLAG NAME="VALUE" … ; with the quotes, escapes and comments that Java takes.
 func Parse(text string) (Entry, error) {
 	s := scanner{text: text}
+	entry, err := s.entry()
+	if err != nil {
+		return Entry{}, err
+	}
+	if s.skip(); s.position < len(text) {
+		return Entry{}, s.expected("the end, after one login module,")
+	}
+	return entry, nil
+}
+
+func (s *scanner) entry() (Entry, error) {
 	module, ok := s.word()
 	if !ok {
 		return Entry{}, s.expected("the name of a login module")
@@ -36,21 +47,23 @@ func Parse(text string) (Entry, error) {
 			return Entry{}, s.expected("a value between two quotes")
 		}
 	}
-	if s.skip(); s.position < len(text) {
-		return Entry{}, s.expected("the end, after one login module,")
-	}
 	return entry, nil
 }
 
 type scanner struct {
 	text     string
 	position int
-	began    int // where the last token began
+	began    int  // where the last token began
+	inFile   bool // braces end a word
 }
 
 const blanks = " \t\r\n\f"
 
 func (s *scanner) expected(what string) error {
+	if s.inFile {
+		return fmt.Errorf(`%s is expected in line %d; the form is SECTION { MODULE required NAME="VALUE" ... ; };`, what,
+			1+strings.Count(s.text[:s.began], "\n"))
+	}
 	return fmt.Errorf(`%s is expected at character %d; the form is MODULE required NAME="VALUE" ... ;`, what, s.began+1)
 }
 
@@ -84,7 +97,11 @@ func (s *scanner) word() (string, bool) {
 	if s.take('"') || s.take('\'') {
 		return s.quoted(s.text[s.began])
 	}
-	for s.position < len(s.text) && strings.IndexByte(blanks+`=;"'`, s.text[s.position]) < 0 {
+	ends := blanks + `=;"'`
+	if s.inFile {
+		ends += "{}"
+	}
+	for s.position < len(s.text) && strings.IndexByte(ends, s.text[s.position]) < 0 {
 		s.position++
 	}
 	return s.text[s.began:s.position], s.position > s.began

@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/jaas"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -281,6 +282,7 @@ func Load(sources Sources) (Config, error) {
 	settings.noteEffects()
 	settings.fitMemory(sources.MemoryBytes)
 	r := &reader{settings: settings, read: map[string]bool{}}
+	r.loginFile.name = jaas.FileIn(sources.Environ)
 	cfg := r.config()
 	r.addScram(&cfg, sources.AddScram)
 	if err := errors.Join(r.errs...); err != nil {

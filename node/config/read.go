@@ -20,6 +20,9 @@ type reader struct {
 	settings *Settings
 	read     map[string]bool
 	errs     []error
+
+	loginFile loginFile
+	loginHint string // is added to an error about a missing login
 }
 
 // config fills the fields that a setting decides alone, by the table, and then those that several decide together.

@@ -208,10 +208,10 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 func (r saslReader) options(mechanism string) (options map[string]string, ok bool) {
 	text := r.text(mechanism, jaasSetting)
 	if strings.TrimSpace(text) == "" {
-		return nil, true
+		return r.fileOptions(mechanism)
 	}
 	entry, err := jaas.Parse(text)
-	if err == nil && !strings.HasPrefix(entry.Module, "org.apache.kafka.common.security.") {
+	if err == nil && !strings.HasPrefix(entry.Module, kafkaModules) {
 		err = errors.New("firn loads no Java classes: name one of Kafka's own login modules, with its package")
 	}
 	if err != nil {
@@ -240,8 +240,8 @@ func (r saslReader) passwords() map[string]login.Secret {
 		}
 	}
 	if ok && len(passwords) == 0 {
-		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN and has no users for it (a JAAS file in KAFKA_OPTS "+
-			"is not read): set %s", r.listener, r.entry(login.Plain, `user_NAME="PASSWORD"`))
+		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN and has no users for it%s: set %s", r.listener,
+			r.reader.loginHint, r.entry(login.Plain, `user_NAME="PASSWORD"`))
 	}
 	return passwords
 }
@@ -259,7 +259,7 @@ func (r saslReader) client(setting string, own *login.Config) *login.Client {
 	client := &login.Client{Mechanism: mechanism, User: options["username"], Password: login.Secret(options["password"])}
 	if ok && (client.User == "" || client.Password == "") {
 		ok = false
-		r.refuse(mechanism, jaasSetting, "this node has no user to log in to others with: set %s",
+		r.refuse(mechanism, jaasSetting, "this node has no user to log in to others with%s: set %s", r.reader.loginHint,
 			r.entry(mechanism, `username="NAME" password="PASSWORD"`))
 	}
 	if !ok {

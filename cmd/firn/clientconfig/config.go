@@ -8,6 +8,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/firnlog/firn/internal/jaas"
 	"github.com/firnlog/firn/internal/keystore"
 )
 
@@ -40,7 +41,7 @@ func Load(file string, environ []string) (*Config, error) {
 		cfg.TLS, cfg.Warnings = store.Client(), store.Warnings()
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		if cfg.Login, err = p.login(); err != nil {
+		if cfg.Login, err = p.login(jaas.FileIn(environ)); err != nil {
 			return nil, err
 		}
 	}

@@ -25,13 +25,20 @@ type Login struct {
 	User string
 }
 
-func (p properties) login() (*Login, error) {
+// login reads the login. As in Java, the section KafkaClient of a JAAS file counts where the properties have none.
+func (p properties) login(jaasFile string) (*Login, error) {
 	var entry jaas.Entry
 	if text := p["sasl.jaas.config"]; text != "" {
 		var err error
 		if entry, err = jaas.Parse(text); err != nil {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 		}
+	} else if jaasFile != "" && p["sasl.password"] == "" {
+		file, err := jaas.ReadFile(jaasFile)
+		if err != nil && !strings.EqualFold(p["sasl.mechanism"], "OAUTHBEARER") { // a token needs no login module
+			return nil, fmt.Errorf("KAFKA_OPTS: %w", err)
+		}
+		entry = jaas.For(file["KafkaClient"], p["sasl.mechanism"])
 	}
 	user := cmp.Or(p["sasl.username"], entry.Options["username"])
 	password := cmp.Or(p["sasl.password"], entry.Options["password"])
