@@ -93,7 +93,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	m, cfg := &Metadata{Options: options, deleted: newDeletions()}, &options.Config
-	if err := vfs.MkdirAllDurable(options.FS, cfg.MetadataDir); err != nil {
+	if err := options.makeMetadataDir(); err != nil {
 		return nil, fmt.Errorf("metadata.log.dir: %w", err)
 	}
 	m.Audit = audit.New(options.Logger)
@@ -139,6 +139,18 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	m.warnOfIdleACLs()
 	m.Follow(m.Meta.Image()) // the notes are reported when the parts follow the metadata
 	return m, nil
+}
+
+func (o Options) makeMetadataDir() error {
+	err := vfs.MkdirAllDurable(o.FS, o.Config.MetadataDir)
+	if err != nil || !o.Config.Settings.NeedsMarker() {
+		return err
+	}
+	marker := path.Join(o.Config.MetadataDir, config.MarkerName)
+	if _, err := o.FS.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return vfs.WriteFileAtomic(o.FS, marker, nil)
 }
 
 // warnOfIdleACLs is for a node that has lost its security settings, as after a restore on another machine.

@@ -281,7 +281,7 @@ func Load(sources Sources) (Config, error) {
 	}
 	settings.noteEffects()
 	settings.fitMemory(sources.MemoryBytes)
-	r := &reader{settings: settings, read: map[string]bool{}}
+	r := &reader{settings: settings, read: map[string]bool{}, container: sources.container()}
 	r.loginFile.name = jaas.FileIn(sources.Environ)
 	cfg := r.config()
 	r.addScram(&cfg, sources.AddScram)

@@ -37,7 +37,7 @@ func (c Config) In(dir string) Config {
 func (s *Settings) with(values map[string]string) *Settings {
 	changed := &Settings{
 		values: maps.Clone(s.values), defaults: maps.Clone(s.defaults), notices: s.notices, mistakes: s.mistakes,
-		ignored: s.ignored,
+		ignored: s.ignored, needsMarker: s.needsMarker,
 	}
 	for name, text := range values {
 		if value, set := changed.values[name]; set {

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -67,8 +65,5 @@ func isNew(dataDir, logDir string) bool {
 	return !slices.ContainsFunc([]string{
 		filepath.Join(dataDir, "metadata"), filepath.Join(dataDir, "bucket"), filepath.Join(dataDir, login.FirstUsersName),
 		filepath.Join(logDir, "meta.properties"),
-	}, func(name string) bool {
-		_, err := os.Stat(name)
-		return !errors.Is(err, fs.ErrNotExist)
-	})
+	}, func(name string) bool { return exists(name) })
 }

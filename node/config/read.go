@@ -21,6 +21,7 @@ type reader struct {
 	read     map[string]bool
 	errs     []error
 
+	container container
 	loginFile loginFile
 	loginHint string // is added to an error about a missing login
 }
@@ -39,6 +40,7 @@ func (r *reader) config() Config {
 	r.doubts(&cfg)
 	r.quorum(&cfg)
 	r.places(&cfg)
+	r.followScripts(&cfg)
 	r.listeners(&cfg)
 	r.checkAuthorization(&cfg)
 	if _, err := settings.ResolveTopic(nil, r.lookup); err != nil {

@@ -19,6 +19,7 @@ type Settings struct {
 	mistakes []error  // that keep the node out of a cluster with others
 	// outerDataDir is the value of firn.data.dir if the data directory was moved under a log directory instead.
 	outerDataDir string
+	needsMarker  bool
 }
 
 type settingValue struct {

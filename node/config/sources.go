@@ -28,6 +28,8 @@ type Sources struct {
 	MemoryBytes int64
 	// AddScram is what --add-scram said: users for a cluster that has none, as kafka-storage.sh takes them.
 	AddScram []string
+
+	root string // see container
 }
 
 // ReadFile reads the properties file.
@@ -67,7 +69,7 @@ func readSources(sources Sources) (*Settings, error) {
 	}
 	settings := &Settings{values: map[string]settingValue{}, defaults: map[string]string{}}
 	var errs []error
-	for _, a := range slices.Concat(file, parseEnvironment(sources.Environ), flags) {
+	for _, a := range slices.Concat(file, parseEnvironment(sources.container().variables), flags) {
 		if err := settings.accept(a); err != nil {
 			errs = append(errs, err)
 		}
@@ -103,17 +105,11 @@ func parseFlags(set []string, dataDir string) ([]assignment, error) {
 
 // parseEnvironment reads KAFKA_CFG_…, KAFKA_… and FIRN_…, the weakest first. Each is in the order of the names, so
 // that two names for one setting always give the same one.
-func parseEnvironment(environ []string) []assignment {
-	variables := map[string]string{}
-	for _, variable := range environ {
-		if name, value, found := strings.Cut(variable, "="); found {
-			variables[name] = value
-		}
-	}
+func parseEnvironment(variables map[string]string) []assignment {
 	var older, kafka, own []assignment
 	for _, variable := range slices.Sorted(maps.Keys(variables)) {
 		a := assignment{value: variables[variable], origin: variable, kind: fromEnvironment}
-		if notForNode(variable) {
+		if notForNode(variable) || forScripts(variable, a.value) {
 			continue
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_CFG_"); ok {
 			a.name = propfile.NameOfVariable(rest)

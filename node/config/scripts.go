@@ -1,0 +1,151 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// MarkerName is a file in the metadata directory of a node whose listeners have come from the conventions of Kafka's
+// images since its first start. A node with data and without it ignores them, so that an upgrade opens no port.
+const MarkerName = "kafka-image-conventions"
+
+// NeedsMarker reports whether the node must create MarkerName before it stores anything.
+func (s *Settings) NeedsMarker() bool { return s.needsMarker }
+
+// container is what the start scripts of Kafka's images look at.
+type container struct {
+	root      string // precedes the fixed paths of the images; tests set it
+	variables map[string]string
+}
+
+func (s Sources) container() container {
+	c := container{root: s.root, variables: map[string]string{}}
+	for _, variable := range s.Environ {
+		if name, value, found := strings.Cut(variable, "="); found {
+			c.variables[name] = value
+		}
+	}
+	return c
+}
+
+// exists is also true if the answer is not known.
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// hasData reports whether a node has run on the directories.
+func hasData(cfg *Config) bool {
+	return slices.ContainsFunc(append([]string{cfg.MetadataDir}, cfg.LogDirs...), func(dir string) bool {
+		return exists(dir, "meta.properties")
+	})
+}
+
+// followScripts sets what the start scripts of Kafka's images derive from their variables. What a source sets stays.
+func (r *reader) followScripts(cfg *Config) {
+	r.deriveListeners(cfg)
+	secured := r.securedListeners()
+	if slices.ContainsFunc(secured, func(l Listener) bool { return l.TLS }) {
+		r.secretStore("KEYSTORE", "ssl.keystore.key", "KEYSTORE", "KEY")
+		r.secretStore("TRUSTSTORE", "ssl.truststore.certificates", "TRUSTSTORE")
+	}
+}
+
+func (r *reader) isSet(name string) bool { return r.settings.values[name].text != "" }
+
+// imply gives a setting a value unless it has one. origin is the variable that implies it.
+func (r *reader) imply(name, text, origin string) {
+	if text == "" || r.isSet(name) {
+		return
+	}
+	r.settings.values[name] = settingValue{text: text, origin: origin}
+	setting, _ := settings.LookupBroker(name)
+	r.failAt(name, setting.ValidateBroker(text))
+}
+
+// implyFile is imply for a secret that is the content of a file.
+func (r *reader) implyFile(name, file, origin string) {
+	if r.isSet(name) {
+		return
+	}
+	named := settingValue{text: file, origin: origin, inFile: true}
+	value, err := named.resolved(settings.Password, provider.New(nil, nil))
+	r.settings.values[name] = value
+	r.failAt(name, err)
+}
+
+// deriveListeners listens on all addresses, at the advertised ports, where only those are given.
+func (r *reader) deriveListeners(cfg *Config) {
+	advertised := r.settings.values["advertised.listeners"]
+	if r.isSet(listenersSetting) || !cfg.Quorum.Roles.Broker || !strings.HasPrefix(advertised.origin, "KAFKA_") {
+		return
+	}
+	var listeners []string
+	for _, text := range settings.ParseList(advertised.text) {
+		e, err := parseEndpoint(text)
+		if err != nil {
+			return // reported with the advertised listeners
+		}
+		listeners = append(listeners, endpoint{name: e.name, host: "0.0.0.0", port: e.port}.String())
+	}
+	derived := strings.Join(listeners, ",")
+	if hasData(cfg) && !exists(cfg.MetadataDir, MarkerName) {
+		r.settings.warn("%s is set without listeners. This node has data, so it listens only on %s as before; to listen "+
+			"as Kafka's images do, set KAFKA_LISTENERS=%s", advertised.origin, r.text(listenersSetting), derived)
+		return
+	}
+	r.settings.needsMarker = true
+	r.imply(listenersSetting, derived, advertised.origin)
+}
+
+// securedListeners returns name and protocol of the listeners with TLS or SASL that this node opens or connects to.
+// Mistakes in the settings are reported when the listeners are read.
+func (r *reader) securedListeners() (secured []Listener) {
+	protocols, _ := parseProtocols(r.text(protocolsSetting))
+	for _, text := range settings.ParseList(strings.ToUpper(r.text(listenersSetting) + "," + r.text(controllersSetting))) {
+		name, _, _ := strings.Cut(text, "://")
+		if l := (Listener{Name: name}).speaking(protocols[name]); (l.TLS || l.SASL) && !slices.Contains(secured, l) {
+			secured = append(secured, l)
+		}
+	}
+	return secured
+}
+
+// secretStore reads KAFKA_SSL_…_FILENAME and KAFKA_SSL_…_CREDENTIALS, which name files in the images' directory for
+// secrets. inline is the setting that holds the store as text.
+func (r *reader) secretStore(store, inline string, passwords ...string) {
+	secrets := r.container.root + "/etc/kafka/secrets"
+	variable, setting := "KAFKA_SSL_"+store+"_FILENAME", "ssl."+strings.ToLower(store)+".location"
+	name := r.container.variables[variable]
+	location := filepath.Join(secrets, name)
+	if name == "" || r.isSet(inline) || cmp.Or(r.settings.values[setting].text, location) != location {
+		return
+	}
+	r.imply(setting, location, variable)
+	for _, password := range passwords {
+		variable := "KAFKA_SSL_" + password + "_CREDENTIALS"
+		if name := r.container.variables[variable]; name != "" {
+			r.implyFile("ssl."+strings.ToLower(password)+".password", filepath.Join(secrets, name), variable)
+		}
+	}
+}
+
+// forScripts reports whether a variable is input of the start scripts and names no setting.
+func forScripts(variable, value string) bool {
+	switch variable {
+	case "KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS", "KAFKA_LOG_DIRS":
+		return value == "" // they take an empty one for none
+	case "KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEYSTORE_CREDENTIALS", "KAFKA_SSL_KEY_CREDENTIALS",
+		"KAFKA_SSL_TRUSTSTORE_FILENAME", "KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "KAFKA_DATA_DIRS":
+		return true
+	}
+	return false
+}
