@@ -148,6 +148,9 @@ func (r *reader) controllerListener(
 		q.Listener != nil && q.Listener.Advertised == nil {
 		q.Listener.Advertised = hostPort(q.Voters[own].Address)
 	}
+	if q.Listener != nil && q.Listener.Advertised == nil {
+		q.Listener.Advertised = r.initialAddress(cfg)
+	}
 }
 
 // checkController tells whether nodes can talk over a controller's listener. As in Kafka its protocol is PLAINTEXT

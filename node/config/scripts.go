@@ -56,6 +56,12 @@ func (r *reader) followScripts(cfg *Config) {
 	if slices.ContainsFunc(secured, func(l Listener) bool { return l.TLS }) {
 		r.secretStore("KEYSTORE", "ssl.keystore.key", "KEYSTORE", "KEY")
 		r.secretStore("TRUSTSTORE", "ssl.truststore.certificates", "TRUSTSTORE")
+		if r.container.isBitnami() {
+			r.bitnamiTLS(secured)
+		}
+	}
+	if slices.ContainsFunc(secured, func(l Listener) bool { return l.SASL }) && r.container.isBitnami() {
+		r.bitnamiSASL(cfg, secured)
 	}
 }
 
@@ -97,6 +103,9 @@ func (r *reader) deriveListeners(cfg *Config) {
 		listeners = append(listeners, endpoint{name: e.name, host: "0.0.0.0", port: e.port}.String())
 	}
 	derived := strings.Join(listeners, ",")
+	if strings.HasPrefix(advertised.origin, bitnamiPrefix) {
+		derived = Plaintext + "://:9092" // that image leaves Kafka's default
+	}
 	if hasData(cfg) && !exists(cfg.MetadataDir, MarkerName) {
 		r.settings.warn("%s is set without listeners. This node has data, so it listens only on %s as before; to listen "+
 			"as Kafka's images do, set KAFKA_LISTENERS=%s", advertised.origin, r.text(listenersSetting), derived)
@@ -147,5 +156,5 @@ func forScripts(variable, value string) bool {
 		"KAFKA_SSL_TRUSTSTORE_FILENAME", "KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "KAFKA_DATA_DIRS":
 		return true
 	}
-	return false
+	return forBitnami(variable)
 }

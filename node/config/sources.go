@@ -111,8 +111,8 @@ func parseEnvironment(variables map[string]string) []assignment {
 		a := assignment{value: variables[variable], origin: variable, kind: fromEnvironment}
 		if notForNode(variable) || forScripts(variable, a.value) {
 			continue
-		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_CFG_"); ok {
-			a.name = propfile.NameOfVariable(rest)
+		} else if rest, ok := strings.CutPrefix(variable, bitnamiPrefix); ok {
+			a.name = bitnamiName(rest)
 			older = append(older, a)
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_"); ok {
 			a.name = propfile.NameOfVariable(rest)
