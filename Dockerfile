@@ -9,7 +9,8 @@ ARG VERSION=
 RUN CGO_ENABLED=0 go build -trimpath \
  -ldflags "-s -w -X github.com/firnlog/firn/cmd/firn/cli.releaseVersion=${VERSION:+v$VERSION}" \
  -o /image/firn ./cmd/firn \
- && mkdir -p /image/var/lib/firn
+ && mkdir -p /image/var/lib/firn /image/var/lib/kafka/data /image/bitnami/kafka/data \
+ /image/tmp/kraft-combined-logs /image/tmp/kafka-logs
 
 FROM scratch
 # Certificates of the stores that are reached over TLS.
@@ -17,8 +18,12 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certifica
 COPY --from=build /image/firn /firn
 # A volume that is new takes its owner from the folder it covers.
 COPY --from=build --chown=65532:65532 /image/var/lib/firn /var/lib/firn
+# The data directories of Kafka's images. They are no VOLUME: firn uses one only if it is mounted or named.
+COPY --from=build --chown=65532:65532 /image/var/lib/kafka /var/lib/kafka
+COPY --from=build --chown=65532:65532 /image/bitnami /bitnami
+COPY --from=build --chown=65532:65532 /image/tmp /tmp
 USER 65532:65532
-ENV FIRN_DATA_DIR=/var/lib/firn
+ENV FIRN_DATA_DIR=/var/lib/firn FIRN_IN_IMAGE=true
 WORKDIR /var/lib/firn
 VOLUME ["/var/lib/firn"]
 HEALTHCHECK --interval=5s --timeout=5s --start-period=1m CMD ["/firn", "healthcheck"]

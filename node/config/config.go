@@ -275,13 +275,21 @@ func Defaults() Config {
 // Load makes a Config of what files, environment and flags say, the strongest word for each setting. Its error
 // names every setting that is wrong, with where it was set; Settings.Notices tells what else is worth saying.
 func Load(sources Sources) (Config, error) {
+	mounted, unread, err := sources.readMountedFile()
+	if err != nil {
+		return Config{}, err
+	}
 	settings, err := readSources(sources)
 	if err != nil {
 		return Config{}, err
 	}
+	if settings.needsMarker = mounted; unread != "" {
+		settings.warn("%s is ignored, since this node has run without it: name it with --config", unread)
+	}
 	settings.noteEffects()
 	settings.fitMemory(sources.MemoryBytes)
 	r := &reader{settings: settings, read: map[string]bool{}, container: sources.container()}
+	r.mountedFile = mounted
 	r.loginFile.name = jaas.FileIn(sources.Environ)
 	cfg := r.config()
 	r.addScram(&cfg, sources.AddScram)

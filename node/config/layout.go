@@ -44,7 +44,9 @@ func (r *reader) nestDataDir(cfg *Config) {
 			chosen = true // whoever puts the logs into the default data directory knows about it
 		}
 		at = max(shared, 0)
-		if shared < 0 && (hasMetadataDir || chosen && !strings.HasPrefix(dirs.origin, "KAFKA_")) {
+		forKafka := strings.HasPrefix(dirs.origin, "KAFKA_") || dirs.origin == kafkaVolume ||
+			r.mountedFile && cfg.DataDir == r.container.root+imageDataDir
+		if shared < 0 && (hasMetadataDir || chosen && !forKafka) {
 			return
 		}
 		if !isNew(cfg.DataDir, logDirs[at]) {

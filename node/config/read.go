@@ -21,9 +21,10 @@ type reader struct {
 	read     map[string]bool
 	errs     []error
 
-	container container
-	loginFile loginFile
-	loginHint string // is added to an error about a missing login
+	container   container
+	mountedFile bool // the properties file was written for one of Kafka's images
+	loginFile   loginFile
+	loginHint   string // is added to an error about a missing login
 }
 
 // config fills the fields that a setting decides alone, by the table, and then those that several decide together.
@@ -78,6 +79,7 @@ const usualCacheBytes = 10 << 30
 
 // places are the directories and the bucket, which lie under the data directory unless they are put elsewhere.
 func (r *reader) places(cfg *Config) {
+	r.useKafkaVolume(cfg)
 	r.nestDataDir(cfg)
 	under := func(name, folder string) string {
 		r.settings.defaults[name] = filepath.Join(cfg.DataDir, folder)

@@ -138,6 +138,8 @@ func notForNode(variable string) bool {
 	switch variable {
 	case "FIRN_SSE_C_KEY_FILE": // the object store reads it, as it does its credentials
 		return true
+	case imageVariable:
+		return true
 	case "KAFKA_VERSION", "KAFKA_HEAP_OPTS", "KAFKA_OPTS", "KAFKA_JMX_OPTS", "KAFKA_JMX_HOSTNAME", "KAFKA_JMX_PORT",
 		"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_LOG4J_ROOT_LOGLEVEL",
 		"KAFKA_LOG4J_LOGGERS", "KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_HOME", "KAFKA_DEBUG", "KAFKA_CLUSTER_ID",

@@ -1,0 +1,70 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// imageVariable is set by firn's image. Elsewhere the directories of Kafka's images may belong to a running Kafka.
+	imageVariable = "FIRN_IN_IMAGE"
+	// imageDataDir is the image's own volume.
+	imageDataDir = "/var/lib/firn"
+)
+
+func (c container) inImage() bool { return c.variables[imageVariable] == "true" }
+
+// readMountedFile reads the server.properties that Apache's or Bitnami's image would find, unless a file is named. It
+// returns the name of one that it leaves unread, because the node has run without it.
+func (s *Sources) readMountedFile() (read bool, unread string, err error) {
+	c := s.container()
+	if s.FileName != "" || !c.inImage() {
+		return false, "", nil
+	}
+	name := c.bitnamiFile("server.properties")
+	if apache := c.root + "/mnt/shared/config/server.properties"; exists(apache) {
+		name = apache
+	}
+	metadata := filepath.Join(c.root, imageDataDir, "metadata")
+	if name == "" || exists(metadata, "meta.properties") && !exists(metadata, MarkerName) {
+		return false, name, nil
+	}
+	return true, "", s.ReadFile(name)
+}
+
+// useKafkaVolume keeps the data in a volume that is mounted where one of Kafka's images has its data. Without such a
+// volume the data stays in the image's own, since the container's other files are lost when it is replaced.
+func (r *reader) useKafkaVolume(cfg *Config) {
+	c := r.container
+	if !c.inImage() || r.isSet("log.dirs") || r.isSet("log.dir") || cfg.DataDir != c.root+imageDataDir ||
+		exists(cfg.DataDir, "metadata") || exists(cfg.DataDir, "log") {
+		return
+	}
+	table, err := os.ReadFile(c.root + "/proc/self/mountinfo")
+	if err != nil {
+		r.settings.warn("the data is kept in %s, as the mounted volumes are not known: %v", cfg.DataDir, err)
+		return
+	}
+	var mounted []string
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 4 {
+			mounted = append(mounted, fields[4])
+		}
+	}
+	for _, dirs := range [][]string{ // a log directory, and where else its volume may be mounted
+		{"/var/lib/kafka/data", "/var/lib/kafka"},
+		{"/bitnami/kafka/data", "/bitnami/kafka", "/bitnami"},
+		{"/tmp/kraft-combined-logs"},
+		{"/tmp/kafka-logs"},
+	} {
+		if slices.ContainsFunc(dirs, func(dir string) bool { return slices.Contains(mounted, dir) }) {
+			r.imply("log.dirs", c.root+dirs[0], kafkaVolume)
+			return
+		}
+	}
+}
+
+// kafkaVolume is the origin of the log directory that useKafkaVolume has found.
+const kafkaVolume = "a mounted volume"
