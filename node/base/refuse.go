@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/vfs"
@@ -34,8 +35,8 @@ func (o Options) alone() (config.Config, error) {
 
 // refuse keeps a node from beginning where it must not.
 func (o Options) refuse() error {
-	if o.Restoring {
-		return nil
+	if err := o.refuseKafkaData(); err != nil || o.Restoring {
+		return err
 	}
 	mark, err := ReadRestoreMark(o.FS, o.Config.MetadataDir)
 	if err != nil || mark == nil {
@@ -43,6 +44,31 @@ func (o Options) refuse() error {
 	}
 	return fmt.Errorf("a restore into %s was not finished: give the same `firn restore` again, or remove the directory",
 		o.Config.MetadataDir)
+}
+
+// refuseKafkaData stops the start before anything is written to a directory of Apache Kafka. A directory that cannot be
+// read is reported when it is opened.
+func (o Options) refuseKafkaData() error {
+	isKafkas := func(dir string) bool {
+		return slices.ContainsFunc([]string{"__cluster_metadata-0", "recovery-point-offset-checkpoint"},
+			func(name string) bool {
+				_, err := o.FS.Stat(path.Join(dir, name))
+				return err == nil
+			})
+	}
+	for _, dir := range append([]string{o.Config.MetadataDir}, o.Config.LogDirs...) {
+		if !isKafkas(dir) {
+			continue
+		}
+		own, err := storage.ReadMetaProperties(o.FS, o.Config.MetadataDir)
+		meta, _ := storage.ReadMetaProperties(o.FS, dir)
+		if err == nil && dir != o.Config.MetadataDir && meta.ClusterID == own.ClusterID && !isKafkas(o.Config.MetadataDir) {
+			continue // this node's own, with a file that somebody has copied there
+		}
+		return fmt.Errorf("%s holds data of Apache Kafka, which firn does not open and has not changed: give firn an "+
+			"empty directory or volume, and copy the topics as docs/moving-from-kafka.md describes", dir)
+	}
+	return nil
 }
 
 // RestoreMark is a file in the metadata directory that says that a restore is not finished: no node may start there. It
