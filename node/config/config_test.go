@@ -249,7 +249,7 @@ func TestAccepted(t *testing.T) {
 					"the prefix rlmm.config. only") && strings.Contains(noticesOf(c),
 					"without effect here: rlmm.config.remote.log.metadata.topic.num.partitions")
 			}},
-		{"settings of ZooKeeper's time", "zookeeper.connect=z:2181 inter.broker.protocol.version=3.9",
+		{"settings of ZooKeeper's time", "process.roles=broker zookeeper.connect=z:2181 inter.broker.protocol.version=3.9",
 			func(c Config) bool {
 				return strings.Count(noticesOf(c), "Kafka 4.4 no longer has it") == 2
 			}},

@@ -39,3 +39,20 @@ func (s *Settings) unknown(a assignment) error {
 func looksLikeSetting(name string) bool {
 	return regexp.MustCompile(`^[\w-]+(\.[\w-]+)+$`).MatchString(name)
 }
+
+// refuseZooKeeper stops a new node whose cluster is defined by ZooKeeper alone. Each of its brokers would begin a
+// cluster of its own, and clients would find a part of the records in each.
+func (r *reader) refuseZooKeeper(cfg *Config) {
+	given := r.settings.zooKeeper
+	if !slices.ContainsFunc(given, func(a assignment) bool { return a.name == "zookeeper.connect" }) ||
+		slices.ContainsFunc([]string{rolesSetting, votersSetting, serversSetting}, r.isSet) || hasData(cfg) {
+		return
+	}
+	var places []string
+	for _, a := range given {
+		places = append(places, a.name+" ("+a.origin+")")
+	}
+	r.fail(fmt.Errorf("firn does not use ZooKeeper: remove %s, and ZooKeeper itself. A single broker needs nothing "+
+		"in its place; several need %s and a controller listener, as docs/cluster.md describes",
+		strings.Join(places, ", "), votersSetting))
+}

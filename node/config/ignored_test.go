@@ -57,3 +57,14 @@ func TestWhatOnlyLetsFewerClientsInDoesNotStopTheStart(t *testing.T) {
 		t.Errorf("offers %s, and says %s", offered, said)
 	}
 }
+
+func TestAClusterThatOnlyZooKeeperDefinesDoesNotBegin(t *testing.T) {
+	sources := fromText("zookeeper.connection.timeout.ms=1")
+	sources.DataDir, sources.Environ = t.TempDir(), []string{"KAFKA_ZOOKEEPER_CONNECT=z:2181"}
+	const want = "remove zookeeper.connection.timeout.ms (f line 1), zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT)"
+	if _, err := Load(sources); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("a new node: %v", err)
+	}
+	writeFile(t, sources.DataDir+"/metadata/meta.properties", "")
+	load(t, sources)
+}

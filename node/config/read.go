@@ -41,6 +41,7 @@ func (r *reader) config() Config {
 	r.doubts(&cfg)
 	r.quorum(&cfg)
 	r.places(&cfg)
+	r.refuseZooKeeper(&cfg)
 	r.followScripts(&cfg)
 	r.listeners(&cfg)
 	r.checkAuthorization(&cfg)

@@ -19,6 +19,7 @@ type Settings struct {
 	mistakes []error  // that keep the node out of a cluster with others
 	// outerDataDir is the value of firn.data.dir if the data directory was moved under a log directory instead.
 	outerDataDir string
+	zooKeeper    []assignment // that were ignored
 	needsMarker  bool
 }
 
@@ -103,6 +104,9 @@ func (s *Settings) accept(a assignment) error {
 	case !known:
 		return s.unknown(a)
 	case setting.Effect == settings.Removed:
+		if strings.HasPrefix(a.name, "zookeeper.") && strings.TrimSpace(a.value) != "" {
+			s.zooKeeper = append(s.zooKeeper, a)
+		}
 		s.warn("%s (%s) is ignored, Kafka 4.4 no longer has it: %s", a.name, a.origin, setting.Doc)
 		return nil
 	case leftBlank(setting, a.value):
