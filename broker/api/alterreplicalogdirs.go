@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // longestMovedName is the longest name of a partition that Kafka moves: behind it come an id and a suffix, all
@@ -71,7 +72,33 @@ func (h *Handlers) move(tp kafka.TopicPartition, path string, directories []LogD
 	if err := directories[at].Err; err != nil {
 		return fmt.Errorf("%s is offline: %w: %w", path, kafka.KafkaStorageError, err)
 	}
+	cordoned, _ := h.options.Layers(h.options.Metadata.Image()).Lookup(settings.CordonedLogDirs)
+	if settings.IsCordoned(settings.ParseList(cordoned), path) && !h.isIn(tp, directories[at].ID) {
+		return fmt.Errorf("%s is cordoned: %w", path, kafka.InvalidReplicaAssignment)
+	}
 	return h.options.Replicas.MoveTo(tp, directories[at].ID)
+}
+
+// isIn reports whether a replica is in a directory. A move to that one cancels a move elsewhere.
+func (h *Handlers) isIn(tp kafka.TopicPartition, directory kafka.UUID) bool {
+	p, err := h.options.Replicas.Partition(tp)
+	if err != nil {
+		return false
+	}
+	log, err := p.Log()
+	return err == nil && log.DirectoryID() == directory
+}
+
+// checkCordoned rejects a value of cordoned.log.dirs that names another directory than this broker's.
+func (h *Handlers) checkCordoned(value string) error {
+	var paths []string
+	for _, dir := range h.options.LogDirectories() {
+		paths = append(paths, dir.Path)
+	}
+	if err := settings.CheckCordoned(settings.ParseList(value), paths); err != nil {
+		return fmt.Errorf("%w: %w", err, kafka.InvalidRequest)
+	}
+	return nil
 }
 
 // byName orders partitions by topic and number.

@@ -134,7 +134,11 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 		return asked.ResourceName != "" && op.Value != nil && layers.Restates(op.Name, *op.Value)
 	})
 	for _, op := range ops {
-		if err := settings.CheckBrokerChange(op.Name, op.Value, asked.ResourceName == ""); err != nil {
+		err := settings.CheckBrokerChange(op.Name, op.Value, asked.ResourceName == "")
+		if err == nil && op.Name == settings.CordonedLogDirs && op.Value != nil {
+			err = h.checkCordoned(*op.Value)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

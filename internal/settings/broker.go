@@ -79,11 +79,10 @@ func brokerRows() []row {
 		brokerTLSRows())
 }
 
-// readAtStart tells which settings cannot change while the node runs although Kafka's can: listeners are opened once,
-// and what would keep new partitions out of a directory must not be taken before it does.
+// readAtStart tells which settings cannot change while the node runs although Kafka's can: listeners are opened once.
 func readAtStart(name string) bool {
 	switch name {
-	case "listeners", "listener.security.protocol.map", "cordoned.log.dirs":
+	case "listeners", "listener.security.protocol.map":
 		return true
 	}
 	return false

@@ -182,7 +182,7 @@ func TestCheckBrokerChange(t *testing.T) {
 		{"node.id", "5", "cannot be changed while the node runs"},
 		{"listeners", "PLAINTEXT://:1", "cannot be changed while the node runs"},
 		{"listener.security.protocol.map", "X:PLAINTEXT", "cannot be changed while the node runs"},
-		{"cordoned.log.dirs", "*", "cannot be changed while the node runs"},
+		{"cordoned.log.dirs", "*", ""},
 		{"ssl.keystore.location", "/x", "cannot be changed while the node runs"},
 		{"sasl.kerberos.min.time.before.relogin", "58000", ""},
 		{"sasl.kerberos.min.time.before.relogin", "soon", "LONG"},

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -15,16 +16,28 @@ func Cordoned(img *image.Image) []kafka.BrokerID {
 
 // uncordoned are the brokers among which the controller chooses so many replicas: those that are not cordoned, or all
 // if these could not have the partition. A topic that cannot be created would be worse than a drain that takes longer.
+// A broker whose log directories are all cordoned is never among them, as in Kafka.
 func uncordoned(img *image.Image, replicas int) []*image.Broker {
-	cordoned := Cordoned(img)
+	cordoned, all := Cordoned(img), slices.DeleteFunc(slices.Clone(img.Brokers), img.AllCordoned)
 	if len(cordoned) == 0 {
-		return img.Brokers
+		return all
 	}
-	open := slices.DeleteFunc(slices.Clone(img.Brokers), func(b *image.Broker) bool {
+	open := slices.DeleteFunc(slices.Clone(all), func(b *image.Broker) bool {
 		return slices.Contains(cordoned, b.ID)
 	})
 	if len(open) < replicas || !slices.ContainsFunc(open, leads) {
-		return img.Brokers
+		return all
 	}
 	return open
+}
+
+// checkOpen rejects new replicas on a broker whose log directories are all cordoned. The brokers are registered.
+func checkOpen(img *image.Image, added []kafka.BrokerID) error {
+	for _, id := range added {
+		if broker, _ := img.Broker(id); img.AllCordoned(broker) {
+			return fmt.Errorf("all log directories of broker %d are in %s: %w", id, settings.CordonedLogDirs,
+				kafka.InvalidReplicaAssignment)
+		}
+	}
+	return nil
 }

@@ -72,6 +72,9 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 	if err := checkReplicas(m.Image, move.Replicas); err != nil {
 		return nil, fmt.Errorf("the replicas of %s: %w", move.Partition, err)
 	}
+	if err := checkOpen(m.Image, except(move.Replicas, p.Replicas)); err != nil {
+		return nil, fmt.Errorf("the replicas of %s: %w", move.Partition, err)
+	}
 	switch target := p.Target(); {
 	case slices.Equal(target, move.Replicas):
 		return p, nil

@@ -41,6 +41,9 @@ func (Placement) Place(
 	case replicationFactor < 1 || int(replicationFactor) > len(img.Brokers):
 		return nil, fmt.Errorf("replication factor %d is not possible with %d brokers: %w",
 			replicationFactor, len(img.Brokers), kafka.InvalidReplicationFactor)
+	case int(replicationFactor) > len(candidates):
+		return nil, fmt.Errorf("replication factor %d is not possible: only %d brokers have a log directory that is not in "+
+			"cordoned.log.dirs: %w", replicationFactor, len(candidates), kafka.InvalidReplicationFactor)
 	case len(serving) == 0:
 		return nil, fmt.Errorf("all brokers are away or about to stop: %w", kafka.InvalidReplicationFactor)
 	}
@@ -98,7 +101,7 @@ func checkAssignment(img *image.Image, replicas []kafka.BrokerID, replicationFac
 	}) {
 		return fmt.Errorf("the brokers %v are all away or about to stop: %w", replicas, kafka.InvalidReplicaAssignment)
 	}
-	return nil
+	return checkOpen(img, replicas)
 }
 
 // checkReplicas refuses a list that no partition can have. Brokers that are away are expected back.
@@ -188,8 +191,12 @@ func (d *directories) assign(replicas []kafka.BrokerID) command.NewPartition {
 	partition := command.NewPartition{Replicas: replicas, Directories: make([]kafka.UUID, len(replicas))}
 	for i, replica := range replicas {
 		broker, _ := d.image.Broker(replica)
-		if len(broker.Directories) > 0 {
-			partition.Directories[i] = slices.MinFunc(broker.Directories, func(a, b kafka.UUID) int {
+		choice := d.image.OpenDirectories(broker)
+		if len(choice) == 0 { // a replica that starts over on its broker needs a directory all the same
+			choice = broker.Directories
+		}
+		if len(choice) > 0 {
+			partition.Directories[i] = slices.MinFunc(choice, func(a, b kafka.UUID) int {
 				return cmp.Compare(d.used(a), d.used(b))
 			})
 			d.added[partition.Directories[i]]++

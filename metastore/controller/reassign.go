@@ -55,7 +55,7 @@ func more(img *image.Image, p *image.Partition, turn, wanted int) []kafka.Broker
 		switch {
 		case slices.Contains(p.Replicas, broker.ID):
 			racks[rackOf(broker)]++
-		case leads(broker) && !slices.Contains(cordoned, broker.ID):
+		case leads(broker) && !slices.Contains(cordoned, broker.ID) && !img.AllCordoned(broker):
 			others = append(others, broker)
 		}
 	}

@@ -14,6 +14,26 @@ import (
 // has a negative id, so older releases keep these settings and never read them.
 func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
 
+// CordonedDirectoriesKey lists, among what a broker stores under StaticConfigName, the ids of its log directories that
+// get no new replicas.
+const CordonedDirectoriesKey = "cordoned.directories"
+
+// OpenDirectories returns the log directories of a broker that serve and are not cordoned.
+func (i *Image) OpenDirectories(broker *Broker) []kafka.UUID {
+	cordoned := i.BrokerConfig(StaticConfigName(broker.ID))[CordonedDirectoriesKey]
+	if cordoned == "" {
+		return broker.Directories
+	}
+	return slices.DeleteFunc(slices.Clone(broker.Directories), func(id kafka.UUID) bool {
+		return strings.Contains(cordoned, id.String())
+	})
+}
+
+// AllCordoned reports whether all log directories of a broker are cordoned.
+func (i *Image) AllCordoned(broker *Broker) bool {
+	return len(broker.Directories) > 0 && len(i.OpenDirectories(broker)) == 0
+}
+
 func isStaticConfigName(name string) bool { return strings.HasPrefix(name, "-") }
 
 // StaticConfigNodes returns the nodes that have stored settings under StaticConfigName.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -22,13 +24,16 @@ const (
 )
 
 // PublishSettings stores the cluster-wide settings of this node's file in the metadata, where all nodes compare them,
-// and keeps them there. It makes the first attempt before it returns, so call it before clients are served. A single
-// node stores no settings. The secret for SCRAM salts is stored in the same way.
-func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
+// and keeps them there. It makes the first attempt before it returns, so call it before clients are served. The ids
+// of the cordoned log directories go with them. A single node without such directories stores no settings.
+// The secret for SCRAM salts is stored in the same way.
+func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
+	m := b.Metadata
 	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
 	changed := make(chan struct{}, 1)
 	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
-		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 {
+		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 ||
+			slices.Contains(delta.ConfigsChanged, image.ConfigResource{Name: strconv.Itoa(int(m.Config.NodeID))}) {
 			select {
 			case changed <- struct{}{}:
 			default:
@@ -37,7 +42,7 @@ func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) 
 	})
 	first, cancel := context.WithTimeout(ctx, firstPublishTimeout)
 	defer cancel()
-	done := m.publish(first, own)
+	done := m.publish(first, b.withCordoned(own))
 	parts.Run("published settings", func(ctx context.Context) error {
 		for {
 			var retry <-chan time.Time
@@ -50,9 +55,28 @@ func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) 
 			case <-ctx.Done():
 				return nil
 			}
-			done = m.publish(ctx, own)
+			done = m.publish(ctx, b.withCordoned(own))
 		}
 	})
+}
+
+// withCordoned adds the ids of the cordoned log directories, which the controller does not know by their paths.
+func (b *Base) withCordoned(own map[string]string) map[string]string {
+	live, _ := b.At(b.Meta.Image())
+	if len(live.CordonedLogDirs) == 0 {
+		return own
+	}
+	var ids []string
+	for _, dir := range b.Logs.Directories() {
+		if settings.IsCordoned(live.CordonedLogDirs, dir.Path) {
+			ids = append(ids, dir.ID.String())
+		}
+	}
+	if len(ids) > 0 {
+		own = maps.Clone(own)
+		own[image.CordonedDirectoriesKey] = strings.Join(ids, ",")
+	}
+	return own
 }
 
 // publish stores this node's settings, and on the controller deletes those of nodes that have left. It reports whether
@@ -60,13 +84,13 @@ func (m *Metadata) PublishSettings(ctx context.Context, parts *lifecycle.Parts) 
 func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 	img, id := m.Meta.Image(), m.Config.NodeID
 	wanted := map[kafka.BrokerID]map[string]string{}
-	if img.PublishesSettings(id) {
-		wanted[id] = own
-	}
 	for _, node := range img.StaticConfigNodes() {
-		if img.Controller == id && !img.PublishesSettings(node) {
+		if (img.Controller == id || len(img.Voters) == 0) && !img.PublishesSettings(node) {
 			wanted[node] = nil
 		}
+	}
+	if img.PublishesSettings(id) || len(img.Voters) == 0 && own[image.CordonedDirectoriesKey] != "" {
+		wanted[id] = own
 	}
 	for _, node := range slices.Sorted(maps.Keys(wanted)) {
 		name := image.StaticConfigName(node)

@@ -40,6 +40,8 @@ type Config struct {
 	DataDir string
 	// LogDirs hold the logs (log.dirs, log.dir, DataDir/log).
 	LogDirs []string
+	// CordonedLogDirs get no new replicas; * is all (cordoned.log.dirs, none).
+	CordonedLogDirs []string
 	// MetadataDir holds the raft log and the state database (metadata.log.dir, DataDir/metadata).
 	MetadataDir string
 	// ObjectStore is the URL of the bucket (firn.object.store, a directory bucket under DataDir).

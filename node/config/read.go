@@ -91,6 +91,9 @@ func (r *reader) places(cfg *Config) {
 	if dirs := r.text("log.dirs"); dirs != "" {
 		cfg.LogDirs = settings.ParseList(dirs)
 	}
+	if err := settings.CheckCordoned(cfg.CordonedLogDirs, cfg.LogDirs); err != nil {
+		r.settings.warn("%v", err)
+	}
 	bucket, err := filepath.Abs(filepath.Join(cfg.DataDir, "bucket"))
 	if err != nil {
 		r.fail(fmt.Errorf("firn.data.dir: %w", err))

@@ -24,6 +24,7 @@ func nodeRows(c *Config) []row {
 		{"allow.everyone.if.no.acl.found", into(&c.Authorization.AllowWithoutACL, settings.ParseBool)},
 		{"broker.rack", into(&c.Rack, text)},
 		{"firn.data.dir", into(&c.DataDir, text)},
+		{settings.CordonedLogDirs, into(&c.CordonedLogDirs, list)},
 		{"firn.initial.version", into(&c.InitialLevel, integer)},
 		{"firn.http.listener", into(&c.HTTPListener, text)},
 		{"firn.http.advertised.listener", into(&c.HTTPAdvertised, text)},

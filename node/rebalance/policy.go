@@ -185,6 +185,8 @@ func (w *watch) roles(img *image.Image) (brokers []balance.Broker) {
 		}
 		if b.Fenced || slices.Contains(w.cordoned, b.ID) {
 			one.Role = balance.Leaving
+		} else if img.AllCordoned(b) {
+			one.Role = balance.Closed
 		}
 		brokers = append(brokers, one)
 	}

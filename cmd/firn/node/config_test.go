@@ -63,7 +63,7 @@ func TestConfigShowsEachValueWithItsOriginAndEffect(t *testing.T) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}
 	}
-	if strings.Contains(out, "cordoned.log.dirs") {
+	if strings.Contains(out, "group.coordinator.rebalance.protocols") {
 		t.Error("what nobody has set and does not act is shown without --all")
 	}
 }
@@ -93,7 +93,7 @@ func TestConfigAllAsJSON(t *testing.T) {
 		byName[setting.Name] = setting
 	}
 	listeners := byName["listeners"]
-	if len(byName) < 390 || byName["cordoned.log.dirs"].Effect != "not acting yet" ||
+	if len(byName) < 390 || byName["group.coordinator.rebalance.protocols"].Effect != "not acting yet" ||
 		*listeners.Value != "PLAINTEXT://127.0.0.1:9092" || *listeners.KafkaDefault != "PLAINTEXT://:9092" ||
 		listeners.Reason == "" || listeners.Origin != "default" {
 		t.Errorf("%d settings, listeners %+v", len(byName), listeners)
