@@ -36,6 +36,7 @@ func (s *Store) form(ctx context.Context) error {
 	}
 	for {
 		self := s.greeting().status(s.options.NodeID, s.Directory())
+		self.AutoJoin = s.options.Cluster.AutoJoin
 		answers := s.askVoters(ctx)
 		decision := quorum.Form(self, answers)
 		switch {

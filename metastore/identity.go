@@ -32,6 +32,8 @@ type Cluster struct {
 	InitialLevel int16
 	// Owner is the cluster that the log directories belong to; zero: to none yet.
 	Owner kafka.UUID
+	// AutoJoin says that the node will make itself a voter, so it need not wait until somebody adds it.
+	AutoJoin bool
 	// OwnAddress is where others reach this node if the settings say that the only address in Voters is its own.
 	OwnAddress string
 	// DiskTimeout is how long a write may take before this node suspends its part in the quorum; 0: for ever.

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"net"
-	"os"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -150,13 +149,7 @@ func (m *membership) join(ctx context.Context, parts *lifecycle.Parts, listening
 	if !isBroker(cfg) {
 		return nil
 	}
-	machine := func() (string, error) {
-		name, err := os.Hostname()
-		if err != nil {
-			return "", err
-		}
-		return config.MachineName(ctx, name, net.DefaultResolver)
-	}
+	machine := func() (string, error) { return machineName(ctx) }
 	told, err := cfg.Endpoints(listening, len(m.base.Meta.Image().Brokers) > 1, machine)
 	if err != nil {
 		return err

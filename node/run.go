@@ -35,6 +35,9 @@ func (n *Node) run() {
 	parts.Run("merges", p.merger.Run)
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
+	if b.Config.JoinsVoters() && !b.Restoring {
+		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })
+	}
 }
 
 // follow has every part that follows the metadata told of each change, one after the other in this order.

@@ -26,6 +26,8 @@ type Status struct {
 	Wanted []kafka.BrokerID // the voters that its metadata asks for
 	// Level is the highest feature level at which a new cluster with this node may start.
 	Level int16
+	// AutoJoin says that the node will make itself a voter. It is not sent to other nodes.
+	AutoJoin bool
 }
 
 // Answer is what came of asking a voter of the settings.
@@ -116,7 +118,8 @@ func join(self Status, answers []Answer) (Decision, bool) {
 	case !self.Owner.IsZero() && self.Owner != member.Cluster:
 		return wait("the log directories of node %d belong to cluster %s, but node %d to %s",
 			self.ID, self.Owner, member.ID, member.Cluster), true
-	case !slices.Contains(self.Listed, self.ID), slices.Contains(member.Wanted, self.ID):
+	case !slices.Contains(self.Listed, self.ID), slices.Contains(member.Wanted, self.ID),
+		self.AutoJoin && len(member.Wanted) > 0:
 		return Decision{Action: Join, Cluster: member.Cluster}, true
 	case len(member.Wanted) == 0:
 		return wait("node %d has not heard yet who is to vote in cluster %s", member.ID, member.Cluster), true

@@ -20,6 +20,9 @@ type Quorum struct {
 	// Servers are HOST:PORT of controllers that know who votes (controller.quorum.bootstrap.servers, none). Where there
 	// are Voters, these count.
 	Servers []string
+	// AutoJoin has a controller with Servers make itself a voter when it starts (controller.quorum.auto.join.enable,
+	// false).
+	AutoJoin bool
 	// Listener is where other nodes reach this one's controller: the first of controller.listener.names that is among
 	// listeners, nil without. Its Advertised address is that of advertised.listeners, else the node's own among Voters,
 	// else nil. See Config.ControllerListener, which tells whether to open it.
@@ -78,6 +81,12 @@ func (c Config) OwnServer() string {
 		return q.Listener.Advertised.String()
 	}
 	return q.Servers[0]
+}
+
+// JoinsVoters reports whether the node makes itself a voter of the cluster that it finds.
+func (c Config) JoinsVoters() bool {
+	q := c.Quorum
+	return q.AutoJoin && q.Roles.Controller && q.Listener != nil && len(q.Voters) == 0 && !c.Alone()
 }
 
 // CheckQuorum tells what keeps this node out of the cluster that its settings describe; nil if they count on no others.

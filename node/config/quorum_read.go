@@ -46,11 +46,16 @@ func (r *reader) quorum(cfg *Config) {
 	}
 	for name, set := range map[string]func(string) error{
 		"broker.heartbeat.interval.ms":            into(&q.HeartbeatInterval, milliseconds),
+		"controller.quorum.auto.join.enable":      into(&q.AutoJoin, settings.ParseBool),
 		"broker.session.timeout.ms":               into(&q.SessionTimeout, milliseconds),
 		"auto.leader.rebalance.enable":            into(&q.BalanceLeaders, settings.ParseBool),
 		"leader.imbalance.check.interval.seconds": into(&q.BalanceInterval, seconds),
 	} {
 		r.failAt(name, set(r.text(name)))
+	}
+	if q.AutoJoin && (len(q.Voters) > 0 || !q.Roles.Controller) {
+		r.settings.warn("controller.quorum.auto.join.enable is ignored: it is for a controller with %s and without %s",
+			serversSetting, votersSetting)
 	}
 	q.BrokerListener = r.brokerListener()
 	r.quorumMistakes(cfg)

@@ -71,7 +71,7 @@ func changed() map[string]string {
 		"leader.replication.throttled.rate":              "5",
 		"replica.alter.log.dirs.io.max.bytes.per.second": "5",
 
-		"cordoned.log.dirs": "*", "firn.initial.version": "1", "firn.rebalance": "true", "firn.rebalance.quiet.ms": "5000", "firn.rebalance.replace.after.ms": "5",
+		"cordoned.log.dirs": "*", "controller.quorum.auto.join.enable": "true", "firn.initial.version": "1", "firn.rebalance": "true", "firn.rebalance.quiet.ms": "5000", "firn.rebalance.replace.after.ms": "5",
 		"firn.rebalance.max.bytes.per.second": "5", settings.CordonedBrokers: "5", settings.ReassignNote: "5",
 		"follower.replication.throttled.rate": "5", "remote.log.manager.fetch.max.bytes.per.second": "5",
 		"quota.window.num": "5", "quota.window.size.seconds": "5",
