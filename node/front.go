@@ -57,7 +57,7 @@ type condition interface {
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network}
 	options := apiOptions(b, p)
-	options.HTTP, options.Routes = f.httpListener, p.monitor.Routes
+	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	handlers := api.New(options)
 	b.Meta.Serve(askRequest, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged

@@ -32,6 +32,8 @@ import (
 // Dependencies are what a node touches of the world around it. Tests replace them; the zero value is the real thing.
 type Dependencies struct {
 	Logger *slog.Logger
+	// LogLevel is the level of Logger, if admin clients may change it (broker-loggers). It may be nil.
+	LogLevel *slog.LevelVar
 	// Registry takes the node's metrics; one node each.
 	Registry *prometheus.Registry
 	// FS holds the logs, and a directory bucket; PebbleFS the metadata. The type of FS is internal to this module: other

@@ -39,7 +39,9 @@ type Metadata interface {
 
 // Options are what Handlers are made of. Settings are parsed once, at the edge.
 type Options struct {
-	Logger    *slog.Logger
+	Logger *slog.Logger
+	// LogLevel is the level of Logger; nil: requests cannot change it.
+	LogLevel  *slog.LevelVar
 	Metadata  Metadata
 	Replicas  *replica.Manager
 	Placement Placement

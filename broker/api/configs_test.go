@@ -1,6 +1,7 @@
 package api
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func TestDescribeConfigsOfBrokers(t *testing.T) {
 		t.Errorf("the default of all brokers, where nothing is set: %+v", answer)
 	}
 	if answer, _ := n.describe(kmsg.ConfigResourceTypeBrokerLogger, "7", nil); answer.ErrorCode == 0 {
-		t.Error("broker loggers have no settings here, and that must be said")
+		t.Error("a level that the embedding program sets is described")
 	}
 }
 
@@ -127,6 +128,31 @@ func TestAValueThatIsInEffectMayBeSetAgain(t *testing.T) {
 	}
 	if _, described := n.describe(ofBroker, "7", nil); described["listeners"].Source != kmsg.ConfigSourceStaticBrokerConfig {
 		t.Errorf("a copy was stored that would outlive a change of the file: %+v", described["listeners"])
+	}
+}
+
+func TestTheLogLevelIsSetThroughTheRootLogger(t *testing.T) {
+	const loggers = kmsg.ConfigResourceTypeBrokerLogger
+	n, level := newTestNode(t, nil), new(slog.LevelVar)
+	n.handlers.options.LogLevel = level
+	for _, test := range []struct {
+		broker, logger, value string
+		op                    kmsg.IncrementalAlterConfigOp
+		code                  kafka.Errno
+		then                  slog.Level
+	}{
+		{"7", "root", "DEBUG", set, 0, slog.LevelDebug},
+		{"7", "root", "WARN", set, 0, slog.LevelWarn},
+		{"7", "root", "info", set, kafka.InvalidConfig, slog.LevelWarn},
+		{"7", "kafka.server", "INFO", set, kafka.InvalidConfig, slog.LevelWarn},
+		{"7", "root", "INFO", remove, kafka.InvalidRequest, slog.LevelWarn},
+		{"8", "root", "INFO", set, kafka.InvalidRequest, slog.LevelWarn},
+	} {
+		code, message := n.alterOne(loggers, test.broker, test.op, test.logger, test.value)
+		_, described := n.describe(loggers, "7", nil)
+		if code != test.code || level.Level() != test.then || deref(described["root"].Value) != test.then.String() {
+			t.Errorf("%+v: %v (%s), and the level is %v", test, code, message, level)
+		}
 	}
 }
 

@@ -67,6 +67,8 @@ func (h *Handlers) entries(img *image.Image, kind command.ResourceType, name str
 			return nil, err
 		}
 		return settings.DescribeBroker(h.options.Layers(img)), nil
+	case resourceLoggers:
+		return h.describeLoggers(name)
 	case command.ResourceGroup:
 		if name == "" {
 			return nil, errGroupWithoutName
@@ -86,8 +88,8 @@ func (h *Handlers) checkBroker(name string) error {
 }
 
 func unsupportedResource(kind command.ResourceType) error {
-	return fmt.Errorf("resource type %d has no settings here: topics (2), brokers (4) and groups (32) have: %w",
-		kind, kafka.InvalidRequest)
+	return fmt.Errorf("resource type %d has no settings here: topics (2), brokers (4), loggers (8) and groups (32) "+
+		"have: %w", kind, kafka.InvalidRequest)
 }
 
 // errGroupWithoutName: there are no settings for all groups but the broker's group.*.

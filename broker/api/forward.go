@@ -71,12 +71,12 @@ func aboutBroker(req *wire.Request) bool {
 	case wire.KeyIncrementalAlterConfigs:
 		request, err := decode(req, kmsg.NewPtrIncrementalAlterConfigsRequest())
 		return err == nil && slices.ContainsFunc(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
-			return r.ResourceType == broker && r.ResourceName != ""
+			return r.ResourceType == broker && r.ResourceName != "" || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
 		})
 	case wire.KeyAlterConfigs:
 		request, err := decode(req, kmsg.NewPtrAlterConfigsRequest())
 		return err == nil && slices.ContainsFunc(request.Resources, func(r kmsg.AlterConfigsRequestResource) bool {
-			return r.ResourceType == broker && r.ResourceName != ""
+			return r.ResourceType == broker && r.ResourceName != "" || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
 		})
 	}
 	return false

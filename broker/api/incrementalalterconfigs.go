@@ -64,6 +64,8 @@ func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.Incre
 		change.Ops, err = h.alterBroker(asked)
 	case command.ResourceGroup:
 		change.Ops, err = h.alterGroup(asked)
+	case resourceLoggers:
+		return h.alterLoggers(who, asked, request.ValidateOnly)
 	default:
 		err = unsupportedResource(change.Resource)
 	}

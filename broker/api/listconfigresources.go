@@ -12,11 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// The resource types of Kafka that have no instances here: they are known, and their lists are empty.
-const (
-	resourceBrokerLogger  int8 = 8
-	resourceClientMetrics int8 = 16
-)
+// resourceClientMetrics is a resource type of Kafka that has no instances here: it is known, and its list is empty.
+const resourceClientMetrics int8 = 16
 
 // listConfigResources serves ListConfigResources v0–v1 (KIP-1142): what DescribeConfigs can be asked about. v0 asked
 // for client metrics alone, of which there are none. Of groups those are listed that have settings of their own.
@@ -30,7 +27,7 @@ func (h *Handlers) listConfigResources(_ context.Context, req *wire.Request) wir
 		return now(req, resp)
 	}
 	topics, brokers, groups := int8(command.ResourceTopic), int8(command.ResourceBroker), int8(command.ResourceGroup)
-	known := []int8{topics, brokers, resourceBrokerLogger, resourceClientMetrics, groups}
+	known := []int8{topics, brokers, int8(resourceLoggers), resourceClientMetrics, groups}
 	for _, kind := range request.ResourceTypes {
 		if !slices.Contains(known, kind) {
 			resp.ErrorCode = int16(kafka.UnsupportedVersion)
@@ -54,6 +51,11 @@ func (h *Handlers) listConfigResources(_ context.Context, req *wire.Request) wir
 	if wants(brokers) {
 		for _, broker := range img.Brokers {
 			add(brokers, strconv.Itoa(int(broker.ID)))
+		}
+	}
+	if loggers := int8(resourceLoggers); wants(loggers) && h.options.LogLevel != nil {
+		for _, broker := range img.Brokers {
+			add(loggers, strconv.Itoa(int(broker.ID)))
 		}
 	}
 	if wants(groups) {

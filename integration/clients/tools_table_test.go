@@ -48,7 +48,6 @@ const (
 	noACLs      = "(this node has no authorizer: see [security](#security))"
 	fixedLevels = "(the levels come with what they are levels of)"
 	noMetrics   = "(there are no client metrics to be configured)"
-	noLoggers   = "(there are no loggers by name)"
 )
 
 // unsupported is what a client says of an API that is not advertised.
@@ -213,7 +212,9 @@ func otherConfigCommands() []toolCommand {
 		{tool: tool, command: "--alter --entity-type client-metrics", more: "--entity-name m --add-config interval.ms=1000",
 			wants: `InvalidRequestException: resource type 16 has no settings here`, lacks: noMetrics},
 		{tool: tool, command: "--describe --entity-type broker-loggers", more: "--entity-name 1",
-			wants: `InvalidRequestException: resource type 8 has no settings here`, lacks: noLoggers},
+			wants: `\n  root=INFO sensitive=false `},
+		{tool: tool, command: "--alter --entity-type broker-loggers", more: "--entity-name 1 --add-config root=INFO",
+			wants: `^Completed updating config for broker-logger 1\.\n$`},
 		{tool: tool, command: "--describe --entity-type groups", more: "--entity-name g",
 			wants: `^The group 'g' doesn't exist and doesn't have dynamic config\.\n$`},
 		{tool: tool, command: "--alter --entity-type groups --add-config", wants: `^Completed updating config for group g\.\n$`,

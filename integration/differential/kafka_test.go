@@ -5,6 +5,7 @@ package differential
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,7 +69,7 @@ func startFirn(t *testing.T, settings ...string) *peer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node, err := firn.Start(t.Context(), cfg, firn.Dependencies{})
+	node, err := firn.Start(t.Context(), cfg, firn.Dependencies{LogLevel: new(slog.LevelVar)})
 	if err != nil {
 		t.Fatal(err)
 	}

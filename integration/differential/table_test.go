@@ -117,7 +117,6 @@ func settingDifferences() []difference {
 	const unknownNames = "no plug-ins read settings of their own: a name that is not known is a slip"
 	const noMetrics = "there are no client metrics to be configured"
 	const groupLists = "Kafka takes no setting of groups for a list"
-	const noLoggers = "there are no loggers by name whose level could be set"
 	return []difference{
 		{"AlterConfigs/a topic/the same topic twice", "answer", "no answer", "present", bugOfKafka},
 		{"AlterConfigs/the broker/broker \"\": set", "Resources[0].Error*", "", "", noELR},
@@ -130,9 +129,6 @@ func settingDifferences() []difference {
 		{"IncrementalAlterConfigs/a topic/client metrics", "*", "", "", noMetrics},
 		{"IncrementalAlterConfigs/a group/append", "Resources[*].Error*", "", "", groupLists},
 		{"IncrementalAlterConfigs/a group/subtract", "Resources[*].Error*", "", "", groupLists},
-		{"IncrementalAlterConfigs/a topic/a logger", "*", "", "INVALID_REQUEST", noLoggers},
-		{"ListConfigResources/*", "ConfigResources[1 of type 8]", "present", "absent",
-			noLoggers},
 	}
 }
 

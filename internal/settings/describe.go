@@ -16,6 +16,7 @@ const (
 	DynamicDefaultBroker Source = 3
 	StaticBroker         Source = 4
 	BuiltIn              Source = 5
+	DynamicBrokerLogger  Source = 6
 	DynamicGroup         Source = 8
 )
 

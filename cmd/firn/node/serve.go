@@ -56,7 +56,9 @@ func ServeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		deps := firn.Dependencies{Logger: newLogger(cmd.ErrOrStderr(), *format, level)}
+		deps := firn.Dependencies{LogLevel: new(slog.LevelVar)}
+		deps.LogLevel.Set(level)
+		deps.Logger = newLogger(cmd.ErrOrStderr(), *format, deps.LogLevel)
 		if *consoleDir != "" {
 			deps.Console = os.DirFS(*consoleDir)
 			if _, err := fs.Stat(deps.Console, console.Page); err != nil {
@@ -121,7 +123,7 @@ func boundMemory(logger *slog.Logger) {
 }
 
 // newLogger writes colours for a person, text for a file and JSON on demand.
-func newLogger(w io.Writer, format string, level slog.Level) *slog.Logger {
+func newLogger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	switch {
 	case format == cli.FormatJSON:
 		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level}))
