@@ -89,7 +89,7 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 faults: build python ## three processes and librdkafka under packet loss, SIGSTOP, hung and full disks; needs root, ip, strace
 	$(FAULTS) -timeout 15m
 
-LONG_PARTS := long-upgrades long-kills long-faults long-tables long-packaging long-console long-breakages long-seeds \
+LONG_PARTS := long-upgrades long-kills long-faults long-tables long-packaging long-configs long-console long-breakages long-seeds \
 	long-race long-fuzz
 
 .PHONY: integration-long $(LONG_PARTS)
@@ -110,6 +110,9 @@ long-tables: build versitygw python kafka-lib spark ## fifty kills each of expor
 
 long-packaging: ## the Helm chart and the packages
 	$(MAKE) test-chart test-packages
+
+long-configs: kafka-lib ## Apache Kafka with the configurations of other projects that firn is tested with; needs root
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/compose -run ^TestLong
 
 long-console: ## ten minutes of live messages in the console
 	FIRN_CI=1 $(MAKE) console-long
