@@ -82,7 +82,8 @@ func schedulerEdits() []edit {
 		before(proc, "\t\t\texecute(gp, true) // Schedule it back, never returns.", "if hadTurn { sim.turn.set(gp) }"),
 		after(proc, "func goexit0(gp *g) {", "simRelease(gp)"),
 		after(proc, "func gosched_m(gp *g) {", "if gp.bubble != nil { simRelease(gp) }"),
-		replace(proc, "} else {\n\t\tlock(&sched.lock)\n\t\tglobrunqput(gp)\n\t\tunlock(&sched.lock)\n\t}\n\n\tif mainStarted",
+		replace(proc,
+			"} else {\n\t\tlock(&sched.lock)\n\t\tglobrunqput(gp)\n\t\tunlock(&sched.lock)\n\t}\n\n\tif mainStarted",
 			"} else if !simPut(gp, false) {\nlock(&sched.lock)\nglobrunqput(gp)\nunlock(&sched.lock)\n}\nif mainStarted"),
 		after("runtime/coro.go", "func coroswitch_m(gp *g) {", "hadTurn := simRelease(gp)"),
 		before("runtime/coro.go", "\t// Switch to gnext. Does not return.", "if hadTurn { sim.turn.set(gnext) }"),
@@ -119,7 +120,8 @@ func randomEdits() []edit {
 		replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = simCheap()"),
 		{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = simOrder()", 2},
 		// The keys of the hash functions are chosen before the environment is read.
-		replace("runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "s := uint64(i); hashkey[i] = uintptr(simDraw(&s))"),
+		replace("runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())",
+			"s := uint64(i); hashkey[i] = uintptr(simDraw(&s))"),
 		replace("runtime/alg.go", "\tkey[i] = bootstrapRand()", "s := uint64(i); key[i] = simDraw(&s)"),
 	}
 }
@@ -143,6 +145,7 @@ func memoryEdits() []edit {
 		replace("runtime/mgc.go", "if poolcleanup != nil {", "if poolcleanup != nil && sim.on&simPools == 0 {"),
 		after("runtime/synctest.go", "\t\tbubble.now = next", "simAdvance(next)"),
 		after("runtime/mfinal.go", "func SetFinalizer(obj any, finalizer any) {", "if sim.on&simFinalizers != 0 { return }"),
-		after("runtime/mcleanup.go", "cleanup func(S), arg S) Cleanup {", "if sim.on&simFinalizers != 0 { return Cleanup{} }"),
+		after("runtime/mcleanup.go", "cleanup func(S), arg S) Cleanup {",
+			"if sim.on&simFinalizers != 0 { return Cleanup{} }"),
 	}
 }

@@ -117,6 +117,19 @@ func TestAReductionKeepsThePartsThatTheSameCheckNeeds(t *testing.T) {
 	}
 }
 
+func TestAReductionDoesNotTakeAnotherCrashForTheSame(t *testing.T) {
+	output := runWith(t, "-jobs 1", func(j job) outcome {
+		found := failsIn(crashed)
+		found.Failure.Message = fmt.Sprint("panic: index out of range ", len(j.without))
+		if strings.Contains(j.without, "cluster") {
+			found.Failure.Message = "panic: nil pointer"
+		}
+		found.Parts = slices.DeleteFunc([]string{"cluster", "kill"}, func(p string) bool { return strings.Contains(j.without, p) })
+		return found
+	})
+	expect(t, output, "with 1 of its 2 parts: cluster\n")
+}
+
 func TestARarePathThatNoSeedReachesFailsTheBatchOnRequest(t *testing.T) {
 	seed := func(j job) outcome {
 		return outcome{Result: simulation.Result{Reached: map[string]int{"sometimes": int(j.seed % 2), "never": 0}}}

@@ -73,7 +73,7 @@ func (o options) execute(j job) (outcome, error) {
 	if o.overlay {
 		command.Env = append(command.Env, schedule(j.seed).Environment()...)
 	}
-	command.Env = append(append(command.Env, os.Environ()...), "FIRN_BREAK="+j.breakage) // the last value counts
+	command.Env = append(append(command.Env, os.Environ()...), "TZ=UTC", "FIRN_BREAK="+j.breakage) // the last value counts
 	output, exit := command.CombinedOutput()
 	if command.ProcessState == nil {
 		return outcome{}, exit

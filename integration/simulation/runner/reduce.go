@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/integration/simulation"
 )
 
 // reductionRuns bounds a reduction to a few minutes.
@@ -49,10 +52,21 @@ func (b batch) reduced(found outcome) (job, outcome, error) {
 			if err != nil {
 				return best, found, err
 			}
-			if tried.Failure != nil && tried.Failure.Check == found.Failure.Check {
+			if same(tried.Failure, found.Failure) {
 				best, found = next, tried
 			}
 		}
 	}
 	return best, found, nil
+}
+
+// same reports whether a run has failed like the original one. All crashes have one check, so their messages must also
+// agree, apart from numbers.
+func same(tried, original *simulation.Failure) bool {
+	if tried == nil || tried.Check != original.Check {
+		return false
+	}
+	numbers := regexp.MustCompile(`0x[0-9a-f]+|[0-9]+`)
+	return tried.Check != crashed ||
+		numbers.ReplaceAllString(tried.Message, "") == numbers.ReplaceAllString(original.Message, "")
 }
