@@ -60,7 +60,8 @@ func TestLeadersAreElectedWhileTheControllerOpensItsLogs(t *testing.T) {
 	})
 }
 
-// A node that opens its logs votes, and may be elected. It serves no admin requests yet, so it must not stay controller.
+// A node that opens its logs votes, and may be elected. It serves no admin requests yet, so it must not stay controller,
+// also if it is elected again soon after it has handed over.
 func TestTopicsAreCreatedWhileAVoterOpensItsLogs(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
@@ -73,7 +74,7 @@ func TestTopicsAreCreatedWhileAVoterOpensItsLogs(t *testing.T) {
 		c.member(3).hung = hung
 		c.start(3)
 		for round := range 10 { // each election is between node 3 and one other
-			c.sleep(70 * time.Second)
+			c.sleep(10 * time.Second)
 			c.create(1, fmt.Sprint("new-", round))
 			controller := c.controllerOf(1)
 			c.crash(loseNothing, controller)

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/peer"
 	"github.com/firnlog/firn/metastore/quorum"
 )
@@ -98,17 +99,26 @@ func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
 //
 // The metadata does not have the sickness of dedicated controllers, nor any below feature level 2. So leadership goes
 // to the voter with the next id, and thereby to each in turn until one is healthy. If it comes back within
-// transferPause, all are sick, and this node keeps it.
+// transferPause, all are sick, and this node keeps it until the metadata shows a healthy voter.
 func (s *Store) yield(running *raft.Raft) {
 	if s.options.Cluster == nil {
 		return
 	}
 	transferred := false // during this sickness
+	var last time.Time   // of the last transfer
 	for wait, failures := stall.Interval, 0; s.pause(wait); {
 		wait = stall.Interval
 		sick := s.sick.Load()
-		transferred = transferred && sick && s.leads.Load()
-		successors, reason := s.successors(running, sick && !transferred)
+		var successors []quorum.Server
+		var reason string
+		if time.Since(last) >= transferPause {
+			transferred = transferred && sick && s.leads.Load()
+			successors, reason = s.successors(running, sick && !transferred)
+		}
+		if len(successors) == 0 && sick {
+			successors, reason = s.successors(running, true)
+			successors = slices.DeleteFunc(successors, s.mayBeSick)
+		}
 		if len(successors) == 0 {
 			continue
 		}
@@ -123,8 +133,15 @@ func (s *Store) yield(running *raft.Raft) {
 			wait, failures = transferRetry, failures+1
 			continue
 		}
-		wait, failures, transferred = transferPause, 0, sick
+		wait, failures, transferred, last = transferRetry, 0, sick, time.Now()
 	}
+}
+
+// mayBeSick reports whether the metadata does not show a voter as a healthy broker.
+func (s *Store) mayBeSick(voter quorum.Server) bool {
+	img := s.Latest()
+	broker, alive := img.Alive(voter.ID)
+	return !alive || broker.Sick() || img.FeatureLevel(command.Feature) < command.Level2
 }
 
 // successors returns the voters that would be better controllers than this node, if it leads, and why.
