@@ -19,45 +19,65 @@ import (
 func boundedRetries(a *actor) {
 	a.equip = append(a.equip, func(n *node, dependencies *firn.Dependencies) {
 		_, p := n.current()
-		dependencies.Bucket = &retryCounter{Bucket: dependencies.Bucket, a: a, process: p}
+		dependencies.Bucket = &retryCounter{
+			Bucket: dependencies.Bucket, a: a, process: p,
+			lastID: map[segment.Key]kafka.UUID{},
+		}
 	})
 }
 
-// retryCounter is a bucket that counts the uploads that have failed since the last write that succeeded.
+// retryCounter is a bucket that counts the uploads that were repeated under a new id since it last worked.
 type retryCounter struct {
 	objectstore.Bucket
 	a       *actor
 	process *process
 
-	mu         sync.Mutex // guards the fields below
-	uploads    map[kafka.UUID]bool
-	partitions map[kafka.TopicIDPartition]bool
+	mu      sync.Mutex                 // guards the fields below
+	lastID  map[segment.Key]kafka.UUID // by the key without its upload id
+	retries int
+}
+
+func (c *retryCounter) Get(ctx context.Context, name string, offset int64, into []byte) (int, error) {
+	n, err := c.Bucket.Get(ctx, name, offset, into)
+	if err == nil {
+		c.reset() // compaction and merges retry while reads work, but then garbage collection can list as well
+	}
+	return n, err
 }
 
 func (c *retryCounter) Put(
 	ctx context.Context, name string, body io.ReaderAt, size int64, options objectstore.PutOptions,
 ) error {
-	// docs/architecture.md allows eight failures in a row, and each partition may have four uploads in progress by then.
-	const inARow, ahead = 8, 4
 	err := c.Bucket.Put(ctx, name, body, size, options)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil || c.uploads == nil {
-		c.uploads, c.partitions = map[kafka.UUID]bool{}, map[kafka.TopicIDPartition]bool{}
-	}
-	key, notAKey := segment.ParseKey(name)
-	if err == nil || notAKey != nil || c.process.crashed.Load() {
-		return err
-	}
-	c.uploads[key.UploadID], c.partitions[key.Partition] = true, true
-	if len(c.uploads) > inARow+ahead*len(c.partitions) {
-		c.a.failf("%v has used %d upload ids for %d partitions since the bucket last accepted a write", c.process.owner,
-			len(c.uploads), len(c.partitions))
-	}
-	if len(c.uploads) >= inARow {
-		c.a.reach(uploadsPaused, 1)
+	if err == nil {
+		c.reset()
+	} else if key, notAKey := segment.ParseKey(name); notAKey == nil && !c.process.crashed.Load() {
+		c.noteFailure(key)
 	}
 	return err
+}
+
+func (c *retryCounter) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retries = 0
+	clear(c.lastID)
+}
+
+func (c *retryCounter) noteFailure(key segment.Key) {
+	// docs/architecture.md allows eight failures in a row. As many again are for uploads that are cancelled and restarted.
+	const inARow = 8
+	id := key.UploadID
+	key.UploadID = kafka.UUID{}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last, tried := c.lastID[key]; tried && last != id {
+		c.retries++
+		c.a.reach(uploadRetried, 1)
+	}
+	if c.lastID[key] = id; c.retries > 2*inARow {
+		c.a.failf("%v has repeated %d uploads under new ids since the bucket last worked", c.process.owner, c.retries)
+	}
 }
 
 // boundedResources checks that a quiet cluster needs about as many goroutines as before the faults, and little memory.

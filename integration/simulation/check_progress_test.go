@@ -145,7 +145,8 @@ func (o outlook) useNewTopic(a *actor) {
 		return unless(err, kerr.TopicAlreadyExists)
 	})
 	admin("IncrementalAlterConfigs", func(ctx context.Context, client *kadm.Client) error {
-		altered, err := client.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}, name)
+		minimum := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}
+		altered, err := client.AlterTopicConfigs(ctx, minimum, name)
 		if err != nil {
 			return err
 		}

@@ -63,7 +63,7 @@ func rarePaths() []rarePath {
 		{name: snapshotInstalled},
 		{name: allowedLoss},
 		{name: rejoinedISR},
-		{name: uploadsPaused},
+		{name: uploadRetried},
 		{name: healthWhileStalled},
 		{name: progressBesideOutcast},
 		{name: progressWithoutBucket},
@@ -77,7 +77,7 @@ const (
 	snapshotInstalled     = "a running node installed a snapshot of the metadata"
 	allowedLoss           = "committed records were lost as the settings allow"
 	rejoinedISR           = "a follower returned to the ISR of the same leader"
-	uploadsPaused         = "uploads failed until the broker stopped reserving ids"
+	uploadRetried         = "an upload was repeated under a new id"
 	healthWhileStalled    = "health was asked while clients could not write"
 	progressBesideOutcast = "clients made progress beside a permanently faulty node"
 	progressWithoutBucket = "clients made progress during a permanent fault of the bucket"

@@ -172,7 +172,8 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		Logger: slog.New(slog.NewTextHandler(restoredLog{a.trace}, nil)), FS: disks.Files, PebbleFS: disks.Metadata(),
 		Bucket: b.bucket, Network: a.network.Host("restored"),
 	}
-	report, err := firn.Restore(a.ended, config, dependencies, firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind})
+	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind}
+	report, err := firn.Restore(a.ended, config, dependencies, options)
 	a.must("restore the cluster", err)
 	if len(report.Damaged)+len(report.NotCommitted) > 0 {
 		a.failf("the restore reports %+v", report)
@@ -216,8 +217,9 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 	if restored.Start > log.Tier.Start || restored.End < log.Tier.End || len(restored.Damaged) > 0 {
 		a.failf("%v comes back as %+v", log.placed, restored)
 	}
-	client := a.client(kgo.SeedBrokers(restoredAddress), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{log.topic: {log.id.Partition: kgo.NewOffset().At(restored.Start)}}))
+	from := map[string]map[int32]kgo.Offset{log.topic: {log.id.Partition: kgo.NewOffset().At(restored.Start)}}
+	client := a.client(kgo.SeedBrokers(restoredAddress), kgo.KeepControlRecords(), kgo.ConsumePartitions(from),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	defer client.Close()
 	read := contents{start: restored.Start}
 	for wanted := log.records; len(wanted) > 0; {

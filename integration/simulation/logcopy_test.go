@@ -69,7 +69,9 @@ func (s *simulation) manifestOf(by *firn.Node, id kafka.TopicIDPartition) (*mani
 }
 
 func (s *simulation) manifests(of product.Inspector) *manifest.Manifests {
-	return manifest.New(manifest.Options{Source: of, Bucket: s.bucket, ClusterID: of.Image().ClusterID, CacheBytes: 1 << 20})
+	return manifest.New(manifest.Options{
+		Source: of, Bucket: s.bucket, ClusterID: of.Image().ClusterID, CacheBytes: 1 << 20,
+	})
 }
 
 // remoteKeys returns the keys of a partition's remote segments, and of the sealed parts of its manifest.
@@ -138,7 +140,9 @@ func (c logCopy) behind(remote logCopy) logCopy {
 	if remote.start >= min(remote.end, c.start) {
 		return c
 	}
-	earlier := slices.DeleteFunc(slices.Clone(remote.batches), func(b record.Batch) bool { return b.NextOffset() > c.start })
+	earlier := slices.DeleteFunc(slices.Clone(remote.batches), func(b record.Batch) bool {
+		return b.NextOffset() > c.start
+	})
 	return logCopy{
 		where: c.where + " with the bucket", start: remote.start, end: c.end, batches: append(earlier, c.batches...),
 		aborted: slices.Concat(remote.aborted, c.aborted),
