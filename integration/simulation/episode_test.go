@@ -126,7 +126,16 @@ func (e *episode) pause() {
 // last waits while a fault lasts. Sometimes that is until after the liveness phase, but for at most one node. The node
 // is nil for a fault that leaves all nodes healthy, such as an unreachable bucket.
 func (e *episode) last(n *node) {
-	if e.random.Float64() >= e.faults.permanence || !e.canSpare(n) || !e.becomePermanent(n) {
+	if e.random.Float64() >= e.faults.permanence {
+		e.pause()
+		return
+	}
+	e.stay(n)
+}
+
+// stay is last for a fault that is permanent whenever the run allows that.
+func (e *episode) stay(n *node) {
+	if !e.canSpare(n) || !e.becomePermanent(n) {
 		e.pause()
 		return
 	}

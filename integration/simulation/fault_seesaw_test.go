@@ -17,15 +17,15 @@ func seesaw(e *episode) {
 	if up == nil {
 		return
 	}
-	elects, turnsWithoutBucket := e.random.IntN(3) > 0, oneOf(e.random, 0, 1, 2, 2)
+	elects, turnsWithoutBucket := e.random.IntN(6) > 0, oneOf(e.random, 0, 1, 2, 2, 2, 2)
 	repair := func() {}
 	if turnsWithoutBucket > 0 {
 		repair = e.breakBucket(nil, objectstore.Rule{When: objectstore.Always(), Then: objectstore.Refuse()})
 	}
 	e.endWithoutLoss(down)
-	for turn := range 2 + e.random.IntN(3) {
+	for turn := range 3 + e.random.IntN(2) {
 		time.Sleep(between(e.random, e.session, 5*e.session))
-		if turn > 0 && e.random.IntN(2) == 0 {
+		if turn > 0 && e.random.IntN(4) > 0 {
 			e.rest(10 * e.session) // the next leader writes nothing in its epoch
 		}
 		if e.endWithoutLoss(up); turn+1 == turnsWithoutBucket {

@@ -19,5 +19,8 @@ func drawTopics(a *actor) {
 		for i := range 3 + a.random.IntN(2) {
 			a.createShared(fmt.Sprint("topic-", i), oneOf[int32](a.random, 1, 1, 2), oneOf[int16](a.random, 2, 3, 3))
 		}
+		if a.has("seesaw") { // its logs diverge only if each of two replicas commits alone
+			a.createShared("pair", 1, 2, "min.insync.replicas=1")
+		}
 	})
 }

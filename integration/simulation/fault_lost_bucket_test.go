@@ -1,0 +1,15 @@
+package simulation
+
+import "github.com/firnlog/firn/tiering/objectstore"
+
+// lostBucket keeps the bucket unreachable until after the liveness phase, so that the cluster has to recover from other
+// faults without it.
+func lostBucket(e *episode) {
+	if e.faults.permanence == 0 || !e.claim(bucketAway) {
+		return
+	}
+	then := oneOf(e.random, objectstore.Refuse(), objectstore.Refuse(), objectstore.Stall())
+	repair := e.breakBucket(nil, objectstore.Rule{When: objectstore.Always(), Then: then})
+	e.stay(nil)
+	repair()
+}
