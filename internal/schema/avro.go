@@ -9,6 +9,12 @@ import (
 	"github.com/twmb/avro"
 )
 
+const (
+	maxPrecision  = 1 << 16 // the library's limit
+	uuidBytes     = 16
+	durationBytes = 12
+)
+
 func newAvro(text string, referred []source) (*decoder, error) {
 	var types avro.SchemaCache
 	for _, other := range referred {
@@ -20,22 +26,12 @@ func newAvro(text string, referred []source) (*decoder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read it: %w", err)
 	}
-	root := parsed.Root()
-	writer := newAvroWriter(root)
+	all := newAvroTypes(parsed.Root())
 	return &decoder{kind: Avro, decode: func(data []byte) ([]byte, error) {
-		if root.Type == "bytes" { // which serializers write without a length
+		if all.root.Type == "bytes" { // which serializers write without a length
 			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}
-		// With their tags, the values of unions keep the branch that they were written in.
-		var value any
-		rest, err := parsed.Decode(data, &value, avro.TaggedUnions())
-		if err != nil {
-			return nil, err
-		}
-		if len(rest) > 0 {
-			return nil, fmt.Errorf("%d bytes are left over", len(rest))
-		}
-		return writer.appendValue(nil, root, "", value)
+		return all.toJSON(data)
 	}}, nil
 }
 
@@ -82,11 +78,6 @@ func simplifyAvro(tree any) {
 // hasLogicalValue tells whether a type has a valid logical type that is shown otherwise than its underlying bytes. The
 // specification says to ignore an invalid one.
 func hasLogicalValue(node map[string]any) bool {
-	const (
-		maxPrecision  = 1 << 16 // the library's limit
-		uuidBytes     = 16
-		durationBytes = 12
-	)
 	size, _ := node["size"].(float64)
 	isBytes, isFixed := node["type"] == "bytes", node["type"] == "fixed"
 	switch node["logicalType"] {

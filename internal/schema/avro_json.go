@@ -1,9 +1,12 @@
 package schema
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
-	"maps"
 	"math/big"
 	"slices"
 	"strings"
@@ -11,41 +14,55 @@ import (
 	"github.com/twmb/avro"
 )
 
-// maxJSONBytes ends a value whose field names or decimal places multiply its size.
-const maxJSONBytes = 16 * MaxBytes
+const (
+	// Field names, decimal places and types that take no bytes multiply the size of a value. Its JSON may have
+	// baseJSONBytes and jsonBytesPerByte for each of its own, up to maxJSONBytes.
+	baseJSONBytes    = 1 << 20
+	jsonBytesPerByte = 1 << 10
+	maxJSONBytes     = 16 * MaxBytes
+	// maxSortedFactor times that limit bounds the bytes that are moved to sort maps in maps.
+	maxSortedFactor = 16
+	// maxAvroDepth allows a recursive type a thousand levels.
+	maxAvroDepth = 4000
+	// maxDecimalBytes bounds the conversion to digits, which takes more than linear time.
+	maxDecimalBytes = 32 << 10
+)
 
-// avroWriter writes decoded values as JSON. Unlike Avro's own JSON encoding it shows a decimal, a UUID and a duration
-// as such, and not as their bytes.
-type avroWriter struct {
-	named map[string]*avro.SchemaNode // records, enums and fixed types by their full names
-	// primitives encode the leaves, by their type.
-	primitives map[string]*avro.Schema
+var (
+	errAvroCutOff = errors.New("it is cut off, or a length is wrong")
+	errTooLarge   = errors.New("it is too large as JSON")
+)
+
+// avroTypes are the types of a schema.
+type avroTypes struct {
+	root       *avro.SchemaNode
+	named      map[string]*avro.SchemaNode // records, enums and fixed types by their full names
+	primitives map[string]*avro.Schema     // read and write the leaves
 }
 
-func newAvroWriter(root *avro.SchemaNode) avroWriter {
-	w := avroWriter{named: map[string]*avro.SchemaNode{}, primitives: map[string]*avro.Schema{}}
+func newAvroTypes(root *avro.SchemaNode) *avroTypes {
+	t := &avroTypes{root: root, named: map[string]*avro.SchemaNode{}, primitives: map[string]*avro.Schema{}}
 	for _, name := range []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"} {
-		w.primitives[name] = avro.MustParse(`"` + name + `"`)
+		t.primitives[name] = avro.MustParse(`"` + name + `"`)
 	}
-	w.primitives["enum"], w.primitives["fixed"] = w.primitives["string"], w.primitives["bytes"]
-	w.collect(root)
-	return w
+	t.collect(root)
+	return t
 }
 
-func (w avroWriter) collect(node *avro.SchemaNode) {
+func (t *avroTypes) collect(node *avro.SchemaNode) {
 	if node == nil {
 		return
 	}
 	if isNamed(node) {
-		w.named[branchName(node)] = node
+		t.named[fullName(node)] = node
 	}
-	w.collect(node.Items)
-	w.collect(node.Values)
+	t.collect(node.Items)
+	t.collect(node.Values)
 	for i := range node.Fields {
-		w.collect(&node.Fields[i].Type)
+		t.collect(&node.Fields[i].Type)
 	}
 	for i := range node.Branches {
-		w.collect(&node.Branches[i])
+		t.collect(&node.Branches[i])
 	}
 }
 
@@ -53,100 +70,227 @@ func isNamed(node *avro.SchemaNode) bool {
 	return slices.Contains([]string{"record", "error", "enum", "fixed"}, node.Type)
 }
 
-// branchName is the tag of a type in a union: its full name, or else its kind.
-func branchName(node *avro.SchemaNode) string {
-	switch {
-	case !isNamed(node):
-		return node.Type
-	case node.Namespace == "" || strings.Contains(node.Name, "."):
+func fullName(node *avro.SchemaNode) string {
+	if node.Namespace == "" || strings.Contains(node.Name, ".") {
 		return strings.TrimPrefix(node.Name, ".")
 	}
 	return node.Namespace + "." + node.Name
 }
 
 // resolve follows a reference to a named type from within a namespace.
-func (w avroWriter) resolve(node *avro.SchemaNode, namespace string) *avro.SchemaNode {
-	if w.primitives[node.Type] != nil || node.Items != nil || node.Values != nil || node.Branches != nil || isNamed(node) {
+func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.SchemaNode {
+	if t.primitives[node.Type] != nil || node.Items != nil || node.Values != nil || node.Branches != nil || isNamed(node) {
 		return node
 	}
-	if found := w.named[namespace+"."+node.Type]; found != nil && !strings.Contains(node.Type, ".") {
+	if found := t.named[namespace+"."+node.Type]; found != nil && !strings.Contains(node.Type, ".") {
 		return found
 	}
-	if found := w.named[strings.TrimPrefix(node.Type, ".")]; found != nil {
-		return found
-	}
-	return node
+	return cmp.Or(t.named[strings.TrimPrefix(node.Type, ".")], node)
 }
 
-// appendValue appends a value that was decoded with tagged unions.
-func (w avroWriter) appendValue(dst []byte, node *avro.SchemaNode, namespace string, value any) (_ []byte, err error) {
-	if len(dst) > maxJSONBytes {
-		return nil, fmt.Errorf("its JSON has more than %d MiB", maxJSONBytes>>20)
+// toJSON converts a value. Unlike Avro's own JSON encoding it omits the tags of unions, and shows a decimal, a UUID and
+// a duration as such. It builds no tree of the value, so the limit of the JSON also bounds memory and time.
+func (t *avroTypes) toJSON(data []byte) ([]byte, error) {
+	limit := min(baseJSONBytes+jsonBytesPerByte*int64(len(data)), maxJSONBytes)
+	c := avroConversion{avroTypes: t, rest: data, limit: limit}
+	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
+		c.err = fmt.Errorf("%d bytes are left over", len(c.rest))
 	}
-	node = w.resolve(node, namespace)
-	switch value := value.(type) {
-	case nil:
-		return append(dst, "null"...), nil
-	case map[string]any:
-		return w.appendObject(dst, node, namespace, value)
-	case []any:
-		if node.Items == nil {
-			break
-		}
-		dst = append(dst, '[')
-		for i := 0; i < len(value) && err == nil; i++ {
-			dst, err = w.appendValue(separate(dst, i), node.Items, namespace, value[i])
-		}
-		return append(dst, ']'), err
-	case *big.Rat:
-		digits, _ := value.FloatPrec() // a big-decimal has no scale in its schema
-		return append(dst, value.FloatString(max(digits, node.Scale))...), nil
-	case [16]byte:
-		text := hex.EncodeToString(value[:])
-		return fmt.Appendf(dst, `"%s-%s-%s-%s-%s"`, text[:8], text[8:12], text[12:16], text[16:20], text[20:]), nil
-	case avro.Duration:
-		return fmt.Appendf(dst, `{"months":%d,"days":%d,"milliseconds":%d}`, value.Months, value.Days,
-			value.Milliseconds), nil
+	if c.err != nil {
+		return nil, c.err
 	}
-	if primitive := w.primitives[node.Type]; primitive != nil {
-		return primitive.AppendEncodeJSON(dst, value)
-	}
-	return nil, fmt.Errorf("a value of type %s cannot be shown", node.Type)
+	return c.json, nil
 }
 
-// appendObject appends a union without its tag, a map, or a record.
-func (w avroWriter) appendObject(dst []byte, node *avro.SchemaNode, namespace string, object map[string]any,
-) (_ []byte, err error) {
-	member := func(i int, name string, of *avro.SchemaNode) {
-		if err == nil {
-			dst, err = w.primitives["string"].AppendEncodeJSON(separate(dst, i), name)
+// avroConversion is one value on its way to JSON. Its first error ends it.
+type avroConversion struct {
+	*avroTypes
+	rest, json    []byte
+	limit, sorted int64
+	err           error
+}
+
+func (c *avroConversion) fail(err error) {
+	if c.err == nil {
+		c.err = err
+	}
+}
+
+func (c *avroConversion) long() int64 {
+	n, size := binary.Varint(c.rest)
+	if size <= 0 {
+		c.fail(errAvroCutOff)
+		return 0
+	}
+	c.rest = c.rest[size:]
+	return n
+}
+
+func (c *avroConversion) take(size int64) (taken []byte) {
+	if size < 0 || size > int64(len(c.rest)) {
+		c.fail(errAvroCutOff)
+		return nil
+	}
+	taken, c.rest = c.rest[:size], c.rest[size:]
+	return taken
+}
+
+// choice reads an index into the branches of a union or the symbols of an enum.
+func (c *avroConversion) choice(count int) (index int64, ok bool) {
+	if index = c.long(); index < 0 || index >= int64(count) {
+		c.fail(fmt.Errorf("a union or an enum has no index %d", index))
+	}
+	return index, c.err == nil
+}
+
+// write appends a value of a primitive type.
+func (c *avroConversion) write(primitive string, value any) {
+	if c.err == nil {
+		c.json, c.err = c.primitives[primitive].AppendEncodeJSON(c.json, value)
+	}
+}
+
+func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth int) {
+	switch node = c.resolve(node, namespace); {
+	case c.err != nil:
+	case int64(len(c.json)) > c.limit:
+		c.fail(errTooLarge)
+	case depth > maxAvroDepth:
+		c.fail(errors.New("it is nested too deeply"))
+	case node.Type == "null":
+		c.json = append(c.json, "null"...)
+	case node.Type == "bytes":
+		c.bytes(node, c.take(c.long()))
+	case node.Type == "fixed":
+		c.bytes(node, c.take(int64(node.Size)))
+	case c.primitives[node.Type] != nil:
+		var leaf any
+		c.rest, c.err = c.primitives[node.Type].Decode(c.rest, &leaf)
+		c.write(node.Type, leaf)
+	case node.Type == "enum":
+		if index, ok := c.choice(len(node.Symbols)); ok {
+			c.write("string", node.Symbols[index])
 		}
-		if err == nil {
-			dst, err = w.appendValue(append(dst, ':'), of, namespace, object[name])
+	case isNamed(node):
+		c.record(node, depth+1)
+	case node.Type == "array" && node.Items != nil:
+		c.json = append(c.json, '[')
+		c.items(func() { c.value(node.Items, namespace, depth+1) })
+		c.json = append(c.json, ']')
+	case node.Type == "map" && node.Values != nil:
+		c.entries(node.Values, namespace, depth+1)
+	default:
+		if index, ok := c.choice(len(node.Branches)); ok {
+			c.value(&node.Branches[index], namespace, depth+1)
 		}
 	}
-	switch node.Type {
-	case "map":
-		dst = append(dst, '{')
-		for i, key := range slices.Sorted(maps.Keys(object)) {
-			member(i, key, node.Values)
-		}
-		return append(dst, '}'), err
-	case "record", "error":
-		name := branchName(node)
-		dst, namespace = append(dst, '{'), name[:max(strings.LastIndexByte(name, '.'), 0)]
-		for i := range node.Fields {
-			member(i, node.Fields[i].Name, &node.Fields[i].Type)
-		}
-		return append(dst, '}'), err
+}
+
+func (c *avroConversion) record(node *avro.SchemaNode, depth int) {
+	name := fullName(node)
+	namespace := name[:max(strings.LastIndexByte(name, '.'), 0)]
+	c.json = append(c.json, '{')
+	for i := 0; i < len(node.Fields) && c.err == nil; i++ {
+		c.json = separate(c.json, i)
+		c.write("string", node.Fields[i].Name)
+		c.json = append(c.json, ':')
+		c.value(&node.Fields[i].Type, namespace, depth)
 	}
-	for i := range node.Branches {
-		branch := w.resolve(&node.Branches[i], namespace)
-		if value, tagged := object[branchName(branch)]; tagged {
-			return w.appendValue(dst, branch, namespace, value)
+	c.json = append(c.json, '}')
+}
+
+// items calls each for the items in the blocks of an array or a map, with commas between them.
+func (c *avroConversion) items(each func()) {
+	written := 0
+	for count := c.long(); count != 0 && c.err == nil; count = c.long() {
+		step := int64(1)
+		if count < 0 {
+			step = -1
+			c.long() // the size of the block
+		}
+		for ; count != 0 && c.err == nil; count, written = count-step, written+1 {
+			c.json = separate(c.json, written)
+			each()
 		}
 	}
-	return nil, fmt.Errorf("a value of type %s cannot be shown", node.Type)
+}
+
+// entries writes a map in the order of its keys. Of equal keys the last counts.
+func (c *avroConversion) entries(values *avro.SchemaNode, namespace string, depth int) {
+	type entry struct {
+		key      []byte
+		from, to int
+	}
+	var all []entry
+	c.json = append(c.json, '{')
+	start := len(c.json)
+	c.items(func() {
+		key, from := c.take(c.long()), len(c.json)
+		c.write("string", string(key))
+		c.json = append(c.json, ':')
+		c.value(values, namespace, depth)
+		all = append(all, entry{key, from - start, len(c.json) - start})
+	})
+	if len(all) > 1 && c.err == nil {
+		unsorted := bytes.Clone(c.json[start:])
+		if c.sorted += int64(len(unsorted)); c.sorted > maxSortedFactor*c.limit {
+			c.fail(errTooLarge)
+		}
+		slices.SortFunc(all, func(a, b entry) int { return cmp.Or(bytes.Compare(a.key, b.key), b.from-a.from) })
+		c.json = c.json[:start]
+		for i, one := range slices.CompactFunc(all, func(a, b entry) bool { return bytes.Equal(a.key, b.key) }) {
+			c.json = append(separate(c.json, i), unsorted[one.from:one.to]...)
+		}
+	}
+	c.json = append(c.json, '}')
+}
+
+// bytes writes the content of a bytes or fixed type. simplifyAvro has left only valid logical types.
+func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
+	switch logical := node.LogicalType; {
+	case c.err != nil:
+	case logical == "decimal":
+		c.decimal(data, int64(node.Scale))
+	case logical == "big-decimal":
+		inner := avroConversion{rest: data}
+		unscaled := inner.take(inner.long())
+		if scale := inner.long(); inner.err != nil || len(inner.rest) > 0 {
+			c.fail(errAvroCutOff)
+		} else {
+			c.decimal(unscaled, scale)
+		}
+	case logical == "uuid" && len(data) == uuidBytes:
+		text := hex.EncodeToString(data)
+		c.json = fmt.Appendf(c.json, `"%s-%s-%s-%s-%s"`, text[:8], text[8:12], text[12:16], text[16:20], text[20:])
+	case logical == "duration" && len(data) == durationBytes:
+		number := binary.LittleEndian.Uint32
+		c.json = fmt.Appendf(c.json, `{"months":%d,"days":%d,"milliseconds":%d}`, number(data), number(data[4:]),
+			number(data[8:]))
+	default:
+		c.write("bytes", data)
+	}
+}
+
+// decimal writes a big-endian number in two's complement, divided by ten to the power of scale.
+func (c *avroConversion) decimal(unscaled []byte, scale int64) {
+	if len(unscaled) > maxDecimalBytes || scale > maxPrecision || scale < -maxPrecision {
+		c.fail(errTooLarge)
+		return
+	}
+	number := new(big.Int).SetBytes(unscaled)
+	if len(unscaled) > 0 && unscaled[0] >= 0x80 {
+		number.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))), number)
+		c.json = append(c.json, '-')
+	}
+	digits, places := number.String(), int(scale)
+	switch {
+	case places > 0:
+		digits = strings.Repeat("0", max(places+1-len(digits), 0)) + digits
+		digits = digits[:len(digits)-places] + "." + digits[len(digits)-places:]
+	case number.Sign() != 0:
+		digits += strings.Repeat("0", -places)
+	}
+	c.json = append(c.json, digits...)
 }
 
 func separate(dst []byte, index int) []byte {

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -126,6 +127,16 @@ func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 			`{"a":0.001,"b":{"y":0.002,"z":null},"next":{"a":0.003,"b":{},"next":null}}`,
 		},
 		{"a big-decimal", avroRecord(`{"name":"a","type":{"type":"bytes","logicalType":"big-decimal"}}`), "\x08\x0409\x04", `{"a":123.45}`},
+		{
+			"big-decimals with negative scales", `{"type":"array","items":{"type":"bytes","logicalType":"big-decimal"}}`,
+			"\x04\x06\x02\xfb\x03\x06\x02\x00\x03\x00", `[-500,0]`,
+		},
+		{
+			"a map in blocks with sizes, and a repeated key", `{"type":"map","values":"int"}`,
+			"\x03\x0c\x02b\x02\x02a\x04\x02\x02b\x06\x00", `{"a":2,"b":3}`,
+		},
+		{"a branch that does not exist", `["null","int"]`, "\x04", "no index 2"},
+		{"a record that contains itself", avroRecord(`{"name":"a","type":"R"}`), "", "nested too deeply"},
 		{"a UUID", `{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, "0123456789abcdef", `"30313233-3435-3637-3839-616263646566"`},
 		{
 			"a duration", `{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`,
@@ -139,6 +150,27 @@ func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 		},
 	} {
 		d, err := newAvro(c.schema, referred)
+		c.check(t, d, err)
+	}
+}
+
+// The data is cut off at its end, so the error shows whether decoding stopped before it had expanded all of it.
+func TestF175AvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
+	const tooLarge = "too large as JSON"
+	array := func(items string) string { return `{"type":"array","items":` + items + `}` }
+	nested := `{"type":"record","name":"R0","fields":[]}`
+	for i := range 18 {
+		nested = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i+1, nested, i)
+	}
+	for _, c := range []decoding{
+		{
+			"big-decimals with 65 536 places", array(`{"type":"bytes","logicalType":"big-decimal"}`),
+			"\x7e" + strings.Repeat("\x0a\x02\x01\x80\x80\x08", 63), tooLarge,
+		},
+		{"arrays of nulls", array(array(`"null"`)), "\xc8\x01" + strings.Repeat("\x80\x40\x00", 100), tooLarge},
+		{"empty records in each other", avroRecord(`{"name":"a","type":` + nested + `},{"name":"b","type":"int"}`), "", tooLarge},
+	} {
+		d, err := newAvro(c.schema, nil)
 		c.check(t, d, err)
 	}
 }
