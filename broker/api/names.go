@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"math"
 	"strings"
 	"unicode/utf8"
 
@@ -50,12 +51,14 @@ func firstThatReads(name string, each func(visit func(kept string)) error) strin
 }
 
 // listedName replaces each byte that is not UTF-8 with U+FFFD: one such name would make a whole list unreadable for
-// Java and Python clients. Unlike kafka.Text, the result always has the same coordinator as the name.
+// Java and Python clients. Unlike kafka.Text, the result has the same coordinator as the name,
+// unless it has grown beyond the longest string of the protocol and is cut off.
 func listedName(name string) string {
 	if utf8.ValidString(name) {
 		return name
 	}
-	return string([]rune(name))
+	listed := string([]rune(name))
+	return strings.ToValidUTF8(listed[:min(len(listed), math.MaxInt16)], "")
 }
 
 // validText replaces names with their listedName.

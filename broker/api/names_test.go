@@ -1,8 +1,11 @@
 package api
 
 import (
+	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -14,5 +17,14 @@ func TestF173AListedNameLeadsBackToItsGroup(t *testing.T) {
 		if !utf8.ValidString(listed) || found != name || kafka.CoordinatorPartition(listed, 50) != kafka.CoordinatorPartition(name, 50) {
 			t.Errorf("%q is listed as %q, which finds %q", name, listed, found)
 		}
+	}
+}
+
+func TestF173ALongListedNameFitsIntoAResponse(t *testing.T) {
+	name := strings.Repeat("\xe9", 11_000)
+	sent := kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: listedName(name)}, {Group: "other"}}}
+	var got kmsg.ListGroupsResponse
+	if err := got.ReadFrom(sent.AppendTo(nil)); err != nil || got.Groups[1].Group != "other" || !utf8.ValidString(got.Groups[0].Group) {
+		t.Errorf("a list with a name of %d bytes cannot be read: %v", len(sent.Groups[0].Group), err)
 	}
 }
