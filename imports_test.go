@@ -244,7 +244,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli broker/admin/view"},
 	{
 		packages: "cmd/firn/logfiles",
-		may: "cmd/firn/cli broker/storage metastore/command " +
+		may: "cmd/firn/cli broker/auth/login broker/storage metastore/command " +
 			"tiering/objectstore tiering/segment tiering/manifest tiering/checkpoint tiering/bulk", // without a broker
 		never: pebbleAndRaft + " " + buckets,
 	},

@@ -11,24 +11,28 @@ import (
 // The secret for the salts of unknown users is a setting of a broker resource that no request can name. All releases
 // keep it in the metadata and in checkpoints. It cannot derive from a credential: anybody could then guess that
 // password offline.
-const secretResource, secretKey = "+0", "scram.salt.secret"
+const (
+	SecretResource = "+0"
+	secretKey      = "scram.salt.secret" //nolint:gosec // a name
+)
 
-// MissingSecret returns the command that stores the secret for the salts of unknown users, if it is due. That is not
-// before all brokers use it, because salts that differ between brokers would reveal which users are unknown.
+// MissingSecret returns the command that stores the secret for the salts of unknown users, if it is due.
 func MissingSecret(img *image.Image, listeners map[string]Config) (store command.AlterConfigs, due bool) {
 	for _, listener := range listeners {
 		due = due || slices.Contains(listener.Mechanisms, ScramSHA256) || slices.Contains(listener.Mechanisms, ScramSHA512)
 	}
-	if !due || img.BrokerConfig(secretResource)[secretKey] != "" {
+	if !due || img.BrokerConfig(SecretResource)[secretKey] != "" || hasOlderBroker(img) {
 		return store, false
 	}
-	for _, broker := range img.Brokers {
-		if len(img.Voters) > 0 && !img.PublishesSettings(broker.ID) {
-			return store, false
-		}
-	}
 	return command.AlterConfigs{
-		Resource: command.ResourceBroker, Name: secretResource,
+		Resource: command.ResourceBroker, Name: SecretResource,
 		Ops: []command.ConfigOp{{Name: secretKey, Value: new(rand.Text())}},
 	}, true
+}
+
+// hasOlderBroker reports whether a broker does not know the secret, also after a downgrade. No broker uses it then,
+// because salts that differ between brokers would reveal which users are unknown.
+func hasOlderBroker(img *image.Image) bool {
+	return len(img.Voters) > 0 &&
+		slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return !img.PublishesSettings(broker.ID) })
 }

@@ -44,3 +44,21 @@ func TestF189SaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestF189ADowngradedBrokerAndTheOthersAgreeOnSalts(t *testing.T) {
+	mixed := *image.Empty()
+	mixed.ClusterID[0], mixed.Voters = 1, []image.Voter{{ID: 1}}
+	mixed.Brokers = []*image.Broker{
+		{ID: 1, Features: []image.FeatureRange{{Max: 2}}}, {ID: 2, Features: []image.FeatureRange{{Max: 1}}},
+	}
+	saltAt := func(img *image.Image) []byte {
+		u := newUsers(nil)
+		u.apply(img, image.Delta{})
+		credential, _ := u.credential(access.CredentialID{User: "nobody", Mechanism: access.ScramSHA256})
+		return credential.Salt
+	}
+	// The older release does not read the secret.
+	if !bytes.Equal(saltAt(&mixed), saltAt(mixed.WithBrokerConfig(SecretResource, map[string]string{secretKey: "s"}))) {
+		t.Error("only unknown users get different salts from the two brokers, which reveals them")
+	}
+}

@@ -31,7 +31,7 @@ func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) 
 	defer u.mu.Unlock()
 	// A decoy must be the same on every node and after every start. Older releases use the cluster id, which all
 	// authenticated users know.
-	if stored := img.BrokerConfig(secretResource)[secretKey]; stored != "" {
+	if stored := img.BrokerConfig(SecretResource)[secretKey]; stored != "" && !hasOlderBroker(img) {
 		u.secret = stored
 	} else if !img.ClusterID.IsZero() {
 		u.secret = img.ClusterID.String()

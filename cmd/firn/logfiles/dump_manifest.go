@@ -2,7 +2,9 @@ package logfiles
 
 import (
 	"fmt"
+	"maps"
 
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -195,9 +197,11 @@ func (c dumpedCommit) String() string { return "| commit" + fieldsOf(c) }
 
 func dumpedCheckpointObject(name string, object *checkpoint.Object) []fmt.Stringer {
 	if root := object.Root; root != nil {
+		singles := maps.Clone(root.SingleBrokerConfigs)
+		delete(singles, login.SecretResource)
 		items := []fmt.Stringer{dumpedCheckpoint{File: name, ClusterID: root.ClusterID.String(), Index: root.Index,
 			ID: root.ID.Hex(), WrittenAt: root.WrittenAt, NextProducerID: root.NextProducerID,
-			BrokerConfigs: root.BrokerConfigs, SingleBrokerConfigs: root.SingleBrokerConfigs,
+			BrokerConfigs: root.BrokerConfigs, SingleBrokerConfigs: singles,
 			FeatureLevel: root.FeatureLevel}}
 		for _, shard := range root.Shards() {
 			items = append(items, dumpedShardName(shard))
