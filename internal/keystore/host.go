@@ -1,8 +1,10 @@
 package keystore
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -38,6 +40,32 @@ func ForHost(config *tls.Config, host string) *tls.Config {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: sent, Err: err}
 	}
 	return c
+}
+
+// DialFunc opens a connection.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// DialTLS is the DialTLSContext of an HTTP transport that verifies each host as ForHost does, also after a redirect.
+// The transport does not use it for a host behind a proxy. Nil stays nil.
+func DialTLS(config *tls.Config, dial DialFunc, timeout time.Duration) DialFunc {
+	if config == nil {
+		return nil
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		host, _, _ := net.SplitHostPort(address) // dial has accepted it
+		secured := tls.Client(conn, ForHost(config, host))
+		if err := secured.HandshakeContext(ctx); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
+		return secured, nil
+	}
 }
 
 // CommonNameMatches tells whether a certificate without alternative DNS names has a host as its common name. An IP

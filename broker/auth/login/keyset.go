@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
 )
 
@@ -53,12 +55,12 @@ func newKeySet(logger *slog.Logger, via network.Network, config *TokenConfig, me
 	k := &keySet{
 		logger: logger, config: config, metrics: metrics, wanted: make(chan struct{}, 1), awaited: make(chan struct{}),
 	}
+	dial := func(ctx context.Context, _, to string) (net.Conn, error) { return via.Dial(ctx, to) }
 	k.client = &http.Client{
 		Timeout: fetchTimeout,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config.TLS, TLSHandshakeTimeout: fetchTimeout,
-			DisableKeepAlives: true,
-			DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return via.Dial(ctx, to) },
+			DisableKeepAlives: true, DialContext: dial, DialTLSContext: keystore.DialTLS(config.TLS, dial, fetchTimeout),
 		},
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if len(before) > maxRedirects || config.KeySet.Scheme == "https" && next.URL.Scheme != "https" {
@@ -124,7 +126,7 @@ func (k *keySet) run(ctx context.Context) {
 			backoff = 0
 		case err != nil && backoff == 0 && ctx.Err() == nil:
 			k.logger.Warn("the keys for tokens cannot be fetched; those that are known stay",
-				"url", k.config.KeySet.Redacted(), "err", err)
+				"url", withoutCredentials(*k.config.KeySet), "err", err)
 			backoff = k.config.Backoff
 		default:
 			backoff = min(2*backoff, k.config.MaxBackoff)
@@ -135,6 +137,12 @@ func (k *keySet) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// withoutCredentials omits the user and the query of a URL, as either may be a token.
+func withoutCredentials(at url.URL) string {
+	at.User, at.RawQuery = nil, ""
+	return at.String()
 }
 
 // refresh replaces all keys, so that those which the issuer has withdrawn are gone. A set without a usable key is a
@@ -187,6 +195,9 @@ func (k *keySet) fetch(ctx context.Context) (fetchedKeys, error) {
 		return fetchedKeys{}, err
 	}
 	response, err := k.client.Do(request)
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
 	if err != nil {
 		return fetchedKeys{}, err
 	}

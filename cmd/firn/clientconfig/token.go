@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/textfile"
 )
 
@@ -78,6 +80,7 @@ func newTokenSource(p, options properties) (*tokenSource, error) {
 		Timeout: issuerTimeout,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust.Client(), DisableKeepAlives: true,
+			DialTLSContext: keystore.DialTLS(trust.Client(), new(net.Dialer).DialContext, issuerTimeout),
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

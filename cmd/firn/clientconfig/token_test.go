@@ -1,11 +1,13 @@
 package clientconfig
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/internal/keystore/certtest"
@@ -47,6 +49,27 @@ func TestF171AnAssertionAuthenticatesTheClient(t *testing.T) {
 		_, err = cfg.Login.Authorization(t.Context())
 		if issuer.Close(); !slices.Equal(got, test.want) || (err == nil) != slices.Contains(test.statuses, 200) {
 			t.Errorf("%s: %v after the requests %q", test.name, err, got)
+		}
+	}
+}
+
+func TestF169AnIssuerMayHaveOnlyACommonName(t *testing.T) {
+	ca := certtest.NewCA("ca")
+	trusted := certtest.Write(t.TempDir(), "ca.pem", ca.PEM())
+	for name, accepted := range map[string]bool{"localhost": true, "other": false} {
+		issuer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"access_token":"t"}`)
+		}))
+		issuer.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue(name).TLS()}}
+		issuer.StartTLS()
+		source, err := newTokenSource(properties{endpointProperty: strings.Replace(issuer.URL, "127.0.0.1", "localhost", 1)},
+			properties{"clientId": "a", "clientSecret": "b", "ssl.truststore.location": trusted})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = source.token(t.Context())
+		if issuer.Close(); (err == nil) != accepted {
+			t.Errorf("with the common name %s: %v", name, err)
 		}
 	}
 }
