@@ -66,11 +66,28 @@ func open(options Options) (*DB, error) {
 		if err := options.FS.RemoveAll(options.Dir + bulkSuffix); err != nil { // of a bulk that a crash cut short
 			return nil, err
 		}
+		if err := checkWritable(options); err != nil {
+			return nil, fmt.Errorf("write a test file: %w", err)
+		}
 	}
 	if err := checkLogs(options.FS, options.Dir); err != nil {
 		return nil, err
 	}
 	return openPebble(options)
+}
+
+// checkWritable fails the start on a disk that rejects writes. After a failed write of its manifest, pebble.Open would
+// repeat its first flush in a busy loop and never return.
+func checkWritable(options Options) error {
+	name := options.FS.PathJoin(options.Dir, "write-test")
+	file, err := options.FS.Create(name, "")
+	if err != nil {
+		return err
+	}
+	if _, err = file.Write([]byte{0}); err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close(), options.FS.Remove(name))
 }
 
 func exists(options Options) (bool, error) {

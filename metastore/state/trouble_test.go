@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -121,4 +122,27 @@ func TestF33AFlushOnADiskThatFails(t *testing.T) {
 			t.Error("closing says that all is well")
 		}
 	})
+}
+
+// Without the test write, Open never returns.
+func TestOpenFailsOnADiskThatCannotBeWritten(t *testing.T) {
+	for _, failing := range []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileSync} {
+		options := Options{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)}
+		db, err := Open(options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := db.Close(); err != nil {
+			t.Fatal(err)
+		}
+		options.FS = errorfs.Wrap(options.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == failing {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		if _, err := Open(options); !errors.Is(err, syscall.EIO) {
+			t.Errorf("operation %d fails, and Open returns %v", failing, err)
+		}
+	}
 }
