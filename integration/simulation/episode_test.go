@@ -100,8 +100,8 @@ func (e *episode) victim(among []*node) (n *node) {
 // diskOf is claimed for a fault of a node's disks.
 type diskOf struct{ *node }
 
-// victimDisk claims the disks of one of the nodes, or returns nil. Other episodes may stop and start the node meanwhile,
-// but only with the overlay: a shutdown waits for mutexes that are held across disk operations.
+// victimDisk claims the disks of one of the nodes, or returns nil. With the overlay, other episodes may stop and start
+// the node meanwhile. Its shutdown then waits for mutexes that are held across disk operations.
 func (e *episode) victimDisk(among []*node) (n *node) {
 	if !e.soon(func() bool {
 		n = e.target(among)

@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 )
 
-// allCrash ends all nodes at one instant, except those that other episodes have claimed. They return at once or in turn.
+// allCrash ends all nodes at one instant, except those that other episodes have claimed. They return together
+// or in turn.
 func allCrash(e *episode) {
 	nodes := slices.DeleteFunc(e.nodes(), func(n *node) bool { return !e.claim(n) })
 	if len(nodes) == 0 {

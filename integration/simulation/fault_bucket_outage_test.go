@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// bucketOutage makes requests to the bucket fail, hang or arrive late: those of one node or of all, and of one kind or all.
+// bucketOutage makes requests to the bucket fail, hang or arrive late. It affects one node or all, and one kind of
+// request or all.
 func bucketOutage(e *episode) {
 	var n *node
 	if e.random.IntN(3) == 0 {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// cutOffLeader cuts a partition's leader off from its followers, or from one. If possible, all still reach the controller.
+// cutOffLeader cuts a partition's leader off from its followers, or from one. If possible, all still reach the
+// controller.
 func cutOffLeader(e *episode) {
 	controller := e.newestImage().Controller
 	p, found := e.ledPartition(func(p placement) bool { return !slices.Contains(p.Replicas, controller) })

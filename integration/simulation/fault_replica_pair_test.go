@@ -21,17 +21,11 @@ func replicaPair(e *episode) {
 	if e.random.IntN(2) == 0 {
 		endFirst, endSecond = endSecond, endFirst
 	}
-	endFirst(first)
-	if e.random.IntN(3) == 0 { // the first returns, and has not met the second when that goes down
-		heal := e.sever(first, second)
-		first.start()
-		e.pause()
-		endSecond(second)
-		heal()
-		e.pause()
-		second.start()
+	if e.random.IntN(5) < 2 {
+		e.keepApart(first, second, endFirst, endSecond)
 		return
 	}
+	endFirst(first)
 	if e.random.IntN(3) > 0 {
 		time.Sleep(e.session)
 		e.pause()
@@ -41,6 +35,29 @@ func replicaPair(e *episode) {
 		first, second = second, first
 	}
 	first.start()
+	e.pause()
+	second.start()
+}
+
+// keepApart restarts the first node, which does not reach the second before that goes down too. The second may still
+// know what the first had before its restart, and often nothing has been written since.
+func (e *episode) keepApart(first, second *node, endFirst, endSecond func(*node)) {
+	if e.random.IntN(3) > 0 {
+		e.rest(6 * e.session)
+		time.Sleep(e.session / 20) // requests in flight complete
+	}
+	endFirst(first)
+	var heal func()
+	if e.random.IntN(2) == 0 {
+		heal = e.sever(first, second)
+	} else {
+		heal = e.blockPort(second) // the first can register even if the second is the controller
+	}
+	first.start()
+	e.soon(func() bool { return first.serving() != nil })
+	time.Sleep(upTo(e.random, 2*e.session))
+	endSecond(second)
+	heal()
 	e.pause()
 	second.start()
 }

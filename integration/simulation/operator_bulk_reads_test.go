@@ -45,7 +45,8 @@ func bulkReads(a *actor) {
 
 func readPinned(a *actor, topic string) {
 	var pin view.Pin
-	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins, fmt.Sprintf(`{"topic":%q}`, topic), &pin) != nil {
+	body := fmt.Sprintf(`{"topic":%q}`, topic)
+	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins, body, &pin) != nil {
 		return
 	}
 	a.tracef("pinned %s", topic)

@@ -17,9 +17,12 @@ func uncleanElection(e *episode) {
 	e.soon(func() bool { return e.electUnclean(func(p placement) bool { return !p.topic.Internal }) })
 }
 
-// electUnclean requests an unclean election for the wanted partitions that have no leader, and reports if there are any.
+// electUnclean requests an unclean election for the wanted partitions that have no leader. It reports whether there
+// are any.
 func (e *episode) electUnclean(wanted func(placement) bool) bool {
-	offline := slices.DeleteFunc(e.placements(), func(p placement) bool { return p.Leader != kafka.NoBroker || !wanted(p) })
+	offline := slices.DeleteFunc(e.placements(), func(p placement) bool {
+		return p.Leader != kafka.NoBroker || !wanted(p)
+	})
 	for _, p := range offline {
 		e.allowUnclean(p.name.Topic, p.name.Partition)
 	}

@@ -123,7 +123,8 @@ func (r *reassigner) check(a *actor) {
 	for _, p := range a.placements() {
 		// The controller adds replicas to an internal topic that was created while a broker was away.
 		target, moved := r.targets[p.id()]
-		if moved && !othersMove && !r.unsure[p.id()] && !slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target) {
+		reached := slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target)
+		if moved && !reached && !othersMove && !r.unsure[p.id()] {
 			a.failf("%v was reassigned to %v, and is on %v", p.name, target, p.Replicas)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// rollingUpgrade restarts each node with the new release, takes one back for a while, and then raises the feature level.
-// That must be rejected while one node has the old release.
+// rollingUpgrade restarts each node with the new release, takes one back for a while, and then raises the feature
+// level. That must be rejected while one node has the old release.
 func rollingUpgrade(e *episode) {
 	if !e.maintain() || !slices.ContainsFunc(e.nodes(), func(n *node) bool { return n.oldRelease.Load() }) {
 		return

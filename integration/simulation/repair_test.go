@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// destroy runs a fault that destroys replicas of one node, and waits until the cluster has repaired them. It starts only
-// while all replicas are in sync. harm leaves the node started.
+// destroy runs a fault that destroys replicas of one node, and waits until the cluster has repaired them. It starts
+// only while all replicas are in sync. harm leaves the node started.
 func (e *episode) destroy(among []*node, harm func(n *node)) {
 	if len(among) == 0 || !e.maintain() {
 		return
@@ -26,9 +26,10 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 	// An operator must elect a leader where the lost replica was the only one, or another fault may have made it that.
 	e.repair(n, func(p placement) bool {
 		was, existed := before.Partition(p.name)
-		return !existed || !was.CanSpare(n.brokerID()) || p.Minimum() == 1 && len(p.Replicas) == 1 ||
+		return !existed || !was.CanSpare(n.brokerID()) ||
 			slices.ContainsFunc(e.conditions(), func(c condition) bool {
-				return c.kind != bucketAway && c.kind != clockStepped && (c.node != n || c.kind != diskFailed && c.kind != nodeDown) &&
+				own := c.node == n && (c.kind == diskFailed || c.kind == nodeDown)
+				return !own && c.kind != bucketAway && c.kind != clockStepped &&
 					(c.until.IsZero() || c.until.After(begun.Add(-e.session)))
 			})
 	})
