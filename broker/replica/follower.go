@@ -135,9 +135,10 @@ func (p *Partition) followHighWatermark() {
 // cut removes what the leader does not have, by leader epochs.
 func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders storage.EpochEndOffset) error {
 	end, to := log.EndOffset(), log.DivergesAt(leaders)
-	if committed := log.HighWatermark(); to < committed {
+	// What this replica has deleted locally is in the bucket or has expired, whatever it had at those offsets.
+	if from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark(); from < committed {
 		p.manager.options.Logger.Warn("committed records are lost: a replica was elected that does not have them",
-			"partition", p.topicPartition.String(), "leader", p.Leader(), "from", to, "records", committed-to)
+			"partition", p.topicPartition.String(), "leader", p.Leader(), "from", from, "records", committed-from)
 	}
 	p.manager.options.Logger.Info("a follower's log is cut to what its leader has",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())

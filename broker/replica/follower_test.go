@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -77,6 +80,32 @@ func TestAFollowerBelowTheLogStartIsToldOfRemoteSegments(t *testing.T) {
 		wanted := &FetchPartition{Partition: p, CurrentLeaderEpoch: 1, LastFetchedEpoch: kafka.NoLeaderEpoch}
 		if result, _ := m.read(wanted, params, 1, true); kafka.CodeOf(result.Err) != want {
 			t.Errorf("the response has %v, not %v", result.Err, want)
+		}
+	}
+}
+
+// Local retention deletes a follower's segments below the remote end, also those with records that were never committed.
+func TestAFollowerReportsOnlyLocalRecordsAsLost(t *testing.T) {
+	for deleted, lost := range map[int64]bool{0: true, 3: false} {
+		m := onDisk(t, Options{BrokerID: 1})
+		for range 3 {
+			appendAs(t, m, 1)
+		}
+		p := m.follow(t, replicated(4, 2, 1))
+		var logged strings.Builder
+		p.manager.options.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+		if err := errors.Join(p.log.Roll(), p.log.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		p.log.SetHighWatermark(3)
+		if _, err := p.log.MoveLocalStart(deleted, "retention"); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.TakeFetched(4, Fetched{Diverging: &storage.EpochEndOffset{Epoch: 1, EndOffset: 2}}); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(logged.String(), "committed records are lost") != lost {
+			t.Errorf("with the local log from offset %d on, the follower logs %s", deleted, &logged)
 		}
 	}
 }
