@@ -17,8 +17,10 @@ func offsetsInOrder(a *actor) {
 			}
 			before := previous.of(p.placed)
 			same := before.process == now.process && before.LeaderEpoch == now.LeaderEpoch
+			// A log that has just started at the remote end learns of open transactions from the bucket.
+			knewProducers := before.LocalStart < before.End
 			if same && (now.HighWatermark < before.HighWatermark || now.End < before.End || now.LogStart < before.LogStart ||
-				now.LastStable < before.LastStable) {
+				knewProducers && now.LastStable < before.LastStable) {
 				a.failf("the leader of %v went back from %v to %v; its last stable offset was %d and is %d", p.placed,
 					*before, now, before.LastStable, now.LastStable)
 			}
