@@ -15,12 +15,7 @@ import (
 )
 
 const (
-	// Field names, decimal places and types that take no bytes multiply the size of a value. Its JSON may have
-	// baseJSONBytes and jsonBytesPerByte for each of its own, up to maxJSONBytes.
-	baseJSONBytes    = 1 << 20
-	jsonBytesPerByte = 1 << 10
-	maxJSONBytes     = 16 * MaxBytes
-	// maxSortedFactor times that limit bounds the bytes that are moved to sort maps in maps.
+	// maxSortedFactor times jsonLimit bounds the bytes that are moved to sort maps in maps.
 	maxSortedFactor = 16
 	// maxAvroDepth allows a recursive type a thousand levels.
 	maxAvroDepth = 4000
@@ -28,10 +23,7 @@ const (
 	maxDecimalBytes = 32 << 10
 )
 
-var (
-	errAvroCutOff = errors.New("it is cut off, or a length is wrong")
-	errTooLarge   = errors.New("it is too large as JSON")
-)
+var errAvroCutOff = errors.New("it is cut off, or a length is wrong")
 
 // avroTypes are the types of a schema.
 type avroTypes struct {
@@ -91,8 +83,7 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 // toJSON converts a value. Unlike Avro's own JSON encoding it omits the tags of unions, and shows a decimal, a UUID and
 // a duration as such. It builds no tree of the value, so the limit of the JSON also bounds memory and time.
 func (t *avroTypes) toJSON(data []byte) ([]byte, error) {
-	limit := min(baseJSONBytes+jsonBytesPerByte*int64(len(data)), maxJSONBytes)
-	c := avroConversion{avroTypes: t, rest: data, limit: limit}
+	c := avroConversion{avroTypes: t, rest: data, limit: jsonLimit(data)}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d bytes are left over", len(c.rest))
 	}

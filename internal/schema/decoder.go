@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -11,6 +12,14 @@ import (
 
 // maxReferences bounds the schemas that one refers to, also by way of others.
 const maxReferences = 200
+
+var errTooLarge = errors.New("it is too large as JSON")
+
+// jsonLimit bounds the JSON of a value, whose size names, defaults, decimal places and empty types multiply.
+func jsonLimit(data []byte) int64 {
+	const base, perByte, most = 1 << 20, 1 << 10, 16 * MaxBytes
+	return min(base+perByte*int64(len(data)), most)
+}
 
 // decoder reads what follows the id of one schema.
 type decoder struct {

@@ -16,7 +16,7 @@ func (c decoding) check(t *testing.T, d *decoder, err error) {
 		got, err = d.decode([]byte(c.data))
 	}
 	if string(got) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
-		t.Errorf("%s: %s, %v; want %s", c.name, got, err, c.want)
+		t.Errorf("%s: %.500s, %v; want %s", c.name, got, err, c.want)
 	}
 }
 
@@ -171,6 +171,27 @@ func TestF175AvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
 		{"empty records in each other", avroRecord(`{"name":"a","type":` + nested + `},{"name":"b","type":"int"}`), "", tooLarge},
 	} {
 		d, err := newAvro(c.schema, nil)
+		c.check(t, d, err)
+	}
+}
+
+func TestF175ProtobufDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
+	long := strings.Repeat("n", 10_000)
+	for _, c := range []decoding{
+		{
+			"empty messages", proto3 + `message M { repeated E e = 1; message E { int32 ` + long + ` = 1; } }`,
+			"\x00" + strings.Repeat("\x0a\x00", 200), "too large as JSON",
+		},
+		{
+			"defaults of enums", proto3 + `message M { repeated M m = 1; E e = 2; enum E { ` + long + ` = 0; } }`,
+			"\x00" + strings.Repeat("\x0a\x00", 200), "too large as JSON",
+		},
+		{
+			"names of enum values", proto3 + `message M { repeated E e = 1; enum E { ` + long + ` = 0; } }`,
+			"\x00" + strings.Repeat("\x08\x00", 200), "too large as JSON",
+		},
+	} {
+		d, err := newProtobuf(t.Context(), c.schema, nil)
 		c.check(t, d, err)
 	}
 }

@@ -55,7 +55,14 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 		if err := read.Unmarshal(data, message); err != nil {
 			return nil, err
 		}
-		if err := (protorange.Options{Resolver: types}).Range(message, check, nil); err != nil {
+		left := jsonLimit(data)
+		err = protorange.Options{Resolver: types}.Range(message, func(at protopath.Values) error {
+			if left -= namesIn(at); left < 0 {
+				return errTooLarge
+			}
+			return check(at)
+		}, nil)
+		if err != nil {
 			return nil, err
 		}
 		loose, err := write.Marshal(message)
@@ -66,6 +73,42 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 		err = json.Compact(&compact, loose)
 		return compact.Bytes(), err
 	}}, nil
+}
+
+// namesIn is the size of the names of fields and enum values that a part of a message adds to its JSON. A field that
+// is not written counts as one byte, for the time that it takes.
+func namesIn(at protopath.Values) (size int64) {
+	last := at.Index(-1)
+	switch value := last.Value.Interface().(type) {
+	case protoreflect.Message:
+		fields := value.Descriptor().Fields()
+		for i := range fields.Len() {
+			field := fields.Get(i)
+			if size++; !field.HasPresence() || value.Has(field) {
+				size += int64(len(field.Name()) + len(`"":0`))
+			}
+			if field.Enum() != nil && !field.HasPresence() && !field.IsList() && !value.Has(field) {
+				size += enumNameSize(field, field.Default().Enum())
+			}
+		}
+	case protoreflect.EnumNumber:
+		field := last.Step.FieldDescriptor()
+		if field == nil { // an element of a list or a map
+			field = at.Index(-2).Step.FieldDescriptor()
+		}
+		if field.IsMap() {
+			field = field.MapValue()
+		}
+		size = enumNameSize(field, value)
+	}
+	return size
+}
+
+func enumNameSize(field protoreflect.FieldDescriptor, number protoreflect.EnumNumber) int64 {
+	if value := field.Enum().Values().ByNumber(number); value != nil {
+		return int64(len(value.Name()))
+	}
+	return 0
 }
 
 // check refuses a part of a message that is not to be written as JSON.
