@@ -39,6 +39,24 @@ func (b *bubble) context() context.Context {
 	return ctx
 }
 
+// patient bounds one request of a client that tries again afterwards.
+func patient() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), 30*time.Second)
+}
+
+func upTo(random *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(most)))
+}
+
+// identify has a client get its producer id before it has records. It would else hold a lock while it waits for the id,
+// and time stands still as soon as records for a second broker wait for that lock.
+func identify(client *kgo.Client) error {
+	ctx, cancel := patient()
+	defer cancel()
+	_, _, err := client.ProducerID(ctx)
+	return err
+}
+
 // client is a client on the clients' host. It is closed at the end of the scenario.
 func (b *bubble) client(options ...kgo.Opt) *kgo.Client {
 	b.t.Helper()

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // TestTopicsAreRegisters has operators at all nodes change the same few topics, while a seed decides what happens to the
@@ -134,17 +132,5 @@ func (c *cluster) nuisances(id int, pause func()) []fault {
 		{badLine, func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
 		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
 		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
-	}
-}
-
-// bucketFaults are what may happen to the bucket, for all nodes.
-func (c *cluster) bucketFaults(pause func()) []fault {
-	during := func(what objectstore.Fault) func() {
-		return func() { c.breakBucket(&what); pause(); c.breakBucket(nil) }
-	}
-	return []fault{
-		{"and all others have no bucket", during(objectstore.Refuse())},
-		{"and all others get no answers from the bucket", during(objectstore.LoseAnswer())},
-		{"and all others have a bucket that hangs", during(objectstore.Stall())},
 	}
 }

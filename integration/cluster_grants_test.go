@@ -2,14 +2,9 @@ package integration
 
 import (
 	"cmp"
-	"fmt"
-	"math/rand/v2"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -80,7 +75,7 @@ func (g grant) request(removes bool) kmsg.Request {
 		}}}
 	}
 	return &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
-		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: plainTopic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "events", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: principal, Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny,
 	}}}
 }
@@ -93,25 +88,6 @@ func (c *cluster) grantOneOfEach() grants {
 		must(c.t, known.change(client, grant{kind, "first"}))
 	}
 	return known
-}
-
-// changeGrants asks any broker, and never twice for the same: a request without an answer may act at any later time.
-func (s *simulation) changeGrants(random *rand.Rand, brokers int) {
-	client := s.client(impatient, kgo.RequestRetries(0))
-	defer client.Close()
-	var given []grant
-	for n := 0; !s.over.Load(); n++ {
-		g := grant{grantKinds[random.IntN(len(grantKinds))], fmt.Sprint("user-", n)}
-		if len(given) > 0 && random.IntN(3) == 0 {
-			at := random.IntN(len(given))
-			g = given[at]
-			given = slices.Delete(given, at, at+1)
-		}
-		if s.grants.change(client.Broker(1+random.IntN(brokers)), g) == nil && s.grants[g] {
-			given = append(given, g)
-		}
-		time.Sleep(upTo(random, time.Second))
-	}
 }
 
 // expectGrants asks each node that runs.
