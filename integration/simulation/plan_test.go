@@ -33,6 +33,7 @@ type plan struct {
 	seed          uint64
 	with, without []string
 	overlay       bool
+	minimal       bool // only the parts of every run, and those in with
 }
 
 func (p plan) validate() error {
@@ -54,7 +55,8 @@ func (p plan) random(purpose ...any) *rand.Rand {
 func (p plan) draw(all []part) (drawn []part) {
 	has := map[string]bool{}
 	for _, next := range all {
-		wanted := p.random("draw", next.name).Float64() < next.chance || slices.Contains(p.with, next.name)
+		lucky := !p.minimal && p.random("draw", next.name).Float64() < next.chance
+		wanted := lucky || next.chance == 1 || slices.Contains(p.with, next.name)
 		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&
 			(p.overlay || !next.overlay)
 		if wanted && possible && !slices.Contains(p.without, next.name) {

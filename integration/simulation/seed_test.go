@@ -23,9 +23,13 @@ var (
 	overlayFlag = flag.Bool("overlay", false, "the runtime has the overlay, so the seed replays exactly")
 )
 
-// TestSeed runs one seed. `make simulate` runs many, each in a process of its own.
+// TestSeed runs one seed. `make simulate` runs many, each in a process of its own. Without -seed, as under
+// `go test ./...`, it runs a small plan: a failure of a full one could not be replayed there.
 func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
+	if !given("seed") {
+		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
+	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,6 +62,11 @@ func TestSeed(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func given(name string) (found bool) {
+	flag.Visit(func(f *flag.Flag) { found = found || f.Name == name })
+	return found
 }
 
 func names(list string) []string {
