@@ -426,6 +426,9 @@ func (r *recovery) finishScan(s *segment, file vfs.File) {
 	s.state.FirstAppendedAt, s.state.LastAppendedAt = r.now, r.now // at the latest
 	if known && state.FirstAppendedAt >= 0 {
 		s.state.FirstAppendedAt, s.state.LastAppendedAt = state.FirstAppendedAt, state.LastAppendedAt
+		if s.state.Size != state.Size { // it was written after the checkpoint, and retention must not take it for older
+			s.state.LastAppendedAt = max(state.LastAppendedAt, r.now)
+		}
 	}
 }
 
