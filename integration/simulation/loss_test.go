@@ -12,7 +12,7 @@ import (
 )
 
 // lossHistory says when docs/guarantees.md allows a partition to lose committed records: after an unclean election,
-// after a restore, and when every replica that the partition counts on has lost them.
+// and when every replica that the partition counts on has lost them.
 type lossHistory struct {
 	excuses      []*excuse
 	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
@@ -24,7 +24,6 @@ type lossHistory struct {
 type excuse struct {
 	from    int64
 	epoch   kafka.LeaderEpoch // the last one before the loss
-	cluster kafka.UUID        // the one that a restore replaces; zero for other losses
 	settled time.Time         // when a later leader had replaced all earlier ones; zero until then
 }
 
@@ -46,19 +45,18 @@ const (
 
 // noteLoss tells the model that nodes lose data now. Call it before they crash.
 func (a *actor) noteLoss(kind lossKind, nodes ...*node) {
+	a.sampleReplicas()
 	for _, n := range nodes {
-		a.noteLossOf(kind, n, func(kafka.TopicPartition) bool { return true })
+		a.noteDamage(kind, n)
 	}
 }
 
-// noteLossOf is noteLoss for some replicas of a node.
-func (a *actor) noteLossOf(kind lossKind, n *node, affected func(kafka.TopicPartition) bool) {
-	a.sampleReplicas()
+func (a *actor) noteDamage(kind lossKind, n *node) {
 	m, id := &a.model, kafka.BrokerID(n.id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, h := range m.histories {
-		if !slices.Contains(h.spec.Replicas, id) || !affected(h.name) {
+		if !slices.Contains(h.spec.Replicas, id) {
 			continue
 		}
 		d := &damage{kind: kind}
@@ -120,14 +118,11 @@ func (h *history) lostEverywhere(last kafka.BrokerID) (from int64, lost bool) {
 
 // permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
 func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
-	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || h.model.comparesEpochZero()) {
+	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || !h.model.hadLowerLevel) {
 		from = max(from, tier.End)
 	}
 	h.excuses = append(h.excuses, &excuse{from: from, epoch: epoch})
 }
-
-// comparesEpochZero is false in a cluster that has been restored, or that may have uploaded at a lower feature level.
-func (m *model) comparesEpochZero() bool { return len(m.replaced) == 1 && !m.hadLowerLevel }
 
 // allowUnclean tells the model that an operator is about to request an unclean election.
 func (s *simulation) allowUnclean(topic string, partition int32) {
@@ -137,19 +132,6 @@ func (s *simulation) allowUnclean(topic string, partition int32) {
 		if h.name.Partition == partition {
 			h.uncleanUntil = time.Now().Add(time.Minute)
 		}
-	}
-}
-
-// noteRestore tells the model that the cluster is about to be replaced with a restore from its bucket.
-func (s *simulation) noteRestore() {
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	for _, h := range s.model.histories {
-		e := &excuse{epoch: kafka.NoLeaderEpoch, cluster: s.model.newest.ClusterID}
-		if h.spec.Tier != nil && h.current.tiered {
-			e.from = h.spec.Tier.End
-		}
-		h.excuses = append(h.excuses, e)
 	}
 }
 
@@ -190,7 +172,7 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica) {
 		h.lastStale = time.Now()
 	}
 	for _, e := range h.excuses {
-		if e.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > e.epoch && e.cluster != h.model.newest.ClusterID {
+		if e.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > e.epoch {
 			e.settled = time.Now()
 		}
 	}
@@ -220,11 +202,4 @@ func (s *simulation) mayHaveLost(topic string, partition int32) bool {
 	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool {
 		return h.name.Partition == partition && len(h.excuses) > 0
 	})
-}
-
-// wasRestored reports whether the cluster has been replaced with a restore, which also takes back recent metadata.
-func (m *model) wasRestored() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.replaced) > 1 // the first is the empty image
 }

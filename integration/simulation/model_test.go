@@ -22,12 +22,11 @@ type model struct {
 
 	mu            sync.Mutex // guards the fields below, and all histories, writes and transactions
 	newest        *image.Image
-	replaced      []kafka.UUID // the ids of clusters that a restore has replaced
 	observed      map[*node]*observedNode
 	histories     []*history
 	historyByID   map[kafka.TopicIDPartition]*history
 	ahead, behind time.Duration // the largest errors of any clock so far
-	hadLowerLevel bool
+	hadLowerLevel bool          // below feature level 2 the metadata does not know that the bucket ends in epoch 0
 	doubts        []doubt
 }
 
@@ -105,13 +104,11 @@ func followCluster(a *actor) {
 func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if seen.process.crashed.Load() || slices.Contains(m.replaced, img.ClusterID) {
+	if seen.process.crashed.Load() {
 		return
 	}
 	seen.image, m.observed[n] = img, seen
-	if img.ClusterID != m.newest.ClusterID {
-		m.replaced = append(m.replaced, m.newest.ClusterID)
-	} else if img.Index <= m.newest.Index {
+	if img.Index <= m.newest.Index {
 		return
 	}
 	m.newest = img

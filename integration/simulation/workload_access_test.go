@@ -37,9 +37,6 @@ func accessRules(a *actor) {
 		}
 	})
 	a.on(checking, func(a *actor) {
-		if a.model.wasRestored() {
-			return
-		}
 		client := a.client()
 		defer client.Close()
 		for _, n := range a.brokers() {

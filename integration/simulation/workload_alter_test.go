@@ -40,7 +40,7 @@ func alterTopics(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
 		for _, t := range a.sharedTopics() {
-			if !unsure[t.name] && !a.has("missed-changes") && !a.model.wasRestored() {
+			if !unsure[t.name] && !a.has("missed-changes") {
 				a.within(time.Minute, t.name+" has its settings", func() error { return hasSettings(admin, t.name, expected[t.name]) })
 			}
 		}
