@@ -25,7 +25,7 @@ func (s *Server) cookieName() string { return "firn-" + strconv.Itoa(int(s.optio
 
 // cookie is the session cookie for the browser that has sent a request.
 func (s *Server) cookie(r *http.Request, secret string, maxAge int) *http.Cookie {
-	cookie := &http.Cookie{
+	cookie := &http.Cookie{ //nolint:gosec // Secure is omitted only on loopback
 		Name: securePrefix + s.cookieName(), Value: secret, Path: "/", MaxAge: maxAge,
 		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	}

@@ -101,13 +101,6 @@ func (s *simulation) conditions() []condition {
 	return slices.Clone(s.past.conditions)
 }
 
-// lasts reports whether a node is in a condition now.
-func (s *simulation) lasts(kind conditionKind, n *node) bool {
-	return slices.ContainsFunc(s.conditions(), func(c condition) bool {
-		return c.kind == kind && c.node == n && c.until.IsZero()
-	})
-}
-
 // calmSince returns when the last condition ended, and false while one lasts.
 func (s *simulation) calmSince() (time.Time, bool) { return s.calmExceptFor(nil) }
 

@@ -15,7 +15,7 @@ func clockStep(e *episode) {
 	e.past.mu.Lock()
 	e.past.skew = max(e.past.skew, step)
 	e.past.mu.Unlock()
-	step *= oneOf[time.Duration](e.random, 1, -1)
+	step = oneOf(e.random, step, -step)
 	e.tracef("the clock of %v is off by %v", n, step)
 	n.ahead.Store(int64(step))
 	time.Sleep(upTo(e.random, 8*e.session))

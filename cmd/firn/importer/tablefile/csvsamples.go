@@ -71,7 +71,8 @@ func (t *table) takeSample(rows []sampleRow) {
 			if i >= len(row.cells) || len(row.cells[i].text) == 0 || isMissing(row.cells[i].text) {
 				continue
 			}
-			text, ok := row.cells[i].text, false
+			text := row.cells[i].text
+			var ok bool
 			seen.values++
 			switch scratch, ok = t.appendNumber(scratch[:0], text); {
 			case ok:

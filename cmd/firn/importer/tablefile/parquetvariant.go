@@ -65,7 +65,8 @@ func (n *node) appendShreddedObject(dst []byte, row leaves, rest variant.Object)
 			continue
 		}
 		if with, has := field.appendVariant(append(dst, field.label...), row); has {
-			dst = append(with, ',')
+			with = append(with, ',')
+			dst = with
 		}
 	}
 	for _, field := range rest.Fields {
