@@ -161,7 +161,7 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	}
 	var id kafka.UUID
 	if err = t.uploader.probe(ctx); err == nil {
-		id, err = t.reserved.take(ctx, waiting)
+		id, err = t.reserved.take(ctx, job.BaseOffset, waiting)
 	}
 	if err != nil {
 		free()

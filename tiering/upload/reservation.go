@@ -2,6 +2,7 @@ package upload
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -22,6 +23,7 @@ type reservations struct {
 	token      chan struct{}
 	ids        []kafka.UUID
 	deadlineMs int64 // elapsed time at which ids lapse
+	lowest     int64 // the remote end when they were reserved: garbage collection looks for their objects from there
 	batch      int   // how many were reserved last
 	used       int   // how many of them were taken before they were too old
 }
@@ -29,8 +31,8 @@ type reservations struct {
 func (r *reservations) init(task *Task) { r.task, r.token = task, make(chan struct{}, 1) }
 
 // take returns an id that stays reserved for longer than an upload may take. waiting is how many uploads could use one
-// now.
-func (r *reservations) take(ctx context.Context, waiting int) (kafka.UUID, error) {
+// now. The error is errMoved if the remote end has passed base, the offset at which the object would begin.
+func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka.UUID, error) {
 	select {
 	case r.token <- struct{}{}:
 		defer func() { <-r.token }()
@@ -42,13 +44,16 @@ func (r *reservations) take(ctx context.Context, waiting int) (kafka.UUID, error
 			return kafka.UUID{}, err
 		}
 	}
+	if base < r.lowest {
+		return kafka.UUID{}, fmt.Errorf("%w to %d", errMoved, r.lowest)
+	}
 	id := r.ids[len(r.ids)-1]
 	r.ids = r.ids[:len(r.ids)-1]
 	r.used++
 	return id, nil
 }
 
-// forget lets go of what is left: it has lapsed.
+// forget lets go of what is left.
 func (r *reservations) forget(ctx context.Context) {
 	select {
 	case r.token <- struct{}{}:
@@ -78,14 +83,14 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	}
 	now := options.Metadata.ElapsedMs()
 	deadlineMs := now + options.Reservation.Milliseconds()
-	_, err := r.task.propose(ctx, command.ReserveUploads{
+	tier, err := r.task.propose(ctx, command.ReserveUploads{
 		Partition: r.task.partition.ID, LeaderEpoch: r.task.partition.Epoch, UploadIDs: ids,
 		ElapsedMs: now, DeadlineMs: deadlineMs,
 	})
 	if err != nil {
 		return err
 	}
-	r.ids, r.deadlineMs, r.batch, r.used = ids, deadlineMs, count, 0
+	r.ids, r.deadlineMs, r.lowest, r.batch, r.used = ids, deadlineMs, tier.End, count, 0
 	return nil
 }
 

@@ -233,13 +233,13 @@ func (t *Task) empty(ctx context.Context) error {
 	if tier == nil || tier.Segments == 0 && start <= tier.End {
 		return nil
 	}
+	t.reserved.forget(ctx) // the ids lapse also if the response is lost
 	if _, err := t.propose(ctx, command.EmptyTier{
 		Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, Start: start,
 		ElapsedMs: t.options.Metadata.ElapsedMs(),
 	}); err != nil {
 		return err
 	}
-	t.reserved.forget(ctx)
 	t.logger().Info("remote storage was switched off: what was remote is no part of the log any more",
 		"segments", tier.Segments, "log start", start)
 	return nil
