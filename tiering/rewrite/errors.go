@@ -1,11 +1,15 @@
 package rewrite
 
 import (
+	"context"
 	"errors"
+	"fmt"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -22,6 +26,24 @@ func told(err error) error {
 		return errors.New(err.Error()) // without its code, which is that of what passes
 	}
 	return &passingError{err}
+}
+
+// confirmMissing returns the error for a missing object only if the log still needs the object. A later leader may have
+// replaced it, or retention removed it, and then garbage collection has deleted it. Other errors are unchanged.
+func (l *Log) confirmMissing(err error) error {
+	if !errors.Is(err, objectstore.ErrNotFound) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
+	defer cancel()
+	if stale := l.options.Metadata.WaitReady(ctx); stale != nil {
+		return fmt.Errorf("%s; check whether the log still needs the object: %w", err.Error(), stale)
+	}
+	now, found := l.options.Metadata.Image().PartitionByID(l.tp)
+	if !found || now.Epoch != l.epoch || now.Tier == nil || now.Tier.Start != l.start {
+		return fmt.Errorf("%s: %w", err.Error(), storage.ErrSegmentsChanged)
+	}
+	return err
 }
 
 // passingError is what may be over the next time.

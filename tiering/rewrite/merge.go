@@ -77,7 +77,7 @@ func (l *Log) between(ctx context.Context, base, end int64) (entries []command.S
 	}
 	for entry, err := range tree.Segments(ctx, base, end) {
 		if err != nil {
-			return nil, asDamage(base, err)
+			return nil, asDamage(base, l.confirmMissing(err))
 		}
 		entries, base = append(entries, entry), entry.EndOffset
 	}
@@ -94,7 +94,7 @@ func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry
 			if err = ctx.Err(); err == nil {
 				batches[i], tails[i], err = s.log.readWhole(ctx, entry)
 			}
-			return asDamage(entry.BaseOffset, err)
+			return asDamage(entry.BaseOffset, s.log.confirmMissing(err))
 		})
 	}
 	if err := group.Wait(); err != nil {

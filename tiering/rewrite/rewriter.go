@@ -24,6 +24,8 @@ type Metadata interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
 	ElapsedMs() int64
+	// WaitReady returns once Image has all that the controller had acknowledged before the call.
+	WaitReady(ctx context.Context) error
 }
 
 // Options are what a Rewriter is made of.
@@ -75,6 +77,7 @@ type Log struct {
 	tp    kafka.TopicIDPartition
 	topic image.Heading
 	epoch kafka.LeaderEpoch
+	start int64 // the log start offset when the pass or merge began
 }
 
 // Log gives the remote part of a partition that this broker leads in its present epoch.
@@ -91,7 +94,7 @@ func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 	if partition.Leader != r.options.BrokerID {
 		return nil, fmt.Errorf("compact %s, which broker %d leads: %w", tp, partition.Leader, kafka.NotLeaderOrFollower)
 	}
-	return &Log{Rewriter: r, tp: tp, topic: topic, epoch: partition.Epoch}, nil
+	return &Log{Rewriter: r, tp: tp, topic: topic, epoch: partition.Epoch, start: partition.Tier.Start}, nil
 }
 
 // lookTimeout bounds what only looks at the manifest: whoever picks what to compact must not wait for a store.
@@ -103,7 +106,7 @@ const requestTimeout = time.Minute
 // Segments lists the segments of the log, oldest first.
 func (l *Log) Segments() ([]command.SegmentEntry, error) {
 	all, err := l.segments()
-	return all, told(err)
+	return all, told(l.confirmMissing(err))
 }
 
 func (l *Log) segments() ([]command.SegmentEntry, error) {
@@ -137,7 +140,7 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 		}
 		tail, err := l.tail(context.Background(), entry)
 		if err != nil {
-			return nil, told(err)
+			return nil, told(l.confirmMissing(err))
 		}
 		for _, aborted := range tail.AbortedTransactions {
 			one := storage.AbortedTransaction(aborted)
@@ -180,14 +183,14 @@ func (l *Log) find(base int64) (command.SegmentEntry, error) {
 func (l *Log) Open(base int64) (*Source, error) {
 	entry, err := l.find(base)
 	if err != nil {
-		return nil, told(err)
+		return nil, told(l.confirmMissing(err))
 	}
 	tail, err := l.tail(context.Background(), entry)
 	if err != nil {
-		return nil, told(err)
+		return nil, told(l.confirmMissing(err))
 	}
 	unit := max(readBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
-	return &Source{bucket: l.options.Bucket, heavy: l.options.Heavy, key: l.key(entry), tail: tail, unit: unit}, nil
+	return &Source{log: l, key: l.key(entry), tail: tail, unit: unit}, nil
 }
 
 // Replace begins a segment that takes the place of those in [firstBase, endBase).

@@ -87,7 +87,7 @@ func (s *Sink) commit(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("replace the segments [%d, %d) of %s-%d in the bucket: %w", s.firstBase, s.endBase,
-			s.log.topic.Name, s.log.tp.Partition, told(err))
+			s.log.topic.Name, s.log.tp.Partition, told(s.log.confirmMissing(err)))
 	}
 	return nil
 }

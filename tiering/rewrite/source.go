@@ -9,7 +9,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -18,8 +17,7 @@ const readBytes = 8 << 20
 
 // Source reads the batches of a segment object, in order. It is for one goroutine.
 type Source struct {
-	bucket segment.Getter
-	heavy  *heavy.Budget
+	log    *Log
 	key    string
 	tail   *segment.Tail
 	unit   int64  // bytes of a request: a whole number of what has a checksum
@@ -43,7 +41,7 @@ func (s *Source) Next() (record.Batch, error) {
 		err = s.fill(size)
 	}
 	if err != nil {
-		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, err))
+		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, s.log.confirmMissing(err)))
 	}
 	batch := record.Batch(s.buffer[:size:size])
 	s.buffer = s.buffer[size:]
@@ -82,10 +80,10 @@ func (s *Source) fill(size int) error {
 func (s *Source) read(into []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	if _, err := s.bucket.Get(ctx, s.key, s.next, into); err != nil {
+	if _, err := s.log.options.Bucket.Get(ctx, s.key, s.next, into); err != nil {
 		return err
 	}
-	return s.tail.VerifyChunksWithin(s.heavy, s.next, into)
+	return s.tail.VerifyChunksWithin(s.log.options.Heavy, s.next, into)
 }
 
 func sortByFirst(all []storage.AbortedTransaction) {
