@@ -59,8 +59,9 @@ func (c *rawClient) checked(p *partition, err error, code func() int16) error {
 
 // The timestamps of ListOffsets.
 const (
-	latestOffset   = -1
-	earliestOffset = -2
+	latestOffset     = -1
+	earliestOffset   = -2
+	largestTimestamp = -3
 )
 
 // listOffset also returns the leader epoch in which the broker has responded.

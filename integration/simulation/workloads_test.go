@@ -13,6 +13,7 @@ func workloads() []part {
 		{name: "follower-reader", chance: 1, needs: []string{"follower-fetching"}, begin: followerReader},
 		{name: "history-reader", chance: 0.7, begin: historyReader},
 		{name: "ends", chance: 0.4, begin: watchEnds},
+		{name: "time-lookups", chance: 0.4, begin: timeLookups},
 		{name: "offset-commits", chance: 0.4, begin: offsetCommits},
 		{name: "classic-group", chance: 0.25, begin: classicGroup},
 		{name: "consumer-group", chance: 0.25, begin: consumerGroup},
