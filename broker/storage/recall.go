@@ -147,8 +147,7 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 	id := kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}
 	remote, tiered := l.remote()
 	if !tiered || remote.EndOffset < start || remote.StartOffset >= start {
-		l.forgetful.Store(false) // nothing comes before it any more
-		return nil
+		return l.recallNothing(start)
 	}
 	if remote.EndOffset > start { // its leader has uploaded more, and nothing was appended here
 		start = remote.EndOffset
@@ -169,6 +168,18 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 		return errBegunAgain
 	}
 	return l.inherit(restored, start)
+}
+
+// recallNothing ends the wait of a log that has nothing before an offset. During a truncation the log still has its old
+// end, which says nothing about the new one; the truncation asks for another recall when it is done.
+func (l *Log) recallNothing(start int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cutting || l.endOffset.Load() != start {
+		return errBegunAgain
+	}
+	l.forgetful.Store(false)
+	return nil
 }
 
 // errBegunAgain says that what the bucket has told is of no use any more.

@@ -122,3 +122,27 @@ func TestRecoveryDoesNotTakeTheRemoteEndForTheHighWatermark(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A round of recalls, which another log has caused, finds this one between its old end and its new start.
+func TestARecallDuringTheTruncationDoesNotEndTheWaitForTheBucket(t *testing.T) {
+	var remote RemoteRange
+	duringSync := func() {}
+	m, l := newDisk().open(t, Config{}, func(opts *ManagerOptions) {
+		opts.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return remote, true }
+		opts.Recalls = true
+		opts.SyncStore = func() error { duringSync(); return nil }
+	})
+	remote = RemoteRange{StartOffset: 40, EndOffset: 100}
+	duringSync = func() {
+		m.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
+			return nil, context.DeadlineExceeded
+		})
+	}
+	l.Follow(5)
+	if err := l.StartAs(5, 100); err != nil {
+		t.Fatal(err)
+	}
+	if !l.AwaitsRecall() {
+		t.Error("the log accepts records without the producers and leader epochs of the bucket")
+	}
+}
