@@ -142,12 +142,13 @@ func (p *leaderPlay) step(t *testing.T, d *datadriven.TestData) string {
 		p.produce()
 	case "fetch":
 		p.fetch()
-	case "latest":
+	case "latest", "newest":
 		found, err := p.partition().FindOffset(t.Context(), OffsetQuery{
-			Timestamp: TimestampLatest, CurrentLeaderEpoch: kafka.NoLeaderEpoch,
+			Timestamp:          map[string]int64{"latest": TimestampLatest, "newest": TimestampMax}[d.Cmd],
+			CurrentLeaderEpoch: kafka.NoLeaderEpoch,
 		})
-		if p.failed("latest", err); err == nil {
-			p.say("latest is %d", found.Offset)
+		if p.failed(d.Cmd, err); err == nil {
+			p.say("%s is %d", d.Cmd, found.Offset)
 		}
 	case "metrics":
 		p.metrics()

@@ -55,8 +55,8 @@ func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.
 	}
 	behind := state.behind(log) // what is found after it may be of before
 	found, err := p.findOffset(ctx, log, state, query)
-	toEnd := query.Timestamp == TimestampLatest ||
-		found == notFound && (query.Timestamp == TimestampMax || query.Timestamp >= 0)
+	toEnd := query.Timestamp == TimestampLatest || query.Timestamp == TimestampMax ||
+		found == notFound && query.Timestamp >= 0
 	if err == nil && behind && toEnd {
 		return notFound, fmt.Errorf("%s is not committed up to where its leader has begun: %w",
 			p.topicPartition, kafka.OffsetNotAvailable)
