@@ -84,6 +84,9 @@ func (a *actor) compareCopies(p sampled) error {
 	if err := expectAborted(served[0], remote, remote.end); err != nil {
 		return err
 	}
+	if compacted && a.mayHaveLost(p.topic, p.id.Partition) {
+		return sameRecords(copies) // one replica may have removed a value for a later one that was then lost
+	}
 	if compacted {
 		return errors.Join(sameRecords(copies), sameLatestValues(served))
 	}
