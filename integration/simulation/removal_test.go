@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -149,11 +150,18 @@ func (h *history) expired(from, ms, bytes int64) int64 {
 // judgeStart suspects a log start offset above a record that nothing was allowed to remove.
 func (h *history) judgeStart(a *actor, start int64, where string) {
 	for offset := h.removable; offset < start; offset++ {
-		if f := h.factAt(offset); f != nil && !h.mayBeCompacted(offset) {
-			h.model.suspect(a, func() bool { return h.lost(offset, f.at) },
-				"%v starts at %d %s, but its settings %+v only allow %d: offset %d was %s as %v", h.name, start, where,
-				h.current, h.removable, offset, f.how, f.write)
+		f := h.factAt(offset)
+		if f == nil || h.mayBeCompacted(offset) {
+			continue
 		}
+		early := fmt.Sprintf("%v starts at %d %s, but its settings %+v only allow %d", h.name, start, where, h.current,
+			h.removable)
+		if f.transaction != nil && h.wasCompactedSince(f.sent()) { // the log cleaner removes aborted records
+			f.transaction.decide(a, false, fmt.Sprintf("offset %d is gone: %s", offset, early))
+			continue
+		}
+		h.model.suspect(a, func() bool { return h.lost(offset, f.at) }, "%s: offset %d was %s as %v", early, offset, f.how,
+			f.write)
 	}
 	h.removable = max(h.removable, start)
 }
