@@ -86,7 +86,7 @@ func (o outlook) promises(a *actor, p sampled) bool {
 			usable = slices.DeleteFunc(usable, func(id kafka.BrokerID) bool { return !p.CountsOn(id) })
 		}
 	}
-	if len(usable) < minimumISR(p) {
+	if len(usable) < minimumISR(p, o.outcasts...) {
 		return false
 	}
 	complete := func(id kafka.BrokerID) bool { return healthy(id) && !slices.Contains(p.Restarted, id) }
@@ -102,11 +102,12 @@ func (o outlook) promises(a *actor, p sampled) bool {
 }
 
 // minimumISR is that of the topic's settings, not what the controller has made of them.
-func minimumISR(p sampled) int {
-	if len(p.replicas) == 0 {
+func minimumISR(p sampled, faulty ...*node) int {
+	at := slices.IndexFunc(p.replicas, func(r seenReplica) bool { return !slices.Contains(faulty, r.on) })
+	if at < 0 { // a faulty node may have missed a change
 		return len(p.Original())
 	}
-	return min(int(p.replicas[0].Config.MinInsyncReplicas), len(p.Original()))
+	return min(int(p.replicas[at].Config.MinInsyncReplicas), len(p.Original()))
 }
 
 func (s *simulation) bucketFails() bool {

@@ -182,9 +182,15 @@ func (p *process) end() error {
 	if <-p.started; p.err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	return p.node.Stop(ctx)
+	// A Stop that times out leaves its goroutines to the end of the process. This one goes on after the kill.
+	stopped := make(chan error, 1)
+	p.owner.s.behind.Go(func() { stopped <- p.node.Stop(context.Background()) })
+	select {
+	case err := <-stopped:
+		return err
+	case <-time.After(time.Minute):
+		return errors.New("the shutdown has not ended within a minute")
+	}
 }
 
 // stopAll stops all nodes at once. The last ones have no quorum left, so their errors do not count.
