@@ -37,7 +37,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 			c.Server.ConnectionLimits, c.Log.ProducerIDExpiration, uploadLimits(c.Tier), c.Tier.FetchConcurrency,
 			c.Tier.FetchMaxWait, c.Tier.ListOffsetsTimeout, c.Cleaner, c.GroupIntervals.Default, c.VerifyTransactions,
 			c.Followers.Threads, c.Tier.MergeBytes, c.Quotas.LeaderRate, c.Quotas.FollowerRate, c.Quotas.RemoteRate,
-			c.Log.MoveBytesPerSecond, c.Rebalance,
+			c.Log.MoveBytesPerSecond, c.Rebalance, c.CordonedLogDirs,
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
