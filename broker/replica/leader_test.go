@@ -150,6 +150,8 @@ func (p *leaderPlay) step(t *testing.T, d *datadriven.TestData) string {
 		if p.failed(d.Cmd, err); err == nil {
 			p.say("%s is %d", d.Cmd, found.Offset)
 		}
+	case "delete":
+		p.deleteRecords()
 	case "metrics":
 		p.metrics()
 	case "disk":
@@ -213,6 +215,7 @@ func (p *leaderPlay) metadata() {
 	spec.Leader = kafka.BrokerID(p.number("leader", int64(spec.Leader)))
 	spec.Epoch = kafka.LeaderEpoch(p.number("epoch", int64(spec.Epoch)))
 	spec.Replicas, spec.ISR = p.ids("replicas", spec.Replicas), p.ids("isr", spec.ISR)
+	spec.Eligible = p.ids("eligible", spec.Eligible)
 	spec.MinISR = int32(p.number("minimum", max(1, int64(spec.MinISR))))
 	for _, id := range spec.Replicas {
 		if p.brokers[id] == nil {
@@ -311,6 +314,20 @@ func (p *leaderPlay) produce() {
 	}()
 }
 
+// deleteRecords reads "delete below=3". The request has a timeout of one second.
+func (p *leaderPlay) deleteRecords() {
+	partition, ctx := p.partition(), p.t.Context()
+	start, err := partition.DeleteRecords(ctx, p.number("below", -1))
+	go func() {
+		if err == nil {
+			err = partition.AwaitDeletion(ctx, start, time.Second)
+		}
+		if p.failed("the deletion", err); err == nil {
+			p.say("the records below %d are deleted", start)
+		}
+	}()
+}
+
 // fetch reads "fetch broker=2 at=3 last=0 epoch=1 wait=500": last is the leader epoch of the record before, and epoch
 // that of the broker's registration. broker=-1 is a consumer.
 func (p *leaderPlay) fetch() {
@@ -326,7 +343,7 @@ func (p *leaderPlay) fetch() {
 	at := p.number("at", 0)
 	f := p.manager.Fetch(p.t.Context(), params, []FetchPartition{{
 		Partition: p.partition(), Offset: at, MaxBytes: 1 << 20, CurrentLeaderEpoch: kafka.NoLeaderEpoch,
-		LastFetchedEpoch: kafka.LeaderEpoch(p.number("last", -1)),
+		LastFetchedEpoch: kafka.LeaderEpoch(p.number("last", -1)), LogStartOffset: p.number("start", 0),
 	}}, nil)
 	answer := func() {
 		result := f.Results()[0]

@@ -21,8 +21,9 @@ func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	return true
 }
 
-// AwaitDeletion waits until no replica in sync has records below an offset: the next leader would bring them back. The
-// start of a tiered log needs no wait, as it stands in the metadata.
+// AwaitDeletion waits until no in-sync or eligible replica has records below an offset: the next leader would bring
+// them back. As in Kafka, it does not wait for an eligible replica whose broker is fenced. The start of a tiered log
+// needs no wait, as it stands in the metadata.
 func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
 	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
 		return nil
@@ -55,14 +56,17 @@ func (d *deletion) TryComplete() bool {
 }
 
 func (d *deletion) pending(state *leadership) bool {
-	spec, found := d.partition.manager.newest().PartitionByID(d.partition.id)
+	img := d.partition.manager.newest()
+	spec, found := img.PartitionByID(d.partition.id)
 	if !found || state.followers == nil {
 		return false
 	}
 	state.followers.mu.Lock()
 	defer state.followers.mu.Unlock()
-	return slices.ContainsFunc(spec.ISR, func(id kafka.BrokerID) bool {
-		return id != state.leader && state.followers.starts[id] < d.offset
+	behind := func(id kafka.BrokerID) bool { return id != state.leader && state.followers.starts[id] < d.offset }
+	return slices.ContainsFunc(spec.ISR, behind) || slices.ContainsFunc(spec.Eligible, func(id kafka.BrokerID) bool {
+		_, alive := img.Alive(id)
+		return alive && behind(id)
 	})
 }
 

@@ -225,7 +225,7 @@ func (p *partition) compare(a *actor, c contents) {
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
 	if at := p.deletedAt; c.start < p.deletedUpTo && a.since(checking) {
-		p.model.suspect(a, func() bool { return p.lost(anyOffset, at) },
+		p.model.suspect(a, func() bool { return p.lost(anyOffset, at) || at.Before(p.undeletedUntil) },
 			"the records of %v below %d were deleted, and it starts at %d", p, p.deletedUpTo, c.start)
 	}
 }

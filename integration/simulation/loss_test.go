@@ -18,6 +18,9 @@ type lossHistory struct {
 	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
 	flushed      map[kafka.BrokerID]int64   // as last sampled
 	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
+
+	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
+	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone
 }
 
 // excuse permits the loss of the records from an offset on that were committed before the loss had settled.
@@ -152,6 +155,28 @@ func (h *history) followLeadership(before *image.Partition) {
 		d.left = d.left || !inSync
 		if inSync && spec.Leader != kafka.NoBroker && (d.left || ok && registered.Epoch != d.brokerEpoch) {
 			delete(h.damaged, id)
+		}
+	}
+}
+
+// followEligible notices the election of an eligible replica that was fenced, and so may have missed DeleteRecords.
+func (h *history) followEligible() {
+	const propagation = time.Second // until the leader knows that the broker is back
+	for id, until := range h.fencedEligible {
+		if _, alive := h.model.newest.Alive(id); alive && until.IsZero() {
+			until = time.Now().Add(propagation)
+			h.fencedEligible[id] = until
+		}
+		if id == h.spec.Leader && until.After(h.undeletedUntil) {
+			h.undeletedUntil = until
+		}
+		if h.spec.Leader != kafka.NoBroker && slices.Contains(h.spec.ISR, id) {
+			delete(h.fencedEligible, id)
+		}
+	}
+	for _, id := range h.spec.Eligible {
+		if _, alive := h.model.newest.Alive(id); !alive {
+			h.fencedEligible[id] = time.Time{}
 		}
 	}
 }

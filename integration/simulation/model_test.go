@@ -59,8 +59,11 @@ func (m *model) historyOf(topic string, id kafka.TopicIDPartition) *history {
 	if h == nil {
 		h = &history{
 			model: m, id: id, name: kafka.TopicPartition{Topic: topic, Partition: id.Partition}, spec: &image.Partition{},
-			ledger:      ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
-			lossHistory: lossHistory{damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{}},
+			ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+			lossHistory: lossHistory{
+				damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{},
+				fencedEligible: map[kafka.BrokerID]time.Time{},
+			},
 		}
 		m.historyByID[id], m.histories = h, append(m.histories, h)
 	}
@@ -121,6 +124,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			}
 			h.followSettings(topic.Configs, before)
 			h.followLeadership(before)
+			h.followEligible()
 		}
 	}
 	select {
