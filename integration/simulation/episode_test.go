@@ -15,6 +15,7 @@ type episode struct {
 	*actor
 	claims    []any
 	permanent bool
+	backups   map[string]func() // put back what the fault has destroyed, by the name of the replica's directory
 }
 
 func (e *episode) end() {

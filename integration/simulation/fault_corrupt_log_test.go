@@ -27,11 +27,18 @@ func corruptLog(e *episode) {
 			if len(data) > inFirstBatch {
 				at := oneOf(e.random, inFirstBatch, len(data)-1)
 				e.tracef("byte %d of %s on %v is corrupt", at, name, n)
-				data[at] ^= 0xff
-				e.must("write "+name, vfs.WriteFileAtomic(n.files(), name, data))
+				e.flipByte(n, name, at)
+				e.keepBackup(directory, func() { e.flipByte(n, name, at) })
 			}
 		}
 		e.pause()
 		n.start()
 	})
+}
+
+func (e *episode) flipByte(n *node, name string, at int) {
+	data, err := vfs.ReadFile(n.files(), name)
+	e.must("read "+name, err)
+	data[at] ^= 0xff
+	e.must("write "+name, vfs.WriteFileAtomic(n.files(), name, data))
 }

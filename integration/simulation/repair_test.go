@@ -2,10 +2,13 @@ package simulation
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	product "github.com/firnlog/firn/node"
 )
 
 // destroy runs a fault that destroys replicas of one node, and waits until the cluster has repaired them. It starts
@@ -23,10 +26,11 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 	e.noteLoss(lostDisk, n)
 	harm(n)
 	e.awaitReturn(n)
-	// An operator must elect a leader where the lost replica was the only one, or another fault may have made it that.
+	// An operator must act where the lost replica was the only one, or a reassignment or fault may have made it that.
 	e.repair(n, func(p placement) bool {
 		was, existed := before.Partition(p.name)
 		return !existed || !was.CanSpare(n.brokerID()) ||
+			p.Leader == n.brokerID() && e.has("reassignments") ||
 			slices.ContainsFunc(e.conditions(), func(c condition) bool {
 				own := c.node == n && (c.kind == diskFailed || c.kind == nodeDown)
 				return !own && c.kind != bucketAway && c.kind != clockStepped &&
@@ -35,16 +39,60 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 	})
 }
 
-// repair waits until all replicas are in sync, and the node is registered. Partitions that have no leader in a calm
-// cluster get an unclean election, if they may need one.
-func (e *episode) repair(n *node, mayNeedElection func(placement) bool) {
+// repair waits until all replicas are in sync, and the node is registered. In a calm cluster, partitions that may need
+// an operator get an unclean election if they have no leader, and their files back if the leader lacks them.
+func (e *episode) repair(n *node, mayNeedOperator func(placement) bool) {
 	e.persistDespite(n, "the lost replicas are repaired", func() error {
 		since, calm := e.calmExceptFor(n)
 		if calm && time.Since(since) > 3*e.session {
-			e.electUnclean(mayNeedElection)
+			e.electUnclean(mayNeedOperator)
+			e.putBack(n, mayNeedOperator)
+		}
+		if damaged := e.damagedLeaders(n); len(damaged) > 0 {
+			return fmt.Errorf("%v leads %v with a damaged log", n, damaged[0].name)
 		}
 		return e.replicated()
 	})
+}
+
+// keepBackup registers how an operator would undo the damage to a replica's directory.
+func (e *episode) keepBackup(directory string, restore func()) {
+	if e.backups == nil {
+		e.backups = map[string]func(){}
+	}
+	e.backups[path.Base(directory)] = restore
+}
+
+// damagedLeaders returns the partitions that a node leads with a log that this episode has damaged.
+func (e *episode) damagedLeaders(n *node) []placement {
+	serving := n.serving()
+	return slices.DeleteFunc(e.placements(), func(p placement) bool {
+		if serving == nil || p.Leader != n.brokerID() || e.backups[p.name.String()] == nil {
+			return true
+		}
+		r, found := product.Inspect(serving).Replica(kafka.TopicIDPartition{ID: p.topic.ID, Partition: p.name.Partition})
+		return !found || r.Err == nil &&
+			!slices.ContainsFunc(r.Segments(), func(s storage.SegmentInfo) bool { return s.Damaged })
+	})
+}
+
+// putBack does what docs/operations.md says about a damaged log that is the last in-sync replica, which firn never
+// gives up: it stops the node, restores the files, and starts the node.
+func (e *episode) putBack(n *node, wanted func(placement) bool) {
+	last := slices.DeleteFunc(e.damagedLeaders(n), func(p placement) bool {
+		return p.CanSpare(n.brokerID()) || !wanted(p)
+	})
+	if len(last) == 0 {
+		return
+	}
+	e.shutDown(n)
+	for _, p := range last {
+		e.tracef("the files of %v on %v are put back", p.name, n)
+		e.backups[p.name.String()]()
+		delete(e.backups, p.name.String())
+	}
+	n.start()
+	e.awaitReturn(n)
 }
 
 // replicated returns an error unless each partition has a leader and all its replicas in sync, except those that a
