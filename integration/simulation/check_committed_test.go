@@ -16,6 +16,8 @@ type committedRange struct {
 	// firstEpoch is the one that began with an allowed loss. High watermarks of earlier leaders no longer count.
 	firstEpoch kafka.LeaderEpoch
 	leader     seenReplica // in the previous sample; zero if there was none
+	// unconfirmed are the brokers that have led, and have not been seen as followers since.
+	unconfirmed []kafka.BrokerID
 }
 
 // committedEverywhere checks that every replica that may be elected has all committed records, on its disk or in the
@@ -38,16 +40,23 @@ func committedEverywhere(a *actor) {
 
 func (c *committedRange) learn(p sampled) {
 	leader, led := p.leader()
-	// Only a leader moves the log start offset. One that was not seen in both samples may have done so unseen.
+	// Only a leader moves the log start offset. One that was not seen in both samples may have done so unseen, and may
+	// return much later.
 	watched := led && leader.process == c.leader.process && leader.LeaderEpoch == c.leader.LeaderEpoch
 	c.leader = leader
 	if p.Tier != nil {
 		c.start = max(c.start, p.Tier.Start)
 	}
+	if !slices.Contains(c.unconfirmed, p.Leader) {
+		c.unconfirmed = append(c.unconfirmed, p.Leader)
+	}
 	for _, r := range p.replicas {
-		leads := r.Leader == r.broker()
-		if leads || !watched {
+		leads, at := r.Leader == r.broker(), slices.Index(c.unconfirmed, r.broker())
+		if leads || !watched || at >= 0 {
 			c.start = max(c.start, r.LogStart)
+		}
+		if at >= 0 && !leads && r.broker() != p.Leader {
+			c.unconfirmed = slices.Delete(c.unconfirmed, at, at+1)
 		}
 		switch {
 		case !leads || r.LeaderEpoch < c.firstEpoch:
