@@ -15,14 +15,19 @@ func TestANewLeaderRetainsAsManyBytesAsTheOldOne(t *testing.T) {
 			"remote.storage.enable": "true", "retention.ms": "-1", "retention.bytes": "100000", "min.insync.replicas": "2",
 		})
 		end := 0
-		for range 16 { // 13 kB each time, and an object of each
+		for i := range 16 { // 13 kB each time, and an object of each
+			if i == 11 {
+				c.stop(2) // a follower that keeps up rolls where its leader does
+			}
 			end += len(c.batches("t", 0, end, 100))
 			c.sleep(15 * time.Second)
 		}
+		refuse := objectstore.Refuse() // the last records stay local
+		c.breakBucket(&refuse)
 		end += len(c.batches("t", 0, end, 20))
+		c.begin(2)
+		c.inSync("t")
 		start := c.offsetAt("t", 0, earliest)
-		slow := objectstore.Delay(2 * time.Second) // retention looks once a second here
-		c.breakBucket(&slow)
 		c.stop(1) // in order, as in a rolling restart
 		c.sleep(10 * time.Second)
 		c.breakBucket(nil)
