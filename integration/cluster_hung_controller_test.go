@@ -73,13 +73,30 @@ func TestTopicsAreCreatedWhileAVoterOpensItsLogs(t *testing.T) {
 		defer hung.set(false, false)
 		c.member(3).hung = hung
 		c.start(3)
-		for round := range 10 { // each election is between node 3 and one other
-			c.sleep(10 * time.Second)
-			c.create(1, fmt.Sprint("new-", round))
-			controller := c.controllerOf(1)
-			c.crash(loseNothing, controller)
-			c.sleep(10 * time.Second)
-			c.begin(controller)
-		}
+		c.createTopicsWithoutNode3()
 	})
+}
+
+// The logs are open, and the registration waits for the log of a new replica.
+func TestTopicsAreCreatedWhileAVotersDiskHangsDuringItsRegistration(t *testing.T) {
+	inSickCluster(t, 2, func(c *cluster) {
+		c.crash(loseNothing, 3)
+		c.sleep(time.Minute)
+		c.createOn([]int{1, 2, 3}, "t", nil)
+		c.member(3).hung.set(true, false)
+		c.start(3)
+		c.createTopicsWithoutNode3()
+	})
+}
+
+// createTopicsWithoutNode3 creates a topic after each of ten elections between node 3 and one other.
+func (c *cluster) createTopicsWithoutNode3() {
+	for round := range 10 {
+		c.sleep(10 * time.Second)
+		c.create(1, fmt.Sprint("new-", round))
+		controller := c.controllerOf(1)
+		c.crash(loseNothing, controller)
+		c.sleep(10 * time.Second)
+		c.begin(controller)
+	}
 }

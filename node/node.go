@@ -174,6 +174,9 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
 	close(opened)
+	if n.base.Disks != nil { // the registration hangs with a disk
+		n.parts.Run("disk timer", n.partitions.monitor.TimeDisks)
+	}
 	if err := n.history.proof.Give(ctx); err != nil {
 		return err
 	}

@@ -118,13 +118,22 @@ func (f *findings) troubled() bool {
 		f.verdict.Sickness != image.Healthy || f.verdict.Fenced || len(f.verdict.Successors) > 0
 }
 
-// Run checks the node until ctx ends.
+// TimeDisks looks for disks that hang or are very slow, until ctx ends. It may run before the broker is registered.
+func (m *Monitor) TimeDisks(ctx context.Context) error {
+	return m.repeat(ctx, (&diskTimer{Monitor: m}).check)
+}
+
+// Run makes all other checks of the node until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	m.note(func(f *findings) { f.heard = time.Now() })
-	checks := []func(context.Context){(&diskTimer{Monitor: m}).check, m.checkSpace}
+	checks := []func(context.Context){m.checkSpace}
 	if m.options.IsBroker {
 		checks = append(checks, newContacts(m).check, m.pingPeers, (&reporter{Monitor: m}).report)
 	}
+	return m.repeat(ctx, checks...)
+}
+
+func (m *Monitor) repeat(ctx context.Context, checks ...func(context.Context)) error {
 	var running sync.WaitGroup
 	for _, check := range checks {
 		running.Go(func() {
