@@ -27,7 +27,7 @@ func (l *Log) findForgotten() error {
 		return nil
 	}
 	start := l.segments[0].baseOffset
-	if remote, tiered := l.remote(); !tiered || remote.EndOffset != start || remote.StartOffset >= start {
+	if remote, tiered := l.remote(); !tiered || remote.EndOffset < start || remote.StartOffset >= start {
 		return nil
 	}
 	saved, err := l.env.store.Get(l.keys.at(producerKind, start))

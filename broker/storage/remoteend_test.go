@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -144,5 +145,35 @@ func TestARecallDuringTheTruncationDoesNotEndTheWaitForTheBucket(t *testing.T) {
 	}
 	if !l.AwaitsRecall() {
 		t.Error("the log accepts records without the producers and leader epochs of the bucket")
+	}
+}
+
+// The leader goes on uploading while this replica cannot read the bucket, and restarts.
+func TestARestartDoesNotEndTheWaitForTheBucket(t *testing.T) {
+	var remote RemoteRange
+	d := newDisk()
+	tiered := func(opts *ManagerOptions) {
+		opts.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return remote, true }
+		opts.Recalls = true
+	}
+	m, l := d.open(t, Config{}, tiered)
+	remote = RemoteRange{StartOffset: 40, EndOffset: 100}
+	l.Follow(5)
+	if err := errors.Join(l.StartAs(5, 100), m.Close()); err != nil {
+		t.Fatal(err)
+	}
+	remote.EndOffset = 120
+	m, l = d.open(t, Config{}, tiered)
+	if !l.AwaitsRecall() {
+		t.Error("the log accepts records without the producers and leader epochs of the bucket")
+	}
+	m.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
+		return &RestoredLog{Epochs: []EpochEntry{{Epoch: 2, StartOffset: 40}}}, nil
+	})
+	if l.AwaitsRecall() || l.EndOffset() != 120 || l.EpochAt(50) != 2 {
+		t.Errorf("waits: %t; ends at %d, with offset 50 in epoch %d", l.AwaitsRecall(), l.EndOffset(), l.EpochAt(50))
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
 	}
 }
