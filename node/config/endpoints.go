@@ -21,7 +21,7 @@ func (c Config) Endpoints(listening []net.Addr, several bool, machine func() (st
 			named = nil
 		}
 		var err error
-		if endpoints[i], err = listener.Endpoint(listening[i], named); err != nil {
+		if endpoints[i], err = listener.Endpoint(listening[i], named); err != nil { //nolint:gosec // one address each
 			return nil, err
 		}
 	}
