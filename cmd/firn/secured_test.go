@@ -137,7 +137,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 		"quota set": "--user u producer_byte_rate=1", "quota delete": "--user u", "produce": "x", "consume": "x",
 	}
 	expect(t, 0, "topic create completed")
-	expect(t, 0, "bench produce completed -n 10")
+	expect(t, 0, "bench produce completed -n 10 --warm-up 0s") // a warm-up would write more on a faster machine
 	writeFile("plan.json", firn(t, "", "export", "plan", "completed", "--to", "planned").out)
 	writeFile("rows.csv", "a,b", "1,2")
 	wrong := s.properties("wrong", "sasl.password=wrong")
