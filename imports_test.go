@@ -132,10 +132,10 @@ var imports = []importRow{
 
 	{packages: "tiering/objectstore", testsMay: "tiering/objectstore/objectstoretest", never: pebbleAndRaft},
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
-	{packages: "tiering/export/columns", never: "github.com/parquet-go net os"},
-	{packages: "tiering/export/parquetfile/...", may: "tiering/export/columns", never: "net os"},
+	{packages: "table/columns", never: "github.com/parquet-go net os"},
+	{packages: "table/parquetfile/...", may: "table/columns", never: "net os"},
 	{
-		packages: "tiering/export/...", may: "broker/record tiering/bulk tiering/objectstore tiering/segment",
+		packages: "table/export/...", may: "broker/record tiering/bulk tiering/objectstore tiering/segment",
 		never: pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
 	},
 	{
@@ -195,7 +195,7 @@ var imports = []importRow{
 	// What puts a node together knows every part.
 	{
 		packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...",
-		testsMay: "integration/crowd", never: modulePath + "/tiering/export",
+		testsMay: "integration/crowd", never: modulePath + "/table/export",
 	},
 	{
 		packages: "node/restore",
@@ -227,14 +227,14 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/export",
 		may: "cmd/firn/cli cmd/firn/consume broker/admin/view " +
-			"tiering/export/... tiering/bulk tiering/checkpoint tiering/objectstore",
+			"table/export/... tiering/bulk tiering/checkpoint tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli broker/admin/view"},
-	{packages: "cmd/firn/importer/tablefile", may: "tiering/export/columns", never: "net github.com/spf13"},
+	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
 	{
-		packages: "cmd/firn/importer", may: "cmd/firn/importer/tablefile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
+		packages: "cmd/firn/importer", may: "table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
 		testsMay: "firntest cmd/firn/consume cmd/firn/group",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli balance/..."},

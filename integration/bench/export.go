@@ -18,9 +18,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/integration/bench/bare"
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/bench/sampler"
-	"github.com/firnlog/firn/tiering/export/parquetfile/bare"
 )
 
 // exportLoad is a topic in a folder bucket, and how it is exported.

@@ -20,7 +20,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/table/export"
 )
 
 // Command is `firn export`.

@@ -13,9 +13,9 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/tiering/export"
-	"github.com/firnlog/firn/tiering/export/columns"
-	"github.com/firnlog/firn/tiering/export/parquetfile"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/parquetfile"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/broker/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
-	"github.com/firnlog/firn/tiering/export"
 )
 
 // takePin has the broker keep the objects that a new plan may need, and has them read from the bucket.

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/table/export"
 )
 
 func planCommand() *cobra.Command {

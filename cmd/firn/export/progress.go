@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/table/export"
 )
 
 // The values of --progress.

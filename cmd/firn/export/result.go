@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/tiering/export"
-	"github.com/firnlog/firn/tiering/export/columns"
-	"github.com/firnlog/firn/tiering/export/source"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
 
 // result is what an export, a split or a commit has added to the table.

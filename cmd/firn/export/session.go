@@ -13,10 +13,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/export"
-	"github.com/firnlog/firn/tiering/export/source"
 )
 
 // session is one command with its destination and its topic.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/textfile"
-	"github.com/firnlog/firn/tiering/export"
+	"github.com/firnlog/firn/table/export"
 )
 
 const planHelp = "PLAN is a file with the output of `firn export plan`, or the table's folder or URL for its " +

@@ -12,16 +12,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/textfile"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 // request is the command line of `import`.
 type request struct {
-	reading                      tablefile.Options
+	reading                      rowfile.Options
 	encoding, delimiter, decimal string
 	types                        []string
 	noDirectoryFields            bool
@@ -171,15 +171,15 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 }
 
 func (r *request) settleReading() (err error) {
-	if !slices.Contains([]string{"", tablefile.CSV, tablefile.JSONLines, tablefile.JSON}, r.reading.Format) {
+	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON}, r.reading.Format) {
 		return fmt.Errorf("unknown --input-format %q: csv (with any delimiter), jsonl and json are known", r.reading.Format)
 	}
-	if !slices.Contains([]tablefile.Escape{
-		"", tablefile.EscapeBackslash, tablefile.EscapePostgres, tablefile.EscapeSpark, tablefile.EscapeNone,
+	if !slices.Contains([]rowfile.Escape{
+		"", rowfile.EscapeBackslash, rowfile.EscapePostgres, rowfile.EscapeSpark, rowfile.EscapeNone,
 	}, r.reading.Escape) {
 		return fmt.Errorf("unknown --escape %q: give backslash, postgres, spark or none", r.reading.Escape)
 	}
-	if empty := r.reading.EmptyRows; empty != "" && empty != tablefile.KeepEmptyRows && empty != tablefile.SkipEmptyRows {
+	if empty := r.reading.EmptyRows; empty != "" && empty != rowfile.KeepEmptyRows && empty != rowfile.SkipEmptyRows {
 		return fmt.Errorf("unknown --empty-rows %q: give keep or skip", empty)
 	}
 	if r.reading.HeaderLine < 0 {
@@ -201,7 +201,7 @@ func (r *request) settleReading() (err error) {
 	if r.reading.Decimal = marks[r.decimal]; r.reading.Decimal == 0 && r.decimal != "" {
 		return fmt.Errorf("unknown --decimal %q: comma and point are known", r.decimal)
 	}
-	r.reading.Types, err = tablefile.ParseTypes(r.types)
+	r.reading.Types, err = rowfile.ParseTypes(r.types)
 	return err
 }
 

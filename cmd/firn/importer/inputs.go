@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 // input is what has one position: a file, a stream, or the files of one range of an export by day.
@@ -21,9 +21,9 @@ type input struct {
 	files     []string // none: it is a stream, which can be read once
 	stream    func() (io.ReadCloser, error)
 	warning   string // about the place of the file
-	constants []tablefile.Constant
+	constants []rowfile.Constant
 
-	reader *tablefile.Reader // nil while it is closed
+	reader *rowfile.Reader // nil while it is closed
 	source io.Closer         // under the reader
 }
 
@@ -89,7 +89,7 @@ func (r *request) addDirectoryFields(inputs []*input) {
 			files[i] = in.name
 		}
 	}
-	for i, constants := range tablefile.DirectoryFields(files, r.reading.Types) {
+	for i, constants := range rowfile.DirectoryFields(files, r.reading.Types) {
 		inputs[i].constants = constants
 	}
 }
@@ -166,13 +166,13 @@ func match(folder string, pattern []string) ([]string, error) {
 	return names, nil
 }
 
-func (in *input) open(ctx context.Context, options tablefile.Options) (err error) {
+func (in *input) open(ctx context.Context, options rowfile.Options) (err error) {
 	var source io.ReadCloser
 	switch {
 	case in.reader != nil:
 		return nil
 	case len(in.files) > 1:
-		in.reader, err = tablefile.OpenDays(in.files, options)
+		in.reader, err = rowfile.OpenDays(in.files, options)
 		return err
 	case in.stream != nil:
 		source = interruptible(ctx, in.stream)
@@ -182,7 +182,7 @@ func (in *input) open(ctx context.Context, options tablefile.Options) (err error
 		}
 	}
 	in.source, options.Constants = source, in.constants
-	if in.reader, err = tablefile.Open(source, options); err == nil && in.reader.Exported {
+	if in.reader, err = rowfile.Open(source, options); err == nil && in.reader.Exported {
 		in.constants = nil
 	}
 	return err

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 // noField is the index of a field that the command line does not name.
@@ -22,7 +22,7 @@ type mapping struct {
 	fields                      []string
 	key, value, time, partition int // indexes of fields
 	headers                     []headerField
-	times                       tablefile.Times
+	times                       rowfile.Times
 	repartition                 bool
 }
 
@@ -48,7 +48,7 @@ func (r *request) newMapping() (mapping, error) {
 	if err != nil {
 		return m, err
 	}
-	if m.times, err = tablefile.NewTimes(r.timeFormat, zone); err != nil {
+	if m.times, err = rowfile.NewTimes(r.timeFormat, zone); err != nil {
 		return m, fmt.Errorf("--time-format: %w", err)
 	}
 	return m, nil
@@ -63,7 +63,7 @@ func (m *mapping) add(field string) int {
 }
 
 // apply fills a record, or tells why the row is bad. The timestamp stays zero if the row has none of its own.
-func (m *mapping) apply(row *tablefile.Row, record *kgo.Record) (err error) {
+func (m *mapping) apply(row *rowfile.Row, record *kgo.Record) (err error) {
 	if row.Err != nil {
 		return row.Err
 	}

@@ -12,8 +12,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
@@ -66,7 +66,7 @@ func fingerprint(ctx context.Context, in *input, topic target, id string) (strin
 }
 
 // withConstants names the import of a file whose directories add fields to its rows.
-func withConstants(fingerprint string, constants []tablefile.Constant) string {
+func withConstants(fingerprint string, constants []rowfile.Constant) string {
 	digest := sha256.New()
 	fmt.Fprintln(digest, fingerprint)
 	for _, c := range constants {

@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
 	// bufferBytes bounds what waits for the cluster. It holds the longest row.
-	bufferBytes = tablefile.MaxRowBytes
+	bufferBytes = rowfile.MaxRowBytes
 	// maxTransactionTimeout is the default of the brokers' transaction.max.timeout.ms.
 	maxTransactionTimeout = 15 * time.Minute
 	// explicitVersion is the last of TxnOffsetCommit and EndTxn in which an epoch lasts for many transactions. Every

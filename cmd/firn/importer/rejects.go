@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"unicode/utf8"
 
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const rejectedSuffix = ".rejected"
@@ -21,7 +21,7 @@ type rejectedRow struct {
 	Base64 []byte `json:"base64,omitempty"` // in place of a text that is not UTF-8
 }
 
-func newRejectedRow(reader *tablefile.Reader, row *tablefile.Row, reason error) rejectedRow {
+func newRejectedRow(reader *rowfile.Reader, row *rowfile.Row, reason error) rejectedRow {
 	r := rejectedRow{Row: row.Number, Reason: reason.Error(), Base64: row.Text}
 	if reader.Unit() == "line" {
 		r.Line, r.Row = row.Number, 0
@@ -46,7 +46,7 @@ func newRejects(in *input, folder, fingerprint string) *rejects {
 	switch {
 	case folder != "" || in.stream != nil:
 		name += "." + fingerprint[:8] // inputs of the same name meet here
-	case in.reader.Format == tablefile.Parquet:
+	case in.reader.Format == rowfile.Parquet:
 		folder, name = own, "_"+name // readers of the folder pass it over
 	default:
 		folder = own

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 // job is one run of the command.
@@ -23,7 +23,7 @@ type job struct {
 	messages      io.Writer
 	progress      *cli.Progress
 	result        imported
-	samples       tablefile.Samples
+	samples       rowfile.Samples
 	noted         map[string]bool
 }
 
@@ -49,7 +49,7 @@ type importedFile struct {
 	Done         bool   `json:"done"`
 	// Notes are the reader's decisions, and Doubts count the values that these affect. Both are of this run only.
 	Notes  []string          `json:"notes"`
-	Doubts []tablefile.Doubt `json:"doubts"`
+	Doubts []rowfile.Doubt `json:"doubts"`
 }
 
 func (i *imported) WriteText(w io.Writer) error {

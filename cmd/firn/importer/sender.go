@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
@@ -43,7 +43,7 @@ type sender struct {
 
 // chunk is a piece of the input with its records. It is used again when the cluster has them all.
 type chunk struct {
-	piece    tablefile.Piece
+	piece    rowfile.Piece
 	decoded  chan struct{} // closed when the fields below are set
 	records  []kgo.Record
 	bytes    int64
@@ -113,7 +113,7 @@ func (s *sender) decode(c *chunk, after int64) {
 	}
 	m, now, reader := s.mapping, time.Now(), s.in.reader
 	c.records = slices.Grow(c.records, c.piece.Len())
-	c.err = reader.Decode(&c.piece, func(row *tablefile.Row) error {
+	c.err = reader.Decode(&c.piece, func(row *rowfile.Row) error {
 		if row.Number <= after {
 			return nil
 		}
@@ -210,7 +210,7 @@ func (s *sender) report(start position) {
 	end := s.producer.committed
 	file := importedFile{File: s.in.name, Format: s.in.reader.Format, Group: s.producer.group,
 		Records: end.Records - start.Records, Earlier: start.Records, Rejected: end.Rejected, Done: end.Done}
-	file.Notes, file.Doubts = append([]string{}, s.notes...), []tablefile.Doubt{}
+	file.Notes, file.Doubts = append([]string{}, s.notes...), []rowfile.Doubt{}
 	if !start.Done {
 		file.Doubts = s.in.reader.Doubts()
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/firnlog/firn/cmd/firn/importer/tablefile"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 // survey is what the first rows of all inputs show. A wrong flag fails there, before any record is sent.
@@ -69,9 +69,9 @@ func (s *survey) add(in *input, m mapping) error {
 		present = make([]bool, len(m.fields))
 	)
 	for i, field := range m.fields { // a directory may stand for null
-		present[i] = slices.ContainsFunc(in.constants, func(c tablefile.Constant) bool { return c.Name == field })
+		present[i] = slices.ContainsFunc(in.constants, func(c rowfile.Constant) bool { return c.Name == field })
 	}
-	_ = reader.Decode(piece, func(row *tablefile.Row) error {
+	_ = reader.Decode(piece, func(row *rowfile.Row) error {
 		for i, field := range row.Fields {
 			present[i] = present[i] || field != nil
 		}
@@ -90,7 +90,7 @@ func (s *survey) add(in *input, m mapping) error {
 		return nil
 	})
 	// The header of a CSV file has shown that the fields exist.
-	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != tablefile.CSV && !s.lenient {
+	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !s.lenient {
 		return fmt.Errorf("none of the first rows has a field %q (--force goes on); one is %.200s", m.fields[at], example)
 	}
 	if good == 0 && !s.lenient {

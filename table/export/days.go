@@ -1,0 +1,165 @@
+package export
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// day counts days of UTC from the year 1 on.
+type day int32
+
+const (
+	millisPerDay = 24 * 60 * 60 * 1000
+	year1        = -62_135_596_800_000 // Unix milliseconds
+	year10000    = 253_402_300_800_000
+
+	// sortBytes of records are sorted by day at a time. With 2 000 days a day's share still fills a page of the disk.
+	sortBytes = 16 << 20
+	// blockBytes of records are packed at a time.
+	blockBytes = 256 << 10
+)
+
+// dayOf is always a date that readers know: pandas refuses a table that has a folder for null.
+func dayOf(timestamp int64) day {
+	return day((min(max(timestamp, year1), year10000-1) - year1) / millisPerDay)
+}
+
+func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + year1).UTC() }
+
+// laterDays sorts the records of one partition by day, on the disk. Those of a day keep their order.
+type laterDays struct {
+	spool         spool
+	memoryBytes   int
+	memory        []byte    // encoded records
+	runs          []stretch // of memory
+	blocks        []stretch // of the spool
+	plain, packed []byte    // one block
+}
+
+// stretch is the bytes [start, end), which hold records of one day.
+type stretch struct {
+	day        day
+	start, end int64
+}
+
+func byDayAndPlace(a, b stretch) int {
+	return cmp.Or(cmp.Compare(a.day, b.day), cmp.Compare(a.start, b.start))
+}
+
+func (l *laterDays) add(r *columns.Record) error {
+	d, start := dayOf(r.Timestamp), int64(len(l.memory))
+	if n := len(l.runs); n == 0 || l.runs[n-1].day != d || start-l.runs[n-1].start >= blockBytes {
+		l.runs = append(l.runs, stretch{day: d, start: start})
+	}
+	l.memory = appendRecord(l.memory, r)
+	l.runs[len(l.runs)-1].end = int64(len(l.memory))
+	if len(l.memory) < l.memoryBytes {
+		return nil
+	}
+	return l.spill()
+}
+
+// spill moves the memory to the disk.
+func (l *laterDays) spill() error {
+	slices.SortFunc(l.runs, byDayAndPlace)
+	l.plain = l.plain[:0]
+	for i, run := range l.runs {
+		l.plain = append(l.plain, l.memory[run.start:run.end]...)
+		if i+1 < len(l.runs) && l.runs[i+1].day == run.day && len(l.plain) < blockBytes {
+			continue
+		}
+		l.packed, l.plain = s2.Encode(l.packed[:cap(l.packed)], l.plain), l.plain[:0]
+		l.blocks = append(l.blocks, stretch{run.day, l.spool.size, l.spool.size + int64(len(l.packed))})
+		if _, err := l.spool.Write(l.packed); err != nil {
+			return err
+		}
+	}
+	l.memory, l.runs = l.memory[:0], l.runs[:0]
+	return nil
+}
+
+// drain decodes all records into r and visits them, day after day, and forgets them.
+func (l *laterDays) drain(r *columns.Record, visit func(*columns.Record) error, endOfDay func() error) error {
+	if err := l.spill(); err != nil {
+		return err
+	}
+	slices.SortFunc(l.blocks, byDayAndPlace)
+	for i, block := range l.blocks {
+		if err := l.load(block); err != nil {
+			return fmt.Errorf("read a scratch file: %w", err)
+		}
+		for rest := encoded(l.plain); len(rest) > 0; {
+			rest.record(r)
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+		if i+1 == len(l.blocks) || l.blocks[i+1].day != block.day {
+			if err := endOfDay(); err != nil {
+				return err
+			}
+		}
+	}
+	l.blocks, l.spool.size = l.blocks[:0], 0
+	return nil
+}
+
+func (l *laterDays) load(block stretch) (err error) {
+	size := int(block.end - block.start)
+	l.packed = slices.Grow(l.packed[:0], size)[:size]
+	if n, err := l.spool.file.ReadAt(l.packed, block.start); n < size {
+		return err
+	}
+	l.plain, err = s2.Decode(l.plain[:cap(l.plain)], l.packed)
+	return err
+}
+
+// appendRecord encodes all but the partition. Only this process reads it, so it is no format.
+func appendRecord(dst []byte, r *columns.Record) []byte {
+	for _, n := range [...]int64{r.Offset, r.Timestamp, int64(r.TimestampType), int64(r.LeaderEpoch)} {
+		dst = binary.AppendVarint(dst, n)
+	}
+	dst = binary.AppendVarint(appendBytes(appendBytes(dst, r.Key), r.Value), int64(len(r.Headers)))
+	for _, header := range r.Headers {
+		dst = appendBytes(appendBytes(dst, header.Key), header.Value)
+	}
+	return dst
+}
+
+func appendBytes(dst, data []byte) []byte {
+	if data == nil {
+		return binary.AppendVarint(dst, -1)
+	}
+	return append(binary.AppendVarint(dst, int64(len(data))), data...)
+}
+
+// encoded is what appendRecord has written and is not read yet.
+type encoded []byte
+
+func (e *encoded) record(r *columns.Record) {
+	r.Offset, r.Timestamp, r.TimestampType, r.LeaderEpoch = e.number(), e.number(), int8(e.number()), int32(e.number())
+	r.Key, r.Value, r.Headers = e.bytes(), e.bytes(), r.Headers[:0]
+	for range e.number() {
+		r.Headers = append(r.Headers, columns.Header{Key: e.bytes(), Value: e.bytes()})
+	}
+}
+
+func (e *encoded) number() int64 {
+	n, size := binary.Varint(*e)
+	*e = (*e)[size:]
+	return n
+}
+
+func (e *encoded) bytes() (data []byte) {
+	if size := e.number(); size >= 0 {
+		data, *e = (*e)[:size], (*e)[size:]
+	}
+	return data
+}

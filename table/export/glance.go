@@ -1,0 +1,93 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/table/columns"
+)
+
+const (
+	// sampleRecords and sampleBytes bound the sample of a plan.
+	sampleRecords = 10_000
+	sampleBytes   = 32 << 20
+	// samplePartitions bounds its requests. Of more partitions, it takes some at even steps.
+	samplePartitions = 64
+	// placesInRange are its start, its middle and its end.
+	placesInRange = 3
+)
+
+// glance is the first records of a range, and how large they are in the log.
+type glance struct {
+	Range
+	records         []columns.Record // keys and values only
+	stored, offsets int64
+}
+
+var errEnough = errors.New("enough records are read")
+
+// glanceAt reads the sample of some ranges.
+func glanceAt(ctx context.Context, source Source, ranges []Range) ([]glance, error) {
+	chosen := min(len(ranges), samplePartitions)
+	most := int64(sampleRecords / chosen / placesInRange)
+	var glances []glance
+	for i := range chosen {
+		r := ranges[i*len(ranges)/chosen]
+		for _, to := range []int64{r.From + (r.To-r.From-most)/2, r.To - most, r.To} {
+			if to = min(max(to, r.From+most), r.To); r.From < to {
+				glances = append(glances, glance{Range: Range{Partition: r.Partition, From: r.From, To: to}})
+				r.From = to
+			}
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(lookups)
+	for i := range glances {
+		group.Go(func() error { return glances[i].read(ctx, source, int(most), sampleBytes/len(glances)) })
+	}
+	return glances, group.Wait()
+}
+
+func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes int) error {
+	var it record.Iterator
+	_, err := readPastGaps(ctx, source, Reading{g.Range, true}, func(batch record.Batch, wanted Range) error {
+		g.stored += int64(len(batch))
+		g.offsets += batch.NextOffset() - min(batch.BaseOffset(), wanted.From) // holes of compaction count
+		if err := it.Reset(batch); err != nil {
+			return err
+		}
+		for it.Next() {
+			if it.Offset() < wanted.From || it.Offset() >= wanted.To {
+				continue
+			}
+			r := it.Record()
+			g.records = append(g.records, columns.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
+			if maxBytes -= len(r.Key) + len(r.Value); maxBytes <= 0 || len(g.records) == maxRecords {
+				return errEnough
+			}
+		}
+		return it.Err()
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+// bytesPerOffset estimates from a partition's own sample, or else from that of all.
+func bytesPerOffset(glances []glance, partition int32) float64 {
+	var own, all glance
+	for _, g := range glances {
+		if all.stored, all.offsets = all.stored+g.stored, all.offsets+g.offsets; g.Partition == partition {
+			own.stored, own.offsets = own.stored+g.stored, own.offsets+g.offsets
+		}
+	}
+	if own.offsets == 0 {
+		own = all
+	}
+	return float64(own.stored) / float64(max(own.offsets, 1))
+}

@@ -1,0 +1,192 @@
+package export
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strconv"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/parquetfile"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Rows go to the writer in lots that stay in the processor's cache.
+const (
+	lotRows  = 256
+	lotBytes = parquetfile.LotBytes
+)
+
+// job writes one range after the other. It has one Parquet file open at a time, however many days a range has: records
+// of the first day go straight into it, the others wait on the disk.
+type job struct {
+	*Export
+	plan       *Plan
+	columns    string // as JSON
+	byDay      bool
+	records    record.Iterator
+	record     columns.Record
+	rows       *columns.Rows
+	writer     *parquetfile.Writer
+	file, dead spool
+	later      laterDays
+
+	at   Range
+	made receipt
+	open bool // a file is begun
+	day  day  // of that file
+}
+
+func newJob(e *Export, plan *Plan) (*job, error) {
+	writer, err := parquetfile.NewWriter(plan.Columns, plan.Layout.Compression)
+	if err != nil {
+		return nil, err
+	}
+	schema, err := json.Marshal(plan.Columns)
+	empty := spool{fs: e.FS, folder: e.Scratch}
+	return &job{
+		Export: e, plan: plan, columns: string(schema), byDay: plan.Layout.PartitionBy == ByDay, writer: writer,
+		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
+		later: laterDays{spool: empty, memoryBytes: sortBytes},
+	}, err
+}
+
+func (j *job) close() {
+	j.file.close()
+	j.dead.close()
+	j.later.spool.close()
+}
+
+// finish writes the files of a range and then its receipt, unless it has one.
+func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
+	before, err := j.Ledger.receipt(ctx, j.plan, r)
+	if err != nil {
+		return Totals{}, err
+	}
+	if before != nil {
+		j.Progress.Planned.Add(-r.Bytes)
+		return before.Totals, nil
+	}
+	j.at, j.made = r, receipt{Sizes: map[string]int64{}}
+	if err := j.read(ctx); err != nil {
+		return Totals{}, err
+	}
+	if err := j.endFile(ctx); err != nil {
+		return Totals{}, err
+	}
+	if err := j.later.drain(&j.record, j.add, func() error { return j.endFile(ctx) }); err != nil {
+		return Totals{}, err
+	}
+	j.made.Misfits = j.rows.TakeMisfits()
+	if j.made.Dead > 0 {
+		if err := j.publish(ctx, DeadFolder+j.plan.name(r)+".jsonl", &j.dead); err != nil {
+			return Totals{}, err
+		}
+	}
+	return j.made.Totals, j.Ledger.write(ctx, receiptKey(j.plan, r), j.made)
+}
+
+func (j *job) read(ctx context.Context) (err error) {
+	left := j.at.Bytes
+	j.made.Gaps, err = readPastGaps(ctx, j.Source, Reading{Range: j.at}, func(batch record.Batch, wanted Range) error {
+		step := min(left, int64(len(batch)))
+		left -= step
+		j.Progress.Done.Add(step)
+		return j.addBatch(batch, wanted)
+	})
+	if err == nil {
+		j.Progress.Done.Add(left)
+	}
+	return err
+}
+
+func (j *job) addBatch(batch record.Batch, wanted Range) error {
+	it, r := &j.records, &j.record
+	if err := it.Reset(batch); err != nil {
+		return err
+	}
+	r.Partition, r.LeaderEpoch, r.TimestampType = wanted.Partition, int32(batch.LeaderEpoch()), 0
+	if batch.TimestampType() == record.LogAppendTime {
+		r.TimestampType = 1
+	}
+	for it.Next() {
+		if r.Offset = it.Offset(); r.Offset < wanted.From || r.Offset >= wanted.To {
+			continue
+		}
+		read := it.Record()
+		r.Timestamp, r.Key, r.Value, r.Headers = it.Timestamp(), read.Key, read.Value, r.Headers[:0]
+		for key, value := range read.Headers() {
+			r.Headers = append(r.Headers, columns.Header{Key: key, Value: value})
+		}
+		if err := j.add(r); err != nil {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+// add makes a row of a record, or a dead letter, or keeps it for its own day.
+func (j *job) add(r *columns.Record) error {
+	if j.byDay && j.open && dayOf(r.Timestamp) != j.day {
+		return j.later.add(r)
+	}
+	if reason := j.rows.Add(r); reason != nil {
+		j.made.Dead++
+		return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
+	}
+	if !j.open {
+		j.beginFile(dayOf(r.Timestamp))
+	}
+	if j.rows.Count < lotRows && j.rows.Size() < lotBytes {
+		return nil
+	}
+	return j.writeRows()
+}
+
+func (j *job) beginFile(d day) {
+	j.open, j.day = true, d
+	j.writer.Begin(&j.file, map[string]string{
+		"firn.version": strconv.Itoa(Version), "firn.topic": j.plan.Topic, "firn.topic_id": j.plan.TopicID,
+		"firn.partition": strconv.Itoa(int(j.at.Partition)), "firn.from": strconv.FormatInt(j.at.From, 10),
+		"firn.to": strconv.FormatInt(j.at.To, 10), "firn.columns": j.columns,
+	})
+}
+
+func (j *job) writeRows() error {
+	defer j.rows.Reset()
+	j.made.Rows += int64(j.rows.Count)
+	j.Progress.Rows.Add(int64(j.rows.Count))
+	return j.writer.Write(j.rows)
+}
+
+func (j *job) endFile(ctx context.Context) error {
+	if !j.open {
+		return nil
+	}
+	j.open = false
+	if err := j.writeRows(); err != nil {
+		return err
+	}
+	if err := j.writer.End(); err != nil {
+		return err
+	}
+	key := j.plan.fileKey(j.at, j.day)
+	if err := j.publish(ctx, key, &j.file); err != nil {
+		return err
+	}
+	j.made.Files, j.made.Bytes = j.made.Files+1, j.made.Bytes+j.made.Sizes[key]
+	j.Progress.Files.Add(1)
+	return nil
+}
+
+// publish puts a spool in its place and empties it. A file that an earlier attempt has put there stays: somebody may
+// have read it, and it may have records that the log has lost since.
+func (j *job) publish(ctx context.Context, key string, from *spool) error {
+	info, err := j.Ledger.Bucket.Stat(ctx, key)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		info.Size, err = from.size, j.Ledger.Bucket.Put(ctx, key, from.file, from.size, objectstore.PutOptions{})
+	}
+	j.made.Sizes[key], from.size = info.Size, 0
+	return err
+}

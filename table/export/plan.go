@@ -1,0 +1,130 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// Version is that of the ledger's documents and of the files' metadata.
+const Version = 1
+
+// Plan is what one run exports. It is written before the first file and never changes.
+type Plan struct {
+	Version int    `json:"version"`
+	Number  int    `json:"number"` // from 1; 0 is a plan with nothing to do, which is not written down
+	ID      string `json:"id"`
+	To      string `json:"to"`
+	Topic   string `json:"topic"`
+	TopicID string `json:"topic_id"` // hexadecimal
+	// Partitions is how many the topic had.
+	Partitions int            `json:"partitions"`
+	Layout     Layout         `json:"layout"`
+	Columns    columns.Schema `json:"columns"` // none until a plan has records
+	Splits     []Split        `json:"splits"`
+	// Gaps are offsets that were deleted between the plan before and this one.
+	Gaps []Range `json:"gaps"`
+	// Next is where the next plan begins, by topic id and partition.
+	Next map[string]map[int32]int64 `json:"next"`
+	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
+	Unseen []string `json:"-"`
+}
+
+// Layout is how a table is written. In a request, an empty field means: as before.
+type Layout struct {
+	Schema      string       `json:"schema"`          // SchemaRaw or SchemaInfer
+	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
+	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
+	Compression string       `json:"compression"`
+	// Types are the types that the user has declared, by field. A request adds to those of the table.
+	Types map[string]columns.Type `json:"types,omitempty"`
+}
+
+// The values of a Layout.
+const (
+	SchemaRaw   = "raw"
+	SchemaInfer = "infer"
+	ByNothing   = "none"
+	ByDay       = "day"
+)
+
+// Split is the work of one task: one large range, or small ones of several partitions.
+type Split struct {
+	N      int     `json:"n"`
+	Bytes  int64   `json:"bytes"`
+	Ranges []Range `json:"ranges"`
+}
+
+// Range is the offsets [From, To) of a partition. In a plan it becomes one file, or one for each day.
+type Range struct {
+	Partition int32 `json:"partition"`
+	From      int64 `json:"from"`
+	To        int64 `json:"to"`
+	Bytes     int64 `json:"bytes,omitempty"` // as stored, estimated
+}
+
+// String names the range for people.
+func (r Range) String() string {
+	return fmt.Sprintf("offsets %d to %d of partition %d", r.From, r.To-1, r.Partition)
+}
+
+// Ranges lists the ranges of all splits.
+func (p *Plan) Ranges() (ranges []Range) {
+	for _, split := range p.Splits {
+		ranges = append(ranges, split.Ranges...)
+	}
+	return ranges
+}
+
+func (p *Plan) check() error {
+	if p.Version != Version {
+		return fmt.Errorf("it has version %d, and this firn knows version %d", p.Version, Version)
+	}
+	if p.Next[p.TopicID] == nil {
+		return errors.New("it has no positions")
+	}
+	for _, r := range p.Ranges() {
+		if r.From < 0 || r.From >= r.To || r.To > p.Next[p.TopicID][r.Partition] {
+			return fmt.Errorf("it has %s, which cannot be", r)
+		}
+	}
+	if len(p.Splits) == 0 && len(p.Columns) == 0 {
+		return nil
+	}
+	return p.Columns.Check()
+}
+
+// name is that of a range's files. The zeros make names sort by offset.
+func (p *Plan) name(r Range) string {
+	return fmt.Sprintf("%s-%d-%020d-%020d", p.TopicID, r.Partition, r.From, r.To)
+}
+
+func (p *Plan) fileKey(r Range, d day) string {
+	name := p.name(r) + ".parquet"
+	if p.Layout.PartitionBy != ByDay {
+		return name
+	}
+	return ByDay + "=" + d.start().Format(time.DateOnly) + "/" + name
+}
+
+// Totals say what became of some ranges.
+type Totals struct {
+	Rows  int64   `json:"rows"`
+	Files int     `json:"files"`
+	Bytes int64   `json:"bytes"` // of the files
+	Dead  int64   `json:"dead"`  // records that lie beside the table
+	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
+	// Misfits are the values that are only in the column "other".
+	Misfits []columns.Misfit `json:"misfits,omitzero"`
+}
+
+// Add adds other totals.
+func (t *Totals) Add(more Totals) {
+	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
+	t.Gaps = append(t.Gaps, more.Gaps...)
+	for _, misfit := range more.Misfits {
+		t.Misfits = columns.AddMisfit(t.Misfits, misfit)
+	}
+}

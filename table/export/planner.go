@@ -1,0 +1,202 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/parquetfile"
+)
+
+// Request is what a plan is made of.
+type Request struct {
+	To         string
+	Topic      string
+	TopicID    kafka.TopicID
+	Partitions int // of the topic
+	Wanted     []Wanted
+	Layout     Layout
+	// SplitBytes is the size of a split, as stored. With 0 it is 256 MiB, or less if Jobs would not all have work.
+	SplitBytes int64
+	Jobs       int
+}
+
+// Wanted is what is asked of a partition. From counts only until the partition has a position.
+type Wanted struct {
+	Range
+	LogStart int64
+	LogEnd   int64 // −1 if it is not known
+}
+
+// Start is the offset at which a partition goes on after a plan, which may be nil.
+func (r Request) Start(last *Plan, wanted Wanted) int64 {
+	if last == nil || last.Number == 0 {
+		return wanted.From
+	}
+	if position, known := last.Next[r.TopicID.Hex()][wanted.Partition]; known {
+		return position
+	}
+	if r.TopicID.Hex() != last.TopicID || int(wanted.Partition) >= last.Partitions {
+		return 0 // all of it came since the last run
+	}
+	return wanted.From
+}
+
+// Plan makes the plan that follows a committed one, or the first if last is nil. It writes nothing.
+func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (*Plan, error) {
+	if last == nil {
+		if err := e.Ledger.checkNoFiles(ctx, request.TopicID.Hex()); err != nil {
+			return nil, err
+		}
+		last = &Plan{Topic: request.Topic, Layout: request.Layout.or(Layout{
+			Schema: SchemaRaw, PartitionBy: ByNothing, Compression: parquetfile.Compressions()[0],
+		})}
+	}
+	if err := last.Accepts(request.Topic, request.Layout); err != nil {
+		return nil, err
+	}
+	plan, ranges, err := last.follow(request)
+	if err != nil || len(ranges) == 0 {
+		return plan, err
+	}
+	glances, err := glanceAt(ctx, e.Source, ranges)
+	if err != nil {
+		return nil, err
+	}
+	if err := plan.settleColumns(glances); err != nil {
+		return nil, err
+	}
+	sized := make([][]Range, len(ranges))
+	for i, r := range ranges {
+		objects, err := e.Source.Objects(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		sized[i] = withSizes(r, objects, bytesPerOffset(glances, r.Partition))
+	}
+	plan.Splits, err = cut(sized, cmp.Or(request.SplitBytes, splitBytesFor(sized, request.Jobs)))
+	return plan, err
+}
+
+func (l Layout) or(before Layout) Layout {
+	types := before.Types
+	if len(l.Types) > 0 {
+		types = map[string]columns.Type{}
+		maps.Copy(types, before.Types)
+		maps.Copy(types, l.Types)
+	}
+	return Layout{
+		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
+		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
+	}
+}
+
+// Accepts tells why a topic in a layout does not belong into the table of a plan.
+func (p *Plan) Accepts(topic string, layout Layout) error {
+	const advice = "leave the flag out, or export to another folder"
+	switch layout = layout.or(p.Layout); {
+	case topic != p.Topic:
+		return fmt.Errorf("the destination holds topic %s: export %s to another folder", p.Topic, topic)
+	case layout.Schema != p.Layout.Schema:
+		return fmt.Errorf("the table was begun with --schema %s: %s", p.Layout.Schema, advice)
+	case layout.PartitionBy != p.Layout.PartitionBy:
+		return fmt.Errorf("the table was begun with --partition-by %s: %s", p.Layout.PartitionBy, advice)
+	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
+		return errors.New("--types needs a table with --schema infer")
+	}
+	for _, part := range []columns.Part{columns.Key, columns.Value} {
+		if has := p.Columns.TypeOf(part); has != "" && layout.Bytes != "" && has != layout.Bytes {
+			return fmt.Errorf("the table's %s has the type %s: %s", part, has, advice)
+		}
+	}
+	_, err := declare(new(columns.Sample), p.Columns, layout.Types)
+	return err
+}
+
+// declare applies declared types to a sample. It returns the fields that neither the sample nor the schema has.
+func declare(sample *columns.Sample, schema columns.Schema, types map[string]columns.Type) (unseen []string, _ error) {
+	for _, field := range slices.Sorted(maps.Keys(types)) {
+		known, err := sample.Declare(schema, field, types[field])
+		if err != nil && len(schema) > 0 {
+			return nil, fmt.Errorf("--types: %w. A table keeps its columns: export to another directory", err)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--types: %w", err)
+		}
+		if !known {
+			unseen = append(unseen, field)
+		}
+	}
+	return unseen, nil
+}
+
+// follow makes the next plan without its splits, and says which offsets it covers.
+func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
+	id, next := request.TopicID.Hex(), map[int32]int64{}
+	plan = &Plan{
+		Version: Version, Number: p.Number + 1, ID: kafka.NewUUID().Hex(), To: request.To, Topic: p.Topic, TopicID: id,
+		Partitions: request.Partitions, Layout: request.Layout.or(p.Layout), Columns: p.Columns, Splits: []Split{},
+		Gaps: []Range{}, Next: map[string]map[int32]int64{},
+	}
+	maps.Copy(plan.Next, p.Next)
+	maps.Copy(next, p.Next[id])
+	plan.Next[id] = next
+	for _, wanted := range request.Wanted {
+		r := wanted.Range
+		r.From = request.Start(p, wanted)
+		if wanted.LogEnd >= 0 && r.From > wanted.LogEnd {
+			return nil, nil, fmt.Errorf("partition %d ends at offset %d, but the table has it up to %d: the log has lost "+
+				"records and will use their offsets again; export to another folder", r.Partition, wanted.LogEnd, r.From)
+		}
+		if r.From < wanted.LogStart {
+			plan.Gaps = append(plan.Gaps, Range{Partition: r.Partition, From: r.From, To: wanted.LogStart})
+			r.From = wanted.LogStart
+		}
+		if next[r.Partition] = max(r.From, r.To); r.From < r.To {
+			ranges = append(ranges, r)
+		}
+	}
+	if maps.Equal(next, p.Next[id]) {
+		plan.Number = 0
+	}
+	return plan, ranges, nil
+}
+
+// settleColumns gives the plan the columns of the table so far, and those that the sample adds.
+func (p *Plan) settleColumns(glances []glance) (err error) {
+	var sample columns.Sample
+	typed := p.Layout.Schema == SchemaInfer
+	for _, g := range glances {
+		for _, r := range g.records {
+			if sample.SeeBytes(r.Key, r.Value); typed {
+				sample.SeeFields(r.Value)
+			}
+		}
+	}
+	if p.Unseen, err = declare(&sample, p.Columns, p.Layout.Types); err != nil {
+		return err
+	}
+	if len(p.Columns) == 0 {
+		if err := sample.Fault(); err != nil {
+			return fmt.Errorf("--schema infer needs JSON objects, and no sampled value is one (the first: %w); "+
+				"--schema raw exports values as they are", err)
+		}
+		key, value := sample.Types()
+		key, value = cmp.Or(p.Layout.Bytes, key), cmp.Or(p.Layout.Bytes, value)
+		if p.Columns = columns.Raw(key, value); typed {
+			p.Columns = columns.Typed(key)
+		}
+	}
+	switch {
+	case typed && p.Layout.PartitionBy == ByDay:
+		p.Columns = sample.Extend(p.Columns, ByDay) // readers make that column from the folder's name
+	case typed:
+		p.Columns = sample.Extend(p.Columns)
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+package parquetfile
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// content is how a parquet.Value begins; a test holds the library to it. The library's constructors take a sixth of a
+// typed export, so convert copies a value of the right kind and levels, and sets its content in place.
+type content struct {
+	ptr *byte
+	u64 uint64 // the bits of a number, or the count of bytes
+}
+
+// convert makes the library's values of a leaf. The library tells a null by its level alone.
+func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
+	cells, kind := rows.Leaves[leaf].Cells, w.kinds[leaf]
+	w.values = slices.Grow(w.values[:0], len(cells))
+	w.held += cellBytes * len(cells)
+	values, model := w.values[:len(cells)], parquet.ZeroValue(kind)
+	var repetition, definition uint8 // of the model
+	for i, c := range cells {
+		if c.Repetition != repetition || c.Definition != definition {
+			repetition, definition = c.Repetition, c.Definition
+			model = model.Level(int(repetition), int(definition), leaf)
+		}
+		values[i] = model
+		if made := (*content)(unsafe.Pointer(&values[i])); kind == parquet.ByteArray { //nolint:gosec // see content
+			data := rows.Bytes(c)
+			w.held += len(data)
+			made.ptr, made.u64 = unsafe.SliceData(data), uint64(len(data)) //nolint:gosec // see content
+		} else {
+			made.u64 = c.Bits
+		}
+	}
+	return values
+}

@@ -1,0 +1,98 @@
+package parquetfile
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+const (
+	// LotBytes is how much Write should get at a time. A page ends with the lot that fills half a block of zstd, so it
+	// stays within one block.
+	LotBytes = 56 << 10
+	// rowGroupBytes, before compression, bounds a writer's memory: a row group is held until it is complete.
+	rowGroupBytes = 64 << 20
+	// cellBytes is what a cell counts besides its text.
+	cellBytes = 8
+	// writeBytes is large enough that system calls do not count.
+	writeBytes = 256 << 10
+)
+
+// Compressions are the names of the codecs, the default first.
+func Compressions() []string { return []string{"zstd", "snappy", "gzip", "none"} }
+
+// Options are the library's options for one writer of files of a schema.
+func Options(schema columns.Schema, compression string) ([]parquet.WriterOption, error) {
+	codec, known := map[string]compress.Codec{
+		"zstd": &zstdCodec{}, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
+		"none": &parquet.Uncompressed,
+	}[compression]
+	if !known {
+		return nil, fmt.Errorf("unknown compression %q", compression)
+	}
+	// Every reader knows plain and dictionary encodings in version 1 pages. The library's defaults are newer.
+	options := append(withoutBounds(schema, nil), parquet.DefaultEncoding(&parquet.Plain), parquet.DataPageVersion(1))
+	if compression == "zstd" && schema.TypeOf(columns.Value) != "" {
+		options = append(options, parquet.PageBufferSize(zstdBlockBytes/2))
+	}
+	return append(options, parquet.Compression(codec), parquet.DataPageStatistics(false),
+		parquet.WriteBufferSize(writeBytes)), nil
+}
+
+// Writer writes one file after the other and keeps its memory. It is not for concurrent use.
+type Writer struct {
+	file   *parquet.GenericWriter[any]
+	kinds  []parquet.Kind // by leaf
+	values []parquet.Value
+	held   int // bytes of the open row group
+}
+
+// NewWriter makes a writer for files of one schema.
+func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
+	options, err := Options(schema, compression)
+	if err != nil {
+		return nil, err
+	}
+	converted := parquet.NewSchema("record", groupOf(schema))
+	w := &Writer{file: parquet.NewGenericWriter[any](io.Discard, append(options, converted)...)}
+	for _, path := range converted.Columns() {
+		leaf, _ := converted.Lookup(path...)
+		w.kinds = append(w.kinds, leaf.Node.Type().Kind())
+	}
+	return w, nil
+}
+
+// Begin begins a file. All files of a writer have metadata with the same keys.
+func (w *Writer) Begin(out io.Writer, metadata map[string]string) {
+	w.file.Reset(out)
+	w.held = 0
+	for _, key := range slices.Sorted(maps.Keys(metadata)) {
+		w.file.SetKeyValueMetadata(key, metadata[key])
+	}
+}
+
+// Write copies rows into the file.
+func (w *Writer) Write(rows *columns.Rows) error {
+	if rows.Count == 0 {
+		return nil
+	}
+	for i, column := range w.file.ColumnWriters() {
+		if _, err := column.WriteRowValues(w.convert(rows, i)); err != nil {
+			return err
+		}
+	}
+	if w.held < rowGroupBytes {
+		return nil
+	}
+	w.held = 0
+	return w.file.Flush()
+}
+
+// End completes the file.
+func (w *Writer) End() error { return w.file.Close() }

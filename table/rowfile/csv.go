@@ -1,0 +1,229 @@
+package rowfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// table is the form of a CSV file.
+type table struct {
+	dialect
+	reader     *Reader
+	header     []byte
+	columns    []column
+	needed     int   // cells of a row: up to the last column with a name
+	picked     []int // the column of each of Options.Fields
+	unitsLine  int64
+	totalIsRow bool // rows in the middle are called "Total", too
+	allQuoted  bool // so "" says no more than an empty cell
+
+	sample          tableSample // of this file alone
+	watchCommas     bool        // numbers such as 1.500 are read as fractions only because no decimal comma was seen
+	commas, escapes doubt
+
+	mayBePlain bool
+	endsText   [256]bool // the bytes that a plain text does not have
+}
+
+type column struct {
+	name        string
+	label       []byte // "name":
+	unnamed     bool   // left out where it is empty
+	given, kind Type
+	fields      []int // that are picked from it
+
+	odd         string // the first sampled value that is no number, with its line
+	noThousands bool   // a number such as 1.500 is ambiguous, and the sample had none
+	misfits     doubt
+}
+
+// noColumn is the column of a field that is a Constant.
+const noColumn = -1
+
+func (r *Reader) openCSV(start sample, c *cutter) error {
+	delimiter := r.options.Delimiter
+	if announced := start.announcedDelimiter(); announced != 0 {
+		delimiter, c.skip = cmp.Or(delimiter, announced), 1
+	}
+	from := max(r.options.HeaderLine, c.skip+1)
+	if delimiter == 0 {
+		delimiter = start.delimiter(from, &r.options)
+	}
+	t := &table{reader: r, dialect: start.dialect(delimiter, &r.options), allQuoted: true}
+	c.split, r.decode = t.split, t.decode
+	rows := start.rows(t.dialect, from, typeRows)
+	names := r.options.Columns
+	switch {
+	case len(bytes.TrimSpace(start.text)) == 0 && start.whole:
+		return nil
+	case len(names) > 0 && r.options.HeaderLine == 0:
+	case len(rows) == 0:
+		return fmt.Errorf("there is no header from line %d on: check its quotes, --delimiter and --header-line", from)
+	default:
+		at, err := t.chooseHeader(rows)
+		if err != nil {
+			return err
+		}
+		if len(names) == 0 {
+			for _, cell := range rows[at].cells {
+				names = append(names, strings.TrimSpace(string(cell.text)))
+			}
+		}
+		t.allQuoted = rows[at].allQuoted()
+		t.header, c.skip, rows = bytes.Clone(rows[at].text), rows[at].line, rows[at+1:]
+	}
+	if !utf8.ValidString(strings.Join(names, ",")) {
+		return fmt.Errorf("the header: %w", errNotUTF8)
+	}
+	names = t.nameColumns(names)
+	for _, field := range r.options.Fields {
+		at, err := t.findColumn(names, field)
+		if err != nil {
+			return err
+		}
+		t.picked = append(t.picked, at)
+	}
+	t.preparePlain()
+	r.table, c.split, t.escapes.reason = t, t.splitRows(c.skip), t.escapeAdvice(rows)
+	return t.settleTypes(names, t.dataRows(rows))
+}
+
+func (t *table) chooseHeader(rows []sampleRow) (at int, err error) {
+	if t.reader.options.HeaderLine != 0 {
+		return 0, nil
+	}
+	if at, err = findHeader(rows); rows[at].line > 1 {
+		t.reader.note(fmt.Sprintf("the header is line %d, and the lines above it are left out; --header-line names another",
+			rows[at].line))
+	}
+	if len(rows[at].cells) == 1 && t.reader.options.Delimiter == 0 {
+		t.reader.note(fmt.Sprintf("it has one column, %.60q; if it has more, give --delimiter", rows[at].text))
+	}
+	return at, err
+}
+
+// nameColumns gives each column a name of its own, and returns these.
+func (t *table) nameColumns(given []string) []string {
+	t.columns = make([]column, len(given))
+	names, uses := make([]string, len(given)), map[string]int{}
+	for i, base := range given {
+		c := &t.columns[i]
+		if c.unnamed = base == ""; c.unnamed {
+			base = fmt.Sprintf("column_%d", i+1)
+		} else {
+			t.needed = i + 1
+		}
+		for c.name = base; uses[c.name] > 0; c.name = fmt.Sprintf("%s_%d", base, uses[base]) {
+			uses[base]++
+		}
+		uses[c.name]++
+		names[i], c.label = c.name, append(appendString(nil, []byte(c.name)), ':')
+		c.misfits.column = c.name
+		c.misfits.reason = fmt.Sprintf("values that do not have the type of column %q stay text; see --types and --decimal",
+			c.name)
+	}
+	return names
+}
+
+// findColumn prefers the name as it is written to that in another case. For a Constant it returns noColumn.
+func (t *table) findColumn(names []string, wanted string) (int, error) {
+	at := slices.Index(names, wanted)
+	if at < 0 {
+		at = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
+	}
+	if at == noColumn && !t.reader.options.hasConstant(wanted) {
+		return 0, fmt.Errorf("there is no column %q: it has %.500s", wanted, strings.Join(names, ", "))
+	}
+	return at, nil
+}
+
+// dataRows finds out which rows of the sample will be rejected, and returns the others.
+func (t *table) dataRows(rows []sampleRow) []sampleRow {
+	if len(rows) == 0 {
+		t.allQuoted = false
+		return nil
+	}
+	if isUnits(rows) {
+		t.unitsLine = rows[0].line
+	}
+	t.totalIsRow = slices.ContainsFunc(rows[:len(rows)-1], func(row sampleRow) bool { return isTotal(row.cells) })
+	rows = slices.DeleteFunc(rows, func(row sampleRow) bool {
+		return t.check(&rawRow{number: row.line, text: row.text, last: true}, row.cells) != nil
+	})
+	t.allQuoted = t.allQuoted && t.escape != EscapePostgres &&
+		!slices.ContainsFunc(rows, func(row sampleRow) bool { return !row.allQuoted() })
+	return rows
+}
+
+// check tells why a row is not one of the table.
+func (t *table) check(raw *rawRow, cells []cell) error {
+	extra := cells[min(len(cells), len(t.columns)):]
+	switch {
+	case !utf8.Valid(raw.text),
+		t.escape == EscapePostgres && slices.ContainsFunc(cells, func(c cell) bool { return !utf8.Valid(c.text) }):
+		return errNotUTF8
+	case len(cells) < t.needed || slices.ContainsFunc(extra, func(c cell) bool { return len(c.text) > 0 }):
+		var hint string
+		if t.escapes.reason != "" && bytes.IndexByte(raw.text, '\\') >= 0 {
+			hint = "; " + t.escapes.reason
+		}
+		return fmt.Errorf("the table has %d columns, and this row has %d (delimiter %q)%s",
+			len(t.columns), len(cells), t.delimiter, hint)
+	case raw.number == t.unitsLine:
+		return errors.New("it looks like a row of units")
+	case raw.last && !t.totalIsRow && isTotal(cells):
+		return errors.New("it looks like a row of totals")
+	case len(cells) > 1 && bytes.Equal(raw.text, t.header):
+		return errors.New("it repeats the header")
+	}
+	return nil
+}
+
+func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
+	t.cut(p, raw.text)
+	if err := t.check(raw, p.cells); err != nil {
+		return err
+	}
+	t.countEscapes(p, raw)
+	t.countCommas(p, raw)
+	cells := p.cells[:min(len(p.cells), len(t.columns))]
+	start := len(p.decoded)
+	p.decoded = append(p.decoded, '{')
+	out := p.decoded
+	for i, cell := range cells {
+		c := &t.columns[i]
+		if c.unnamed && len(cell.text) == 0 {
+			continue
+		}
+		switch out = append(out, c.label...); {
+		case t.isNull(c, cell):
+			out = append(out, "null"...)
+		case c.kind != Text:
+			out = t.appendTyped(out, p, c, cell.text, raw.number)
+		default:
+			out = appendString(out, cell.text)
+		}
+		out = append(out, ',')
+	}
+	p.decoded = closeList(out, '}')
+	row.Value = p.decoded[start:]
+	for i, at := range t.picked {
+		if at != noColumn && at < len(cells) && !t.isNull(&t.columns[at], cells[at]) {
+			row.Fields[i] = cells[at].text
+		}
+	}
+	return nil
+}
+
+// isNull knows \N from the dumps of databases.
+func (t *table) isNull(c *column, value cell) bool {
+	if len(value.text) == 0 {
+		return !value.quoted || t.allQuoted || c.kind != Text
+	}
+	return string(value.text) == `\N` && !value.quoted
+}

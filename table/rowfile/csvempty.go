@@ -1,0 +1,82 @@
+package rowfile
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// EmptyRows is what becomes of a CSV row whose cells are all empty. With the zero value it is a record in a table of
+// one column and with EscapePostgres, and else it is skipped.
+type EmptyRows string
+
+// The choices.
+const (
+	KeepEmptyRows EmptyRows = "keep"
+	SkipEmptyRows EmptyRows = "skip"
+)
+
+// emptyRows cuts a table into rows and decides about the empty ones.
+type emptyRows struct {
+	table       *table
+	keep, guess bool
+	doubt       doubt
+
+	headerEnd, line int64 // the last line of the header, and of what was cut
+	first, skipped  int64 // the first line and the number of the rows that were skipped since the last other row
+}
+
+func (t *table) splitRows(headerEnd int64) func(text []byte, whole bool) cut {
+	choice := t.reader.options.EmptyRows
+	e := &emptyRows{table: t, headerEnd: headerEnd, guess: choice == "" && t.escape != EscapePostgres}
+	e.keep = choice == KeepEmptyRows || choice == "" && (t.escape == EscapePostgres || len(t.columns) == 1)
+	e.doubt.reason = "a row whose cells are all empty makes no record; give --empty-rows keep or --empty-rows skip"
+	if e.keep {
+		e.doubt.reason = "in a table of one column an empty line is a row with null; give --empty-rows keep or " +
+			"--empty-rows skip"
+	}
+	return e.split
+}
+
+func (e *emptyRows) split(text []byte, whole bool) cut {
+	next := e.table.split(text, whole)
+	line := e.line + 1
+	if e.line += next.count; next.size == 0 || line <= e.headerEnd {
+		return next
+	}
+	row := bytes.TrimRight(text[:next.size], "\r\n")
+	switch {
+	case !e.isEmpty(row):
+		// Spreadsheets save empty rows below a table, so only those before another row are in doubt.
+		if e.skipped > 0 && len(next.row) > 0 {
+			e.count(e.first, e.skipped)
+			e.skipped = 0
+		}
+	case e.keep:
+		next.row, next.keep = row, true
+		e.count(line, 1)
+	default:
+		if next.row, e.skipped = nil, e.skipped+1; e.skipped == 1 {
+			e.first = line
+		}
+	}
+	return next
+}
+
+// isEmpty reports whether a line is a row of empty cells. An empty line is one only in a table of one column.
+func (e *emptyRows) isEmpty(line []byte) bool {
+	t, cells := e.table, 1
+	for _, c := range line {
+		if c == t.delimiter {
+			cells++
+		} else if c != ' ' || t.escape == EscapePostgres {
+			return false
+		}
+	}
+	return cells > 1 || len(t.columns) == 1
+}
+
+func (e *emptyRows) count(line, rows int64) {
+	if e.guess {
+		e.table.reader.count(nil, &e.doubt, rows, func() string { return fmt.Sprintf("line %d", line) })
+	}
+}

@@ -1,0 +1,160 @@
+package rowfile
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// Samples combines what the first rows of several CSV files show, so that files with the same column names get the
+// same types. Add all readers first, and then Apply it to each before its rows are read. The zero value is ready.
+type Samples struct{ byNames map[string]*tableSample }
+
+// tableSample is what the first rows of one or more files show.
+type tableSample struct {
+	columns map[string]columnSample
+	commas  bool // some numbers have, or probably have, a decimal comma
+}
+
+// columnSample counts the values of a column that are not missing.
+type columnSample struct {
+	values, numbers, booleans, amounts int
+	thousands, fractions               int // numbers such as 1.500, and other numbers with a point
+}
+
+// Add adds the first rows of a reader. It ignores other formats than CSV.
+func (s *Samples) Add(r *Reader) {
+	if r.table == nil {
+		return
+	}
+	if s.byNames == nil {
+		s.byNames = map[string]*tableSample{}
+	}
+	own, key := &r.table.sample, r.table.sortedNames()
+	all := cmp.Or(s.byNames[key], &tableSample{columns: map[string]columnSample{}})
+	for name, a := range own.columns {
+		b := all.columns[name]
+		all.columns[name] = columnSample{
+			values: a.values + b.values, numbers: a.numbers + b.numbers, booleans: a.booleans + b.booleans,
+			amounts: a.amounts + b.amounts, thousands: a.thousands + b.thousands, fractions: a.fractions + b.fractions,
+		}
+	}
+	s.byNames[key], all.commas = all, all.commas || own.commas
+}
+
+// Apply gives the columns of a reader the types that fit all files with the same names.
+func (s *Samples) Apply(r *Reader) {
+	if r.table != nil {
+		r.table.chooseTypes(cmp.Or(s.byNames[r.table.sortedNames()], &r.table.sample))
+	}
+}
+
+func (t *table) sortedNames() string {
+	names := make([]string, len(t.columns))
+	for i := range t.columns {
+		names[i] = t.columns[i].name
+	}
+	slices.Sort(names)
+	return fmt.Sprintf("%q", names)
+}
+
+// takeSample counts the values of the first rows.
+func (t *table) takeSample(rows []sampleRow) {
+	t.sample = tableSample{columns: map[string]columnSample{}, commas: t.delimiter == ';'}
+	var scratch []byte
+	for i := range t.columns {
+		c, seen := &t.columns[i], columnSample{}
+		for _, row := range rows {
+			if i >= len(row.cells) || len(row.cells[i].text) == 0 || isMissing(row.cells[i].text) {
+				continue
+			}
+			text := row.cells[i].text
+			var ok bool
+			seen.values++
+			switch scratch, ok = t.appendNumber(scratch[:0], text); {
+			case ok:
+				seen.addNumber(text)
+			case booleanOf(text) != "":
+				seen.booleans++
+			case jsonscan.SkipDigits(text, 0) != len(text): // else it is a code, such as 01569
+				if c.odd == "" {
+					c.odd = fmt.Sprintf("%.40q in line %d", text, row.line)
+				}
+				if isAmount(text) {
+					seen.amounts++
+				}
+				t.sample.commas = t.sample.commas || hasDecimalComma(text)
+			}
+		}
+		t.sample.columns[c.name] = seen
+	}
+}
+
+func (s *columnSample) addNumber(text []byte) {
+	if s.numbers++; mayMarkThousands(text) {
+		s.thousands++
+	} else if bytes.IndexByte(text, '.') >= 0 {
+		s.fractions++
+	}
+}
+
+// chooseTypes gives each column a type that all sampled values have, unless the options name one.
+func (t *table) chooseTypes(sample *tableSample) {
+	guessMark := t.reader.options.Decimal == 0
+	t.reader.typeNotes, t.watchCommas = nil, false
+	note := func(format string, args ...any) {
+		t.reader.typeNotes = append(t.reader.typeNotes, fmt.Sprintf(format, args...))
+	}
+	for i := range t.columns {
+		c := &t.columns[i]
+		seen := sample.columns[c.name]
+		// One number such as 1.5 shows that the points of a column are decimal marks.
+		openMark := guessMark && seen.fractions == 0
+		c.kind, c.noThousands = Text, false
+		switch {
+		case c.given != 0:
+			c.kind = c.given
+		case seen.values == 0:
+		case seen.numbers == seen.values && openMark && sample.commas && seen.thousands > 0:
+			note("column %q stays text: its points may mark decimals or thousands; "+
+				"give --decimal point or --decimal comma", c.name)
+		case seen.numbers == seen.values:
+			c.kind, c.noThousands = Number, openMark && sample.commas
+			t.watchCommas = t.watchCommas || openMark && seen.thousands > 0
+		case seen.booleans == seen.values:
+			c.kind = Boolean
+		case c.odd != "" && 2*(seen.numbers+seen.amounts) > seen.values:
+			note("column %q stays text: %s is not a plain number; see --decimal and --types", c.name, c.odd)
+		}
+	}
+	t.endsText[','] = t.watchCommas || t.delimiter == ','
+}
+
+// mayMarkThousands reports whether a number is written as 1.500 is.
+func mayMarkThousands(number []byte) bool {
+	number = bytes.TrimPrefix(number, []byte("-"))
+	point := bytes.IndexByte(number, '.')
+	return point > 0 && point <= 3 && len(number) == point+4 && number[0] != '0'
+}
+
+// hasDecimalComma reports whether a text is an amount such as 7,25 or 1.234,50 €.
+func hasDecimalComma(text []byte) bool {
+	comma := bytes.IndexByte(text, ',')
+	return comma > 0 && text[comma-1]-'0' <= 9 && jsonscan.ByteAt(text, comma+1)-'0' <= 9 &&
+		!bytes.ContainsAny(text[comma+1:], ",.") && isAmount(text)
+}
+
+// countCommas counts the decimal commas in the current row of a file whose first rows had none.
+func (t *table) countCommas(p *Piece, raw *rawRow) {
+	if !t.watchCommas {
+		return
+	}
+	for _, c := range p.cells {
+		if hasDecimalComma(c.text) {
+			t.reader.count(p, &t.commas, 1, func() string { return fmt.Sprintf("%.40q in line %d", c.text, raw.number) })
+		}
+	}
+}

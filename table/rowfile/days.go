@@ -1,0 +1,158 @@
+package rowfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+)
+
+// maxOpenDays bounds memory and file descriptors: an open file holds a page of each column. Most records are in the
+// order of their times, and need one or two.
+const maxOpenDays = 8
+
+// OpenDays reads the files into which an export by day has divided one range of offsets, in the order of the offsets.
+// A file is open only from its first record to its last. If too many overlap, the others go through a temporary file.
+func OpenDays(names []string, options Options) (r *Reader, err error) {
+	defer catchDamage(&err)
+	merged := &days{}
+	for _, name := range names {
+		d := &day{name: name}
+		err := d.advance()
+		d.close()
+		if err == nil {
+			merged.insert(d)
+		} else if err != io.EOF {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	r = &Reader{options: options, Exported: true, closers: []io.Closer{merged}}
+	r.readParquet(merged.next)
+	return r, nil
+}
+
+type days struct {
+	waiting []*day // the lowest offset last
+	current *day
+	open    int // files
+	spool   spool
+}
+
+func (m *days) insert(d *day) {
+	at, _ := slices.BinarySearchFunc(m.waiting, d, func(a, b *day) int { return cmp.Compare(b.offset, a.offset) })
+	m.waiting = slices.Insert(m.waiting, at, d)
+}
+
+// next copies the row with the next offset into a piece.
+func (m *days) next(p *Piece) (row rawRow, err error) {
+	if m.current != nil {
+		switch err := m.current.advance(); err {
+		case nil:
+			m.insert(m.current)
+		case io.EOF:
+			m.release(m.current)
+		default:
+			return row, fmt.Errorf("%s: %w", m.current.name, err)
+		}
+	}
+	if m.current = nil; len(m.waiting) == 0 {
+		return row, io.EOF
+	}
+	last := len(m.waiting) - 1
+	if m.current, m.waiting = m.waiting[last], m.waiting[:last]; m.current.rows == nil && m.current.spooled == nil {
+		if err := m.start(m.current); err != nil {
+			return row, fmt.Errorf("%s: %w", m.current.name, err)
+		}
+	}
+	if m.current.spooled != nil {
+		return m.current.spooled.take(p)
+	}
+	return m.current.rows.take(p), nil
+}
+
+// start moves to the first row of a day.
+func (m *days) start(d *day) (err error) {
+	if err := d.advance(); err != nil {
+		return err
+	}
+	if m.open++; m.open <= maxOpenDays {
+		return nil
+	}
+	spooled, err := m.spool.add(d.rows)
+	if m.release(d); err != nil {
+		return err
+	}
+	d.spooled = spooled
+	return d.advance()
+}
+
+func (m *days) release(d *day) {
+	if d.rows != nil {
+		m.open--
+	}
+	d.close()
+}
+
+// Close closes the files that are open.
+func (m *days) Close() error {
+	for _, d := range append(m.waiting, m.current) {
+		if d != nil {
+			d.close()
+		}
+	}
+	if m.spool.file != nil {
+		m.spool.file.Close()
+	}
+	return nil
+}
+
+type day struct {
+	name    string
+	file    *os.File
+	rows    *parquetFile // nil while it is closed
+	spooled *spooledDay  // takes the place of both
+	offset  int64        // of the present row, or of the first while it is closed
+}
+
+func (d *day) advance() (err error) {
+	if d.spooled != nil {
+		d.offset, err = d.spooled.advance()
+		return err
+	}
+	if d.rows == nil {
+		if err := d.open(); err != nil {
+			return err
+		}
+	}
+	if err := d.rows.advance(); err != nil {
+		return err
+	}
+	d.offset = d.rows.exported.offset.first(d.rows.leaves).Int64()
+	return nil
+}
+
+func (d *day) open() (err error) {
+	if d.file, err = os.Open(d.name); err != nil {
+		return err
+	}
+	info, err := d.file.Stat()
+	if err != nil {
+		return err
+	}
+	if d.rows, err = newParquetFile(io.NewSectionReader(d.file, 0, info.Size())); err == nil && d.rows.exported == nil {
+		return errors.New("it has the name of a file of firn export, but not the columns")
+	}
+	return err
+}
+
+func (d *day) close() {
+	if d.rows != nil {
+		_ = d.rows.Close()
+	}
+	if d.file != nil {
+		d.file.Close()
+	}
+	d.file, d.rows = nil, nil
+}

@@ -1,0 +1,47 @@
+package rowfile
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// Doubt counts the values or rows of an input that may not have been read as their writer meant them.
+type Doubt struct {
+	Column string `json:"column,omitempty"`
+	Reason string `json:"reason"` // with the flag that settles it
+	Count  int64  `json:"count"`
+}
+
+// doubt is a Doubt that several goroutines count.
+type doubt struct {
+	column, reason string
+	count          atomic.Int64
+}
+
+// count adds to a doubt. The first time, it makes a note of the reason, after the place that example returns. The rows
+// of a piece from Peek do not count, as they are decoded again.
+func (r *Reader) count(p *Piece, d *doubt, n int64, example func() string) {
+	if p != nil && p.peeked || d.count.Add(n) > n {
+		return
+	}
+	r.note(example() + ": " + d.reason)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.doubts = append(r.doubts, d)
+}
+
+// Doubts returns the counts for the rows that were decoded so far.
+func (r *Reader) Doubts() []Doubt {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	doubts := make([]Doubt, len(r.doubts))
+	for i, d := range r.doubts {
+		doubts[i] = Doubt{Column: d.column, Reason: d.reason, Count: d.count.Load()}
+	}
+	slices.SortFunc(doubts, func(a, b Doubt) int {
+		return cmp.Or(strings.Compare(a.Column, b.Column), strings.Compare(a.Reason, b.Reason))
+	})
+	return doubts
+}

@@ -1,0 +1,171 @@
+package rowfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+)
+
+// exportedColumns are where a file of `firn export`, or of Spark's Kafka source, has the parts of a record.
+type exportedColumns struct {
+	key, partition, offset, timestamp *node
+	headers                           *node // nil: Spark was not asked for them
+	value                             *node // nil if the value is spread over the three below
+	fields, other, deleted            *node
+	foreign                           []string // names of columns that are no part of a record
+}
+
+// findExportedColumns returns nil for a file that does not hold records.
+func findExportedColumns(root *node, file *parquet.File) (*exportedColumns, error) {
+	parts := map[columns.Part]*node{}
+	fields := &node{sparse: true}
+	var schema columns.Schema
+	if described, ok := file.Lookup("firn.columns"); ok {
+		if err := json.Unmarshal([]byte(described), &schema); err != nil {
+			return nil, fmt.Errorf("the metadata firn.columns: %w", err)
+		}
+	}
+	// Tools that add or drop columns may keep the metadata.
+	if !slices.EqualFunc(schema, root.children, func(c columns.Column, n *node) bool { return c.Name == n.name }) {
+		schema = nil
+		for _, n := range root.children {
+			parts[columns.Part(n.name)] = n
+		}
+	}
+	for i, column := range schema {
+		if n := root.children[i]; column.Holds != "" {
+			parts[column.Holds] = n
+		} else {
+			restoreField(n, column)
+			fields.children = append(fields.children, n)
+		}
+	}
+	e := &exportedColumns{
+		key: parts[columns.Key], partition: parts[columns.Partition], offset: parts[columns.Offset],
+		timestamp: parts[columns.Time], headers: parts[columns.Headers], value: parts[columns.Value],
+		fields: fields, other: parts[columns.Other], deleted: parts[columns.Deleted],
+	}
+	if parts[columns.TimestampType] == nil || !e.complete() {
+		return nil, nil
+	}
+	known := columns.Raw(columns.Binary, columns.Binary)
+	for _, n := range root.children {
+		if schema == nil && known.TypeOf(columns.Part(n.name)) == "" {
+			e.foreign = append(e.foreign, n.name)
+		}
+	}
+	return e, nil
+}
+
+func (e *exportedColumns) complete() bool {
+	if slices.Contains([]*node{e.key, e.partition, e.offset, e.timestamp}, nil) {
+		return false
+	}
+	body := cmp.Or(e.value, e.other)
+	return body != nil && (e.value != nil || e.deleted != nil) && body.hasBytes && e.key.hasBytes &&
+		e.timestamp.moment != nil && (e.headers == nil || e.headers.endLeaf == e.headers.firstLeaf+2)
+}
+
+// restoreField has a node write what the export has read.
+func restoreField(n *node, column columns.Column) {
+	n.rename(column.Field)
+	n.sparse = true
+	children := n.children
+	switch {
+	case column.Type == columns.JSON:
+		n.write = appendEmbedded
+	case n.wrapper:
+		children = children[0].children
+	}
+	for i, child := range column.Children {
+		restoreField(children[i], child)
+	}
+}
+
+func (n *node) first(row leaves) parquet.Value { return row[n.firstLeaf][0] }
+
+func (e *exportedColumns) take(p *Piece, row leaves) rawRow {
+	record := &kgo.Record{
+		Key: p.keep(e.key.first(row)), Partition: e.partition.first(row).Int32(), Offset: e.offset.first(row).Int64(),
+		Timestamp: time.UnixMilli(-1),
+	}
+	if timestamp := e.timestamp.first(row); !timestamp.IsNull() {
+		record.Timestamp = e.timestamp.moment(timestamp)
+	}
+	if e.headers != nil {
+		for i, key := range row[e.headers.firstLeaf] {
+			if !key.IsNull() {
+				record.Headers = append(record.Headers,
+					kgo.RecordHeader{Key: string(key.ByteArray()), Value: p.keep(row[e.headers.firstLeaf+1][i])})
+			}
+		}
+	}
+	switch start := len(p.text); {
+	case e.value != nil:
+		record.Value = p.keep(e.value.first(row))
+	case !e.deleted.first(row).Boolean():
+		p.text = e.fields.appendOne(p.text, row)
+		if other := e.other.first(row); !other.IsNull() {
+			p.text = appendMerged(p.text[:start], bytes.Clone(p.text[start:]), other.ByteArray())
+		}
+		record.Value = p.text[start:]
+	}
+	return rawRow{text: record.Value, record: record}
+}
+
+// keep copies bytes into the piece. Only null is nil.
+func (p *Piece) keep(value parquet.Value) []byte {
+	if value.IsNull() {
+		return nil
+	}
+	start := len(p.text)
+	if p.text = append(p.text, value.ByteArray()...); len(p.text) == start {
+		return []byte{}
+	}
+	return p.text[start:]
+}
+
+// appendMerged appends an object with the members of two. Objects of the same name are merged likewise. Of other values
+// with the same name the second counts: a column may have only a part of a list or a time.
+func appendMerged(dst, first, second []byte) []byte {
+	type member struct{ name, value []byte }
+	var others []member
+	jsonscan.Members(second, func(name, value []byte) { others = append(others, member{name, value}) })
+	dst = append(dst, '{')
+	jsonscan.Members(first, func(name, value []byte) {
+		dst = append(append(dst, name...), ':')
+		at := slices.IndexFunc(others, func(m member) bool { return bytes.Equal(textOf(m.name), textOf(name)) })
+		if at < 0 {
+			dst = append(append(dst, value...), ',')
+			return
+		}
+		if other := others[at].value; value[0] == '{' && other[0] == '{' {
+			dst = append(appendMerged(dst, value, other), ',')
+		} else {
+			dst = append(append(dst, other...), ',')
+		}
+		others = slices.Delete(others, at, at+1)
+	})
+	for _, m := range others {
+		dst = append(append(append(append(dst, m.name...), ':'), m.value...), ',')
+	}
+	return closeList(dst, '}')
+}
+
+// decodeRecord picks fields from the value of an exported record.
+func (p picker) decodeRecord(_ *Piece, raw *rawRow, row *Row) error {
+	if row.Value = raw.text; len(p) > 0 && !p.pick(bytes.TrimSpace(raw.text), row.Fields) {
+		return errors.New("its value is not JSON, so it has no fields")
+	}
+	return nil
+}

@@ -1,0 +1,307 @@
+package rowfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// formatLines is how many lines tell the format of a text.
+const formatLines = 20
+
+func textFormat(head []byte) string {
+	var lines [][]byte
+	objects := 0 // lines that are one, from margin to margin
+	for line := range bytes.Lines(head) {
+		if row := splitJSONLine(line, true).row; len(row) > 0 {
+			if line[0] == '{' && jsonscan.Valid(line) {
+				objects++
+			}
+			if lines = append(lines, row); len(lines) == formatLines {
+				break
+			}
+		}
+	}
+	if len(lines) == 0 {
+		return CSV
+	}
+	first := lines[0]
+	second := jsonscan.ByteAt(first, jsonscan.SkipSpace(first, 1))
+	switch {
+	case first[0] == '[' && len(lines) > 1 && jsonscan.Valid(first) && second != '{':
+		return JSONLines
+	case first[0] == '[' && (jsonscan.Valid(first) || strings.IndexByte("\x00{[\"", second) >= 0):
+		return JSON
+	case 2*objects >= len(lines):
+		return JSONLines
+	case first[0] != '{' || strings.IndexByte("\x00\"'}", second) < 0:
+		return CSV
+	case objects > 0 || valueEnd(first) == len(first):
+		return JSONLines
+	}
+	return JSON
+}
+
+func splitJSONLine(text []byte, whole bool) cut {
+	size := lineEnd(text, 0, whole)
+	row := bytes.TrimSpace(bytes.TrimPrefix(text[:size], []byte(byteOrderMark)))
+	if isRemark(row) {
+		row = nil
+	}
+	return cut{size: size, count: 1, row: bytes.TrimSuffix(row, []byte(","))}
+}
+
+func isRemark(line []byte) bool {
+	return jsonscan.ByteAt(line, 0) == '#' || bytes.HasPrefix(line, []byte("//")) || isFence(line)
+}
+
+// openJSON returns the head from where the rows begin.
+func (r *Reader) openJSON(head []byte, c *cutter) ([]byte, error) {
+	values := &jsonValues{onlyFirst: r.options.Array != ""}
+	c.split, c.end, r.decode = values.split, values.end, newPicker(r.options.Fields).decodeValue
+	if r.options.Array == "" {
+		return head, nil
+	}
+	decoder := json.NewDecoder(bytes.NewReader(head))
+	found := true
+	for name := range strings.SplitSeq(r.options.Array, ".") {
+		found = found && enterField(decoder, name)
+	}
+	if token, _ := decoder.Token(); !found || token != json.Delim('[') {
+		return nil, fmt.Errorf("--rows: no array %q begins in the first %d MiB", r.options.Array, sampleBytes>>20)
+	}
+	return head[decoder.InputOffset()-1:], nil
+}
+
+// enterField moves a decoder from before an object to before the value of one of its fields.
+func enterField(decoder *json.Decoder, name string) bool {
+	if token, _ := decoder.Token(); token != json.Delim('{') {
+		return false
+	}
+	for decoder.More() {
+		if token, _ := decoder.Token(); token == name {
+			return true
+		}
+		if decoder.Decode(new(json.RawMessage)) != nil {
+			break
+		}
+	}
+	return false
+}
+
+// watchOuterObject calls noteOuterObject if the whole text is one value, also if it is longer than the sample.
+func (r *Reader) watchOuterObject(start sample) {
+	if start.whole {
+		r.noteOuterObject(start.text)
+		return
+	}
+	if jsonscan.ByteAt(start.text, jsonscan.SkipSpace(start.text, 0)) != '{' {
+		return
+	}
+	fill := r.fill
+	r.fill = func(p *Piece) error {
+		r.fill = fill
+		err := fill(p)
+		if err == nil && p.rows[0].last {
+			r.noteOuterObject(p.rows[0].text)
+		}
+		return err
+	}
+}
+
+// noteOuterObject points out that a text is one object that holds a table: a list of objects, as in the responses of
+// services, or the columns or rows that pandas writes without orient="records".
+func (r *Reader) noteOuterObject(text []byte) {
+	if text = bytes.TrimSpace(text); jsonscan.ByteAt(text, 0) != '{' || !jsonscan.Valid(text) {
+		return
+	}
+	var members, alike, split int
+	var first string
+	var hasRows bool
+	jsonscan.Members(text, func(name, value []byte) {
+		if value[0] == '[' && jsonscan.ByteAt(value, jsonscan.SkipSpace(value, 1)) == '{' {
+			hasRows = true
+			r.note(fmt.Sprintf("it is one object, so one record; --rows %s makes one of each element of that field", name))
+		}
+		if value[0] == '[' && (string(name) == `"columns"` || string(name) == `"data"`) {
+			split++
+		}
+		outline := outlineOf(value)
+		if members++; members == 1 {
+			first = outline
+		}
+		if outline != "" && outline == first {
+			alike++
+		}
+	})
+	if !hasRows && (split == 2 || alike == members && (members > 1 || strings.HasPrefix(first, `"0"`))) {
+		r.note(`it is one object, so one record; if it is a table from pandas, write it with to_json(orient="records")`)
+	}
+}
+
+// outlineOf is equal for the columns of a table: the names of an object, or the length of an array. It is empty for
+// other values.
+func outlineOf(value []byte) string {
+	var outline []byte
+	var elements []json.RawMessage
+	if value[0] == '{' {
+		jsonscan.Members(value, func(name, _ []byte) { outline = append(outline, name...) })
+	} else if json.Unmarshal(value, &elements) == nil && len(elements) > 0 {
+		outline = fmt.Append(nil, len(elements))
+	}
+	return string(outline)
+}
+
+// jsonValues cuts values that follow each other, and the elements of those that are arrays.
+type jsonValues struct {
+	onlyFirst bool // what follows the first array is passed over
+	inArray   bool
+	done      bool
+}
+
+func (j *jsonValues) split(text []byte, whole bool) cut {
+	switch c := text[0]; {
+	case j.done:
+		return cut{size: len(text)}
+	case c == ',' || c <= ' ':
+		return cut{size: jsonscan.SkipSpace(text, 1)}
+	case c == '[' && !j.inArray, c == ']' && j.inArray:
+		j.inArray, j.done = c == '[', c == ']' && j.onlyFirst
+		return cut{size: 1}
+	case c == '#' || c == '/' || c == '`':
+		if size := lineEnd(text, 0, whole); size == 0 || isRemark(bytes.TrimSpace(text[:size])) {
+			return cut{size: size}
+		}
+	}
+	size := valueEnd(text)
+	if size == 0 && whole {
+		j.inArray = false // the row says it
+		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends before this value does")}
+	}
+	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}
+}
+
+func (j *jsonValues) end() error {
+	if j.inArray {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+
+// valueEnd finds the end of a value by its brackets alone, so that one with a fault has an end, too. It is 0 if more
+// text is needed.
+func valueEnd(text []byte) int {
+	for at, depth := 0, 0; at < len(text); at++ {
+		switch text[at] {
+		case '"':
+			for at = jsonscan.SkipPlain(text, at+1); at < len(text) && text[at] != '"' && text[at] != '\n'; {
+				if text[at] == '\\' {
+					at++
+				}
+				at = jsonscan.SkipPlain(text, at+1)
+			}
+		case '{', '[':
+			depth++
+		case '}', ']':
+			if depth--; depth <= 0 {
+				return max(at+1+depth, 1)
+			}
+		case ',', '\n':
+			if depth == 0 {
+				return at
+			}
+		}
+	}
+	return 0
+}
+
+// picker has the names of the fields that are picked from JSON.
+type picker [][]byte
+
+func newPicker(names []string) picker {
+	p := make(picker, len(names))
+	for i, name := range names {
+		p[i] = []byte(name)
+	}
+	return p
+}
+
+// decodeLine leaves the text as it is.
+func (p picker) decodeLine(_ *Piece, raw *rawRow, row *Row) error {
+	if !utf8.Valid(raw.text) {
+		return errNotUTF8
+	}
+	if !p.pick(raw.text, row.Fields) {
+		return fmt.Errorf("it is %w", jsonscan.Fault(raw.text))
+	}
+	row.Value = raw.text
+	return nil
+}
+
+// decodeValue puts a value on one line.
+func (p picker) decodeValue(piece *Piece, raw *rawRow, row *Row) error {
+	if err := p.decodeLine(piece, raw, row); err != nil || bytes.IndexByte(raw.text, '\n') < 0 {
+		return err
+	}
+	start, out := len(piece.decoded), bytes.NewBuffer(piece.decoded)
+	err := json.Compact(out, raw.text)
+	piece.decoded = out.Bytes()
+	row.Value = piece.decoded[start:]
+	return err
+}
+
+// pick fills fields, and tells whether the text is JSON.
+func (p picker) pick(text []byte, fields [][]byte) bool {
+	if len(p) == 0 || jsonscan.ByteAt(text, 0) != '{' {
+		return jsonscan.SkipValue(text, 0) == len(text)
+	}
+	end := jsonscan.Members(text, func(name, value []byte) {
+		for i, wanted := range p {
+			if bytes.Equal(name[1:len(name)-1], wanted) {
+				fields[i] = value
+			}
+		}
+	})
+	for i, value := range fields {
+		if value == nil {
+			value = lookUp(text, p[i])
+		}
+		fields[i] = textOf(value)
+	}
+	return end == len(text)
+}
+
+// lookUp finds a field whose name has escapes or another case, or that is nested.
+func lookUp(object, path []byte) (found []byte) {
+	outer, inner, nested := bytes.Cut(path, []byte("."))
+	jsonscan.Members(object, func(name, value []byte) {
+		switch name = textOf(name); {
+		case bytes.Equal(name, path), found == nil && bytes.EqualFold(name, path):
+			found = value
+		case found == nil && nested && value[0] == '{' && bytes.EqualFold(name, outer):
+			found = lookUp(value, inner)
+		}
+	})
+	return found
+}
+
+// textOf is what a string says, nil for null, and any other value as it is written.
+func textOf(value []byte) []byte {
+	switch {
+	case len(value) == 0 || value[0] == 'n':
+		return nil
+	case value[0] != '"':
+		return value
+	case bytes.IndexByte(value, '\\') < 0:
+		return value[1 : len(value)-1]
+	}
+	var text string
+	_ = json.Unmarshal(value, &text) // it has been checked
+	return []byte(text)
+}

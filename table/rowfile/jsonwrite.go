@@ -1,0 +1,34 @@
+package rowfile
+
+import (
+	"strings"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// appendString appends UTF-8 as a string of JSON.
+func appendString(dst, text []byte) []byte {
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	for {
+		plain := jsonscan.SkipPlain(text, 0)
+		if dst = append(dst, text[:plain]...); plain == len(text) {
+			return append(dst, '"')
+		}
+		c := text[plain]
+		if short := strings.IndexByte("\"\\\n\r\t", c); short >= 0 {
+			dst = append(dst, '\\', `"\nrt`[short])
+		} else {
+			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
+		}
+		text = text[plain+1:]
+	}
+}
+
+// closeList ends an object or array in which a comma follows each member.
+func closeList(dst []byte, bracket byte) []byte {
+	if dst[len(dst)-1] == ',' {
+		dst = dst[:len(dst)-1]
+	}
+	return append(dst, bracket)
+}

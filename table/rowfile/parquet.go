@@ -1,0 +1,193 @@
+package rowfile
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+var errEncrypted = errors.New("it is an encrypted Parquet file: decrypt it first, with the program that has its keys")
+
+// parquetRows is how many rows are read at a time. Their pages stay in memory meanwhile.
+const parquetRows = 64
+
+// parquetFile is a cursor over the rows of a Parquet file.
+type parquetFile struct {
+	root     *node
+	exported *exportedColumns // nil in other files
+	groups   []parquet.RowGroup
+	schema   []format.SchemaElement
+	left     int64 // rows, by the footer
+
+	rows   parquet.RowReadSeekCloser // of the present group
+	ended  bool                      // rows has no more
+	buffer []parquet.Row
+	ahead  []parquet.Row
+	leaves leaves // of the present row
+}
+
+// catchDamage turns a panic into an error. The library trusts lengths and levels in a file, and so does node.
+func catchDamage(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the Parquet file is damaged: %v", cause)
+	}
+}
+
+func newParquetFile(in *io.SectionReader) (f *parquetFile, err error) {
+	defer catchDamage(&err)
+	file, err := parquet.OpenFile(in, in.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
+	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") { // the library has no error value for this
+		return nil, errEncrypted
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the Parquet file is cut off or damaged: %w", err)
+	}
+	f = &parquetFile{root: newNode(file.Root()), groups: file.RowGroups(), left: file.NumRows(), ended: true}
+	f.schema = file.Metadata().Schema
+	f.root.repeated = false // as some writers call it
+	f.buffer, f.leaves = make([]parquet.Row, parquetRows), make(leaves, f.root.endLeaf)
+	f.exported, err = findExportedColumns(f.root, file)
+	return f, err
+}
+
+// advance moves to the next row, or returns io.EOF.
+func (f *parquetFile) advance() error {
+	for len(f.ahead) == 0 {
+		if f.ended {
+			_ = f.Close()
+			if len(f.groups) == 0 && f.left > 0 {
+				return fmt.Errorf("the Parquet file is damaged: %d rows are missing", f.left)
+			}
+			if len(f.groups) == 0 {
+				return io.EOF
+			}
+			f.rows, f.groups = readRows(f.groups[0]), f.groups[1:]
+		}
+		n, err := f.rows.ReadRows(f.buffer)
+		if errors.Is(err, parquet.ErrCorrupted) {
+			return fmt.Errorf("the Parquet file is damaged: %w", err)
+		}
+		if f.ended = errors.Is(err, io.EOF) || n == 0; err != nil && !errors.Is(err, io.EOF) {
+			return fmt.Errorf("read Parquet: %w", err)
+		}
+		f.ahead = f.buffer[:n]
+	}
+	clear(f.leaves)
+	for leaf, values := range f.ahead[0].Range {
+		f.leaves[leaf] = values
+	}
+	f.ahead, f.left = f.ahead[1:], f.left-1
+	return nil
+}
+
+// Close releases the pages.
+func (f *parquetFile) Close() (err error) {
+	if f.rows != nil {
+		err, f.rows = f.rows.Close(), nil
+	}
+	return err
+}
+
+// take copies the present row into a piece.
+func (f *parquetFile) take(p *Piece) rawRow {
+	if f.exported != nil {
+		return f.exported.take(p, f.leaves)
+	}
+	start := len(p.text)
+	p.text = f.root.append(p.text, f.leaves)
+	return rawRow{text: p.text[start:]}
+}
+
+func (r *Reader) openParquet(in *io.SectionReader) error {
+	file, err := newParquetFile(in)
+	if err != nil {
+		return err
+	}
+	r.closers = append(r.closers, file)
+	r.readParquet(func(p *Piece) (rawRow, error) {
+		if err := file.advance(); err != nil {
+			return rawRow{}, err
+		}
+		return file.take(p), nil
+	})
+	if r.Exported = file.exported != nil; r.Exported {
+		if foreign := file.exported.foreign; len(foreign) > 0 {
+			r.note(fmt.Sprintf("it has the columns of exported records, so %.60q are left out; without the column "+
+				"timestampType, whole rows are imported", foreign))
+		}
+		return nil
+	}
+	r.countUnknownTypes(file)
+	var binary []int // of the fields; they are picked as their bytes
+	for i, field := range r.options.Fields {
+		if n := file.root.child(field); n != nil && n.binary && !n.repeated {
+			binary = append(binary, i)
+		}
+	}
+	fields := newPicker(r.options.Fields)
+	r.decode = func(p *Piece, raw *rawRow, row *Row) error {
+		err := fields.decodeLine(p, raw, row)
+		if err == errNotUTF8 {
+			return errors.New("a column of text has bytes that are not UTF-8")
+		}
+		for _, i := range binary {
+			if err == nil && len(row.Fields[i]) > 0 {
+				row.Fields[i], err = base64.StdEncoding.AppendDecode(nil, row.Fields[i])
+			}
+		}
+		return err
+	}
+	return nil
+}
+
+// countUnknownTypes counts the values of columns whose annotation is not understood.
+func (r *Reader) countUnknownTypes(file *parquetFile) {
+	leaves := slices.DeleteFunc(slices.Clone(file.schema[1:]), func(e format.SchemaElement) bool {
+		return e.NumChildren.V > 0 || !e.Type.Valid
+	})
+	file.root.eachLeaf("", func(path string, leaf *node) {
+		if !leaf.opaque || leaf.firstLeaf >= len(leaves) || annotationOf(&leaves[leaf.firstLeaf]) == "" {
+			return
+		}
+		form, write := "numbers", leaf.write
+		if leaf.binary {
+			form = "bytes, in base64"
+		}
+		unknown := &doubt{column: path, reason: fmt.Sprintf("the Parquet type %s is not understood, so values are "+
+			"imported as the stored %s; cast the column to text when you write the file",
+			annotationOf(&leaves[leaf.firstLeaf]), form)}
+		leaf.write = func(dst []byte, value parquet.Value) []byte {
+			r.count(nil, unknown, 1, func() string { return fmt.Sprintf("column %q", path) })
+			return write(dst, value)
+		}
+	})
+}
+
+// readParquet has the reader take its rows from next, which copies one into a piece. They are decoded as exported
+// records.
+func (r *Reader) readParquet(next func(*Piece) (rawRow, error)) {
+	var count int64
+	r.Format, r.decode = Parquet, newPicker(r.options.Fields).decodeRecord
+	r.fill = func(p *Piece) (err error) {
+		defer catchDamage(&err)
+		for len(p.rows) < pieceRows && len(p.text) < pieceBytes {
+			row, err := next(p)
+			if err == io.EOF && len(p.rows) > 0 {
+				break
+			}
+			if err != nil {
+				return err
+			}
+			count++
+			row.number = count
+			p.rows = append(p.rows, row)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,146 @@
+package rowfile
+
+import (
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+// leaves has, for each column of values, those of a row that are not used yet.
+type leaves [][]parquet.Value
+
+// node is a field of a Parquet schema. It puts its JSON together from the values of its leaves and their levels.
+type node struct {
+	name               string
+	label              []byte // "name":
+	children           []*node
+	firstLeaf, endLeaf int
+	definition         int // the level at which it is there
+	repetition         int // the level at which it has another element
+	repeated           bool
+	wrapper            bool           // it stands for its only child, as the levels of a list do
+	entry              bool           // of a map: key and value
+	sparse             bool           // children that are null are left out
+	variant            *variantColumn // nil unless it is a VARIANT column, or an element or a field within one
+
+	scalar   // of a leaf
+	hasBytes bool
+}
+
+func newNode(column *parquet.Column) *node {
+	n := &node{
+		definition: column.MaxDefinitionLevel(), repetition: column.MaxRepetitionLevel(), repeated: column.Repeated(),
+	}
+	n.rename(column.Name())
+	if column.Leaf() {
+		n.firstLeaf, n.endLeaf, n.scalar = column.Index(), column.Index()+1, newScalar(column.Type())
+		n.hasBytes = isBytes(column.Type().Kind())
+		return n
+	}
+	for _, child := range column.Columns() {
+		if child := newNode(child); child.endLeaf > 0 { // else it is a group without values
+			n.children = append(n.children, child)
+			n.firstLeaf, n.endLeaf = n.children[0].firstLeaf, child.endLeaf
+		}
+	}
+	if _, isVariant := logicalType(column.Type()).(*format.VariantType); isVariant && n.child("metadata") != nil {
+		n.markVariant(&variantColumn{})
+	}
+	if len(n.children) != 1 || !n.children[0].repeated {
+		return n
+	}
+	switch inner := n.children[0]; logicalType(column.Type()).(type) {
+	case *format.ListType:
+		// Old writers have no level between a list and its elements; the specification tells them by these signs.
+		n.wrapper = true
+		inner.wrapper = inner.wrapper || len(inner.children) == 1 && !inner.children[0].repeated &&
+			inner.name != "array" && inner.name != n.name+"_tuple"
+	case *format.MapType:
+		n.wrapper, inner.entry = true, len(inner.children) == 2
+	}
+	return n
+}
+
+func (n *node) rename(name string) {
+	n.name, n.label = name, append(appendString(nil, []byte(name)), ':')
+}
+
+func (n *node) child(name string) *node {
+	if at := slices.IndexFunc(n.children, func(child *node) bool { return child.name == name }); at >= 0 {
+		return n.children[at]
+	}
+	return nil
+}
+
+// take uses up the next value of a leaf.
+func (n *node) take(row leaves) parquet.Value {
+	value := row[n.firstLeaf][0]
+	row[n.firstLeaf] = row[n.firstLeaf][1:]
+	return value
+}
+
+// eachLeaf visits the leaves below a node, with their names from there on.
+func (n *node) eachLeaf(prefix string, visit func(path string, leaf *node)) {
+	for _, child := range n.children {
+		if child.write != nil {
+			visit(prefix+child.name, child)
+		}
+		child.eachLeaf(prefix+child.name+".", visit)
+	}
+}
+
+// skipIfAbsent uses up the one value that each leaf has where the node is null or empty.
+func (n *node) skipIfAbsent(row leaves) bool {
+	if row[n.firstLeaf][0].DefinitionLevel() >= n.definition {
+		return false
+	}
+	for leaf := n.firstLeaf; leaf < n.endLeaf; leaf++ {
+		row[leaf] = row[leaf][1:]
+	}
+	return true
+}
+
+func (n *node) append(dst []byte, row leaves) []byte {
+	present := !n.skipIfAbsent(row)
+	switch {
+	case !n.repeated && present:
+		return n.appendOne(dst, row)
+	case !n.repeated:
+		return append(dst, "null"...)
+	}
+	brackets := "[]"
+	if n.entry {
+		brackets = "{}"
+	}
+	for dst = append(dst, brackets[0]); present; {
+		dst = append(n.appendOne(dst, row), ',')
+		present = len(row[n.firstLeaf]) > 0 && row[n.firstLeaf][0].RepetitionLevel() >= n.repetition
+	}
+	return closeList(dst, brackets[1])
+}
+
+func (n *node) appendOne(dst []byte, row leaves) []byte {
+	switch {
+	case n.write != nil:
+		return n.write(dst, n.take(row))
+	case n.variant != nil:
+		dst, _ = n.appendVariant(dst, row)
+		return dst
+	case n.wrapper:
+		return n.children[0].append(dst, row)
+	case n.entry:
+		start := len(dst)
+		if dst = n.children[0].append(dst, row); dst[start] != '"' {
+			dst = appendString(dst[:start], slices.Clone(dst[start:]))
+		}
+		return n.children[1].append(append(dst, ':'), row)
+	}
+	dst = append(dst, '{')
+	for _, child := range n.children {
+		if !n.sparse || !child.skipIfAbsent(row) {
+			dst = append(child.append(append(dst, child.label...), row), ',')
+		}
+	}
+	return closeList(dst, '}')
+}

@@ -1,0 +1,198 @@
+package rowfile
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/deprecated"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// scalar is how the values of a Parquet type are written as JSON.
+type scalar struct {
+	write  func(dst []byte, value parquet.Value) []byte
+	moment func(value parquet.Value) time.Time // nil unless they are times
+	binary bool                                // they are written as base64
+	opaque bool                                // their type has no annotation, or one that is not understood
+}
+
+// The layouts of times without a zone.
+const (
+	timeOfDay = "15:04:05.999999999"
+	localTime = "2006-01-02T" + timeOfDay
+)
+
+const (
+	secondsPerDay = 24 * 60 * 60
+	// maxScale is far above the 76 digits of the widest decimal in use.
+	maxScale = 1000
+)
+
+func logicalType(t parquet.Type) any {
+	if logical := t.LogicalType(); logical != nil {
+		return logical.Value
+	}
+	return nil
+}
+
+func newScalar(t parquet.Type) scalar {
+	switch logical := logicalType(t).(type) {
+	case *format.StringType, *format.EnumType:
+		return scalar{write: func(dst []byte, v parquet.Value) []byte { return appendString(dst, v.ByteArray()) }}
+	case *format.JsonType:
+		return scalar{write: appendEmbedded}
+	case *format.UUIDType:
+		return scalar{write: appendUUID}
+	case *format.Float16Type:
+		return scalar{write: appendHalf}
+	case *format.DecimalType:
+		return decimals(int(min(max(logical.Scale, 0), maxScale)))
+	case *format.DateType:
+		return moments(time.DateOnly, func(v parquet.Value) time.Time { return time.Unix(integer(v)*secondsPerDay, 0) })
+	case *format.TimeType:
+		return moments(timeOfDay, sinceEpoch(logical.Unit))
+	case *format.TimestampType:
+		if logical.IsAdjustedToUTC {
+			return moments(time.RFC3339Nano, sinceEpoch(logical.Unit))
+		}
+		return moments(localTime, sinceEpoch(logical.Unit))
+	case *format.IntType:
+		if !logical.IsSigned {
+			return scalar{write: appendUnsigned}
+		}
+		return scalar{write: appendPhysical}
+	case *format.NullType:
+		return scalar{write: appendPhysical}
+	}
+	if t.Kind() == parquet.Int96 { // Spark's and Hive's times: nanoseconds, and a Julian day
+		return moments(time.RFC3339Nano, func(v parquet.Value) time.Time {
+			const epochDay = 2_440_588
+			parts := v.Int96()
+			return time.Unix((int64(parts[2])-epochDay)*secondsPerDay, int64(parts[1])<<32|int64(parts[0]))
+		})
+	}
+	return scalar{write: appendPhysical, binary: isBytes(t.Kind()), opaque: true}
+}
+
+// annotationOf returns the name of a column's logical or converted type, or "".
+func annotationOf(element *format.SchemaElement) string {
+	switch converted := element.ConvertedType; {
+	case element.LogicalType.Value != nil:
+		name, _, _ := strings.Cut(element.LogicalType.String(), "(") // its parameters may fill a page
+		return name
+	case converted.Valid && converted.V == deprecated.Interval:
+		return "INTERVAL"
+	case converted.Valid && converted.V == deprecated.Bson:
+		return "BSON"
+	case converted.Valid:
+		return fmt.Sprintf("with the converted type %d", converted.V)
+	}
+	return ""
+}
+
+func appendUUID(dst []byte, v parquet.Value) []byte {
+	id := v.ByteArray()
+	return fmt.Appendf(dst, `"%x-%x-%x-%x-%x"`, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+func isBytes(kind parquet.Kind) bool {
+	return kind == parquet.ByteArray || kind == parquet.FixedLenByteArray
+}
+
+func integer(v parquet.Value) int64 {
+	if v.Kind() == parquet.Int32 {
+		return int64(v.Int32())
+	}
+	return v.Int64()
+}
+
+func appendPhysical(dst []byte, v parquet.Value) []byte {
+	switch v.Kind() {
+	case parquet.Boolean:
+		return strconv.AppendBool(dst, v.Boolean())
+	case parquet.Int32, parquet.Int64:
+		return strconv.AppendInt(dst, integer(v), 10)
+	case parquet.Float:
+		return appendFloat(dst, float64(v.Float()), 32)
+	case parquet.Double:
+		return appendFloat(dst, v.Double(), 64)
+	}
+	return append(base64.StdEncoding.AppendEncode(append(dst, '"'), v.ByteArray()), '"')
+}
+
+func appendUnsigned(dst []byte, v parquet.Value) []byte {
+	if v.Kind() == parquet.Int32 {
+		return strconv.AppendUint(dst, uint64(v.Uint32()), 10)
+	}
+	return strconv.AppendUint(dst, v.Uint64(), 10)
+}
+
+func appendEmbedded(dst []byte, v parquet.Value) []byte {
+	if jsonscan.Valid(v.ByteArray()) {
+		return append(dst, v.ByteArray()...)
+	}
+	return appendString(dst, v.ByteArray())
+}
+
+// appendFloat writes what JSON has no number for as Spark does.
+func appendFloat(dst []byte, number float64, bits int) []byte {
+	switch size := math.Abs(number); {
+	case math.IsNaN(number):
+		return append(dst, `"NaN"`...)
+	case math.IsInf(number, 1):
+		return append(dst, `"Infinity"`...)
+	case math.IsInf(number, -1):
+		return append(dst, `"-Infinity"`...)
+	case size != 0 && size < 1e-6 || size >= 1e18:
+		return strconv.AppendFloat(dst, number, 'e', -1, bits)
+	}
+	return strconv.AppendFloat(dst, number, 'f', -1, bits)
+}
+
+// appendHalf reads IEEE 754's binary16: a sign, 5 bits of exponent and 10 of fraction.
+func appendHalf(dst []byte, v parquet.Value) []byte {
+	half := uint32(binary.LittleEndian.Uint16(v.ByteArray()))
+	single := half>>15<<31 | half&0x7fff<<13
+	if half>>10&0x1f == 0x1f {
+		single |= 0xff << 23
+	}
+	return appendFloat(dst, math.Ldexp(float64(math.Float32frombits(single)), 127-15), 32)
+}
+
+func decimals(scale int) scalar {
+	divisor := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)
+	return scalar{write: func(dst []byte, v parquet.Value) []byte {
+		var unscaled big.Int
+		if !isBytes(v.Kind()) {
+			unscaled.SetInt64(integer(v))
+		} else if digits := v.ByteArray(); unscaled.SetBytes(digits).BitLen() == 8*len(digits) { // two's complement
+			unscaled.Sub(&unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*len(digits))))
+		}
+		return append(dst, new(big.Rat).SetFrac(&unscaled, divisor).FloatString(scale)...)
+	}}
+}
+
+func moments(layout string, moment func(parquet.Value) time.Time) scalar {
+	return scalar{moment: moment, write: func(dst []byte, v parquet.Value) []byte {
+		return appendMoment(dst, moment(v), layout)
+	}}
+}
+
+func appendMoment(dst []byte, moment time.Time, layout string) []byte {
+	return append(moment.UTC().AppendFormat(append(dst, '"'), layout), '"')
+}
+
+func sinceEpoch(unit format.TimeUnit) func(parquet.Value) time.Time {
+	step := int64(unit.Value.Duration())
+	perSecond := int64(time.Second) / step
+	return func(v parquet.Value) time.Time { return time.Unix(integer(v)/perSecond, integer(v)%perSecond*step) }
+}

@@ -1,0 +1,143 @@
+package rowfile
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/variant"
+)
+
+// variantColumn is what the nodes of one VARIANT column share. Each group in it has a value in the variant encoding,
+// a typed_value that is shredded into Parquet columns, or for an object some fields in each.
+//
+// Its methods panic at corrupt data, as those of node do: see catchDamage.
+type variantColumn struct {
+	names variant.Metadata // of the current value
+}
+
+// markVariant marks a group of value and typed_value, and the groups within that.
+func (n *node) markVariant(column *variantColumn) {
+	n.variant, n.wrapper = column, false
+	switch typed := n.child("typed_value"); {
+	case typed == nil:
+	case typed.wrapper: // a list
+		typed.children[0].children[0].markVariant(column)
+	default:
+		for _, field := range typed.children {
+			field.markVariant(column)
+		}
+	}
+}
+
+// appendVariant appends the value of a marked group. If it has none, it appends null.
+func (n *node) appendVariant(dst []byte, row leaves) (_ []byte, present bool) {
+	var err error
+	if names := n.child("metadata"); names != nil {
+		n.variant.names, err = variant.DecodeMetadata(names.take(row).ByteArray())
+	}
+	var rest variant.Value
+	if value := n.child("value"); err == nil && value != nil && !value.skipIfAbsent(row) {
+		rest, err = variant.Decode(n.variant.names, value.take(row).ByteArray())
+		present = true
+	}
+	if err != nil {
+		panic(err)
+	}
+	typed := n.child("typed_value")
+	switch {
+	case typed == nil || typed.skipIfAbsent(row):
+		return appendVariantValue(dst, rest), present
+	case present && (typed.write != nil || typed.wrapper || rest.Basic() != variant.BasicObject):
+		panic("a variant has both a value and a typed value")
+	case typed.write != nil || typed.wrapper:
+		return typed.appendOne(dst, row), true
+	}
+	return typed.appendShreddedObject(dst, row, rest.ObjectValue()), true
+}
+
+// appendShreddedObject appends an object with the fields that are in columns, and the rest.
+func (n *node) appendShreddedObject(dst []byte, row leaves, rest variant.Object) []byte {
+	dst = append(dst, '{')
+	for _, field := range n.children {
+		if field.skipIfAbsent(row) {
+			continue
+		}
+		if with, has := field.appendVariant(append(dst, field.label...), row); has {
+			with = append(with, ',')
+			dst = with
+		}
+	}
+	for _, field := range rest.Fields {
+		if n.child(field.Name) == nil {
+			dst = appendVariantField(dst, field)
+		}
+	}
+	return closeList(dst, '}')
+}
+
+func appendVariantField(dst []byte, field variant.Field) []byte {
+	return append(appendVariantValue(append(appendString(dst, []byte(field.Name)), ':'), field.Value), ',')
+}
+
+func appendVariantValue(dst []byte, v variant.Value) []byte {
+	switch v.Basic() {
+	case variant.BasicObject:
+		dst = append(dst, '{')
+		for _, field := range v.ObjectValue().Fields {
+			dst = appendVariantField(dst, field)
+		}
+		return closeList(dst, '}')
+	case variant.BasicArray:
+		dst = append(dst, '[')
+		for _, element := range v.ArrayValue().Elements {
+			dst = append(appendVariantValue(dst, element), ',')
+		}
+		return closeList(dst, ']')
+	}
+	return appendVariantScalar(dst, v)
+}
+
+// appendVariantScalar writes a value as a Parquet column of the same type is written.
+func appendVariantScalar(dst []byte, v variant.Value) []byte {
+	number := parquet.Int64Value(v.Int())
+	switch v.Type() {
+	case variant.PrimitiveNull:
+		return append(dst, "null"...)
+	case variant.PrimitiveTrue, variant.PrimitiveFalse:
+		return appendPhysical(dst, parquet.BooleanValue(v.BoolValue()))
+	case variant.PrimitiveInt8, variant.PrimitiveInt16, variant.PrimitiveInt32, variant.PrimitiveInt64:
+		return appendPhysical(dst, number)
+	case variant.PrimitiveFloat:
+		return appendFloat(dst, v.FloatValue(), 32)
+	case variant.PrimitiveDouble:
+		return appendFloat(dst, v.FloatValue(), 64)
+	case variant.PrimitiveDecimal4, variant.PrimitiveDecimal8:
+		return decimals(int(v.Scale())).write(dst, number)
+	case variant.PrimitiveDecimal16:
+		digits := v.Decimal16Value()
+		slices.Reverse(digits[:]) // to big-endian
+		return decimals(int(v.Scale())).write(dst, parquet.ByteArrayValue(digits[:]))
+	case variant.PrimitiveString:
+		return appendString(dst, []byte(v.Str()))
+	case variant.PrimitiveBinary:
+		return appendPhysical(dst, parquet.ByteArrayValue(v.Bytes()))
+	case variant.PrimitiveUUID:
+		id := v.UUIDValue()
+		return appendUUID(dst, parquet.ByteArrayValue(id[:]))
+	case variant.PrimitiveDate:
+		return appendMoment(dst, time.Unix(v.Int()*secondsPerDay, 0), time.DateOnly)
+	case variant.PrimitiveTime:
+		return appendMoment(dst, time.UnixMicro(v.Int()), timeOfDay)
+	case variant.PrimitiveTimestamp:
+		return appendMoment(dst, time.UnixMicro(v.Int()), time.RFC3339Nano)
+	case variant.PrimitiveTimestampNTZ:
+		return appendMoment(dst, time.UnixMicro(v.Int()), localTime)
+	case variant.PrimitiveTimestampNanos:
+		return appendMoment(dst, time.Unix(0, v.Int()), time.RFC3339Nano)
+	case variant.PrimitiveTimestampNTZNanos:
+		return appendMoment(dst, time.Unix(0, v.Int()), localTime)
+	}
+	panic(fmt.Sprintf("a variant has the unknown type %d", v.Type()))
+}

@@ -1,0 +1,245 @@
+package rowfile
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+var (
+	errNotUTF8  = errors.New("it is not UTF-8: name the file's encoding, such as --encoding windows-1252")
+	errEncoding = errors.New("it has bytes that are no letters of its encoding: check --encoding")
+)
+
+// replacement is what a decoder writes for bytes that it cannot read.
+const replacement = "\ufffd"
+
+// sample is the start of a text.
+type sample struct {
+	text  []byte
+	whole bool // nothing follows
+}
+
+func (r *Reader) openText(raw *bufio.Reader) error {
+	in := r.asUTF8(raw)
+	head, err := io.ReadAll(io.LimitReader(in, sampleBytes))
+	if err != nil {
+		return damaged(err)
+	}
+	if bytes.Count(head, []byte("\r")) > 2*countLines(head) {
+		mendReturns(head)
+		in = returnsAsNewlines{in}
+	}
+	if r.options.Encoding == nil {
+		if err := checkEncoding(head); err != nil {
+			return err
+		}
+	}
+	start := sample{text: head, whole: len(head) < sampleBytes}
+	if r.Format = r.options.Format; r.Format == "" {
+		r.Format = textFormat(head)
+	}
+	c := &cutter{}
+	switch {
+	case r.options.Array != "" || r.Format == JSON:
+		r.Format = JSON
+		head, err = r.openJSON(head, c)
+	case r.Format == JSONLines:
+		c.split, r.decode = splitJSONLine, newPicker(r.options.Fields).decodeLine
+	default:
+		err = r.openCSV(start, c)
+	}
+	if c.in = bytes.NewReader(head); !start.whole {
+		c.in = io.MultiReader(c.in, in)
+	}
+	c.unit, r.fill = r.Unit(), c.fill
+	if r.Format != CSV && r.options.Array == "" {
+		r.watchOuterObject(start)
+	}
+	return err
+}
+
+// asUTF8 decodes by the byte order mark, else as the options say. UTF-16 without a mark shows by its zeros.
+func (r *Reader) asUTF8(raw *bufio.Reader) io.Reader {
+	head, _ := raw.Peek(4)
+	switch {
+	case textfile.HasMark(head):
+		return textfile.NewReader(raw)
+	case r.options.Encoding == encoding.Nop:
+		return raw
+	case r.options.Encoding != nil:
+		_, err := r.options.Encoding.NewEncoder().String(replacement)
+		r.marksFaults = err != nil
+		return r.options.Encoding.NewDecoder().Reader(raw)
+	case len(head) < 4 || bytes.Count(head, []byte{0}) != 2:
+		return raw
+	case head[1] == 0 && head[3] == 0:
+		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder().Reader(raw)
+	case head[0] == 0 && head[2] == 0:
+		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder().Reader(raw)
+	}
+	return raw
+}
+
+// checkEncoding refuses what is not text, or is in another encoding. UTF-8 with some damaged rows passes.
+func checkEncoding(head []byte) error {
+	if textfile.NotUTF8(head) < 0 && !bytes.HasPrefix(head, []byte{0}) {
+		return nil
+	}
+	var good, bad, control int
+	for rest := head; utf8.FullRune(rest); {
+		letter, size := utf8.DecodeRune(rest)
+		switch rest = rest[size:]; {
+		case size > 1:
+			good++
+		case letter == utf8.RuneError:
+			bad++
+		case letter < '\t':
+			control++
+		}
+	}
+	switch {
+	case control > len(head)/100:
+		return errors.New("it is neither text nor Parquet; if it is UTF-16, give --encoding utf-16le")
+	case 2*bad > good:
+		return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows",
+			1+countLines(head[:textfile.NotUTF8(head)]), errNotUTF8)
+	}
+	return nil
+}
+
+func countLines(text []byte) int { return bytes.Count(text, []byte("\n")) }
+
+// returnsAsNewlines reads a text whose lines end with CR alone.
+type returnsAsNewlines struct{ io.Reader }
+
+func (r returnsAsNewlines) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	mendReturns(p[:n])
+	return n, err
+}
+
+func mendReturns(text []byte) {
+	for i, c := range text {
+		if c == '\r' {
+			text[i] = '\n'
+		}
+	}
+}
+
+// cut is the start of a text, up to the end of a row.
+type cut struct {
+	size  int    // 0: more text is needed
+	count int64  // of lines or rows
+	row   []byte // empty: what was cut is no row
+	keep  bool   // it is a row although it is empty
+	err   error  // of the row
+}
+
+// cutter cuts a text into pieces.
+type cutter struct {
+	in    io.Reader
+	split func(text []byte, whole bool) cut
+	end   func() error // nil, or tells whether the text may end here
+	unit  string
+	skip  int64 // rows up to this number are title and header
+
+	count int64  // of what was cut
+	rest  []byte // read, but not cut
+	err   error  // of in
+}
+
+func (c *cutter) fill(p *Piece) error {
+	for len(p.rows) == 0 {
+		p.text = p.text[:0]
+		c.read(p, pieceBytes)
+		used := c.cutRows(p)
+		for used == 0 && (c.err == nil || len(p.text) < len(c.rest)) {
+			if len(p.text) > MaxRowBytes {
+				return fmt.Errorf("%s %d has more than %d MiB; if it is an object that holds the rows, give --rows FIELD",
+					c.unit, c.count+1, MaxRowBytes>>20)
+			}
+			c.read(p, min(2*len(p.text), MaxRowBytes+1))
+			used = c.cutRows(p)
+		}
+		if used == 0 {
+			return c.ended()
+		}
+		if len(p.text) < len(c.rest) {
+			c.rest = c.rest[used:]
+		} else {
+			c.rest = append(c.rest[:0], p.text[used:]...)
+		}
+	}
+	p.rows[len(p.rows)-1].last = c.err == io.EOF && len(c.rest) == 0
+	return nil
+}
+
+func (c *cutter) ended() error {
+	err := c.err
+	if err == io.EOF && c.end != nil {
+		err = c.end()
+	}
+	if err == io.EOF || err == nil {
+		return io.EOF
+	}
+	return fmt.Errorf("after %s %d: %w", c.unit, c.count, damaged(err))
+}
+
+// read makes the piece's text so long, unless the input ends. It takes no more of the rest either: the search for a
+// closing quote may have left MaxRowBytes there.
+func (c *cutter) read(p *Piece, size int) {
+	p.text = slices.Grow(p.text, max(size-len(p.text), 0))
+	if len(p.text) < len(c.rest) {
+		p.text = append(p.text, c.rest[len(p.text):min(size, len(c.rest))]...)
+	}
+	for len(p.text) < size && c.err == nil {
+		var n int
+		n, c.err = c.in.Read(p.text[len(p.text):size])
+		p.text = p.text[:len(p.text)+n]
+	}
+}
+
+func (c *cutter) cutRows(p *Piece) (used int) {
+	for used < len(p.text) && len(p.rows) < pieceRows {
+		next := c.split(p.text[used:], c.err == io.EOF && len(p.text) >= len(c.rest))
+		if next.size == 0 {
+			break
+		}
+		if (len(next.row) > 0 || next.keep) && c.count >= c.skip {
+			p.rows = append(p.rows, rawRow{number: c.count + 1, text: next.row, err: next.err})
+		}
+		used += next.size
+		c.count += next.count
+	}
+	return used
+}
+
+// lineEnd is the position behind the line that goes on at from; 0 if more text is needed.
+func lineEnd(text []byte, from int, whole bool) int {
+	if at := bytes.IndexByte(text[from:], '\n'); at >= 0 {
+		return from + at + 1
+	}
+	if whole {
+		return len(text)
+	}
+	return 0
+}
+
+// isFence tells whether a line is one of those that Markdown puts around code.
+func isFence(line []byte) bool {
+	rest, found := bytes.CutPrefix(line, []byte("```"))
+	return found && len(bytes.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz")) == 0
+}
+
+// byteOrderMark stands in the middle of files that were joined.
+const byteOrderMark = "\ufeff"

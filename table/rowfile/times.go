@@ -1,0 +1,156 @@
+package rowfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// Times reads the times of a column. It remembers the layout of the last one, so each goroutine needs its own copy.
+type Times struct {
+	zone   *time.Location
+	format string        // as it was given; empty: any that can be read in one way only
+	unit   time.Duration // of numbers, if the format says so
+	layout string
+}
+
+const spreadsheetDay = 24 * time.Hour
+
+// NewTimes takes a format with the verbs of strftime, the name of a unit, or none. The zone is for times without one.
+func NewTimes(format string, zone *time.Location) (Times, error) {
+	t := Times{zone: zone, format: format, unit: map[string]time.Duration{
+		"unix": time.Second, "unix-ms": time.Millisecond, "unix-us": time.Microsecond, "unix-ns": time.Nanosecond,
+		"excel": spreadsheetDay,
+	}[format]}
+	if format == "" || t.unit != 0 {
+		return t, nil
+	}
+	// Go reads a fraction behind seconds unasked.
+	t.layout = strings.NewReplacer(".%f", "", ",%f", "", "%m%d", "0102", "%d%m", "0201", "%M%S", "0405",
+		"%Y", "2006", "%y", "06", "%m", "1", "_%d", "_02", "%d", "2", "%e", "_2", "%j", "002", "%b", "Jan", "%B", "January",
+		"%a", "Mon", "%A", "Monday", "%H", "15", "%I", "3", "%M", "04", "%S", "05", "%p", "PM", "%z", "Z0700",
+		"%F", time.DateOnly, "%T", time.TimeOnly).Replace(format)
+	if strings.Contains(t.layout, "%") || !strings.Contains(t.layout, "06") || strings.ContainsAny(format, "0123456789") {
+		return t, fmt.Errorf("%q is not a format: give unix, unix-ms, unix-us, unix-ns, excel, or one with a year made of %s",
+			format, "%Y %y %m %b %B %d %e %j %a %A %H %I %p %M %S .%f %z %F %T")
+	}
+	return t, nil
+}
+
+// Parse reads a time.
+func (t *Times) Parse(text []byte) (time.Time, error) {
+	text = bytes.TrimSpace(text)
+	var moment time.Time
+	var err error
+	switch {
+	case t.format == "" && jsonscan.ByteAt(text, len(text)-1) == 'Z' && moment.UnmarshalText(text) == nil:
+	case t.unit != 0 || t.format == "" && jsonscan.SkipNumber(text, 0) == len(text):
+		moment, err = t.parseNumber(string(text))
+	case t.format == "":
+		moment, err = t.parseAny(string(text))
+	default:
+		if moment, err = time.ParseInLocation(t.layout, string(text), t.zone); err != nil {
+			moment, err = time.ParseInLocation(strings.Replace(t.layout, "Z0700", "Z07:00", 1), string(text), t.zone)
+		}
+	}
+	switch {
+	case err == nil:
+		return moment, nil
+	case t.format != "":
+		return moment, fmt.Errorf("%.60q does not fit --time-format '%s'", text, t.format)
+	}
+	return moment, fmt.Errorf("%.60q %w", text, err)
+}
+
+var errNoTime = errors.New("is not a time of a known form: describe it, as in --time-format '%d.%m.%y %H:%M'")
+
+func (t *Times) parseNumber(text string) (time.Time, error) {
+	number, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return time.Time{}, errNoTime
+	}
+	unit := t.unit
+	if unit == 0 {
+		// As Unix times, numbers of these lengths would lie before 1977 or after 2500.
+		if n := len(text); (n == 8 || n == 12 || n == 14) && (text[:2] == "19" || text[:2] == "20") {
+			if moment, err := time.ParseInLocation("20060102150405"[:n], text, t.zone); err == nil {
+				return moment, nil
+			}
+		}
+		if number < 1e8 {
+			return time.Time{}, errors.New("may count days or seconds: give --time-format excel, unix or unix-ms")
+		}
+		unit = time.Second
+		for limit := 1e11; number >= limit && unit > time.Nanosecond; limit *= 1000 {
+			unit /= 1000
+		}
+	}
+	nanoseconds := number * float64(unit)
+	if math.IsNaN(number) || math.Abs(nanoseconds) >= math.MaxInt64 {
+		return time.Time{}, errNoTime
+	}
+	if unit == spreadsheetDay {
+		ms := int64(math.Round(nanoseconds / 1e6))
+		return time.Date(1899, time.December, 30, 0, int(ms/60_000), int(ms/1000%60), int(ms%1000)*1e6, t.zone), nil
+	}
+	if exact, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return time.Unix(0, exact*int64(unit)), nil
+	}
+	return time.UnixMicro(int64(math.Round(nanoseconds / 1e3))), nil
+}
+
+func (t *Times) parseAny(text string) (time.Time, error) {
+	text, zone := strings.ToUpper(text), t.zone
+	// Other names of zones are not read: CST and IST each mean three.
+	if strings.HasSuffix(text, " UTC") || strings.HasSuffix(text, " GMT") {
+		text, zone = text[:len(text)-len(" UTC")], time.UTC
+	}
+	moment, err := time.ParseInLocation(t.layout, text, zone)
+	if err == nil && t.layout != "" {
+		return moment, nil
+	}
+	if layout, ok := findLayout(text, "", [][]string{
+		{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2.1.2006", "2006年1月2日", "2 Jan 2006", "2 January 2006",
+			"2-Jan-2006", "2/Jan/2006", "Jan 2, 2006", "January 2, 2006", "Jan 2 2006", "Mon, 2 Jan 2006",
+			time.ANSIC, time.RubyDate},
+		{"T15:04:05", " 15:04:05", ", 15:04:05", ":15:04:05", "T15:04", " 15:04", "T150405", " 3:04:05 PM", " 3:04 PM"},
+		{"Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07"},
+	}); ok {
+		t.layout = layout
+		return time.ParseInLocation(layout, text, zone)
+	}
+	if at := strings.IndexAny(text, "/-"); (at == 1 || at == 2) && len(text) > at+1 && isDigit(text[at+1]) {
+		return moment, errors.New(strings.ReplaceAll("is of a form that has the day first in some countries and the month "+
+			"in others: give --time-format, such as '%d/%m/%Y' or '%m/%d/%Y %H:%M'", "/", text[at:at+1]))
+	}
+	return moment, errNoTime
+}
+
+// findLayout lengthens a layout that fits the start of a text by one of each list of parts, until it fits all of it.
+func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
+	if len(parts) == 0 {
+		return "", false
+	}
+	next, rest := parts[0], parts[1:]
+	for _, part := range next {
+		_, err := time.Parse(start+part, text)
+		if err == nil {
+			return start + part, true
+		}
+		var fault *time.ParseError
+		if errors.As(err, &fault) && fault.LayoutElem == "" { // text is left over
+			if layout, ok := findLayout(text, start+part, rest); ok {
+				return layout, true
+			}
+		}
+	}
+	return "", false
+}
+
+func isDigit(c byte) bool { return c-'0' <= 9 }

@@ -1,0 +1,91 @@
+package source
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/table/export"
+)
+
+// committed returns the batches of a fetch that reach into a range, without markers and aborted ones, and the offset
+// to fetch next.
+func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
+	batches []record.Batch, next int64, err error,
+) {
+	aborted := abortions{ahead: answer.AbortedTransactions, open: map[int64]bool{}}
+	slices.SortFunc(aborted.ahead, func(a, b abortion) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	next = r.From
+	for data := answer.RecordBatches; len(data) >= record.PrefixSize && next < r.To; {
+		if data[record.PrefixSize-1] < record.Magic {
+			return converted(answer, r)
+		}
+		var batch record.Batch
+		if batch, data, err = record.Next(data); errors.Is(err, record.ErrShort) {
+			break // a fetch may end inside a batch
+		}
+		if err == nil {
+			err = batch.VerifyCRC()
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		if aborted.lets(batch) && batch.NextOffset() > next && batch.BaseOffset() < r.To {
+			batches = append(batches, batch)
+		}
+		next = max(next, batch.NextOffset())
+	}
+	return batches, next, nil
+}
+
+type abortion = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// abortions follows the aborted transactions of one fetch. Each lasts from its first offset to its marker.
+type abortions struct {
+	ahead []abortion     // by first offset
+	open  map[int64]bool // by producer
+}
+
+// lets is shown every batch in order, and tells whether it has committed records.
+func (a *abortions) lets(batch record.Batch) bool {
+	for len(a.ahead) > 0 && a.ahead[0].FirstOffset <= batch.LastOffset() {
+		a.open[a.ahead[0].ProducerID], a.ahead = true, a.ahead[1:]
+	}
+	if !batch.IsControl() {
+		return batch.Count() > 0 && !(batch.IsTransactional() && a.open[batch.ProducerID()])
+	}
+	if kind, err := batch.ControlType(); err == nil && kind == record.Abort { // compaction leaves empty ones
+		delete(a.open, batch.ProducerID())
+	}
+	return false
+}
+
+// converted is committed for a fetch with messages from before Kafka 0.11, which old clusters still hold.
+func converted(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
+	batches []record.Batch, next int64, err error,
+) {
+	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Offset: r.From, Partition: r.Partition, IsolationLevel: kgo.ReadCommitted(),
+	}, answer, kgo.DefaultDecompressor(), nil)
+	for _, old := range fetched.Records {
+		options, timestamp := record.PlainProducer(), old.Timestamp.UnixMilli()
+		switch options.BaseOffset = old.Offset; old.Attrs.TimestampType() {
+		case -1:
+			timestamp = record.NoTimestamp
+		case 1:
+			options.TimestampType = record.LogAppendTime
+		}
+		var headers []record.Header
+		for _, header := range old.Headers {
+			headers = append(headers, record.Header(header))
+		}
+		builder := record.NewBuilder(options)
+		builder.Append(timestamp, old.Key, old.Value, headers...)
+		batches = append(batches, builder.Build())
+	}
+	return batches, next, fetched.Err
+}

@@ -1,0 +1,185 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/tiering/bulk"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// requestBytes and requestsAhead bring one job more from a store than it can write, in little memory.
+	requestBytes  = 2 << 20
+	requestsAhead = 3
+	// glanceBytes is what one request reads for a sample.
+	glanceBytes = 256 << 10
+)
+
+// Topic is the source of an export. It needs Brokers, a snapshot, or both.
+type Topic struct {
+	Brokers *Brokers
+	// Renew makes a newer snapshot when an object has gone and there are no brokers to ask.
+	Renew func(context.Context) (*bulk.Snapshot, error)
+	// Detour is told, once, why the brokers are asked for records that the bucket should have.
+	Detour func(reason error)
+	// BucketBytes and BrokerBytes count the batches that were read, without those of samples.
+	BucketBytes, BrokerBytes atomic.Int64
+
+	history  atomic.Pointer[history]
+	detoured sync.Once
+	limit    *budget.Bytes // nil if there is none
+	step     int64         // bytes that are paid for at a time
+}
+
+var _ export.Source = (*Topic)(nil)
+
+// history is a snapshot with its readers.
+type history struct {
+	bucket         segment.Getter
+	snapshot       *bulk.Snapshot
+	whole, glances *bulk.Reader
+}
+
+// Limit paces all reads but those of samples. It is called before the first one; 0 is no limit.
+func (t *Topic) Limit(bytesPerSecond int64) {
+	const stepsPerSecond = 20 // a wait for each small batch would oversleep
+	if bytesPerSecond > 0 {
+		t.limit, t.step = budget.New(float64(bytesPerSecond)), max(bytesPerSecond/stepsPerSecond, 1)
+	}
+}
+
+// count adds bytes to a counter, and waits if the limit says so.
+func (t *Topic) count(ctx context.Context, counter *atomic.Int64, bytes int64) (err error) {
+	if total := counter.Add(bytes); t.limit != nil {
+		if steps := total/t.step - (total-bytes)/t.step; steps > 0 {
+			_, err = t.limit.Spend(ctx, steps*t.step)
+		}
+	}
+	return err
+}
+
+// Use has the objects of a snapshot read from the bucket; nil ends that.
+func (t *Topic) Use(bucket segment.Getter, snapshot *bulk.Snapshot) {
+	if snapshot == nil {
+		t.history.Store(nil)
+		return
+	}
+	reader := func(splitBytes int64) *bulk.Reader {
+		return bulk.NewReader(bulk.Options{
+			Bucket: bucket, Snapshot: snapshot, ReadCommitted: true, SplitBytes: splitBytes, Concurrency: requestsAhead,
+			MemoryBytes: (requestsAhead + 2) * requestBytes,
+		})
+	}
+	t.history.Store(&history{bucket, snapshot, reader(requestBytes), reader(glanceBytes)})
+}
+
+// has returns the offsets [start, end) of a partition that are in the bucket.
+func (h *history) has(partition int32) (start, end int64) {
+	if h == nil {
+		return 0, 0
+	}
+	all := h.snapshot.Partitions
+	if i := slices.IndexFunc(all, func(p bulk.Partition) bool { return p.Partition == partition }); i >= 0 {
+		return all[i].Start, all[i].End
+	}
+	return 0, 0
+}
+
+// Objects implements export.Source.
+func (t *Topic) Objects(ctx context.Context, r export.Range) (objects []export.Range, err error) {
+	h := t.history.Load()
+	if _, end := h.has(r.Partition); end <= r.From {
+		return nil, nil
+	}
+	for e, err := range h.whole.Extents(ctx, bulk.Range{Partition: r.Partition, From: r.From, To: r.To}) {
+		if err != nil {
+			return objects, context.Cause(ctx) // the rest is estimated; reading it deals with the fault
+		}
+		objects = append(objects, export.Range{Partition: e.Partition, From: e.From, To: e.To, Bytes: e.Bytes})
+	}
+	return objects, nil
+}
+
+// reading is a Read under way. From moves on with each batch.
+type reading struct {
+	export.Reading
+	visit   func(record.Batch) error
+	stopped error  // by visit
+	gone    string // key of the object for which the snapshot was renewed last
+}
+
+// Read implements export.Source.
+func (t *Topic) Read(ctx context.Context, wanted export.Reading, visit func(record.Batch) error) (err error) {
+	r := &reading{Reading: wanted, visit: visit}
+	for err == nil && r.From < r.To {
+		h := t.history.Load()
+		switch start, end := h.has(r.Partition); {
+		case start <= r.From && r.From < end:
+			err = t.fromBucket(ctx, h, r, min(end, r.To))
+		case t.Brokers != nil:
+			err = t.fromBrokers(ctx, r)
+		case r.From < start:
+			err = &export.GapError{Range: export.Range{Partition: r.Partition, From: r.From, To: start}}
+		default:
+			err = fmt.Errorf("%s are not in the bucket: they need a broker", r.Range)
+		}
+	}
+	return err
+}
+
+func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64) error {
+	read := h.whole.Batches
+	if r.Glance {
+		read = h.glances.FirstBatches
+	}
+	err := read(ctx, bulk.Range{Partition: r.Partition, From: r.From, To: to}, t.deliver(ctx, r, &t.BucketBytes))
+	var gone *bulk.GoneError
+	switch {
+	case err == nil:
+		r.From = max(r.From, to)
+		return nil
+	case r.stopped != nil || ctx.Err() != nil:
+		return err
+	case t.Brokers != nil:
+		t.detoured.Do(func() { t.Detour(err) })
+		return t.fromBrokers(ctx, r)
+	case !errors.As(err, &gone) || gone.Key == r.gone || t.Renew == nil:
+		return err
+	}
+	newer, err := t.Renew(ctx)
+	if err != nil {
+		return errors.Join(gone, err)
+	}
+	if newer.TopicID != h.snapshot.TopicID {
+		return fmt.Errorf("%w: topic %s was deleted, and made anew", gone, newer.Topic)
+	}
+	r.From, r.gone = max(r.From, gone.Next), gone.Key
+	t.Use(h.bucket, newer)
+	return nil
+}
+
+func (t *Topic) fromBrokers(ctx context.Context, r *reading) error {
+	err := t.Brokers.read(ctx, r.Reading, t.deliver(ctx, r, &t.BrokerBytes))
+	r.From = r.To
+	return err
+}
+
+func (t *Topic) deliver(ctx context.Context, r *reading, counter *atomic.Int64) func(record.Batch) error {
+	return func(batch record.Batch) error {
+		if !r.Glance {
+			if err := t.count(ctx, counter, int64(len(batch))); err != nil {
+				return err
+			}
+		}
+		r.From, r.stopped = max(r.From, batch.NextOffset()), r.visit(batch)
+		return r.stopped
+	}
+}

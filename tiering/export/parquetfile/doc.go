@@ -1,3 +1,0 @@
-// Package parquetfile writes the rows of tiering/export/columns as Parquet files. It is the only part of the export
-// that knows the Parquet library. It never decides which rows go into which file, or where a file goes.
-package parquetfile
