@@ -39,7 +39,7 @@ TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= ./...
 RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
-	./broker/storage ./broker/txn ./broker/wire ./broker/admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
+	./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
 # These take longest under the detector, and are left to `make integration-long`. `make ci` runs a sample of the first.
@@ -154,7 +154,7 @@ test-packages: release versitygw ## the release, and its packages in clean root 
 BUNDLER := integration/tools/console
 TSC := $(CACHE)/console/node_modules/.bin/tsc
 PRETTIER := $(CACHE)/console/node_modules/.bin/prettier --print-width 120 --object-wrap collapse --log-level warn \
-	'broker/console/source/**/*.{ts,tsx,css}' 'integration/console/*.js' '!**/vendor/**' '!**/view.ts'
+	'admin/console/source/**/*.{ts,tsx,css}' 'integration/console/*.js' '!**/vendor/**' '!**/view.ts'
 # Each file has brokers and a browser of its own. Two run at once, since the one about the heap mostly waits.
 JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=spec
 
@@ -162,15 +162,15 @@ JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=
 console: build console-tools ## the console: its bundle, its types, and journeys in Chromium (FIRN_CHROMIUM=program)
 	$(GO) -C $(BUNDLER) test -count=1 .
 	$(PRETTIER) --check || { echo "make console-format lays them out"; exit 1; }
-	$(TSC) --noEmit -p broker/console/source
-	$(TSC) --noCheck --module es2022 --outDir $(CACHE)/console/modules broker/console/source/{format,when}.ts
+	$(TSC) --noEmit -p admin/console/source
+	$(TSC) --noCheck --module es2022 --outDir $(CACHE)/console/modules admin/console/source/{format,when}.ts
 	$(JOURNEYS) integration/console/*.test.js
 	$(JOURNEYS) integration/console/figures.js
 
 .PHONY: console-format
 console-format: console-tools ## lays out the console's sources, and bundles them
 	$(PRETTIER) --write
-	$(GO) generate ./broker/console
+	$(GO) generate ./admin/console
 
 .PHONY: console-long
 console-long: build console-tools ## the console's heap after ten minutes of live messages

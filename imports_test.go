@@ -29,7 +29,7 @@ type importRow struct {
 }
 
 // screens is what the packages that serve the JSON API have in common.
-const screens = "broker/admin/call broker/admin/survey broker/admin/view broker/auth/... metastore/image"
+const screens = "admin/call admin/survey admin/view broker/auth/... metastore/image"
 
 // imports says who may import whom. Paths are below the module's, "." is the root;
 // "x/..." is x and everything below it. A package without a row may not exist: a new one gets its row here first.
@@ -65,7 +65,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " net os",
 	},
 	{packages: "broker/txn", may: "broker/record broker/coordinator", never: pebbleAndRaft + " net os"},
-	{packages: "broker/lag", may: "broker/group", never: pebbleAndRaft + " net os"},
+	{packages: "admin/metrics", may: "broker/group", never: pebbleAndRaft + " net os"},
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{
 		packages: "broker/replica",
@@ -89,37 +89,37 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " net/http",
 	},
 	{packages: "broker/api/apitest", may: "broker/record"},
-	{packages: "broker/console/..."}, // files; the page itself knows nothing but the JSON API
-	{packages: "broker/admin/view", never: "net net/http os"},
-	{packages: "broker/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
+	{packages: "admin/console/..."}, // files; the page itself knows nothing but the JSON API
+	{packages: "admin/view", never: "net net/http os"},
+	{packages: "admin/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
 	{
-		packages: "broker/admin/messages",
-		may:      "broker/admin/call broker/admin/view broker/auth/acl broker/record broker/search metastore/image",
+		packages: "admin/messages",
+		may:      "admin/call admin/view broker/auth/acl broker/record admin/search metastore/image",
 		never:    pebbleAndRaft + " os",
 	},
-	{packages: "broker/admin/session", never: "net os"},
-	{packages: "broker/admin/call", may: "broker/admin/view broker/auth/acl broker/auth/audit metastore/image", never: "os"},
+	{packages: "admin/session", never: "net os"},
+	{packages: "admin/call", may: "admin/view broker/auth/acl broker/auth/audit metastore/image", never: "os"},
 	{
-		packages: "broker/admin/survey",
+		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
 			"tiering/manifest",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
-		packages: "broker/admin/history", may: screens + " metastore/command retention tiering/manifest",
+		packages: "admin/history", may: screens + " metastore/command retention tiering/manifest",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "broker/admin/restore", may: screens + " tiering/checkpoint tiering/objectstore tiering/restore",
+		packages: "admin/restore", may: screens + " tiering/checkpoint tiering/objectstore tiering/restore",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "broker/admin/overview broker/admin/topics broker/admin/groups broker/admin/security", may: screens,
+		packages: "admin/overview admin/topics admin/groups admin/security", may: screens,
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "broker/admin", // read only: it shows what the others have
-		may:      "broker/admin/... broker/auth/... broker/storage broker/replica metastore/image metastore/command",
+		packages: "admin", // read only: it shows what the others have
+		may:      "admin/... broker/auth/... broker/storage broker/replica metastore/image metastore/command",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 
@@ -151,7 +151,7 @@ var imports = []importRow{
 		may:      "broker/auth/... broker/fetcher broker/quota broker/group/... broker/record broker/server broker/txn compaction",
 		never:    pebbleAndRaft + " " + buckets,
 	},
-	{packages: "node/health", may: "broker/admin/view metastore/command metastore/image", never: pebbleAndRaft + " net os sync"},
+	{packages: "admin/health", may: "admin/view metastore/command metastore/image", never: pebbleAndRaft + " net os sync"},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},
 	{
 		packages: "node/coordination",
@@ -161,8 +161,8 @@ var imports = []importRow{
 	},
 	{
 		packages: "node/report",
-		may: "broker/admin broker/admin/view broker/replica broker/storage compaction metastore metastore/command " +
-			"metastore/image tiering tiering/segment tiering/verify broker/lag broker/group node/base node/health " +
+		may: "admin admin/view broker/replica broker/storage compaction metastore metastore/command " +
+			"metastore/image tiering tiering/segment tiering/verify admin/metrics broker/group node/base admin/health " +
 			"tiering/checkpoint tiering/marker broker/fetcher",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
@@ -210,7 +210,7 @@ var imports = []importRow{
 	},
 	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire firntest"}, // the docs list the APIs
 	{packages: "firntest", may: "."},
-	{packages: "cmd/firn/httpapi", may: "broker/admin/view"},
+	{packages: "cmd/firn/httpapi", may: "admin/view"},
 	{packages: "cmd/firn/clientconfig"},
 	{packages: "cmd/firn/user", may: "cmd/firn/cli broker/auth/login"},
 	{packages: "cmd/firn/acl", may: "cmd/firn/cli broker/auth/acl broker/auth/audit"},
@@ -220,18 +220,18 @@ var imports = []importRow{
 	{packages: "cmd/firn/group", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{
-		packages: "cmd/firn/consume", may: "cmd/firn/cli broker/admin/view metastore/command tiering/checkpoint tiering/bulk",
+		packages: "cmd/firn/consume", may: "cmd/firn/cli admin/view metastore/command tiering/checkpoint tiering/bulk",
 		testsMay: ".", // they read what a node has uploaded
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{
 		packages: "cmd/firn/export",
-		may: "cmd/firn/cli cmd/firn/consume broker/admin/view " +
+		may: "cmd/firn/cli cmd/firn/consume admin/view " +
 			"table/export/... tiering/bulk tiering/checkpoint tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
-	{packages: "cmd/firn/topic", may: "cmd/firn/cli broker/admin/view"},
+	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
 	{
 		packages: "cmd/firn/importer", may: "table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
@@ -240,8 +240,8 @@ var imports = []importRow{
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli balance/..."},
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
-	{packages: "cmd/firn/cluster", may: "cmd/firn/cli broker/admin/view"},
-	{packages: "cmd/firn/tier", may: "cmd/firn/cli broker/admin/view"},
+	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
+	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/logfiles",
 		may: "cmd/firn/cli broker/auth/login broker/storage metastore/command " +
@@ -250,11 +250,11 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/node",
-		may: ". broker/console cmd/firn/cli cmd/firn/demo cmd/firn/httpapi " +
+		may: ". admin/console cmd/firn/cli cmd/firn/demo cmd/firn/httpapi " +
 			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},
-	{packages: "cmd/firn/demo", may: "cmd/firn/httpapi broker/admin/view"}, // a client, whatever node it is shown
+	{packages: "cmd/firn/demo", may: "cmd/firn/httpapi admin/view"}, // a client, whatever node it is shown
 	{
 		packages: "cmd/firn/bench",
 		may:      "cmd/firn/cli cmd/firn/bench/load cmd/firn/demo cmd/firn/produce cmd/firn/consume cmd/firn/topic",
@@ -264,7 +264,7 @@ var imports = []importRow{
 		packages: "cmd/firn",
 		may:      "cmd/firn/...",
 		// Its tests give whole command lines and judge what these leave on the disk and in the bucket.
-		testsMay: ". broker/admin/view broker/record metastore/command tiering/manifest tiering/segment",
+		testsMay: ". admin/view broker/record metastore/command tiering/manifest tiering/segment",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 )
 
 // shown reads a document of a node's HTTP API.

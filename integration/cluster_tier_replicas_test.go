@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 )
 
 func TestALiveSearchWithBasicAuthenticationEndsWithItsPassword(t *testing.T) {

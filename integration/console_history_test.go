@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 )
 
 func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {

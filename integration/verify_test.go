@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 )
 
 // verified asks for a verification and waits for its end.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/admin/survey"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/console"
+	adminmetrics "github.com/firnlog/firn/admin/metrics"
+	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/api"
-	"github.com/firnlog/firn/broker/console"
-	"github.com/firnlog/firn/broker/lag"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
@@ -75,7 +75,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	f.metrics = report.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
 	leaders := p.reports.leaders
 	deps.Registry.MustRegister(f.metrics,
-		lag.NewCollector(p.coordinators.Groups, p.replicas, leaders, b.Config.Metrics.MaxPartitions),
+		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, leaders, b.Config.Metrics.MaxPartitions),
 		report.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/node/base"
 )
 

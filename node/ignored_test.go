@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/node/config"
 )
 

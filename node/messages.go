@@ -3,8 +3,8 @@ package node
 import (
 	"slices"
 
-	"github.com/firnlog/firn/broker/admin/call"
-	"github.com/firnlog/firn/broker/admin/messages"
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/messages"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/node/base"

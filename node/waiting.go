@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firnlog/firn/broker/admin"
+	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"

@@ -102,7 +102,7 @@ journey(
   { refusals: /40[13]/ },
 );
 
-// A test opens no port beyond loopback. That such a listener says so is tested in broker/admin.
+// A test opens no port beyond loopback. That such a listener says so is tested in admin.
 journey(
   "a listener that changes nothing says so at the top",
   () => serve(),

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 )
 
 // parse reads what a command prints with --format json.

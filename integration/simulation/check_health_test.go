@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	product "github.com/firnlog/firn/node"
 )
 

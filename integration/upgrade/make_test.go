@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/integration/launch"
 )

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"

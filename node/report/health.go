@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/health"
 )
 
 // HealthQuestion asks a node for its health.Report; Watch.Report answers it.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/lag"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/ask"
@@ -49,20 +49,20 @@ func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) m
 	return l.askAll(ctx, partitions, true)
 }
 
-// Borders implements lag.Leaders.
-func (l *Leaders) Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]lag.Borders {
+// Borders implements metrics.Leaders.
+func (l *Leaders) Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]metrics.Borders {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
-	borders := map[kafka.TopicPartition]lag.Borders{}
+	borders := map[kafka.TopicPartition]metrics.Borders{}
 	for tp, log := range l.askAll(ctx, partitions, false) {
 		if log.Start >= 0 && log.HighWatermark >= 0 {
-			borders[tp] = lag.Borders{Start: log.Start, HighWatermark: log.HighWatermark}
+			borders[tp] = metrics.Borders{Start: log.Start, HighWatermark: log.HighWatermark}
 		}
 	}
 	return borders
 }
 
-// Elsewhere implements lag.Leaders.
+// Elsewhere implements metrics.Leaders.
 func (l *Leaders) Elsewhere(tp kafka.TopicPartition) bool {
 	topic, found := l.Image().Topic(tp.Topic)
 	return found && int(tp.Partition) < len(topic.Partitions) && topic.Partitions[tp.Partition].Leader != l.NodeID

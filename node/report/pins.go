@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"

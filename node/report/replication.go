@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node/health"
 )
 
 // followers sums up, by broker, the followers that hold up or have left the ISRs of the partitions led here.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node/health"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/verify"
 )

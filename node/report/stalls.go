@@ -3,8 +3,8 @@ package report
 import (
 	"time"
 
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node/health"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin"
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"

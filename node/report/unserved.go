@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/health"
 )
 
 // search looks on this broker's disks for records of the partitions that have no leader. It leaves a slow disk

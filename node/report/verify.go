@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/verify"

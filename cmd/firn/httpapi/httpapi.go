@@ -1,4 +1,4 @@
-// Package httpapi is the client of firn's HTTP listener: it asks for one JSON document of broker/admin/view, or whether
+// Package httpapi is the client of firn's HTTP listener: it asks for one JSON document of admin/view, or whether
 // the node is ready. The command line and the demo use it. It keeps no connection and follows no redirection.
 package httpapi
 
@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firnlog/firn/broker/admin/view"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/keystore"
 )

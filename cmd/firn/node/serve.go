@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/broker/console"
+	"github.com/firnlog/firn/admin/console"
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
@@ -42,7 +42,7 @@ func ServeCommand() *cobra.Command {
 	cmd.Flags().StringArrayVar(&flags.addScram, "add-scram", nil,
 		"a first `USER`, SCRAM-SHA-512=[name=NAME,password=PASSWORD]; may be repeated")
 	consoleDir := cmd.Flags().String("console-dir", "",
-		"serve the console's files from `DIR`, broker/console/assets of a checkout, to work on them")
+		"serve the console's files from `DIR`, admin/console/assets of a checkout, to work on them")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText, "format of the log: text or json")
 	level := slog.LevelInfo
 	cmd.Flags().TextVar(&level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
@@ -62,7 +62,7 @@ func ServeCommand() *cobra.Command {
 		if *consoleDir != "" {
 			deps.Console = os.DirFS(*consoleDir)
 			if _, err := fs.Stat(deps.Console, console.Page); err != nil {
-				return cli.UsageError(cmd, fmt.Errorf("--console-dir %s has no %s: name broker/console/assets of a checkout",
+				return cli.UsageError(cmd, fmt.Errorf("--console-dir %s has no %s: name admin/console/assets of a checkout",
 					*consoleDir, console.Page))
 			}
 		}

@@ -1,4 +1,4 @@
-// Console bundles broker/console/source into broker/console/assets. `go generate ./broker/console` runs it; with -watch
+// Console bundles admin/console/source into admin/console/assets. `go generate ./admin/console` runs it; with -watch
 // it goes on, and renews the files when a source changes. It is a module of its own, so that esbuild is no dependency
 // of firn.
 package main
@@ -17,7 +17,7 @@ import (
 )
 
 // folder is the console's, from that of this module.
-const folder = "../../../broker/console"
+const folder = "../../../admin/console"
 
 // libraries are the files in source/vendor for what the sources import.
 var libraries = map[string]string{

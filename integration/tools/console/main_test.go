@@ -9,7 +9,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// The gzip files are held against these by the tests of broker/console: Go's releases pack the same text differently.
+// The gzip files are held against these by the tests of admin/console: Go's releases pack the same text differently.
 func TestTheBundleIsWhatTheSourcesGive(t *testing.T) {
 	options, err := buildOptions()
 	if err != nil {
@@ -21,7 +21,7 @@ func TestTheBundleIsWhatTheSourcesGive(t *testing.T) {
 	}
 	for _, file := range result.OutputFiles {
 		if committed, err := os.ReadFile(file.Path); err != nil || !bytes.Equal(committed, file.Contents) {
-			t.Errorf("%s is not what the sources give: run `go generate ./broker/console`", filepath.Base(file.Path))
+			t.Errorf("%s is not what the sources give: run `go generate ./admin/console`", filepath.Base(file.Path))
 		}
 	}
 	if there, _ := filepath.Glob(folder + "/assets/*"); len(there) != 2*len(result.OutputFiles) {

@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/session"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Metadata is what the JSON API shows of the cluster's metadata.
+type Metadata interface {
+	Image() *image.Image
+}
+
+// Options are what a Server is made of.
+type Options struct {
+	Logger   *slog.Logger
+	NodeID   kafka.BrokerID
+	Gatherer prometheus.Gatherer
+	// Metadata is nil while the node still waits for it: then there is nothing but metrics and health.
+	Metadata Metadata
+	// Logs finds the local log of a partition.
+	Logs func(tp kafka.TopicPartition) (*storage.Log, error)
+	// Led asks the other brokers for the logs that they lead. Partitions that this broker leads, or whose leader does not
+	// answer, are left out.
+	Led func(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]Log
+	// Segments lists a partition's segment objects, by offset.
+	Segments func(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error]
+	// ObjectKey is the key under which a segment object lies in the bucket.
+	ObjectKey func(tp kafka.TopicIDPartition, entry command.SegmentEntry) string
+	// Compaction is the log cleaner.
+	Compaction Compaction
+	// Tier is the upkeep of the bucket.
+	Tier Tier
+	// Health judges the cluster.
+	Health Health
+	// Pins keep objects for bulk reads.
+	Pins Pins
+	// Ready says why the broker cannot serve, or nil.
+	Ready func() error
+	// InSync says which replicas have not been in sync since the broker started, or nil. It may be nil.
+	InSync func() error
+	// Console serves the files of the web console; nil leaves it out.
+	Console http.Handler
+	// Profiles mounts net/http/pprof (firn.http.pprof).
+	Profiles bool
+	// Hosts are the names, besides localhost, under which clients ask this node; its addresses are always taken.
+	Hosts []string
+	// Sites are hosts, with a port where it is not the usual one, whose pages may use the listener as its own.
+	Sites []string
+	// Access says who may use it.
+	Access Access
+	// Routes are calls that other packages serve, and Kafka serves the requests that these make for their callers.
+	Routes []call.Route
+	Kafka  call.Kafka
+}
+
+// Server serves the HTTP listener.
+type Server struct {
+	options  Options
+	server   http.Server
+	sessions session.Store
+}
+
+// headerTimeout bounds how long a client may take to say what it wants: a slow one must not hold a connection for ever.
+const headerTimeout = 10 * time.Second
+
+// idleTimeout is longer than the pause between two scrapes of metrics.
+const idleTimeout = 5 * time.Minute
+
+const (
+	// requestTimeout ends the wait for a body, which net/http reads even of a caller that is refused.
+	requestTimeout = time.Minute
+	// answerTimeout frees an answer that nobody takes. A profile adds its own time.
+	answerTimeout = 10 * time.Minute
+	// maxHeaderBytes has room for the largest token, and for a query that names a thousand topics.
+	maxHeaderBytes = 384 << 10
+)
+
+// New makes a server that Run serves.
+func New(options Options) *Server {
+	s := &Server{options: options}
+	s.server = http.Server{
+		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, MaxHeaderBytes: maxHeaderBytes,
+		ConnState: s.connState, ConnContext: connContext,
+		ErrorLog: slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),
+	}
+	return s
+}
+
+// Run serves the listener until ctx ends, and returns when no request is left.
+func (s *Server) Run(ctx context.Context, listener net.Listener) error {
+	stopped := make(chan error, 1)
+	stop := context.AfterFunc(ctx, func() {
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), headerTimeout)
+		defer cancel()
+		stopped <- s.server.Shutdown(grace)
+	})
+	err := s.server.Serve(s.secured(newLimitedListener(listener, s.options.Logger)))
+	if !errors.Is(err, http.ErrServerClosed) {
+		stop()
+		return fmt.Errorf("serve HTTP on %s: %w", listener.Addr(), err)
+	}
+	return <-stopped
+}
+
+// healthz answers as long as the process does.
+func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok") }
+
+// readyz answers 200 only while the broker can serve clients; with replicas=in-sync only once it has caught up, too.
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	replicas, inSync := r.URL.Query()["replicas"]
+	if inSync && (len(replicas) > 1 || replicas[0] != "in-sync") {
+		writeText(w, http.StatusBadRequest, "the only value of replicas is in-sync")
+		return
+	}
+	err := s.options.Ready()
+	if err == nil && inSync && s.options.InSync != nil {
+		err = s.options.InSync()
+	}
+	if err != nil {
+		writeText(w, http.StatusServiceUnavailable, err.Error())
+		return
+	}
+	writeText(w, http.StatusOK, "ready")
+}
+
+func writeText(w http.ResponseWriter, status int, text string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = fmt.Fprintln(w, text) // a client that went away needs no answer
+}
+
+func (s *Server) write(w http.ResponseWriter, status int, document any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	if err := json.NewEncoder(w).Encode(document); err != nil {
+		s.options.Logger.Debug("HTTP answer not sent", "err", err)
+	}
+}
+
+func (s *Server) fail(w http.ResponseWriter, status int, err error) {
+	s.write(w, status, view.Error{Error: err.Error()})
+}

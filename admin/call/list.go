@@ -1,0 +1,108 @@
+package call
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/admin/view"
+)
+
+const (
+	// pageSize fills a screen or two.
+	pageSize = 50
+	// maxPageSize keeps an answer within about a megabyte.
+	maxPageSize = 1000
+)
+
+// Order compares two rows by one column.
+type Order[T any] struct {
+	compare    func(a, b T) int
+	descending bool // unless the request says otherwise
+}
+
+// ByText orders rows by a text, from A to Z.
+func ByText[T any](text func(T) string) Order[T] {
+	return Order[T]{compare: func(a, b T) int { return strings.Compare(text(a), text(b)) }}
+}
+
+// ByNumber orders rows by a number, the largest first.
+func ByNumber[T any, N int | int64 | float64](number func(T) N) Order[T] {
+	return Order[T]{compare: func(a, b T) int { return cmp.Compare(number(a), number(b)) }, descending: true}
+}
+
+// Orders are the columns by which a list can be sorted.
+type Orders[T any] map[string]Order[T]
+
+// Search tells which names fit the ?search= of a request.
+func Search(r *http.Request) func(name string) bool {
+	wanted := strings.ToLower(strings.TrimSpace(r.URL.Query().Get("search")))
+	return func(name string) bool { return wanted == "" || strings.Contains(strings.ToLower(name), wanted) }
+}
+
+// List sorts rows as a request asks, or else by the usual column, and cuts out the page that it asks for. Equal rows
+// stay in the order in which they came.
+func List[T any](r *http.Request, rows []T, orders Orders[T], usual string) ([]T, view.Page, error) {
+	query := r.URL.Query()
+	order, known := orders[cmp.Or(query.Get("sort"), usual)]
+	if !known {
+		return nil, view.Page{}, Refuse(http.StatusBadRequest, "sort=%q is not known: take one of %s", query.Get("sort"),
+			strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
+	}
+	switch direction := query.Get("order"); direction {
+	case "asc", "desc":
+		order.descending = direction == "desc"
+	case "":
+	default:
+		return nil, view.Page{}, Refuse(http.StatusBadRequest, "order=%q is not known: take asc or desc", direction)
+	}
+	places := make([]int, len(rows)) // rows may be large
+	for i := range places {
+		places[i] = i
+	}
+	slices.SortFunc(places, func(a, b int) int {
+		if order.descending {
+			return cmp.Or(order.compare(rows[b], rows[a]), a-b)
+		}
+		return cmp.Or(order.compare(rows[a], rows[b]), a-b)
+	})
+	places, page, err := Cut(r, "page", places)
+	shown := make([]T, len(places))
+	for i, place := range places {
+		shown[i] = rows[place]
+	}
+	return shown, page, err
+}
+
+// Cut cuts out the page whose number a parameter of the request has. The result is not nil.
+func Cut[T any](r *http.Request, parameter string, rows []T) ([]T, view.Page, error) {
+	number, err := count(r, parameter, 1)
+	if err != nil {
+		return nil, view.Page{}, err
+	}
+	size, err := count(r, "size", pageSize)
+	if err != nil {
+		return nil, view.Page{}, err
+	}
+	if size > maxPageSize {
+		return nil, view.Page{}, Refuse(http.StatusBadRequest, "a page has at most %d rows, not %d", maxPageSize, size)
+	}
+	number = max(min(number, (len(rows)+size-1)/size), 1)
+	shown := append([]T{}, rows[(number-1)*size:min(number*size, len(rows))]...)
+	return shown, view.Page{Number: number, Size: size, Total: len(rows)}, nil
+}
+
+func count(r *http.Request, parameter string, usual int) (int, error) {
+	text := r.URL.Query().Get(parameter)
+	if text == "" {
+		return usual, nil
+	}
+	number, err := strconv.Atoi(text)
+	if err != nil || number < 1 {
+		return 0, Refuse(http.StatusBadRequest, "%s=%q is not a number from 1 up", parameter, text)
+	}
+	return number, nil
+}

@@ -1,0 +1,110 @@
+package console
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+//go:embed assets
+var assets embed.FS
+
+// Page is the file that a browser gets for "/".
+const Page = "index.html"
+
+// policy lets the page load nothing from elsewhere and run nothing inline, and no other page frame it.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; " +
+	"base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+
+// file is one of the console's files.
+type file struct {
+	contentType string
+	// plain and gzipped read its two forms.
+	plain, gzipped func() (content, error)
+}
+
+type content struct {
+	data []byte
+	etag string
+}
+
+// Handler serves the files by the last part of a request's path.
+type Handler struct {
+	files map[string]file
+}
+
+// New serves the files that are part of the program, or those in checkout if that is not nil. These are read for each
+// request, so that a change shows at once. Nothing is read before it is asked for.
+func New(checkout fs.FS) *Handler {
+	reader := func(name string) func() (content, error) {
+		if checkout != nil {
+			return func() (content, error) { return read(checkout, name) }
+		}
+		return sync.OnceValues(func() (content, error) { return read(assets, "assets/"+name) })
+	}
+	h := &Handler{files: map[string]file{}}
+	for name, kind := range map[string]string{Page: "html", "app.js": "javascript", "app.css": "css"} {
+		h.files[name] = file{"text/" + kind + "; charset=utf-8", reader(name), reader(name + ".gz")}
+	}
+	return h
+}
+
+func read(files fs.FS, name string) (content, error) {
+	data, err := fs.ReadFile(files, name)
+	sum := sha256.Sum256(data)
+	return content{data: data, etag: fmt.Sprintf(`"%x"`, sum[:12])}, err
+}
+
+// ServeHTTP answers with a file, or with 304 if the browser has it. Browsers ask each time, so that none keeps the
+// script of another release.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	header := w.Header()
+	header.Set("Content-Security-Policy", policy)
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("Referrer-Policy", "no-referrer")
+	header.Set("Cache-Control", "no-cache")
+	header.Set("Vary", "Accept-Encoding")
+	name := Page
+	if r.URL.Path != "/" {
+		name = path.Base(r.URL.Path)
+	}
+	asked, known := h.files[name]
+	if !known {
+		http.NotFound(w, r)
+		return
+	}
+	form, gzipped := asked.plain, takesGzip(r.Header.Get("Accept-Encoding"))
+	if gzipped {
+		form = asked.gzipped
+	}
+	found, err := form()
+	if err != nil {
+		http.Error(w, fmt.Sprintf("%v: `go generate ./admin/console` makes the files", err), http.StatusInternalServerError)
+		return
+	}
+	if gzipped {
+		header.Set("Content-Encoding", "gzip")
+	}
+	header.Set("Content-Type", asked.contentType)
+	header.Set("ETag", found.etag)
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(found.data))
+}
+
+func takesGzip(acceptEncoding string) bool {
+	for coding := range strings.SplitSeq(strings.ToLower(acceptEncoding), ",") {
+		name, weight, weighted := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
+		if name == "gzip" {
+			q, _ := strconv.ParseFloat(weight, 64) // what cannot be read is a no
+			return !weighted || q > 0
+		}
+	}
+	return false
+}

@@ -1,0 +1,745 @@
+// Code generated from admin/view by `go generate ./admin/console`. DO NOT EDIT.
+export const PathUsers = "/api/v1/users";
+export const PathACLs = "/api/v1/acls";
+export const PathACLCheck = "/api/v1/acls/check";
+export const PathQuotas = "/api/v1/quotas";
+export const PathDenials = "/api/v1/denials";
+
+export type Users = {
+  page: Page;
+  users: User[];
+  alter: Action;
+};
+
+export type User = {
+  name: string;
+  mechanisms: string[];
+  super: boolean;
+};
+
+export type UserChange = {
+  password: string;
+  mechanisms?: string[];
+};
+
+export type ACLs = {
+  page: Page;
+  acls: ACL[];
+  authorizer: boolean;
+  super_users: string[];
+  alter: Action;
+};
+
+export type ACL = {
+  principal: string;
+  host: string;
+  permission: string;
+  operation: string;
+  resource_type: string;
+  pattern: string;
+  resource: string;
+};
+
+export type ACLChange = {
+  acls: ACL[];
+};
+
+export type ACLDecision = {
+  allowed: boolean;
+  reason: string;
+  rule: (ACL | null);
+};
+
+export type Quotas = {
+  page: Page;
+  quotas: QuotaUse[];
+  silent: number[];
+  alter: Action;
+};
+
+export type Quota = {
+  user?: string;
+  client_id?: string;
+  ip?: string;
+  key: string;
+  value: number;
+};
+
+export type QuotaUse = {
+  quota: Quota;
+  use: number;
+};
+
+export type Denials = {
+  denials: Denial[];
+  silent: number[];
+};
+
+export type Denial = {
+  at: number;
+  times: number;
+  broker: number;
+  principal: string;
+  host: string;
+  operation: string;
+  resource_type: string;
+  resource: string;
+  api: string;
+  reason: string;
+};
+export const PathCompaction = "/api/v1/compaction";
+
+export type TopicCompaction = {
+  topic: string;
+  topic_id: string;
+  partitions: PartitionCompaction[];
+};
+
+export type PartitionCompaction = {
+  partition: number;
+  unknown?: string;
+  waiting: boolean;
+  running: boolean;
+  set_aside?: string;
+  broken_off?: string;
+  passes: number;
+  last_pass_at: number;
+  dirty_ratio: number;
+  dirty_bytes: number;
+  start_offset: number;
+  end_offset: number;
+  target_offset: number;
+  bytes_to_read: number;
+  bytes_read: number;
+  bytes_written: number;
+  records_read: number;
+  records_kept: number;
+};
+export const PathGroups = "/api/v1/groups";
+
+export type Groups = {
+  page: Page;
+  groups: GroupRow[];
+  silent: number[];
+};
+
+export type GroupRow = {
+  name: string;
+  state: string;
+  type: string;
+  members: number;
+  topics: number;
+  lag: string;
+  lag_seconds: number;
+};
+
+export type Group = {
+  summary: GroupRow;
+  coordinator: number;
+  assignor: string;
+  members: GroupMember[];
+  partitions: GroupPartition[];
+  silent: number[];
+  actions: GroupActions;
+};
+
+export type GroupActions = {
+  reset: Action;
+  delete_offsets: Action;
+  delete: Action;
+};
+
+export type GroupMember = {
+  id: string;
+  instance_id: string;
+  client_id: string;
+  host: string;
+  partitions: number;
+};
+
+export type GroupPartition = {
+  topic: string;
+  partition: number;
+  committed: string;
+  start: string;
+  end: string;
+  lag: string;
+  lag_seconds: number;
+  at_least: boolean;
+  member: string;
+};
+
+export type ResetPlan = {
+  partitions: PlannedOffset[];
+  reset: Action;
+};
+
+export type PlannedOffset = {
+  topic: string;
+  partition: number;
+  committed: string;
+  offset: string;
+  lag: string;
+  note: string;
+};
+
+export type Reset = {
+  partitions: PlannedOffset[];
+};
+export const PathHealth = "/api/v1/health";
+export const Critical = "critical";
+export const Warning = "warning";
+export const Notice = "notice";
+export const OK = "ok";
+
+export type Health = {
+  status: string;
+  summary: string;
+  node: number;
+  checked_at: number;
+  brokers: number;
+  brokers_answering: number;
+  topics: number;
+  partitions: number;
+  findings: HealthFinding[];
+};
+
+export type HealthFinding = {
+  check: string;
+  severity: string;
+  what: string;
+  advice: string;
+  count: number;
+  brokers: number[];
+  topics: string[];
+  groups: string[];
+};
+export const PathHistory = "/api/v1/history";
+
+export type History = {
+  page: Page;
+  topics: HistoryRow[];
+  untiered: number;
+  total: HistoryUse;
+  prices: (Prices | null);
+  requests: StoreRequests;
+  verified_at: number;
+  silent: number[];
+  actions: HistoryActions;
+};
+
+export type HistoryActions = {
+  seal: Action;
+  verify: Action;
+};
+
+export type Prices = {
+  currency: string;
+  gb_month: number;
+  writes: number;
+  reads: number;
+};
+
+export type StoreRequests = {
+  writes: number;
+  reads: number;
+  cost: number;
+};
+
+export type HistoryUse = {
+  remote_bytes: number;
+  local_bytes: number;
+  upload_lag_bytes: number;
+  objects: number;
+  uploads: number;
+  cost: number;
+};
+
+export type HistoryRow = {
+  name: string;
+  use: HistoryUse;
+  oldest: number;
+  local_from: number;
+  remote_until: number;
+  newest: number;
+  pins: number;
+  verified_at: number;
+  findings: number;
+};
+
+export type TopicHistory = {
+  summary: HistoryRow;
+  retention_ms: string;
+  months: HistoryMonth[];
+  savings: Saving[];
+  prices: (Prices | null);
+  silent: number[];
+  actions: HistoryActions;
+  pin: Action;
+};
+
+export type HistoryMonth = {
+  month: string;
+  objects: number;
+  bytes: number;
+  cost: number;
+};
+
+export type Saving = {
+  retention_ms: string;
+  objects: number;
+  bytes: number;
+  cost: number;
+};
+export const PathMessages = "/api/v1/messages";
+
+export type MessagesUpdate = {
+  messages: Message[];
+  progress: SearchProgress;
+  notes?: string[];
+  command?: string;
+  cursor?: string;
+  end?: string;
+  error?: string;
+};
+export const EndDone = "done";
+export const EndLimit = "limit";
+export const EndBudget = "budget";
+export const EndError = "error";
+
+export type SearchProgress = {
+  offsets: number;
+  total_offsets: number;
+  bytes: number;
+  total_bytes: number;
+  bytes_per_second: number;
+  found: number;
+  skipped: number;
+  at: number;
+};
+
+export type Message = {
+  partition: number;
+  offset: string;
+  timestamp: number;
+  timestamp_type: string;
+  marker?: string;
+  gap: number;
+  key: Content;
+  value: Content;
+  headers: MessageHeader[];
+  header_count: number;
+  compression: string;
+  producer_id: string;
+  transactional: boolean;
+};
+
+export type MessageHeader = {
+  key: Content;
+  value: Content;
+};
+
+export type Content = {
+  format: string;
+  text: string;
+  bytes: number;
+  cut: boolean;
+  schema_id?: number;
+  note?: string;
+};
+export const FormatNull = "null";
+export const FormatText = "text";
+export const FormatJSON = "json";
+export const FormatHex = "hex";
+export const FormatAvro = "avro";
+export const FormatProtobuf = "protobuf";
+export const FormatJSONSchema = "json_schema";
+
+export type NewMessage = {
+  partition?: (number | null);
+  key: (string | null);
+  value: (string | null);
+  headers?: NewHeader[];
+  key_encoding?: string;
+  value_encoding?: string;
+};
+
+export type NewHeader = {
+  key: string;
+  value: (string | null);
+};
+
+export type Produced = {
+  partition: number;
+  offset: string;
+};
+
+export type Replay = {
+  to: string;
+  preview?: boolean;
+  range?: string;
+  records_per_second?: number;
+  keep_partitions?: boolean;
+  keep_timestamps?: boolean;
+};
+
+export type ReplayUpdate = {
+  progress: SearchProgress;
+  records: number;
+  bytes: number;
+  notes?: string[];
+  range?: string;
+  end?: string;
+  error?: string;
+};
+export const PathOverview = "/api/v1/overview";
+
+export type Overview = {
+  cluster_id: string;
+  topics: number;
+  partitions: number;
+  brokers: OverviewBroker[];
+  step_ms: number;
+  traffic: TrafficSample[];
+  silent: number[];
+};
+
+export type OverviewBroker = {
+  id: number;
+  rack: string;
+  listeners: string[];
+  controller: boolean;
+  fenced: boolean;
+  leaders: number;
+  replicas: number;
+  total_bytes: number;
+  free_bytes: number;
+};
+
+export type TrafficSample = {
+  at: number;
+  records_in: number;
+  bytes_in: number;
+  bytes_out: number;
+};
+export const PathPins = "/api/v1/pins";
+
+export type PinRequest = {
+  topic: string;
+  lease_ms?: number;
+  partitions?: PinRange[];
+};
+
+export type PinRange = {
+  partition: number;
+  from?: number;
+  to?: number;
+};
+
+export type Pin = {
+  id: string;
+  lease_ms: number;
+  cluster_id: string;
+  topic: string;
+  topic_id: string;
+  origins: string[];
+  store?: string;
+  partitions: PinPartition[];
+};
+
+export type PinPartition = {
+  partition: number;
+  log_start: number;
+  high_watermark: number;
+  last_stable_offset: number;
+  start: number;
+  end: number;
+  items: string;
+};
+
+export type Pins = {
+  pins: PinStatus[];
+};
+
+export type PinStatus = {
+  id: string;
+  topic: string;
+  topic_id: string;
+  lease_ms: number;
+  partitions: PinRange[];
+};
+export const PathRestore = "/api/v1/restore";
+
+export type RestorePreview = {
+  checkpoints: RestoreCheckpoint[];
+  impossible: string;
+  command: string;
+  lost: string;
+  page: Page;
+  topics: RestoreTopic[];
+  group_page: Page;
+  groups: RestoreGroup[];
+  silent: number[];
+};
+
+export type RestoreCheckpoint = {
+  key: string;
+  written_at: number;
+  topics: number;
+  used: boolean;
+  damaged: string;
+};
+
+export type RestoreTopic = {
+  name: string;
+  fate: string;
+  offsets: string;
+  bytes: number;
+  lost: string;
+  lost_from: number;
+  damaged_objects: number;
+};
+
+export type RestoreGroup = {
+  group: string;
+  topic: string;
+  partition: number;
+  committed: string;
+  restored: string;
+  moved_back: boolean;
+};
+export const PathSession = "/api/v1/session";
+export const HeaderConsole = "X-Requested-With";
+
+export type Login = {
+  name?: string;
+  password?: string;
+  token?: string;
+};
+
+export type Session = {
+  principal: string;
+  by: string;
+  needs_login: boolean;
+  no_login: string;
+  expires_at: number;
+  read_only: string;
+  authorizer: boolean;
+  broker: number;
+};
+
+export type Action = {
+  allowed: boolean;
+  why?: string;
+};
+
+export type Page = {
+  number: number;
+  size: number;
+  total: number;
+};
+
+export type Done = {
+  done: string;
+};
+export const PathTier = "/api/v1/tier";
+
+export type TierStatus = {
+  broker: number;
+  partitions: TierPartition[];
+};
+
+export type TierPartition = {
+  topic: string;
+  topic_id: string;
+  partition: number;
+  start: number;
+  end: number;
+  log_start: number;
+  local_start: number;
+  high_watermark: number;
+  log_end: number;
+  segments: number;
+  bytes: number;
+  local_bytes: number;
+  leader: number;
+  leader_epoch: number;
+  upload_lag_bytes: number;
+};
+
+export type TierObjects = {
+  topic: string;
+  topic_id: string;
+  entries: TierEntry[];
+};
+
+export type TierEntry = {
+  topic: string;
+  partition: number;
+  base_offset: number;
+  end_offset: number;
+  leader_epoch: number;
+  upload_id: string;
+  key: string;
+  bytes: number;
+  max_timestamp: number;
+};
+
+export type Error = {
+  error: string;
+};
+export const PathTopics = "/api/v1/topics";
+
+export type Topics = {
+  page: Page;
+  topics: TopicRow[];
+  internal: number;
+  silent: number[];
+  create: Action;
+};
+
+export type TopicRow = {
+  name: string;
+  internal: boolean;
+  partitions: number;
+  offline: number;
+  replicas: number;
+  tiered: boolean;
+  compacted: boolean;
+  offsets: string;
+  rate: number;
+  local_bytes: number;
+  remote_bytes: number;
+  group_count: number;
+  groups: GroupLag[];
+};
+
+export type GroupLag = {
+  group: string;
+  lag: string;
+};
+
+export type NewTopic = {
+  name: string;
+  partitions?: number;
+  replicas?: number;
+  settings?: Record<string, string>;
+};
+
+export type Topic = {
+  summary: TopicRow;
+  topic_id: string;
+  oldest: number;
+  newest: number;
+  partitions: TopicPartition[];
+  silent: number[];
+  actions: TopicActions;
+};
+
+export type TopicActions = {
+  read: Action;
+  produce: Action;
+  see_settings: Action;
+  alter_settings: Action;
+  see_acls: Action;
+  add_partitions: Action;
+  compact: Action;
+  delete: Action;
+};
+
+export type TopicPartition = {
+  partition: number;
+  leader: number;
+  replicas: number[];
+  isr: number[];
+  start: string;
+  local_start: string;
+  end: string;
+  local_bytes: number;
+  remote_bytes: number;
+};
+
+export type TopicGroups = {
+  page: Page;
+  groups: GroupRow[];
+  silent: number[];
+};
+
+export type TopicSettings = {
+  settings: Setting[];
+  alter: Action;
+};
+
+export type Setting = {
+  name: string;
+  value: string;
+  origin: string;
+  default: string;
+  type: string;
+  help: string;
+};
+
+export type SettingsChange = {
+  set?: Record<string, string>;
+  reset?: string[];
+};
+
+export type TopicACLs = {
+  authorizer: boolean;
+  acls: TopicACL[];
+  otherwise: string;
+};
+
+export type TopicACL = {
+  acl: ACL;
+  why: string;
+};
+
+export type TopicLoss = {
+  summary: TopicRow;
+  readers: string[];
+  silent: number[];
+};
+
+export type MorePartitions = {
+  total: number;
+};
+export const PathVerify = "/api/v1/verify";
+
+export type Verification = {
+  broker: number;
+  unanswered: number[];
+  topics: string[];
+  depth: string;
+  scrub: boolean;
+  running: boolean;
+  partitions: number;
+  verified: number;
+  objects: number;
+  bytes: number;
+  started_at: number;
+  ended_at: number;
+  found: Record<string, number>;
+  findings: Finding[];
+  error?: string;
+};
+
+export type Finding = {
+  kind: string;
+  topic: string;
+  partition: number;
+  base_offset: number;
+  end_offset: number;
+  key: string;
+  detail: string;
+};
+export const PathGarbage = "/api/v1/garbage";
+
+export type Garbage = {
+  grace: number;
+  checkpoints: number;
+  pins: number;
+  due: number;
+  at: number;
+  error?: string;
+};

@@ -1,0 +1,134 @@
+package groups
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// row is a group with where it stands.
+type row struct {
+	view.GroupRow
+	partitions []view.GroupPartition
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Groups, error) {
+	look, all := a.Cluster.Look(), c.May(access.Describe, acl.Cluster()) // which lists all names, as in Kafka
+	groups := slices.DeleteFunc(look.Groups(r.Context(), ""), func(group survey.Group) bool {
+		return !all && !c.SeesGroup(group.Name)
+	})
+	for i, group := range groups {
+		if !c.SeesGroup(group.Name) {
+			groups[i].Offsets, groups[i].Members = nil, -1
+		}
+	}
+	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, look.AllLogs(r.Context(), survey.Borders)), "name")
+	return view.Groups{Page: page, Groups: rows, Silent: look.Silent()}, err
+}
+
+func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicGroups, error) {
+	look := a.Cluster.Look()
+	topic, err := c.Topic(look.Image, r.PathValue("topic"), access.Describe)
+	if err != nil {
+		return view.TopicGroups{}, err
+	}
+	groups := slices.DeleteFunc(look.Groups(r.Context(), topic.Name), func(group survey.Group) bool {
+		return !c.SeesGroup(group.Name)
+	})
+	logs := look.Logs(r.Context(), survey.Borders, topic.ID)
+	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, logs), "lag")
+	return view.TopicGroups{Page: page, Groups: rows, Silent: look.Silent()}, err
+}
+
+// rowsOf measures the lag of groups in the topics that the caller may see.
+func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *survey.Logs) []*row {
+	rows := make([]*row, len(groups))
+	for i, group := range groups {
+		one := &row{
+			GroupRow:   view.GroupRow{Name: group.Name, State: group.State, Type: group.Type, Members: group.Members},
+			partitions: make([]view.GroupPartition, 0, len(group.Offsets)),
+		}
+		topics := map[string]bool{}
+		for _, at := range group.Offsets {
+			topic, found := img.Topic(at.Topic)
+			if !found || !c.SeesTopic(at.Topic) {
+				continue
+			}
+			log := logs.Of(topic.ID, at.Partition)
+			lag := log.Lag(at.Offset)
+			if kafka.IsImportPosition(group.Name) {
+				lag = -1
+			}
+			one.partitions = append(one.partitions, view.GroupPartition{
+				Topic: at.Topic, Partition: at.Partition, Committed: at.Offset, Start: log.Start, End: log.End, Lag: lag,
+			})
+			if one.Lag += max(lag, 0); at.Offset >= 0 {
+				topics[at.Topic] = true
+			}
+		}
+		if one.Topics = len(topics); !c.SeesGroup(group.Name) {
+			one.Lag = -1
+		}
+		rows[i] = one
+	}
+	return rows
+}
+
+func pageOf(r *http.Request, look *survey.Look, rows []*row, usual string) ([]view.GroupRow, view.Page, error) {
+	fits := call.Search(r)
+	rows, page, err := call.List(r, slices.DeleteFunc(rows, func(g *row) bool { return !fits(g.Name) }), call.Orders[*row]{
+		"name":    call.ByText(func(g *row) string { return g.Name }),
+		"state":   call.ByText(func(g *row) string { return g.State }),
+		"members": call.ByNumber(func(g *row) int { return g.Members }),
+		"lag":     call.ByNumber(func(g *row) int64 { return g.Lag }),
+	}, usual)
+	addAges(r.Context(), look, rows)
+	shown := make([]view.GroupRow, len(rows))
+	for i, one := range rows {
+		shown[i] = one.GroupRow
+	}
+	return shown, page, err
+}
+
+// addAges asks the leaders how old the first records are that groups have to read.
+func addAges(ctx context.Context, look *survey.Look, rows []*row) {
+	placeOf := func(p *view.GroupPartition) survey.Place {
+		return survey.Place{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Committed, p.Start)}
+	}
+	var places []survey.Place
+	for _, one := range rows {
+		for i := range one.partitions {
+			if one.partitions[i].Lag > 0 {
+				places = append(places, placeOf(&one.partitions[i]))
+			}
+		}
+	}
+	stamps, now := look.Stamps(ctx, places), time.Now().UnixMilli()
+	for _, one := range rows {
+		if one.Lag != 0 {
+			one.LagSeconds = -1
+		}
+		for i := range one.partitions {
+			switch p := &one.partitions[i]; {
+			case p.Lag == 0:
+			case p.Lag < 0:
+				p.LagSeconds = -1
+			default:
+				p.LagSeconds = -1
+				if stamp, known := stamps[placeOf(p)]; known {
+					p.LagSeconds, p.AtLeast = float64(max(now-stamp.Ms, 0))/1000, stamp.AtMost
+				}
+				one.LagSeconds = max(one.LagSeconds, p.LagSeconds)
+			}
+		}
+	}
+}

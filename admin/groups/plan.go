@@ -1,0 +1,195 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// destination is where a group is to go: to a place, or by shift from where it or another group stands.
+type destination struct {
+	to    *records.OffsetRange
+	shift int64
+	other string
+}
+
+func parseDestination(query url.Values, now time.Time) (d destination, err error) {
+	given := slices.DeleteFunc([]string{"to", "shift", "group"}, func(name string) bool { return query.Get(name) == "" })
+	if len(given) != 1 {
+		return d, call.Refuse(http.StatusBadRequest, "where to? give one of ?to=, ?shift= and ?group=")
+	}
+	switch text := query.Get(given[0]); given[0] {
+	case "group":
+		d.other = text
+	case "shift":
+		if d.shift, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return d, call.Refuse(http.StatusBadRequest, "shift=%q is not a number of offsets", text)
+		}
+	default:
+		to, err := records.ParseOffsetRange(text, now)
+		switch {
+		case err != nil:
+			return d, call.Refuse(http.StatusBadRequest, "%w", err)
+		case to.Bounded:
+			return d, call.Refuse(http.StatusBadRequest, "to=%q is a range: give the one place where the group goes on", text)
+		case to.From.Kind == records.AtTimestamp && to.From.Value < 0:
+			return d, call.Refuse(http.StatusBadRequest, "no index has times before 1970: `firn group seek` looks for them")
+		}
+		d.to = &to
+	}
+	return d, nil
+}
+
+func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err error) {
+	ctx, img := r.Context(), a.Cluster.Image()
+	where, wrong := parseDestination(r.URL.Query(), time.Now())
+	choice, err := choiceOf(r)
+	if err = cmp.Or(wrong, err); err != nil {
+		return plan, err
+	}
+	g, err := describe(ctx, c, img, r.PathValue("group"))
+	model := g
+	if err == nil && where.other != "" {
+		model, err = describe(ctx, c, img, where.other)
+	}
+	if err != nil {
+		return plan, err
+	}
+	targets := model.committed.chosen(choice)
+	if len(choice) > 0 && where.other == "" {
+		if targets, err = existing(c, img, choice); err != nil {
+			return plan, err
+		}
+	}
+	if len(targets) == 0 {
+		return plan, call.Refuse(http.StatusConflict, "group %q has committed no offset there: give ?topic=", model.name)
+	}
+	borders, err := bordersOf(ctx, c, img, targets, where.to)
+	if err != nil {
+		return plan, err
+	}
+	plan.Reset = g.ifEmpty(c.Change(access.Read, acl.Group(g.name)))
+	for _, tp := range targets {
+		to := where.to
+		if to == nil {
+			if model.committed.of(tp) < 0 {
+				return plan, call.Refuse(http.StatusConflict, "the group has no offset in %s to shift: give ?to=", tp)
+			}
+			to = new(records.Shifted(model.committed.of(tp), where.shift))
+		}
+		span := to.Resolve(*borders[tp])
+		plan.Partitions = append(plan.Partitions, view.PlannedOffset{
+			Topic: tp.Topic, Partition: tp.Partition, Committed: g.committed.of(tp), Offset: span.Start,
+			Lag: borders[tp].End - span.Start, Note: span.Note,
+		})
+		if plan.Reset.Allowed {
+			plan.Reset = c.Change(access.Read, acl.Topic(tp.Topic))
+		}
+	}
+	return plan, nil
+}
+
+// existing are the partitions of a choice, in order.
+func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) ([]kafka.TopicPartition, error) {
+	var all []kafka.TopicPartition
+	for _, name := range slices.Sorted(maps.Keys(choice)) {
+		topic, err := c.Topic(img, name, access.Describe)
+		if err != nil {
+			return nil, err
+		}
+		count := len(topic.Partitions)
+		if highest := slices.Max(append([]int32{0}, choice[name]...)); int(highest) >= count {
+			return nil, call.Refuse(http.StatusNotFound, "%w", records.NoPartition(name, highest, count))
+		}
+		for partition := range int32(count) {
+			if choice.Has(name, partition) {
+				all = append(all, kafka.TopicPartition{Topic: name, Partition: partition})
+			}
+		}
+	}
+	return all, nil
+}
+
+// The timestamps that ListOffsets takes for the ends of a log.
+const latest, earliest = -1, -2
+
+// bordersOf asks the leaders of partitions, which are in order, for what a destination is resolved with.
+func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions []kafka.TopicPartition,
+	to *records.OffsetRange,
+) (map[kafka.TopicPartition]*records.PartitionBorders, error) {
+	led := map[kafka.BrokerID][]kafka.TopicPartition{}
+	for _, tp := range partitions {
+		p, found := img.Partition(tp)
+		if !found {
+			return nil, call.Refuse(http.StatusNotFound, "there is no partition %s", tp)
+		}
+		led[p.Leader] = append(led[p.Leader], tp)
+	}
+	timestamps := []int64{latest, earliest}
+	if to != nil && to.From.Kind == records.AtTimestamp {
+		timestamps = append(timestamps, to.From.Value)
+	}
+	listed := [3]offsets{{}, {}, {}}
+	for leader, asked := range led {
+		for i, timestamp := range timestamps {
+			if err := listOffsets(ctx, c, leader, offsetsRequest(asked, timestamp), listed[i]); err != nil {
+				return nil, fmt.Errorf("list the offsets of %s: %w", asked[0], err)
+			}
+		}
+	}
+	borders := map[kafka.TopicPartition]*records.PartitionBorders{}
+	for _, tp := range partitions {
+		found := &records.PartitionBorders{End: listed[0].of(tp), LogStart: listed[1].of(tp), FromTime: listed[2].of(tp)}
+		if found.End < 0 || found.LogStart < 0 {
+			return nil, fmt.Errorf("the leader of %s does not know its offsets: %w", tp, kafka.OffsetNotAvailable)
+		}
+		if found.FromTime < 0 { // no record is as young
+			found.FromTime = found.End
+		}
+		borders[tp] = found
+	}
+	return borders, nil
+}
+
+func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
+	request := kmsg.NewPtrListOffsetsRequest()
+	for i, tp := range partitions {
+		if i == 0 || partitions[i-1].Topic != tp.Topic {
+			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
+		}
+		topic := &request.Topics[len(request.Topics)-1]
+		topic.Partitions = append(topic.Partitions,
+			kmsg.ListOffsetsRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+	}
+	return request
+}
+
+func listOffsets(ctx context.Context, c *call.Caller, leader kafka.BrokerID, request kmsg.Request, into offsets) error {
+	response, err := call.Ask[*kmsg.ListOffsetsResponse](ctx, c, leader, 7, request)
+	if err != nil {
+		return err
+	}
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			err = cmp.Or(err, call.KafkaError(p.ErrorCode, nil))
+			into[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.Offset
+		}
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package groups
+
+import (
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// reset commits the very offsets that a plan has shown. All is checked first, so that it moves all or none.
+func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.Need(access.Describe, acl.Group(r.PathValue("group"))); err != nil {
+		return done, err
+	}
+	var asked view.Reset
+	if err := call.Read(r, &asked); err != nil {
+		return done, err
+	}
+	if len(asked.Partitions) == 0 {
+		return done, call.Refuse(http.StatusBadRequest, "the request has no partitions: send those of a plan")
+	}
+	img := a.Cluster.Image()
+	g, err := describe(r.Context(), c, img, r.PathValue("group"))
+	if err != nil {
+		return done, err
+	}
+	if err := g.checkPlan(c, img, asked.Partitions); err != nil {
+		return done, err
+	}
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group = g.name
+	for i, move := range asked.Partitions {
+		if i == 0 || asked.Partitions[i-1].Topic != move.Topic {
+			request.Topics = append(request.Topics, kmsg.OffsetCommitRequestTopic{Topic: move.Topic})
+		}
+		partition := kmsg.NewOffsetCommitRequestTopicPartition()
+		partition.Partition, partition.Offset = move.Partition, move.Offset
+		topic := &request.Topics[len(request.Topics)-1]
+		topic.Partitions = append(topic.Partitions, partition)
+	}
+	response, err := call.Ask[*kmsg.OffsetCommitResponse](r.Context(), c, g.coordinator, 8, request)
+	if err != nil {
+		return done, err
+	}
+	var result outcome
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			result.note(topic.Topic, p.Partition, p.ErrorCode)
+		}
+	}
+	if err := result.settle(c, "offsets reset", g.name); err != nil {
+		return done, err
+	}
+	return call.Done("Offsets of group %s moved: %d.", g.name, result.changed)
+}
+
+// checkPlan refuses a plan that does not fit the group as it is.
+func (g *described) checkPlan(c *call.Caller, img *image.Image, moves []view.PlannedOffset) error {
+	seen := map[kafka.TopicPartition]bool{}
+	for _, move := range moves {
+		tp := kafka.TopicPartition{Topic: move.Topic, Partition: move.Partition}
+		topic, err := c.Topic(img, move.Topic, access.Read)
+		switch {
+		case err != nil:
+			return err
+		case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
+			return call.Refuse(http.StatusNotFound, "there is no partition %s", tp)
+		case move.Offset < 0 || seen[tp]:
+			return call.Refuse(http.StatusBadRequest, "%s needs one offset, from 0 up", tp)
+		case len(g.members) > 0:
+			return call.Refuse(http.StatusConflict, hasMembers)
+		case move.Committed != g.committed.of(tp):
+			return call.Refuse(http.StatusConflict, "the group stands at %d in %s, not at %d as in the plan: plan again",
+				g.committed.of(tp), tp, move.Committed)
+		}
+		seen[tp] = true
+	}
+	return nil
+}

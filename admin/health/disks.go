@@ -1,0 +1,125 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+)
+
+const (
+	// largeBatch is what a disk must have beyond its reserve for producers to be served.
+	largeBatch = 2 << 20
+	// fillingWithin is time enough to get a larger disk.
+	fillingWithin = 7 * day
+	// minWatched is the shortest time that tells a trend from a burst, and maxWatched has a whole day's rise and fall.
+	minWatched, maxWatched = 3 * time.Hour, 3 * day
+	// sampleEvery keeps a History at some hundred samples.
+	sampleEvery = 10 * time.Minute
+)
+
+// History is how much was free on a disk, oldest first.
+type History []Sample
+
+// Sample has the most that was free in the sampleEvery from At on.
+type Sample struct {
+	At   time.Time
+	Free int64
+}
+
+// With adds what is free at a time.
+func (h History) With(at time.Time, free int64) History {
+	if last := len(h) - 1; last >= 0 && at.Sub(h[last].At) < sampleEvery {
+		h[last].Free = max(h[last].Free, free)
+		return h
+	}
+	return append(slices.DeleteFunc(h, func(s Sample) bool { return at.Sub(s.At) > maxWatched }), Sample{at, free})
+}
+
+// Growth is how many bytes a second are lost for good. It compares the most that was free in each third of the time,
+// and takes the smaller step: neither what retention gives back again and again counts, nor one large import.
+func (h History) Growth() (bytesPerSecond float64, watched time.Duration) {
+	if len(h) < 3 || h[len(h)-1].At.Sub(h[0].At) < minWatched {
+		return 0, 0
+	}
+	var most [3]int64
+	for i, sample := range h {
+		third := 3 * i / len(h)
+		most[third] = max(most[third], sample.Free)
+	}
+	watched = h[len(h)-1].At.Sub(h[0].At)
+	return float64(max(0, min(most[0]-most[1], most[1]-most[2]))) / (watched.Seconds() / 3), watched
+}
+
+// secondsLeft is how long a disk that grows takes records.
+func (d *Disk) secondsLeft() float64 { return float64(d.Free-d.Reserve) / d.Growth }
+
+// disks puts each disk into the first finding that fits it.
+func (j *judge) disks() {
+	const relief = "Shorten `retention.ms` or `local.retention.ms` of large topics, add disk space, or move partitions " +
+		"to other brokers with `firn reassign plan`."
+	taken := map[*Disk]bool{}
+	for _, check := range []struct {
+		name, severity string
+		fits           func(*Disk) bool
+		what           func(*Disk) string
+		advice         string
+	}{
+		{"directories_failed", view.Warning, func(d *Disk) bool { return d.Failed },
+			func(d *Disk) string { return "has failed" + because(d.Reason) },
+			"Repair or replace the disk, then restart the broker. Its log says what has happened."},
+		{"disks_full", view.Critical, func(d *Disk) bool { return d.Total > 0 && d.Free < d.Reserve+largeBatch },
+			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: producers are refused" },
+			"Free space on that disk or enlarge it. If firn's own logs fill it, shorten `retention.ms` or " +
+				"`local.retention.ms` of large topics."},
+		{"disks_nearly_full", view.Warning, func(d *Disk) bool { return d.Total > 0 && d.Free < 2*d.Reserve },
+			func(d *Disk) string {
+				return "has " + size(d.Free) + " free, and at " + size(d.Reserve) + " producers are refused"
+			}, relief},
+		{"disks_filling", view.Warning,
+			func(d *Disk) bool { return d.Total > 0 && d.Growth > 0 && d.secondsLeft() < fillingWithin.Seconds() },
+			func(d *Disk) string {
+				return fmt.Sprintf("is full in %s, if it goes on as in the last %s (%s are free)",
+					span(time.Duration(d.secondsLeft())*time.Second), span(d.Watched), size(d.Free))
+			}, relief},
+	} {
+		s, what := &subject{}, ""
+		var worst *Disk
+		for i := range j.Reports {
+			report := &j.Reports[i]
+			for k := range report.Disks {
+				disk := &report.Disks[k]
+				if taken[disk] || !check.fits(disk) || !disk.Failed && j.handedOverFullDisk(report) {
+					continue
+				}
+				taken[disk] = true
+				s.count++
+				s.addBroker(report.Node)
+				if worst == nil || disk.Free < worst.Free {
+					worst, what = disk, fmt.Sprintf("Directory %s on node %d %s.", foreign(disk.Path), report.Node,
+						check.what(disk))
+				}
+			}
+		}
+		if s.count > 1 {
+			what += fmt.Sprintf(" It is one of %d such directories, on %s.", s.count, ids("node", s.brokers))
+		}
+		j.find(check.name, check.severity, s, what, check.advice)
+	}
+}
+
+func (j *judge) logs() {
+	s := j.topicsWith(func(r *Report) []Trouble { return r.Offline })
+	j.find("logs_offline", view.Warning, s,
+		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or damaged"+because(s.example.Reason)+".",
+		"A replica is copied anew where another one leads. If it is the only one, `firn log verify PATH` says what is wrong.")
+}
+
+func (j *judge) cleaner() {
+	s := j.topicsWith(func(r *Report) []Trouble { return r.SetAside })
+	j.find("logs_set_aside", view.Warning, s,
+		"The log cleaner has set aside "+s.of("log")+" on "+ids("broker", s.brokers)+because(s.example.Reason)+
+			": {it grows|they grow} without being compacted.",
+		"Remove the cause, then run `firn topic compact "+s.topics.first("TOPIC")+"`.")
+}

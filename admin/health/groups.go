@@ -1,0 +1,23 @@
+package health
+
+import (
+	"github.com/firnlog/firn/admin/view"
+)
+
+func (j *judge) groups() {
+	s := j.groupsWith(func(r *Report) []Trouble { return r.StuckGroups })
+	where := ""
+	if topic := s.example.Topic; topic != "" && s.topics.add(topic, j.sight.Topic) && s.count == 1 {
+		where = " in topic " + topic
+	}
+	j.find("groups_stuck", view.Warning, s,
+		s.groups.text("group")+" {has|have} members, but {has|have} not moved"+where+" for "+span(s.longest)+", with "+
+			counted(int(s.amount), "record")+" to read.",
+		"`firn group describe "+s.groups.first("GROUP")+"` shows the partitions and who has them. Look at the log of that "+
+			"consumer, and for an open transaction with `firn txn list`.")
+	s = j.groupsWith(func(r *Report) []Trouble { return r.Rebalancing })
+	j.find("groups_rebalancing", view.Warning, s,
+		s.groups.text("group")+" {has|have} been rebalancing for "+span(s.longest)+".",
+		"`firn group describe "+s.groups.first("GROUP")+"` shows the members. Look for one that keeps restarting, or that "+
+			"takes longer than its `max.poll.interval.ms`.")
+}

@@ -1,0 +1,55 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// featureLevel reports a cluster whose brokers know a higher feature level than it uses, and names each safety fix that
+// is off for that reason. A single node registers without its levels, and none of the fixes concerns it.
+func (j *judge) featureLevel() {
+	level, highest := j.Image.FeatureLevel(command.Feature), int16(0)
+	for _, broker := range j.Image.Brokers {
+		highest = max(highest, knownLevel(broker))
+	}
+	if highest <= level {
+		return
+	}
+	var older []kafka.BrokerID
+	for _, broker := range j.Image.Brokers {
+		if knownLevel(broker) < highest {
+			older = append(older, broker.ID)
+		}
+	}
+	what := fmt.Sprintf("The cluster is at feature level %d, and all its brokers know level %d.", level, highest)
+	advice := "When you no longer need to downgrade to the older release, raise it: "
+	if len(older) > 0 {
+		what = fmt.Sprintf("The cluster is at feature level %d, and only some of its brokers know level %d.", level, highest)
+		advice = "Upgrade " + ids("broker", older) + ". " + advice
+	}
+	var risks []string
+	for _, fix := range command.SafetyFixes() {
+		if level < fix.Level && fix.Level <= highest {
+			risks = append(risks, fix.Risk)
+		}
+	}
+	if len(risks) > 0 {
+		what += " Until the level is raised, " + strings.Join(risks, "; and ") + "."
+	}
+	j.find("feature_level", view.Notice, &subject{count: 1, brokers: older}, what,
+		advice+"`"+command.RaiseCommand(highest)+"`.")
+}
+
+func knownLevel(broker *image.Broker) int16 {
+	for _, feature := range broker.Features {
+		if feature.Name == command.Feature {
+			return feature.Max
+		}
+	}
+	return 0
+}

@@ -1,0 +1,152 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// voterPatience is longer than a session of a broker, in which a voter reports many times.
+	voterPatience = 10 * time.Second
+	// A certificate is renewed within a week at the latest; within a day it is as good as over.
+	certificateNotice, certificateWarning, certificateCritical = 30 * day, 7 * day, day
+)
+
+func (j *judge) quorum() {
+	leader, led := j.Quorum.Node(j.Quorum.Leader)
+	var voters, missing, behind []kafka.BrokerID
+	spare := 0 // voters that run
+	for _, node := range j.Quorum.Nodes {
+		if node.Votes {
+			voters = append(voters, node.ID)
+		}
+		switch {
+		case !node.Wanted:
+		case leader.HeardMs-node.HeardMs > voterPatience.Milliseconds():
+			missing = append(missing, node.ID)
+			continue
+		case !node.Votes || leader.HeardMs-node.CaughtUpMs > voterPatience.Milliseconds():
+			behind = append(behind, node.ID)
+		}
+		if node.Votes {
+			spare++
+		}
+	}
+	if !led {
+		j.find("quorum_without_leader", view.Critical, &subject{count: 1, brokers: voters},
+			fmt.Sprintf("Node %d finds no leader of the metadata quorum: topics cannot be changed, and no partition gets a "+
+				"new leader. What follows is what this node knew last%s.", j.Node, j.ownMetadataAge()),
+			fmt.Sprintf("Start a majority of the %s, and check that this node reaches them. If most are lost for good, "+
+				"`firn cluster recover` goes on with the others.", ids("voter", voters)))
+		return
+	}
+	margin := "The quorum does not survive the loss of another voter."
+	if spare -= len(voters)/2 + 1; spare > 0 {
+		margin = "The quorum survives the loss of " + counted(spare, "more voter") + "."
+	}
+	s := about(missing)
+	j.find("voters_missing", view.Warning, s,
+		"The leader of the metadata quorum does not hear from "+ids("voter", missing)+". "+margin,
+		"Start {it|them}. If a node is gone for good, run `firn cluster remove-voter "+s.id()+"`.")
+	j.find("voters_behind", view.Warning, about(behind),
+		ids("voter", behind)+" {has|have} not caught up with the metadata.",
+		"`firn cluster status` shows the lag. If it does not shrink, look at the disk and the network there.")
+}
+
+func (j *judge) brokers() {
+	var fenced, empty []kafka.BrokerID
+	for _, broker := range j.Image.Brokers {
+		if broker.Fenced && j.survey.replicas[broker.ID] > 0 {
+			fenced = append(fenced, broker.ID)
+		} else if broker.Fenced {
+			empty = append(empty, broker.ID)
+		}
+	}
+	s := about(fenced)
+	j.find("brokers_fenced", view.Warning, s,
+		ids("broker", fenced)+" {is|are} down: the controller does not hear from {it|them}.",
+		"Start {it|them}. If a broker will not come back, `firn broker drain "+s.id()+"` copies its replicas to others.")
+	s = about(empty)
+	j.find("brokers_unused", view.Notice, s, ids("broker", empty)+" {is|are} down, and {has|have} no replicas.",
+		"Start {it|them}, or forget a broker with `firn broker unregister "+s.id()+"`.")
+	if silent := slices.Sorted(maps.Keys(j.Silent)); len(silent) > 0 {
+		j.find("brokers_silent", view.Warning, about(silent),
+			fmt.Sprintf("%s {does|do} not answer node %d%s, so {its|their} disks, uploads and groups are not checked.",
+				ids("broker", silent), j.Node, because(j.Silent[silent[0]])),
+			"If {it has|they have} just died, others take over in a few seconds. Else check the network between the nodes, "+
+				"and `inter.broker.listener.name`.")
+	}
+	j.staleMetadata()
+	j.addresses()
+	j.fetches()
+}
+
+func (j *judge) metadata() {
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Unwritable != "" }); first != nil {
+		j.find("metadata_unwritable", view.Critical, s,
+			ids("node", s.brokers)+" cannot write the metadata to disk"+because(first.Unwritable)+".",
+			"Free space in `metadata.log.dir`, or raise the limit that the node's log names.")
+	}
+}
+
+func (j *judge) certificates() {
+	for _, level := range []struct {
+		severity    string
+		from, until time.Duration
+	}{
+		{view.Critical, math.MinInt64, certificateCritical}, {view.Warning, certificateCritical, certificateWarning},
+		{view.Notice, certificateWarning, certificateNotice},
+	} {
+		s, soonest, where := &subject{}, level.until, ""
+		for i := range j.Reports {
+			for _, certificate := range j.Reports[i].Certificates {
+				left := certificate.EndsAt.Sub(j.Now)
+				if left < level.from || left >= level.until {
+					continue
+				}
+				s.count++
+				s.addBroker(j.Reports[i].Node)
+				if left < soonest {
+					soonest, where = left, fmt.Sprintf("listener %s on node %d", foreign(certificate.Listener), j.Reports[i].Node)
+				}
+			}
+		}
+		what := "The certificate of " + where + " ends in " + span(soonest) + "."
+		if soonest <= 0 {
+			what = "The certificate of " + where + " ended " + span(-soonest) + " ago: new connections fail."
+		}
+		if s.count > 1 {
+			what += fmt.Sprintf(" In all %d end within %s, on %s.", s.count, span(level.until), ids("node", s.brokers))
+		}
+		j.find("certificates_ending", level.severity, s, what,
+			"Put a new one in the place of the key store's file. A node reads it within 10 seconds, without a restart.")
+	}
+}
+
+func (j *judge) releases() {
+	running := map[string][]kafka.BrokerID{}
+	for i := range j.Reports {
+		release := foreign(j.Reports[i].Release)
+		running[release] = append(running[release], j.Reports[i].Node)
+	}
+	advice := "Upgrade the others, one node at a time."
+	if len(j.Older) > 0 {
+		running["an older one"] = j.Older
+		advice += " Until then, disks, uploads and groups of " + ids("node", j.Older) + " are not checked."
+	}
+	if len(running) > 1 {
+		var texts []string
+		for _, release := range slices.Sorted(maps.Keys(running)) {
+			texts = append(texts, release+" on "+ids("node", running[release]))
+		}
+		j.find("releases_mixed", view.Notice, &subject{count: len(running), brokers: j.Older},
+			"The nodes run different releases: "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+".", advice)
+	}
+}

@@ -1,0 +1,74 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// settingsDiffer names each cluster-wide setting on which the nodes disagree. It is a notice, because they do so during
+// every rolling restart that changes one.
+func (j *judge) settingsDiffer() {
+	for _, d := range j.Image.Settings().Disagreements() {
+		s := &subject{count: 1}
+		var texts []string
+		for _, value := range d.Values {
+			nodes := make([]kafka.BrokerID, len(value.Nodes))
+			for i, id := range value.Nodes {
+				nodes[i] = kafka.BrokerID(id)
+				s.addBroker(nodes[i])
+			}
+			texts = append(texts, shownValue(d.Setting, value.Value, len(texts) == 0)+" on "+ids("node", nodes))
+		}
+		effect := "The result depends on which node is the leader, the coordinator or the controller."
+		if d.Agreed != "" {
+			effect = "The cluster uses " + foreign(d.Agreed) + "."
+		}
+		j.find("settings_differ", view.Notice, s,
+			"The nodes disagree on "+d.Setting.Name+": "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+". "+effect,
+			"Give the setting the same value on these nodes, and restart them one at a time.")
+	}
+}
+
+// settingsIgnored names what the nodes run without. It is a notice, because a file that also serves Kafka may keep it.
+func (j *judge) settingsIgnored() {
+	s := &subject{}
+	var names []string
+	for i := range j.Reports {
+		report := &j.Reports[i]
+		if len(report.IgnoredSettings) > 0 {
+			s.addBroker(report.Node)
+		}
+		for _, name := range report.IgnoredSettings {
+			names = append(names, foreign(name))
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if s.count = len(names); s.count == 0 {
+		return
+	}
+	listed := strings.Join(names[:min(len(names), maxListed)], ", ")
+	if len(names) > maxListed {
+		listed += " and " + counted(len(names)-maxListed, "other")
+	}
+	j.find("settings_ignored", view.Notice, s,
+		counted(s.count, "setting")+" {is|are} ignored on "+ids("node", s.brokers)+": "+listed+".",
+		"Run `firn config` with the node's configuration to see why, and correct or remove {it|them}.")
+}
+
+// shownValue returns a number or a boolean as it is. Other values, such as the super users, are not for every caller.
+func shownValue(setting settings.Setting, value string, first bool) string {
+	switch {
+	case value == "":
+		return "not set"
+	case setting.Type != settings.String && setting.Type != settings.List:
+		return foreign(value)
+	case first:
+		return "one value"
+	}
+	return "another value"
+}

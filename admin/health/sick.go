@@ -1,0 +1,92 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Self is what a node's self-check has found.
+type Self struct {
+	Sickness image.Sickness `json:",omitempty"` // of its disks
+	Detail   string         `json:",omitempty"`
+	Isolated bool           `json:",omitempty"`
+}
+
+// sickNodes names the nodes that run but cannot serve. It goes by the metadata too, since such a node may not respond.
+func (j *judge) sickNodes() {
+	sick, details := map[image.Sickness]*subject{}, map[image.Sickness]string{}
+	for _, sickness := range []image.Sickness{image.SlowDisk, image.FullDisk, image.Unreachable} {
+		s, first := j.nodesWith(func(r *Report) bool { return r.Self.Sickness == sickness })
+		for _, broker := range j.Image.AliveBrokers() {
+			if broker.Sickness == sickness {
+				s.addBroker(broker.ID)
+			}
+		}
+		sick[sickness] = about(s.brokers)
+		if first != nil {
+			details[sickness] = because(first.Self.Detail)
+		}
+	}
+	s := sick[image.SlowDisk]
+	severity, effect := j.sickEffect(s.brokers)
+	j.find("nodes_disk_slow", severity, s,
+		"A disk of "+ids("node", s.brokers)+" hangs or is very slow"+details[image.SlowDisk]+". "+effect,
+		"Check the disk, its volume and the kernel log there. A node returns automatically when its disk responds again. "+
+			"Do not restart or wipe other nodes meanwhile.")
+	s = sick[image.FullDisk]
+	severity, effect = j.sickEffect(s.brokers)
+	j.find("nodes_disk_full", severity, s,
+		"A disk of "+ids("node", s.brokers)+" is full"+details[image.FullDisk]+". "+effect,
+		"Free space there or enlarge the volume; do not delete firn's files. A node returns automatically when it has space.")
+	s = sick[image.Unreachable]
+	severity, effect = j.sickEffect(s.brokers)
+	j.find("brokers_unreachable", severity, s,
+		"Other brokers cannot connect to "+ids("broker", s.brokers)+", although the controller gets {its|their} "+
+			"heartbeats. "+effect,
+		"Check firewalls, routes and the advertised address of the listener `inter.broker.listener.name`. A broker returns "+
+			"automatically when all others reach it.")
+	s, _ = j.nodesWith(func(r *Report) bool { return r.Self.Isolated })
+	j.find("brokers_isolated", view.Critical, s,
+		ids("broker", s.brokers)+" {reaches|reach} neither the controller nor any other broker, and {rejects|reject} "+
+			"acks=all for replicated partitions.",
+		"Check the network there, and whether the other nodes run. Ask one of them for the health of the cluster.")
+}
+
+// handedOverFullDisk reports whether a node with a full disk leads nothing, so that it rejects no producer.
+func (j *judge) handedOverFullDisk(report *Report) bool {
+	return report.Self.Sickness == image.FullDisk && j.ledBy(report.Node) == 0
+}
+
+// ledBy counts the partitions that some nodes lead.
+func (j *judge) ledBy(nodes ...kafka.BrokerID) (led int) {
+	if len(nodes) == 0 {
+		return 0
+	}
+	for topic := range j.Image.Topics() {
+		for _, p := range topic.Partitions {
+			if slices.Contains(nodes, p.Leader) {
+				led++
+			}
+		}
+	}
+	return led
+}
+
+// sickEffect says whether others have taken over from some sick nodes.
+func (j *judge) sickEffect(nodes []kafka.BrokerID) (severity, effect string) {
+	led := j.ledBy(nodes...)
+	switch {
+	case led == 0:
+		return view.Warning, "{It leads|They lead} no partitions meanwhile."
+	case j.Image.FeatureLevel(command.Feature) < command.Level2:
+		return view.Critical, fmt.Sprintf("{It still leads|They still lead} %s: below feature level %d nobody takes over "+
+			"until a broker is stopped.", counted(led, "partition"), command.Level2)
+	}
+	return view.Critical, "{It still leads|They still lead} " + counted(led, "partition") +
+		" without a healthy in-sync replica."
+}

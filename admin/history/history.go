@@ -1,0 +1,214 @@
+// Package history answers the JSON API about what topics have in the bucket: what lies where, what it costs, and what
+// a shorter retention would save. A node adds its routes to admin. It reads manifests, never records, and knows
+// no price but those of firn.console.prices.
+package history
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+// API serves view.PathHistory.
+type API struct {
+	Cluster   survey.Cluster
+	Manifests *manifest.Manifests
+	// Layers are the broker's settings, from which topics inherit.
+	Layers func(*image.Image) settings.BrokerLayers
+	Prices *settings.Prices // nil: there are none
+	// Pins lists the pins, and Verification is the one of the cluster that runs or was begun last.
+	Pins         func() ([]view.PinStatus, error)
+	Verification func(context.Context) (view.Verification, error)
+}
+
+// Routes lists its calls.
+func (a *API) Routes() []call.Route {
+	return []call.Route{
+		{Pattern: "GET " + view.PathHistory, Handler: call.JSON(a.list)},
+		{Pattern: "GET " + view.PathHistory + "/{topic}", Handler: call.JSON(a.topic)},
+		{Pattern: "POST " + view.PathHistory + "/{topic}/seal", Handler: call.JSON(a.seal)},
+	}
+}
+
+// row is a topic with its history.
+type row struct {
+	view.HistoryRow
+	topic *image.Topic
+}
+
+func isTiered(topic *image.Topic) bool {
+	return slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err error) {
+	if err := c.Need(access.Describe, acl.Cluster()); err != nil {
+		return shown, err
+	}
+	look, fits := a.Cluster.Look(), call.Search(r)
+	logs := look.AllLogs(r.Context(), survey.Uploads)
+	var rows []*row
+	for topic := range look.Image.Topics() {
+		switch {
+		case topic.Internal || !fits(topic.Name) || !c.SeesTopic(topic.Name):
+		case !isTiered(topic):
+			shown.Untiered++
+		default:
+			rows = append(rows, a.rowOf(topic, logs))
+			add(&shown.Total, rows[len(rows)-1].Use)
+		}
+	}
+	slices.SortFunc(rows, func(a, b *row) int { return strings.Compare(a.Name, b.Name) })
+	rows, shown.Page, err = call.List(r, rows, call.Orders[*row]{
+		"name":         call.ByText(func(t *row) string { return t.Name }),
+		"remote_bytes": call.ByNumber(func(t *row) int64 { return t.Use.RemoteBytes }),
+		"local_bytes":  call.ByNumber(func(t *row) int64 { return t.Use.LocalBytes }),
+		"upload_lag":   call.ByNumber(func(t *row) int64 { return t.Use.UploadLagBytes }),
+		"cost":         call.ByNumber(func(t *row) float64 { return t.Use.Cost }),
+	}, "name")
+	if err != nil {
+		return shown, err
+	}
+	topics := make([]kafka.TopicID, len(rows))
+	for i, one := range rows {
+		topics[i] = one.topic.ID
+	}
+	if shown.VerifiedAt, err = a.complete(r.Context(), rows, look.Logs(r.Context(), survey.Times, topics...)); err != nil {
+		return shown, err
+	}
+	shown.Topics = make([]view.HistoryRow, len(rows))
+	for i, one := range rows {
+		shown.Topics[i] = one.HistoryRow
+	}
+	for _, node := range look.Nodes(r.Context()) {
+		shown.Requests.Writes += node.StoreWrites * hoursOfAMonth
+		shown.Requests.Reads += node.StoreReads * hoursOfAMonth
+	}
+	shown.Requests.Cost = a.cost(0, shown.Requests.Writes, shown.Requests.Reads)
+	shown.Total.Cost = a.cost(shown.Total.RemoteBytes, shown.Total.Uploads, 0)
+	shown.Prices, shown.Silent, shown.Actions = (*view.Prices)(a.Prices), look.Silent(), actions(c)
+	return shown, nil
+}
+
+func (a *API) rowOf(topic *image.Topic, logs *survey.Logs) *row {
+	var use view.HistoryUse
+	for i, p := range topic.Partitions {
+		log := logs.Of(topic.ID, int32(i))
+		one := view.HistoryUse{
+			LocalBytes: max(log.Bytes, 0), UploadLagBytes: log.UploadLagBytes, Uploads: float64(log.Uploads) * hoursOfAMonth,
+		}
+		if p.Tier != nil {
+			one.RemoteBytes, one.Objects = p.Tier.Bytes, p.Tier.Segments
+		}
+		add(&use, one)
+	}
+	use.Cost = a.cost(use.RemoteBytes, use.Uploads, 0)
+	return &row{
+		HistoryRow: view.HistoryRow{Name: topic.Name, Use: use, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1},
+		topic:      topic,
+	}
+}
+
+func add(sum *view.HistoryUse, use view.HistoryUse) {
+	sum.RemoteBytes += use.RemoteBytes
+	sum.LocalBytes += use.LocalBytes
+	sum.UploadLagBytes += use.UploadLagBytes
+	sum.Objects += use.Objects
+	sum.Uploads += use.Uploads
+}
+
+// complete adds what only rows need that are shown, and tells when all topics were verified.
+func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (verifiedAt int64, err error) {
+	pins, err := a.Pins()
+	if err != nil {
+		return 0, fmt.Errorf("list the pins: %w", err)
+	}
+	last, err := a.Verification(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("ask for the last verification: %w", err)
+	}
+	if !last.Running && last.Error == "" && last.Objects > 0 {
+		verifiedAt = last.EndedAt
+	}
+	pinned, found := map[string]int{}, map[string]int{}
+	for _, pin := range pins {
+		pinned[pin.TopicID]++
+	}
+	for _, finding := range last.Findings {
+		found[finding.Topic]++
+	}
+	for _, one := range rows {
+		one.Pins, one.Findings = pinned[one.topic.ID.String()], found[one.Name]
+		named := len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name)
+		if named && a.hadObjects(ctx, one.topic, last.StartedAt) {
+			one.VerifiedAt = verifiedAt
+		}
+		for i := range one.topic.Partitions {
+			log := logs.Of(one.topic.ID, int32(i))
+			one.Oldest, one.LocalFrom = survey.Earlier(one.Oldest, log.Oldest), survey.Earlier(one.LocalFrom, log.LocalFrom)
+			one.RemoteUntil, one.Newest = max(one.RemoteUntil, log.RemoteUntil), max(one.Newest, log.Newest)
+		}
+	}
+	if len(last.Topics) > 0 {
+		return 0, nil
+	}
+	return verifiedAt, nil
+}
+
+// hadObjects tells whether the bucket has records that a topic had at a time: else it was not verified then.
+func (a *API) hadObjects(ctx context.Context, topic *image.Topic, at int64) bool {
+	for i := range topic.Partitions {
+		tree, err := a.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+		if err == nil && len(tree.Items()) > 0 && tree.Items()[0].Summary().FirstAppendedAt <= at {
+			return true
+		}
+	}
+	return false
+}
+
+func actions(c *call.Caller) view.HistoryActions {
+	change := c.Change(access.Alter, acl.Cluster())
+	return view.HistoryActions{Seal: change, Verify: change}
+}
+
+const notTiered = "nothing of the topic goes to the bucket: remote.storage.enable=true puts it there"
+
+func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
+		return done, err
+	}
+	look := a.Cluster.Look()
+	topic, err := c.Topic(look.Image, r.PathValue("topic"), access.Describe)
+	if err != nil {
+		return done, err
+	}
+	config, err := settings.ResolveTopic(topic.Configs, a.Layers(look.Image).Lookup)
+	switch {
+	case err != nil:
+		return done, err
+	case !config.RemoteStorageEnable:
+		return done, call.Refuse(http.StatusConflict, notTiered)
+	case config.RemoteCopyDisable:
+		return done, call.Refuse(http.StatusConflict, "nothing is uploaded while remote.log.copy.disable is true")
+	}
+	sealed, err := look.Seal(r.Context(), topic)
+	c.Audit("segments sealed", "topic", topic.Name, "segments", sealed)
+	if err == nil && slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Leader < 0 }) {
+		err = kafka.LeaderNotAvailable
+	}
+	if err != nil {
+		return done, fmt.Errorf("%d segments are sealed, but not those of all partitions: %w", sealed, err)
+	}
+	return call.Done("Segments of topic %s sealed for the bucket: %d.", topic.Name, sealed)
+}

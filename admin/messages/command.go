@@ -1,0 +1,69 @@
+package messages
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// command is the search for `firn consume`, for a POSIX shell. It is empty where that has no way to say it.
+func (q *query) command(topic string) string {
+	offsets, said := q.offsetFlag()
+	if !said {
+		return ""
+	}
+	words := []string{"--format=json"}
+	add := func(given bool, word string) {
+		if given {
+			words = append(words, word)
+		}
+	}
+	pattern := func(flag string, pattern *regexp.Regexp) {
+		if pattern != nil {
+			words = append(words, flag+"="+call.ShellWord(pattern.String()))
+		}
+	}
+	add(offsets != "", "--offset="+offsets)
+	add(q.start == startLive, "--follow")
+	add(len(q.partitions) > 0, "--partitions="+strings.ReplaceAll(strings.Trim(fmt.Sprint(q.partitions), "[]"), " ", ","))
+	pattern("--filter-key", q.filter.Key)
+	pattern("--filter-value", q.filter.Value)
+	for _, header := range q.filter.Headers {
+		text := header.Key
+		if header.Value != nil {
+			text += "=" + header.Value.String()
+		}
+		words = append(words, "--filter-header="+call.ShellWord(text))
+	}
+	add(q.committed, "--isolation=read_committed")
+	add(q.markers, "--print-control-records")
+	if strings.HasPrefix(topic, "-") {
+		return "firn consume " + strings.Join(words, " ") + " -- " + topic
+	}
+	return "firn consume " + topic + " " + strings.Join(words, " ")
+}
+
+func (q *query) offsetFlag() (text string, said bool) {
+	from, to := "", ""
+	if q.offsets.From.Kind == records.AtTimestamp || q.start == startOffset {
+		from = strconv.FormatInt(q.offsets.From.Value, 10)
+	}
+	if q.offsets.Bounded {
+		to = ":" + strconv.FormatInt(q.offsets.To.Value, 10)
+	}
+	switch {
+	case q.start == startLive:
+		return "end", true
+	case q.start == startOffset:
+		return from, to == "" // a range is of offsets or of times
+	case from+to != "":
+		return "@" + from + to, true
+	case q.start == startNewest && !q.filters():
+		return strconv.Itoa(-q.limit), true
+	}
+	return "", true
+}

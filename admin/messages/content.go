@@ -1,0 +1,179 @@
+package messages
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema"
+)
+
+const (
+	// rowBytes is what a row of a search has of its key, of its value, and of its headers.
+	rowBytes = 2 << 10
+	// wholeBytes is the same for a message by itself; a browser takes seconds to lay out more.
+	wholeBytes = 1 << 20
+	// headerBytes is what a header counts for besides its bytes, so that their number is bounded, too.
+	headerBytes = 64
+)
+
+// viewer makes text of records.
+type viewer struct {
+	registry *schema.Registry
+	schemas  bool   // whether keys and values may have one
+	format   string // that was asked for; "" chooses one
+	limit    int    // rowBytes, or wholeBytes, with which JSON is laid out
+	// mayRead reports whether the caller may read a topic; nil if the caller may see all schemas.
+	mayRead func(topic string) bool
+}
+
+func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.Message {
+	message := view.Message{
+		Partition: from.Partition, Offset: from.Offset, Timestamp: from.Timestamp.UnixMilli(), Gap: gap,
+		TimestampType: record.TimestampType(from.Attrs.TimestampType()).String(),
+		Compression:   record.Codec(from.Attrs.CompressionType()).String(),
+		ProducerID:    from.ProducerID, Transactional: from.Attrs.IsTransactional(),
+		HeaderCount: len(from.Headers), Headers: []view.MessageHeader{},
+	}
+	if from.Attrs.IsControl() && len(from.Key) >= 4 {
+		message.Marker = strings.ToLower(record.ControlType(binary.BigEndian.Uint16(from.Key[2:])).String())
+		v.schemas = false
+	}
+	message.Key, message.Value = v.content(ctx, from.Key), v.content(ctx, from.Value)
+	if message.Key.Format == view.FormatText && v.format == view.FormatJSON {
+		message.Key.Note = "" // few keys are JSON
+	}
+	rest := viewer{limit: v.limit}
+	for _, header := range from.Headers {
+		if rest.limit <= 0 {
+			break
+		}
+		shown := view.MessageHeader{Key: rest.content(ctx, []byte(header.Key)), Value: rest.content(ctx, header.Value)}
+		message.Headers = append(message.Headers, shown)
+		rest.limit -= headerBytes + len(shown.Key.Text) + len(shown.Value.Text)
+	}
+	return message
+}
+
+func (v viewer) content(ctx context.Context, data []byte) view.Content {
+	content := view.Content{Format: view.FormatNull, Bytes: len(data)}
+	if data == nil {
+		return content
+	}
+	structured := v.format == "" || v.format == view.FormatJSON
+	if id, framed := schema.ID(data); framed && structured && v.schemas {
+		decoded, note := v.decode(ctx, id, data)
+		if content.Note = note; note == "" {
+			content.Format, content.SchemaID = string(decoded.Kind), id
+			content.Text, content.Cut = v.json(decoded.JSON)
+			return content
+		}
+	}
+	switch {
+	case structured && isJSON(data, v.format == view.FormatJSON):
+		content.Format = view.FormatJSON
+		content.Text, content.Cut = v.json(data)
+		return content
+	case v.format == view.FormatText || structured && isText(data):
+		content.Format = view.FormatText
+		content.Text, content.Cut = cut(data, v.limit)
+	default:
+		shown := data[:min(len(data), v.limit/2)]
+		content.Format, content.Text, content.Cut = view.FormatHex, hex.EncodeToString(shown), len(shown) < len(data)
+	}
+	switch {
+	case !utf8.ValidString(content.Text):
+		content.Text, content.Note = strings.ToValidUTF8(content.Text, "\uFFFD"), "Some bytes are no text in UTF-8."
+	case v.format == view.FormatJSON && content.Note == "":
+		content.Note = "It is not JSON."
+	}
+	return content
+}
+
+// decode says in a sentence why it cannot.
+func (v viewer) decode(ctx context.Context, id int32, data []byte) (decoded schema.Decoded, note string) {
+	if v.registry == nil {
+		return decoded, fmt.Sprintf("If it was written with schema %d of a registry, the node needs "+
+			"firn.console.schema.registry.url to decode it.", id)
+	}
+	decoded, err := v.decodePermitted(ctx, id, data)
+	if err != nil {
+		return decoded, fmt.Sprintf("It is not decoded: %v.", err)
+	}
+	return decoded, ""
+}
+
+// isJSON takes a number, or a word like true, for text unless JSON was asked for.
+func isJSON(data []byte, asked bool) bool {
+	first := jsonscan.ByteAt(data, jsonscan.SkipSpace(data, 0))
+	return (asked || first == '{' || first == '[') && jsonscan.Valid(data) && utf8.Valid(data)
+}
+
+func isText(data []byte) bool {
+	return utf8.Valid(data) && !slices.ContainsFunc(data, func(c byte) bool { return c < ' ' && !jsonscan.IsSpace(c) })
+}
+
+// cut ends a text between two characters.
+func cut(text []byte, limit int) (shown string, isCut bool) {
+	if len(text) <= limit {
+		return string(text), false
+	}
+	for back := 1; back < utf8.UTFMax && limit > 0 && !utf8.RuneStart(text[limit]); back++ {
+		limit--
+	}
+	return string(text[:limit]), true
+}
+
+func (v viewer) json(valid []byte) (shown string, isCut bool) {
+	if v.limit == wholeBytes {
+		if laidOut := indent(valid, v.limit); len(laidOut) <= v.limit || len(valid) > v.limit {
+			valid = laidOut // else the whole is better than a part with spaces
+		}
+	}
+	return cut(valid, v.limit)
+}
+
+// indent lays out JSON that is valid, and touches neither numbers nor strings. It stops behind a limit, which
+// json.Indent cannot: lists in lists grow with the square of their depth.
+func indent(text []byte, limit int) []byte {
+	var out []byte
+	depth := 0
+	newLine := func() { out = append(append(out, '\n'), bytes.Repeat([]byte("  "), depth)...) }
+	for at := jsonscan.SkipSpace(text, 0); at < len(text) && len(out) <= limit; at = jsonscan.SkipSpace(text, at) {
+		c := text[at]
+		switch at++; c {
+		case '{', '[':
+			out = append(out, c)
+			if at = jsonscan.SkipSpace(text, at); text[at] == '}' || text[at] == ']' {
+				out = append(out, text[at])
+				at++
+				continue
+			}
+			depth++
+			newLine()
+		case '}', ']':
+			depth--
+			newLine()
+			out = append(out, c)
+		case ',':
+			out = append(out, c)
+			newLine()
+		case ':':
+			out = append(out, ": "...)
+		default:
+			end := jsonscan.SkipValue(text, at-1)
+			out, at = append(out, text[at-1:end]...), end
+		}
+	}
+	return out
+}

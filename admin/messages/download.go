@@ -1,0 +1,113 @@
+package messages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"mime"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// attach has a browser save the answer, whatever it holds.
+func attach(w http.ResponseWriter, name string) {
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+}
+
+// download sends all matches as `firn consume -f json` prints them, so that `firn produce` takes them back.
+func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+	read, err := s.begin(w, r, c, "messages downloaded")
+	if err != nil {
+		return err
+	}
+	defer read.leave()
+	spans, err := read.whole(r.Context())
+	if err != nil {
+		return err
+	}
+	attach(w, read.topic.Name+".jsonl")
+	answer := http.NewResponseController(w)
+	read.between = func(context.Context) error {
+		_ = answer.SetWriteDeadline(time.Now().Add(writeTimeout)) // without it the listener's own holds
+		return answer.Flush()
+	}
+	var line []byte
+	if _, err := read.search.Each(r.Context(), spans, func(hit search.Hit) (err error) {
+		hit.Topic = read.topic.Name
+		if line, err = records.AppendJSON(line[:0], nil, hit.Record); err == nil {
+			_, err = w.Write(line)
+		}
+		return err
+	}); err != nil {
+		panic(http.ErrAbortHandler) // how net/http is told to break off: a part must not look like the whole
+	}
+	return nil
+}
+
+// record reads the one that the path names.
+func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, error) {
+	log, err := s.open(c, access.Read, r.PathValue("topic"))
+	if err != nil {
+		return nil, viewer{}, err
+	}
+	p := parseParameters(r.URL.RawQuery)
+	partition := p.number("partition", r.PathValue("partition"), 0, int64(len(log.Topic.Partitions)-1))
+	offset := p.number("offset", r.PathValue("offset"), 0, 1<<62)
+	shown := s.viewer(c, log.Topic, p.format(), wholeBytes)
+	if err := p.finish(); err != nil {
+		return nil, shown, call.Refuse(http.StatusBadRequest, "%w", err)
+	}
+	_, leave, err := s.enter(c)
+	if err != nil {
+		return nil, shown, err
+	}
+	defer leave()
+	c.Audit("message read", "topic", log.Topic.Name, "partition", partition, "offset", offset)
+	found, err := (&search.Search{Log: log, Heavy: s.Heavy}).Record(r.Context(), int32(partition), offset)
+	if errors.Is(err, search.ErrNoRecord) {
+		err = call.Refuse(http.StatusNotFound, "%w", err)
+	}
+	return found, shown, err
+}
+
+func (s *service) message(r *http.Request, c *call.Caller) (view.Message, error) {
+	found, shown, err := s.record(r, c)
+	if err != nil {
+		return view.Message{}, err
+	}
+	return shown.message(r.Context(), found, 0), nil
+}
+
+// field sends the bytes of a key or a value.
+func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+	field := r.PathValue("field")
+	if field != "key" && field != "value" {
+		return call.Refuse(http.StatusNotFound, "a message has a key and a value, and no %q", field)
+	}
+	found, _, err := s.record(r, c)
+	if err != nil {
+		return err
+	}
+	data := found.Value
+	if field == "key" {
+		data = found.Key
+	}
+	if data == nil {
+		return call.Refuse(http.StatusNotFound, "the %s of this message is null", field)
+	}
+	attach(w, fmt.Sprintf("%s-%d-%d.%s", r.PathValue("topic"), found.Partition, found.Offset, field))
+	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
+	_, _ = w.Write(data) // a client that went away needs no answer
+	return nil
+}

@@ -1,0 +1,86 @@
+package messages
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Options are what the routes are made of.
+type Options struct {
+	Image    func() *image.Image
+	Heavy    *heavy.Budget
+	Registry *schema.Registry // nil: there is none
+	// BytesPerSecond is what all searches of one user may read together; 0 is no limit.
+	BytesPerSecond int64
+	// Withheld refuses all calls: Kafka's clients log in for the records, and callers from other machines would not.
+	Withheld bool
+}
+
+// requestTimeout has room for a look-up by time in the bucket, and for the replicas of a record.
+const requestTimeout = 30 * time.Second
+
+type service struct {
+	Options
+	readers readers
+
+	watchStop sync.Once
+	stopping  chan struct{} // closed when the listener waits for its calls to end
+}
+
+// Routes are the calls about messages.
+func Routes(options Options) []call.Route {
+	s := &service{Options: options, stopping: make(chan struct{})}
+	const topic = view.PathMessages + "/{topic}"
+	return []call.Route{
+		{Pattern: "GET " + topic, Handler: s.search},
+		{Pattern: "GET " + topic + "/download", Handler: s.download},
+		{Pattern: "GET " + topic + "/{partition}/{offset}", Handler: call.JSON(s.message)},
+		{Pattern: "GET " + topic + "/{partition}/{offset}/{field}", Handler: s.field},
+		{Pattern: "POST " + topic, Handler: call.JSON(s.produce)},
+		{Pattern: "POST " + topic + "/replay", Handler: s.replay},
+	}
+}
+
+// open finds a topic for a caller that has a right to it. Others do not learn whether it exists.
+func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
+	if s.Withheld {
+		return nil, call.Refuse(http.StatusForbidden, "clients of this node log in and callers of this listener do not, so "+
+			"it shows no records: set firn.http.security.listener on the node, or firn.http.write=true if all who reach it may")
+	}
+	topic, err := c.Topic(s.Image(), name, operation)
+	if err != nil {
+		return nil, err
+	}
+	send := func(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		return c.SendTo(ctx, broker, request)
+	}
+	return &search.Leaders{Topic: topic, Image: s.Image, Send: send}, nil
+}
+
+// checkStop is an error once the listener of a request stops, which waits for calls that would go on for minutes.
+func (s *service) checkStop(r *http.Request) error {
+	if server, served := r.Context().Value(http.ServerContextKey).(*http.Server); served {
+		s.watchStop.Do(func() { server.RegisterOnShutdown(sync.OnceFunc(func() { close(s.stopping) })) })
+	}
+	select {
+	case <-s.stopping:
+		return call.Refuse(http.StatusServiceUnavailable, "this node stops: ask another one, or this one later")
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,208 @@
+package messages
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// lineEvery keeps a browser from drowning in progress.
+	lineEvery = 250 * time.Millisecond
+	// writeTimeout frees a call whose answer nobody takes.
+	writeTimeout = time.Minute
+	// maxCursorSpans is how many partitions a cursor may have that comes with each line.
+	maxCursorSpans = 256
+)
+
+// reading is one call that goes through a topic.
+type reading struct {
+	query
+	topic  *image.Topic
+	search *search.Search
+	viewer viewer
+	leave  func() // ends it
+	// between is called between two reads, and its error ends the search.
+	between func(ctx context.Context) error
+
+	w        http.ResponseWriter
+	began    time.Time
+	lastLine time.Time // zero before the first
+	total    int64     // offsets; −1 if there is no end
+	notes    []string
+}
+
+// begin admits a call, and reads its query.
+func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, audited string) (*reading, error) {
+	log, err := s.open(c, access.Read, r.PathValue("topic"))
+	if err != nil {
+		return nil, err
+	}
+	q, err := parseQuery(r.URL.RawQuery, len(log.Topic.Partitions), time.Now())
+	if err != nil {
+		return nil, call.Refuse(http.StatusBadRequest, "%w", err)
+	}
+	bytes, leave, err := s.enter(c)
+	if err != nil {
+		return nil, err
+	}
+	c.Audit(audited, "topic", log.Topic.Name, "start", q.start, "filtered", q.filters())
+	log.Committed = q.committed
+	read := &reading{
+		query: q, topic: log.Topic, viewer: s.viewer(c, log.Topic, q.format, rowBytes), leave: leave,
+		between: func(context.Context) error { return nil }, w: w, began: time.Now(),
+	}
+	read.search = &search.Search{Log: log, Match: read.matcher(r.Context()), Markers: q.markers, Heavy: s.Heavy}
+	read.search.Pause = func(ctx context.Context, paid int) error {
+		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {
+			return err
+		}
+		if err := s.checkStop(r); err != nil {
+			return err
+		}
+		if err := c.Valid(); err != nil {
+			return err
+		}
+		return read.between(ctx)
+	}
+	return read, nil
+}
+
+func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
+	v := viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
+	if !c.May(access.Alter, acl.Cluster()) {
+		v.mayRead = func(topic string) bool { return c.May(access.Read, acl.Topic(topic)) }
+	}
+	return v
+}
+
+// matcher lets filters see keys and values as people do: decoded, where they have a schema.
+func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
+	if !r.filters() {
+		return nil
+	}
+	if r.viewer.registry == nil || !r.viewer.schemas {
+		return r.filter.Matches
+	}
+	noted := false
+	readable := func(data []byte, filtered bool) []byte {
+		id, framed := schema.ID(data)
+		if !framed || !filtered {
+			return data
+		}
+		decoded, err := r.viewer.decodePermitted(ctx, id, data)
+		if err == nil {
+			return decoded.JSON
+		}
+		if !noted {
+			noted = true
+			r.notes = append(r.notes, "Filters have seen the bytes of records that are not decoded: "+err.Error()+".")
+		}
+		return data
+	}
+	var seen kgo.Record
+	return func(record *kgo.Record) bool {
+		seen.Key, seen.Value = readable(record.Key, r.filter.Key != nil), readable(record.Value, r.filter.Value != nil)
+		seen.Headers = record.Headers
+		return r.filter.Matches(&seen)
+	}
+}
+
+// spans are what the call has to read.
+func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
+	if r.cursor != "" {
+		if spans, err = search.ParseCursor(r.cursor, r.topic.ID, len(r.topic.Partitions)); err != nil {
+			return nil, call.Refuse(http.StatusBadRequest, "where to go on: %w", err)
+		}
+	} else {
+		partitions := r.partitions
+		if partitions == nil {
+			for i := range r.topic.Partitions {
+				partitions = append(partitions, int32(i))
+			}
+		}
+		spans, err = r.search.Resolve(ctx, partitions, r.offsets)
+	}
+	if r.total = search.Offsets(spans); r.start == startLive {
+		r.total = -1
+	}
+	return spans, err
+}
+
+// whole is spans for a call that takes all matches: a partition that is left out is an error there.
+func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
+	if r.start == startLive {
+		return nil, call.Refuse(http.StatusBadRequest, "start: a live search has no end: take another start")
+	}
+	r.search.Whole = true
+	return r.spans(ctx)
+}
+
+// cursorOf writes spans for a line that is not the last, unless they are too many for that.
+func (r *reading) cursorOf(spans []search.Span, last bool) string {
+	if len(spans) == 0 || !last && len(spans) > maxCursorSpans {
+		return ""
+	}
+	return search.Cursor(r.topic.ID, spans)
+}
+
+func (r *reading) takeNotes() []string {
+	notes := append(r.search.TakeNotes(), r.notes...)
+	r.notes = nil
+	return notes
+}
+
+func (r *reading) progress() view.SearchProgress {
+	done := r.search.Progress()
+	progress := view.SearchProgress{
+		Offsets: done.Offsets, TotalOffsets: r.total, Bytes: done.Bytes, TotalBytes: -1, Found: done.Found,
+		At: -1,
+	}
+	if done.Offsets > 0 {
+		progress.At = done.At
+	}
+	if done.Offsets > 0 && r.total > 0 {
+		if progress.TotalBytes = done.Bytes; done.Offsets < r.total {
+			progress.TotalBytes = done.EstimateBytes(r.total)
+		}
+	}
+	if elapsed := time.Since(r.began); elapsed > 0 {
+		progress.BytesPerSecond = int64(float64(done.Bytes) / elapsed.Seconds())
+	}
+	return progress
+}
+
+// lineIsDue tells whether it is time for one.
+func (r *reading) lineIsDue() bool {
+	if r.lastLine.IsZero() {
+		return time.Since(r.began) >= lineEvery
+	}
+	return time.Since(r.lastLine) >= lineEvery
+}
+
+// writeLine sends a document at once.
+func (r *reading) writeLine(document any) error {
+	if r.lastLine.IsZero() {
+		r.w.Header().Set("Content-Type", "application/x-ndjson")
+		r.w.Header().Set("Cache-Control", "no-store")
+		r.w.Header().Set("X-Accel-Buffering", "no") // or nginx keeps lines back
+	}
+	r.lastLine = time.Now()
+	answer := http.NewResponseController(r.w)
+	_ = answer.SetWriteDeadline(r.lastLine.Add(writeTimeout)) // without it the listener's own holds
+	if err := json.NewEncoder(r.w).Encode(document); err != nil {
+		return err
+	}
+	return answer.Flush()
+}

@@ -1,0 +1,168 @@
+package messages
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/internal/records"
+)
+
+const (
+	// flushBytes and flushRecords keep a batch below Kafka's default max.message.bytes.
+	flushBytes, flushRecords = 512 << 10, 10_000
+	// flushHeaders bounds the memory of headers, which may have no bytes.
+	flushHeaders = 100_000
+	// flushesPerSecond makes a limited rate an even one.
+	flushesPerSecond = 4
+)
+
+// replay copies the matches of a search, or counts them.
+type replay struct {
+	*reading
+	view.Replay
+	producer *search.Producer
+	rate     *budget.Bytes // of records
+	done     view.ReplayUpdate
+	left     []search.Span // what the other topic has not acknowledged
+	added    search.Span   // ends behind the last record that the producer has
+}
+
+func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+	read, err := s.begin(w, r, c, "messages searched for a replay")
+	if err != nil {
+		return err
+	}
+	defer read.leave()
+	p := &replay{reading: read}
+	if err := call.Read(r, &p.Replay); err != nil {
+		return err
+	}
+	target, err := s.target(c, p)
+	if err != nil {
+		return err
+	}
+	read.cursor, read.search.Markers = p.Range, false
+	if p.left, err = read.whole(r.Context()); err != nil {
+		return err
+	}
+	p.producer, p.rate = target.Producer(), budget.New(float64(p.RecordsPerSecond))
+	p.producer.Throttled = func() error { return cmp.Or(s.checkStop(r), c.Valid()) }
+	err = p.run(r.Context())
+	if !p.Preview {
+		c.Audit("messages replayed", "topic", read.topic.Name, "to", p.To, "records", p.done.Records)
+	}
+	if p.done.End = view.EndDone; err != nil {
+		p.done.End, p.done.Error = view.EndError, err.Error()
+	}
+	_ = p.send() // a client that went away needs no answer
+	return nil
+}
+
+// target opens the topic that a replay writes to.
+func (s *service) target(c *call.Caller, p *replay) (*search.Leaders, error) {
+	switch {
+	case p.To == "" || p.To == p.topic.Name:
+		return nil, call.Refuse(http.StatusBadRequest, "to: name another topic, to which the messages are copied")
+	case p.RecordsPerSecond < 0:
+		return nil, call.Refuse(http.StatusBadRequest, "records_per_second: give a number above 0, or 0 for no limit")
+	}
+	target, err := s.open(c, access.Write, p.To)
+	if err != nil {
+		return nil, err
+	}
+	needed := len(p.topic.Partitions)
+	if len(p.partitions) > 0 {
+		needed = int(slices.Max(p.partitions)) + 1
+	}
+	if has := len(target.Topic.Partitions); p.KeepPartitions && has < needed {
+		return nil, call.Refuse(http.StatusConflict, "keep_partitions: %s has %d partitions and needs %d: add some, or "+
+			"let the keys choose", p.To, has, needed)
+	}
+	return target, nil
+}
+
+func (p *replay) run(ctx context.Context) error {
+	p.between = func(ctx context.Context) error {
+		if !p.lineIsDue() {
+			return nil
+		}
+		return p.flush(ctx) // so that rare matches do not wait for a batch to fill
+	}
+	if _, err := p.search.Each(ctx, p.left, func(hit search.Hit) error { return p.add(ctx, hit) }); err != nil {
+		return err
+	}
+	if err := p.flush(ctx); err != nil {
+		return err
+	}
+	if !p.Preview {
+		p.left = nil
+	}
+	return nil
+}
+
+func (p *replay) add(ctx context.Context, hit search.Hit) error {
+	size := records.Size(hit.Record)
+	if p.Preview {
+		p.done.Records++
+		p.done.Bytes += size
+		return nil
+	}
+	most := int64(flushRecords)
+	if p.RecordsPerSecond > 0 {
+		most = min(most, max(1, p.RecordsPerSecond/flushesPerSecond))
+	}
+	if p.producer.Records >= most || p.producer.Bytes+size > flushBytes || p.producer.Headers > flushHeaders {
+		if err := p.flush(ctx); err != nil {
+			return err
+		}
+		if err := p.search.Pause(ctx, 0); err != nil { // at a low rate a chunk takes hours
+			return err
+		}
+	}
+	partition, timestamp := int32(records.AnyPartition), time.Now()
+	if p.KeepPartitions {
+		partition = hit.Partition
+	}
+	if p.KeepTimestamps {
+		timestamp = hit.Timestamp
+	}
+	p.producer.Add(hit.Record, partition, timestamp)
+	p.added = search.Span{Partition: hit.Partition, End: hit.Offset + 1}
+	return nil
+}
+
+// flush has the other topic take what waits, and tells the caller if that is due.
+func (p *replay) flush(ctx context.Context) error {
+	if count, bytes := p.producer.Records, p.producer.Bytes; count > 0 {
+		if _, err := p.rate.Spend(ctx, count); err != nil {
+			return err
+		}
+		if _, err := p.producer.Flush(ctx); err != nil {
+			return err
+		}
+		p.done.Records += count
+		p.done.Bytes += bytes
+		for p.left[0].Partition != p.added.Partition {
+			p.left = p.left[1:]
+		}
+		p.left[0].Start = p.added.End
+	}
+	if !p.lineIsDue() {
+		return nil
+	}
+	return p.send()
+}
+
+func (p *replay) send() error {
+	p.done.Progress, p.done.Notes = p.progress(), p.takeNotes()
+	p.done.Range = p.cursorOf(p.left, p.done.End != "")
+	return p.writeLine(p.done)
+}

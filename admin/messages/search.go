@@ -1,0 +1,140 @@
+package messages
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/admin/view"
+)
+
+const (
+	// maxCallBytes and maxCallTime end a search that somebody has forgotten. Its cursor goes on.
+	maxCallBytes = 64 << 30
+	maxCallTime  = 10 * time.Minute
+	// quietEvery is how often a live search that finds nothing shows proxies that it lives.
+	quietEvery = 10 * time.Second
+)
+
+var errBudget = errors.New("the call has had its share")
+
+// results is the answer to a search.
+type results struct {
+	*reading
+	rest    func() []search.Span
+	waiting []view.Message
+	told    int64 // the offsets of the last line
+	sent    int64 // messages
+}
+
+func (s *service) search(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+	read, err := s.begin(w, r, c, "messages searched")
+	if err != nil {
+		return err
+	}
+	defer read.leave()
+	spans, err := read.spans(r.Context())
+	if err != nil {
+		return err
+	}
+	answer := &results{reading: read}
+	if read.start == startLive {
+		err = answer.follow(r.Context(), spans)
+	} else {
+		err = answer.page(r.Context(), spans)
+	}
+	last := view.MessagesUpdate{End: view.EndDone}
+	switch {
+	case errors.Is(err, errBudget):
+		last.End = view.EndBudget
+	case err != nil:
+		last.End, last.Error = view.EndError, err.Error()
+	case len(answer.rest()) > 0:
+		last.End = view.EndLimit
+	}
+	_ = answer.send(last) // a client that went away needs no answer
+	return nil
+}
+
+func (a *results) checkBudget() error {
+	if a.search.Progress().Bytes > maxCallBytes || time.Since(a.began) > maxCallTime {
+		return errBudget
+	}
+	return nil
+}
+
+func (a *results) page(ctx context.Context, spans []search.Span) error {
+	order := search.OldestFirst
+	if a.start == startNewest {
+		order = search.NewestFirst
+	}
+	pager := a.search.Page(spans, order, a.limit)
+	a.rest = pager.Rest
+	a.between = func(context.Context) error {
+		if a.lineIsDue() || a.lastLine.IsZero() && len(a.waiting) > 0 { // the first rows wait for no clock
+			if err := a.send(view.MessagesUpdate{}); err != nil {
+				return err
+			}
+		}
+		return a.checkBudget()
+	}
+	for range a.limit {
+		hit, found, err := pager.Next(ctx)
+		if !found {
+			return err
+		}
+		a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, hit.Gap))
+	}
+	return nil
+}
+
+func (a *results) follow(ctx context.Context, spans []search.Span) error {
+	tail := a.search.Tail(spans, a.limit)
+	a.rest = tail.Rest
+	a.between = func(context.Context) error { return a.checkBudget() }
+	for {
+		news := len(a.waiting) > 0 || a.search.Progress().Offsets > a.told
+		if news || time.Since(a.lastLine) >= quietEvery {
+			if err := a.send(view.MessagesUpdate{}); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-time.After(lineEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err := tail.Poll(ctx, lineEvery, func(hit search.Hit) {
+			if a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, 0)); len(a.waiting) == 2*a.limit {
+				a.keepNewest()
+			}
+		})
+		if a.keepNewest(); err != nil {
+			return err
+		}
+	}
+}
+
+// keepNewest sorts the messages of a live search by time, and leaves as many as a line has.
+func (a *results) keepNewest() {
+	slices.SortStableFunc(a.waiting, func(a, b view.Message) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	a.waiting = slices.Delete(a.waiting, 0, max(len(a.waiting)-a.limit, 0))
+}
+
+// send completes a line with all that is new.
+func (a *results) send(line view.MessagesUpdate) error {
+	line.Messages, line.Progress, line.Notes = append([]view.Message{}, a.waiting...), a.progress(), a.takeNotes()
+	a.sent += int64(len(a.waiting))
+	line.Progress.Found, line.Progress.Skipped = a.sent, line.Progress.Found-a.sent
+	line.Cursor = a.cursorOf(a.rest(), line.End != "")
+	if a.lastLine.IsZero() {
+		line.Command = a.command(a.topic.Name)
+	}
+	a.waiting, a.told = nil, line.Progress.Offsets
+	return a.writeLine(line)
+}

@@ -1,0 +1,233 @@
+package metrics
+
+import (
+	"maps"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Groups are the groups that this broker coordinates, and the offsets that they have committed.
+type Groups interface {
+	EachGroup(visit func(group string, members int)) error
+	EachOffset(visit func(group.Committed)) error
+}
+
+var _ Groups = (*group.Coordinator)(nil)
+
+// Partitions are the partitions of this broker.
+type Partitions interface {
+	// Borders returns the log start offset and the high watermark.
+	Borders(tp kafka.TopicPartition) (start, highWatermark int64, ok bool)
+	// TimestampAt returns the timestamp of the batch that holds an offset, in Unix milliseconds. If that batch lies in the
+	// bucket only, it returns the timestamp of the first batch on disk.
+	TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool)
+}
+
+// Leaders are the other brokers.
+type Leaders interface {
+	// Elsewhere tells whether a partition exists, and this broker does not lead it.
+	Elsewhere(tp kafka.TopicPartition) bool
+	// Borders asks the leaders of partitions. It leaves out those of which it hears nothing soon.
+	Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]Borders
+}
+
+// Borders are the log start offset and the high watermark of a partition.
+type Borders struct{ Start, HighWatermark int64 }
+
+// Collector computes the lag at the moment of a scrape, so that deleted groups and topics are gone from the next one.
+type Collector struct {
+	groups     Groups
+	partitions Partitions
+	leaders    Leaders
+	maxSeries  int
+
+	members, offset, offsetSum, lag, lagSum, seconds, maxSeconds *prometheus.Desc
+
+	mu sync.Mutex // guards the fields below
+	// unread remembers since when a group has had something to read, so that a group that stands still costs no reads.
+	unread map[groupPartition]unreadSince
+	// known are the borders of the last scrape, which stand in while a partition is between two leaders (MX-07).
+	known map[kafka.TopicPartition]Borders
+}
+
+type groupPartition struct {
+	group string
+	kafka.TopicPartition
+}
+
+// unreadSince is the timestamp at an offset.
+type unreadSince struct{ offset, timestamp int64 }
+
+// NewCollector makes a Collector. Each kind of metric ends where it would have more than maxSeries series.
+func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
+	description := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc("kafka_consumergroup_"+name, help, append([]string{"consumergroup"}, labels...), nil)
+	}
+	return &Collector{
+		groups: groups, partitions: partitions, leaders: leaders, maxSeries: maxSeries,
+		members:   description("members", "Members of the group."),
+		offset:    description("current_offset", "Offset that the group has committed.", "topic", "partition"),
+		offsetSum: description("current_offset_sum", "Sum of the offsets over the topic's partitions.", "topic"),
+		lag:       description("lag", "Offsets between the committed one and the high watermark.", "topic", "partition"),
+		lagSum:    description("lag_sum", "Sum of the lag over the topic's partitions.", "topic"),
+		seconds: description("lag_seconds", "Age, by its own timestamp, of the first record that the group has to read.",
+			"topic", "partition"),
+		maxSeconds: description("lag_seconds_max", "Largest age over the topic's partitions.", "topic"),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, description := range []*prometheus.Desc{
+		c.members, c.offset, c.offsetSum, c.lag, c.lagSum, c.seconds, c.maxSeconds,
+	} {
+		descriptions <- description
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
+	gauge := func(description *prometheus.Desc, value float64, labels ...string) {
+		metrics <- prometheus.MustNewConstMetric(description, prometheus.GaugeValue, value, labels...)
+	}
+	members := map[string]int{}
+	if err := c.groups.EachGroup(func(group string, count int) { members[kafka.Text(group)] += count }); err == nil &&
+		len(members) <= c.maxSeries {
+		for group, count := range members {
+			gauge(c.members, float64(count), group)
+		}
+	}
+	lags := c.measure(time.Now())
+	sums := map[groupTopic]topicLag{}
+	for at, lag := range lags {
+		key := groupTopic{at.group, at.Topic}
+		sums[key] = sums[key].plus(lag)
+	}
+	if len(sums) <= c.maxSeries {
+		for key, sum := range sums {
+			gauge(c.offsetSum, float64(sum.offset), key.group, key.topic)
+			gauge(c.lagSum, float64(sum.lag), key.group, key.topic)
+			if sum.aged {
+				gauge(c.maxSeconds, sum.age.Seconds(), key.group, key.topic)
+			}
+		}
+	}
+	if len(lags) > c.maxSeries {
+		return
+	}
+	for at, lag := range lags {
+		partition := strconv.Itoa(int(at.Partition))
+		gauge(c.offset, float64(lag.offset), at.group, at.Topic, partition)
+		gauge(c.lag, float64(lag.lag), at.group, at.Topic, partition)
+		if lag.aged {
+			gauge(c.seconds, lag.age.Seconds(), at.group, at.Topic, partition)
+		}
+	}
+}
+
+type groupTopic struct{ group, topic string }
+
+// topicLag is the lag in a partition, or what the partitions of a topic make together.
+type topicLag struct {
+	offset, lag int64
+	age         time.Duration // of the first record to read; 0 when there is none
+	aged        bool          // the age is known
+}
+
+func (t topicLag) plus(other topicLag) topicLag {
+	return topicLag{offset: t.offset + other.offset, lag: t.lag + other.lag, age: max(t.age, other.age),
+		aged: t.aged || other.aged}
+}
+
+// measure computes the lag wherever a group has committed an offset. Offsets come before the ends, which only grow, so
+// that a consumer that is fast is not seen ahead of the log (MX-01).
+func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
+	committed := map[groupPartition]int64{}
+	err := c.groups.EachOffset(func(one group.Committed) {
+		if kafka.IsImportPosition(one.Group) {
+			return
+		}
+		at := groupPartition{kafka.Text(one.Group), one.TopicPartition}
+		if known, ok := committed[at]; !ok || one.Offset < known {
+			committed[at] = one.Offset
+		}
+	})
+	if err != nil {
+		return nil // the coordinator has just changed: nothing is better than a part
+	}
+	borders, elsewhere := c.ask(committed)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.complete(borders, elsewhere)
+	lags := make(map[groupPartition]topicLag, len(committed))
+	unread := make(map[groupPartition]unreadSince)
+	for at, offset := range committed {
+		log, ok := borders[at.TopicPartition]
+		if !ok {
+			continue // the topic is going, or its log is offline
+		}
+		// What retention has removed is not to be read any more (MX-04).
+		first := max(offset, log.Start)
+		lag := topicLag{offset: offset, lag: max(log.HighWatermark-first, 0), aged: true}
+		if lag.lag > 0 {
+			var since unreadSince
+			if since, lag.aged = c.unreadSince(at, first); lag.aged {
+				unread[at] = since
+				lag.age = max(now.Sub(time.UnixMilli(since.timestamp)), 0)
+			}
+		}
+		lags[at] = lag
+	}
+	c.unread = unread
+	return lags
+}
+
+// ask finds the borders of partitions as their leaders have them, and lists those that this broker does not lead.
+func (c *Collector) ask(committed map[groupPartition]int64) (
+	borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition,
+) {
+	wanted := map[kafka.TopicPartition]bool{}
+	for at := range committed {
+		wanted[at.TopicPartition] = true
+	}
+	borders = make(map[kafka.TopicPartition]Borders, len(wanted))
+	for tp := range wanted {
+		if c.leaders.Elsewhere(tp) {
+			elsewhere = append(elsewhere, tp)
+		} else if start, highWatermark, ok := c.partitions.Borders(tp); ok {
+			borders[tp] = Borders{start, highWatermark}
+		}
+	}
+	maps.Copy(borders, c.leaders.Borders(elsewhere))
+	return borders, elsewhere
+}
+
+// complete adds the partitions of which no leader has told, as far as the replica here or the last scrape had come.
+// c.mu is held.
+func (c *Collector) complete(borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition) {
+	for _, tp := range elsewhere {
+		if _, told := borders[tp]; told {
+			continue
+		}
+		last, known := c.known[tp]
+		if start, highWatermark, here := c.partitions.Borders(tp); here || known {
+			borders[tp] = Borders{max(start, last.Start), max(highWatermark, last.HighWatermark)}
+		}
+	}
+	c.known = borders
+}
+
+// unreadSince finds the timestamp at an offset. c.mu is held.
+func (c *Collector) unreadSince(at groupPartition, offset int64) (since unreadSince, ok bool) {
+	if known, ok := c.unread[at]; ok && known.offset == offset {
+		return known, true
+	}
+	timestamp, ok := c.partitions.TimestampAt(at.TopicPartition, offset)
+	return unreadSince{offset, timestamp}, ok && timestamp >= 0
+}

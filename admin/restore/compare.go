@@ -1,0 +1,123 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	planning "github.com/firnlog/firn/tiering/restore"
+)
+
+// row is a topic with the first offsets that it would lose.
+type row struct {
+	view.RestoreTopic
+	losses []survey.Place
+}
+
+// compareTopics sets the topics of a plan beside those that there are. Those that would lose most come first.
+func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, counts func(string) bool) (rows []*row) {
+	planned := map[kafka.TopicID]*planning.Topic{}
+	for i := range plan.Topics {
+		topic := &plan.Topics[i]
+		planned[topic.ID] = topic
+		if _, exists := img.TopicByID(topic.ID); !exists && counts(topic.Name) {
+			rows = append(rows, comingBack(topic, "revived"))
+		}
+	}
+	for topic := range img.Topics() {
+		if topic.Internal || !counts(topic.Name) {
+			continue
+		}
+		back, fate := planned[topic.ID], "restored"
+		if back == nil {
+			back, fate = &planning.Topic{Name: topic.Name}, "missing"
+		} else if !back.Tiered {
+			fate = "empty"
+		}
+		one := comingBack(back, fate)
+		for i := range topic.Partitions {
+			log, end := logs.Of(topic.ID, int32(i)), int64(0)
+			if i < len(back.Partitions) {
+				end = back.Partitions[i].End
+			}
+			if lost := log.Lag(end); lost > 0 {
+				one.Lost += lost
+				one.losses = append(one.losses, survey.Place{Topic: topic.Name, Partition: int32(i), Offset: log.End - lost})
+			}
+		}
+		rows = append(rows, one)
+	}
+	slices.SortStableFunc(rows, func(a, b *row) int {
+		return cmp.Or(cmp.Compare(b.Lost, a.Lost), strings.Compare(a.Name, b.Name))
+	})
+	return rows
+}
+
+func comingBack(topic *planning.Topic, fate string) *row {
+	one := &row{RestoreTopic: view.RestoreTopic{Name: topic.Name, Fate: fate, LostFrom: -1}}
+	for i := range topic.Partitions {
+		p := &topic.Partitions[i]
+		one.Offsets, one.Bytes, one.Damaged = one.Offsets+p.End-p.Start, one.Bytes+p.Bytes, one.Damaged+len(p.Damaged)
+	}
+	return one
+}
+
+// withTimes asks the leaders since when records would be lost.
+func withTimes(ctx context.Context, look *survey.Look, rows []*row) []view.RestoreTopic {
+	var places []survey.Place
+	for _, one := range rows {
+		places = append(places, one.losses...)
+	}
+	stamps, shown := look.Stamps(ctx, places), make([]view.RestoreTopic, len(rows))
+	for i, one := range rows {
+		for _, place := range one.losses {
+			if stamp, known := stamps[place]; known {
+				one.LostFrom = survey.Earlier(one.LostFrom, stamp.Ms)
+			}
+		}
+		shown[i] = one.RestoreTopic
+	}
+	return shown
+}
+
+// compareGroups sets the offsets of a plan beside those that groups have.
+func compareGroups(plan *planning.Plan, present []survey.Group, counts func(group, topic string) bool,
+) []view.RestoreGroup {
+	type key struct {
+		group, topic string
+		partition    int32
+	}
+	rows := map[key]view.RestoreGroup{}
+	change := func(at key, how func(*view.RestoreGroup)) {
+		one, found := rows[at]
+		if !found {
+			one = view.RestoreGroup{Group: at.group, Topic: at.topic, Partition: at.partition, Committed: -1, Restored: -1}
+		}
+		if how(&one); counts(at.group, at.topic) && !kafka.IsImportPosition(at.group) {
+			rows[at] = one
+		}
+	}
+	for _, group := range present {
+		for _, at := range group.Offsets {
+			change(key{group.Name, at.Topic, at.Partition}, func(one *view.RestoreGroup) { one.Committed = at.Offset })
+		}
+	}
+	for _, group := range plan.Groups {
+		for _, at := range group.Offsets {
+			change(key{group.Name, at.Topic, at.Partition}, func(one *view.RestoreGroup) { one.Restored = at.Offset })
+		}
+	}
+	for _, clamp := range plan.Clamps {
+		change(key{clamp.Group, clamp.Topic, clamp.Partition}, func(one *view.RestoreGroup) { one.MovedBack = true })
+	}
+	return slices.SortedFunc(maps.Values(rows), func(a, b view.RestoreGroup) int {
+		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.Partition, b.Partition))
+	})
+}

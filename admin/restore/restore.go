@@ -1,0 +1,165 @@
+// Package restore answers the JSON API with what `firn restore` would bring back, by the very plan that the command
+// makes, and with what would be lost. A node adds its route to admin. It writes nothing.
+package restore
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	planning "github.com/firnlog/firn/tiering/restore"
+)
+
+// keptFor lets somebody turn pages without a listing of each partition for each page.
+const keptFor = time.Minute
+
+// Options are what an API is made of.
+type Options struct {
+	Cluster survey.Cluster
+	Bucket  objectstore.Bucket
+	// Store is the URL of the bucket, which never has credentials; empty if it is not to be shown.
+	Store   string
+	DataDir string
+}
+
+// API serves view.PathRestore.
+type API struct {
+	options Options
+
+	reading *gate.Gate // one at a time reads the bucket; guards the field below
+	last    *reading   // nil when it is too old
+}
+
+// reading is what the bucket has had at one index of the metadata.
+type reading struct {
+	index       uint64
+	topics      []string
+	checkpoints []checkpoint.Listed
+	plan        *planning.Plan // nil: nothing can be restored
+	impossible  string
+}
+
+// New makes an API.
+func New(options Options) *API { return &API{options: options, reading: gate.New(1)} }
+
+// Routes lists its calls.
+func (a *API) Routes() []call.Route {
+	return []call.Route{{Pattern: "GET " + view.PathRestore, Handler: call.JSON(a.preview)}}
+}
+
+func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePreview, err error) {
+	if err := c.Need(access.Describe, acl.Cluster()); err != nil {
+		return shown, err
+	}
+	named := slices.Compact(slices.Sorted(slices.Values(r.URL.Query()["topic"])))
+	for _, name := range named {
+		if err := c.Need(access.Describe, acl.Topic(name)); err != nil {
+			return shown, err
+		}
+	}
+	read, err := a.read(r.Context(), a.options.Cluster.Image(), named)
+	if err != nil {
+		return shown, err
+	}
+	look := a.options.Cluster.Look()
+	shown = view.RestorePreview{Checkpoints: checkpointsOf(read), Impossible: read.impossible}
+	plan := &planning.Plan{}
+	if read.plan != nil {
+		plan, shown.Command = read.plan, a.command(look.Image, named)
+	}
+	counts := func(topic string) bool {
+		return (len(named) == 0 || slices.Contains(named, topic)) && c.SeesTopic(topic)
+	}
+	groups := compareGroups(plan, look.Offsets(r.Context()),
+		func(group, topic string) bool { return counts(topic) && c.SeesGroup(group) })
+	if shown.Groups, shown.GroupPage, err = call.Cut(r, "group_page", groups); err != nil {
+		return shown, err
+	}
+	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Borders), counts)
+	for _, one := range rows {
+		shown.Lost += one.Lost
+	}
+	fits := call.Search(r)
+	rows, shown.Page, err = call.Cut(r, "page", slices.DeleteFunc(rows, func(one *row) bool { return !fits(one.Name) }))
+	shown.Topics, shown.Silent = withTimes(r.Context(), look, rows), look.Silent()
+	return shown, err
+}
+
+// read reads the bucket, unless it has been read a moment ago and nothing was committed since.
+func (a *API) read(ctx context.Context, img *image.Image, topics []string) (*reading, error) {
+	if err := a.reading.Enter(ctx); err != nil {
+		return nil, err
+	}
+	defer a.reading.Leave()
+	if a.last != nil && a.last.index >= img.Index && slices.Equal(a.last.topics, topics) {
+		return a.last, nil
+	}
+	read := &reading{index: img.Index, topics: topics}
+	var err error
+	if read.checkpoints, err = checkpoint.List(ctx, a.options.Bucket, img.ClusterID); err == nil {
+		read.plan, err = planning.MakePlan(ctx,
+			planning.Options{Bucket: a.options.Bucket, Cluster: img.ClusterID, Topics: topics})
+	}
+	switch {
+	case errors.Is(err, checkpoint.ErrNone) && len(read.checkpoints) == 0:
+		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes one each " +
+			"firn.tier.checkpoint.interval.ms if anything has changed, and all nodes have the same firn.object.store."
+	case errors.Is(err, checkpoint.ErrNone), errors.Is(err, planning.ErrNoTopic):
+		read.impossible = err.Error()
+	case err != nil && ctx.Err() != nil:
+		return nil, call.Refuse(http.StatusServiceUnavailable,
+			"the bucket is not read in time: name some topics, or use `firn restore --dry-run`: %w", err)
+	case err != nil:
+		return nil, call.Refuse(http.StatusServiceUnavailable, "read the bucket: %w", err)
+	}
+	a.last = read
+	time.AfterFunc(keptFor, func() { a.forget(img.Index) })
+	return read, nil
+}
+
+// forget lets go of a reading, which has the manifests of all partitions.
+func (a *API) forget(index uint64) {
+	if a.reading.Enter(context.Background()) != nil {
+		return
+	}
+	defer a.reading.Leave()
+	if a.last != nil && a.last.index == index {
+		a.last = nil
+	}
+}
+
+func checkpointsOf(read *reading) []view.RestoreCheckpoint {
+	shown := []view.RestoreCheckpoint{}
+	for _, one := range read.checkpoints {
+		shown = append(shown, view.RestoreCheckpoint{
+			Key: one.Key, WrittenAt: one.WrittenAt, Topics: one.Topics, Damaged: one.Damage,
+			Used: read.plan != nil && read.plan.Checkpoint.Key() == one.Key,
+		})
+	}
+	return shown
+}
+
+// command is what restores the cluster on the machine of this node.
+func (a *API) command(img *image.Image, topics []string) string {
+	words := []string{"firn", "restore"}
+	if a.options.Store != "" {
+		words = append(words, "--store", call.ShellWord(a.options.Store))
+	}
+	words = append(words, "--cluster", img.ClusterID.String(), "--data-dir", call.ShellWord(a.options.DataDir))
+	for _, topic := range topics {
+		words = append(words, "--topic", call.ShellWord(topic))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,68 @@
+// Package security answers the JSON API about who may do what: users, ACLs, quotas and the latest refusals. Kafka's
+// handlers carry out the changes, as the caller, and audit them. A node adds the routes to admin. No answer has
+// a password, or anything that was made of one.
+package security
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// API serves view.PathUsers, view.PathACLs, view.PathQuotas and view.PathDenials, and the ACLs of a topic.
+type API struct {
+	Cluster    survey.Cluster
+	Authorizer *acl.Authorizer // nil: there is none
+	// PlainUsers are the names of those that the node's settings have for PLAIN.
+	PlainUsers []string
+}
+
+// Routes lists its calls.
+func (a *API) Routes() []call.Route {
+	return []call.Route{
+		{Pattern: "GET " + view.PathUsers, Handler: call.JSON(a.users)},
+		{Pattern: "PUT " + view.PathUsers + "/{name}", Handler: call.JSON(a.setUser)},
+		{Pattern: "DELETE " + view.PathUsers + "/{name}", Handler: call.JSON(a.removeUser)},
+		{Pattern: "GET " + view.PathACLs, Handler: call.JSON(a.acls)},
+		{Pattern: "POST " + view.PathACLs, Handler: call.JSON(addACLs)},
+		{Pattern: "DELETE " + view.PathACLs, Handler: call.JSON(removeACLs)},
+		{Pattern: "GET " + view.PathACLCheck, Handler: call.JSON(a.check)},
+		{Pattern: "GET " + view.PathTopics + "/{topic}/acls", Handler: call.JSON(a.ofTopic)},
+		{Pattern: "GET " + view.PathQuotas, Handler: call.JSON(a.quotas)},
+		{Pattern: "PUT " + view.PathQuotas, Handler: call.JSON(setQuota)},
+		{Pattern: "GET " + view.PathDenials, Handler: call.JSON(a.denials)},
+	}
+}
+
+// maxDenials are more than anybody reads. The audit log has the others.
+const maxDenials = 200
+
+func (a *API) denials(r *http.Request, c *call.Caller) (view.Denials, error) {
+	if err := c.Need(access.Describe, acl.Cluster()); err != nil {
+		return view.Denials{}, err
+	}
+	look, all := a.Cluster.Look(), []view.Denial{}
+	for _, node := range look.Denials(r.Context()) {
+		for _, one := range node.Refusals {
+			if one.ResourceType == access.Topic.String() && !c.SeesTopic(one.ResourceName) ||
+				one.ResourceType == access.Group.String() && !c.SeesGroup(one.ResourceName) ||
+				one.ResourceType == access.TransactionalID.String() &&
+					!c.May(access.Describe, acl.TransactionalID(one.ResourceName)) {
+				continue
+			}
+			all = append(all, view.Denial{
+				At: one.At.UnixMilli(), Times: one.Times, Broker: int32(node.Broker), Principal: one.Principal, Host: one.Host,
+				Operation: one.Operation, ResourceType: one.ResourceType, Resource: one.ResourceName, API: one.API,
+				Reason: one.Reason,
+			})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b view.Denial) int { return cmp.Compare(b.At, a.At) })
+	return view.Denials{Denials: all[:min(len(all), maxDenials)], Silent: look.Silent()}, nil
+}

@@ -1,0 +1,174 @@
+package admin
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/session"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/login"
+)
+
+// maxLoginBytes has room for the largest token. Anybody may send a login.
+const maxLoginBytes = 160 << 10
+
+// securePrefix makes browsers accept a cookie only if it is Secure and for one host.
+const securePrefix = "__Host-"
+
+// cookieName differs for each node of a machine, because browsers do not tell ports apart.
+func (s *Server) cookieName() string { return "firn-" + strconv.Itoa(int(s.options.NodeID)) }
+
+// cookie is the session cookie for the browser that has sent a request.
+func (s *Server) cookie(r *http.Request, secret string, maxAge int) *http.Cookie {
+	cookie := &http.Cookie{ //nolint:gosec // Secure is omitted only on loopback
+		Name: securePrefix + s.cookieName(), Value: secret, Path: "/", MaxAge: maxAge,
+		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+	}
+	if plainLoopback(r) { // where Safari drops a Secure cookie
+		cookie.Name, cookie.Secure = s.cookieName(), false
+	}
+	return cookie
+}
+
+// plainLoopback reports whether the browser uses HTTP without TLS to its own machine. Origin reveals a proxy with TLS.
+func plainLoopback(r *http.Request) bool {
+	host := hostOf(r.Host)
+	address, _ := netip.ParseAddr(host) // zero if it is a name
+	return r.TLS == nil && (address.IsLoopback() || strings.EqualFold(host, "localhost")) &&
+		!strings.HasPrefix(r.Header.Get("Origin"), "https:")
+}
+
+// secretOf is what the cookie of a request has, or empty.
+func (s *Server) secretOf(r *http.Request) string {
+	cookie, err := r.Cookie(s.cookieName())
+	if err != nil || !plainLoopback(r) {
+		if cookie, err = r.Cookie(securePrefix + s.cookieName()); err != nil {
+			return ""
+		}
+	}
+	return cookie.Value
+}
+
+// sessionOf finds the session of a request. A login in the request itself comes first.
+func (s *Server) sessionOf(r *http.Request) (session.Session, bool) {
+	secret := s.secretOf(r)
+	if secret == "" || r.Header.Get("Authorization") != "" {
+		return session.Session{}, false
+	}
+	return s.sessions.Find(secret)
+}
+
+// noLogin tells why a caller cannot have a session.
+func (s *Server) noLogin(r *http.Request) string {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
+	switch a := &s.options.Access; {
+	case !a.NeedsLogin():
+		return "this listener asks for no login"
+	case a.Logins == nil:
+		return "this listener takes no password and no token: use a client certificate if it takes those, or have " +
+			"firn.http.security.listener name a listener with SASL"
+	case r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
+		return "a login from another machine needs TLS: have firn.http.security.listener name a listener with " +
+			"SASL_SSL, or come through a tunnel to 127.0.0.1"
+	}
+	return ""
+}
+
+// whoAmI answers everybody. Only a login that the request itself has, and that is wrong, gets 401.
+func (s *Server) whoAmI(w http.ResponseWriter, r *http.Request) {
+	current, inSession := s.sessionOf(r)
+	_, _, basic := r.BasicAuth()
+	by := "none"
+	switch a := &s.options.Access; {
+	case !a.NeedsLogin():
+	case inSession:
+		by = "session"
+	case a.Logins != nil && basic:
+		by = "basic"
+	case a.Logins != nil && r.Header.Get("Authorization") != "":
+		by = "bearer"
+	case a.Logins == nil && hasCertificate(r):
+		by = "certificate"
+	default:
+		s.writeSession(w, r, by, session.Session{})
+		return
+	}
+	who, err := s.identify(r)
+	if err != nil {
+		s.challenge(w, r, err)
+		return
+	}
+	current.Principal = who.Principal
+	s.writeSession(w, r, by, current)
+}
+
+func (s *Server) writeSession(w http.ResponseWriter, r *http.Request, by string, current session.Session) {
+	a := &s.options.Access
+	document := view.Session{
+		Principal: current.Principal, By: by, NeedsLogin: current.Principal == "", NoLogin: s.noLogin(r),
+		ReadOnly: a.readOnly(), Authorizer: a.Authorizer != nil, Broker: int32(s.options.NodeID),
+	}
+	if !current.Expires.IsZero() {
+		document.ExpiresAt = current.Expires.UnixMilli()
+	}
+	s.write(w, http.StatusOK, document)
+}
+
+func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
+	ticket, err := s.ticket(r)
+	if err != nil {
+		s.fail(w, call.StatusOf(err), err)
+		return
+	}
+	s.sessions.End(s.secretOf(r))
+	secret, opened := s.sessions.Open(ticket.Principal, ticket.Expires, ticket.Holds)
+	http.SetCookie(w, s.cookie(r, secret, max(int(time.Until(opened.Expires).Seconds()), 1)))
+	s.writeSession(w, r, "session", opened)
+}
+
+// ticket checks the login in the body of a request.
+func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
+	if why := s.noLogin(r); why != "" {
+		return ticket, call.Refuse(http.StatusConflict, "%s", why)
+	}
+	if err := s.checkCertificate(r); err != nil {
+		return ticket, call.Refuse(http.StatusUnauthorized, "%w", err)
+	}
+	var asked view.Login
+	if call.Read(r, &asked) != nil || (asked.Token == "") == (asked.Name == "") { // its error may quote the password
+		return ticket, call.Refuse(http.StatusBadRequest, `a login is {"name":"…","password":"…"} or {"token":"…"}`)
+	}
+	if asked.Token != "" {
+		ticket, err = s.options.Access.Logins.TokenTicket(r.Context(), r.RemoteAddr, asked.Token)
+		err = refusedLogin(err, refusedToken)
+	} else {
+		ticket, err = s.options.Access.Logins.PasswordTicket(r.Context(), r.RemoteAddr, asked.Name, asked.Password)
+		err = refusedLogin(err, refusedPassword)
+	}
+	if err != nil {
+		return ticket, call.Refuse(http.StatusUnauthorized, "%w", err)
+	}
+	return ticket, nil
+}
+
+func (s *Server) logOut(w http.ResponseWriter, r *http.Request) {
+	s.sessions.End(s.secretOf(r))
+	http.SetCookie(w, s.cookie(r, "", -1))
+	s.whoAmI(w, r)
+}
+
+var errSessionOver = errors.New("the session has ended: log in again")
+
+// challenge answers a caller that is not known. The console has a form of its own, so its calls make no browser ask.
+func (s *Server) challenge(w http.ResponseWriter, r *http.Request, err error) {
+	if s.options.Access.Logins != nil && r.Header.Get(view.HeaderConsole) == "" && !errors.Is(err, errSessionOver) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="firn", charset="UTF-8"`)
+	}
+	s.fail(w, http.StatusUnauthorized, err)
+}

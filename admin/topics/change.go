@@ -1,0 +1,93 @@
+package topics
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// changeTimeoutMs lets the controller say that it has given up before the call does.
+const changeTimeoutMs = 20_000
+
+func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	if err := c.NeedSome(r, access.Create, access.Topic); err != nil {
+		return done, err
+	}
+	var asked view.NewTopic
+	if err := call.Read(r, &asked); err != nil {
+		return done, err
+	}
+	topic := kmsg.CreateTopicsRequestTopic{
+		Topic: asked.Name, NumPartitions: cmp.Or(asked.Partitions, -1), ReplicationFactor: cmp.Or(asked.Replicas, -1),
+	}
+	for _, name := range slices.Sorted(maps.Keys(asked.Settings)) {
+		topic.Configs = append(topic.Configs,
+			kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(asked.Settings[name])})
+	}
+	response, err := call.Ask[*kmsg.CreateTopicsResponse](r.Context(), c, c.Here(), 7,
+		&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: changeTimeoutMs})
+	if err != nil {
+		return done, err
+	}
+	answer, err := call.Only(response.Topics)
+	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
+		return done, err
+	}
+	return call.Done("Topic %s is created.", asked.Name)
+}
+
+// notInternal keeps the topics of the coordinators from a slip of the hand.
+func notInternal(name string) error {
+	if kafka.IsInternalTopic(name) {
+		return call.Refuse(http.StatusConflict, "%s: "+internalTopic, name)
+	}
+	return nil
+}
+
+func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	name := r.PathValue("topic")
+	if err := cmp.Or(call.Confirmed(r, name), notInternal(name)); err != nil {
+		return done, err
+	}
+	response, err := call.Ask[*kmsg.DeleteTopicsResponse](r.Context(), c, c.Here(), 5,
+		&kmsg.DeleteTopicsRequest{TopicNames: []string{name}, TimeoutMillis: changeTimeoutMs})
+	if err != nil {
+		return done, err
+	}
+	answer, err := call.Only(response.Topics)
+	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
+		return done, err
+	}
+	return call.Done("Topic %s is deleted.", name)
+}
+
+func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) {
+	name := r.PathValue("topic")
+	if err := c.Need(access.Alter, acl.Topic(name)); err != nil {
+		return done, err
+	}
+	var asked view.MorePartitions
+	if err := cmp.Or(call.Read(r, &asked), notInternal(name)); err != nil {
+		return done, err
+	}
+	response, err := call.Ask[*kmsg.CreatePartitionsResponse](r.Context(), c, c.Here(), 3, &kmsg.CreatePartitionsRequest{
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: asked.Total}}, TimeoutMillis: changeTimeoutMs,
+	})
+	if err != nil {
+		return done, err
+	}
+	answer, err := call.Only(response.Topics)
+	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
+		return done, err
+	}
+	return call.Done("Topic %s has %d partitions.", name, asked.Total)
+}

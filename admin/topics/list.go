@@ -1,0 +1,122 @@
+package topics
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// groupsShown fit into a row of a table.
+const groupsShown = 3
+
+// row is a topic with what lists are sorted by.
+type row struct {
+	view.TopicRow
+	topic      *image.Topic
+	lags       []view.GroupLag // by name
+	highestLag int64
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
+	look, fits, internal := a.Cluster.Look(), call.Search(r), r.URL.Query().Get("internal")
+	if internal != "" && internal != "true" && internal != "false" {
+		return view.Topics{}, call.Refuse(http.StatusBadRequest, "internal=%q is neither true nor false", internal)
+	}
+	shown := view.Topics{Topics: []view.TopicRow{}, Create: c.ChangeSome(access.Create, access.Topic)}
+	var topics []*image.Topic
+	for topic := range look.Image.Topics() {
+		if !fits(topic.Name) || !c.SeesTopic(topic.Name) {
+			continue
+		}
+		if topic.Internal {
+			shown.Internal++
+		}
+		if !topic.Internal || internal == "true" {
+			topics = append(topics, topic)
+		}
+	}
+	slices.SortFunc(topics, func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
+	groups := look.Offsets(r.Context())
+	rows := rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders))
+	rows, page, err := call.List(r, rows, call.Orders[*row]{
+		"name":         call.ByText(func(t *row) string { return t.Name }),
+		"partitions":   call.ByNumber(func(t *row) int { return t.Partitions }),
+		"rate":         call.ByNumber(func(t *row) float64 { return t.Rate }),
+		"local_bytes":  call.ByNumber(func(t *row) int64 { return t.LocalBytes }),
+		"remote_bytes": call.ByNumber(func(t *row) int64 { return t.RemoteBytes }),
+		"lag":          call.ByNumber(func(t *row) int64 { return t.highestLag }),
+	}, "name")
+	layers := a.Layers(look.Image)
+	for _, one := range rows {
+		shown.Topics = append(shown.Topics, one.complete(layers))
+	}
+	shown.Page, shown.Silent = page, look.Silent()
+	return shown, err
+}
+
+// rowsOf adds up the partitions of topics, and the lags of the groups that the caller may see.
+func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *survey.Logs) []*row {
+	all, rows, byName := make([]row, len(topics)), make([]*row, len(topics)), make(map[string]*row, len(topics))
+	for i, topic := range topics {
+		all[i] = row{TopicRow: sums(topic, logs), topic: topic}
+		rows[i], byName[topic.Name] = &all[i], &all[i]
+	}
+	for _, group := range groups {
+		if !c.SeesGroup(group.Name) {
+			continue
+		}
+		for _, at := range group.Offsets {
+			one := byName[at.Topic]
+			if one == nil {
+				continue
+			}
+			if len(one.lags) == 0 || one.lags[len(one.lags)-1].Group != group.Name {
+				one.lags = append(one.lags, view.GroupLag{Group: group.Name})
+			}
+			last := &one.lags[len(one.lags)-1]
+			last.Lag += max(logs.Of(one.topic.ID, at.Partition).Lag(at.Offset), 0)
+			one.highestLag = max(one.highestLag, last.Lag)
+		}
+	}
+	return rows
+}
+
+func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
+	sum := view.TopicRow{
+		Name: topic.Name, Internal: topic.Internal, Partitions: len(topic.Partitions), Rate: logs.Rate(topic.ID),
+	}
+	for i, p := range topic.Partitions {
+		if i == 0 {
+			sum.Replicas = len(p.Replicas)
+		}
+		if p.Leader == kafka.NoBroker {
+			sum.Offline++
+		}
+		if p.Tier != nil {
+			sum.RemoteBytes += p.Tier.Bytes
+		}
+		log := logs.Of(topic.ID, int32(i))
+		sum.Offsets, sum.LocalBytes = sum.Offsets+max(log.Lag(0), 0), sum.LocalBytes+max(log.Bytes, 0)
+	}
+	return sum
+}
+
+// complete adds what only rows need that are shown.
+func (t *row) complete(layers settings.BrokerLayers) view.TopicRow {
+	shown := t.TopicRow
+	if config, err := settings.ResolveTopic(t.topic.Configs, layers.Lookup); err == nil {
+		shown.Tiered, shown.Compacted = config.RemoteStorageEnable, config.CleanupCompact
+	}
+	slices.SortStableFunc(t.lags, func(a, b view.GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
+	shown.GroupCount, shown.Groups = len(t.lags), append([]view.GroupLag{}, t.lags[:min(len(t.lags), groupsShown)]...)
+	return shown
+}
