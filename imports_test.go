@@ -178,7 +178,7 @@ var imports = []importRow{
 		never:    buckets + " net os", // a node that only keeps metadata has it, too
 	},
 	{
-		packages: "node/registration", may: "metastore metastore/command metastore/controller metastore/image",
+		packages: "cluster/registration", may: "metastore metastore/command metastore/controller metastore/image",
 		testsMay: "metastore/quorum metastore/state", // with several real metastores
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
@@ -187,9 +187,9 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
-	{packages: "node/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
+	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
-		packages: "node/rebalance", may: "balance/... node/config metastore/command metastore/controller metastore/image",
+		packages: "cluster/rebalance", may: "balance/... node/config metastore/command metastore/controller metastore/image",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	// What puts a node together knows every part.

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/registration"
 )
 
 // directories tells the cluster what this broker alone knows of its log directories: that a replica moves to another

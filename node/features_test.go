@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/node/config"
-	"github.com/firnlog/firn/node/registration"
 )
 
 // An operator may raise the level of a node that is alone. It goes on serving, and starts again.

@@ -9,6 +9,7 @@ import (
 	mathrand "math/rand/v2"
 	"path"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -16,7 +17,6 @@ import (
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/registration"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
@@ -14,7 +15,6 @@ import (
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/registration"
 )
 
 // membership is the node's part in its cluster: the broker's registration, and the controller's duties towards all

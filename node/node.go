@@ -14,6 +14,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/thresholds"
@@ -24,7 +25,6 @@ import (
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/registration"
 	"github.com/firnlog/firn/node/report"
 	"github.com/firnlog/firn/tiering/objectstore"
 )

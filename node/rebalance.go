@@ -1,9 +1,9 @@
 package node
 
 import (
+	"github.com/firnlog/firn/cluster/rebalance"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
-	"github.com/firnlog/firn/node/rebalance"
 )
 
 // newRebalancer makes firn.rebalance, and has the broker answer that of whichever node is the controller.

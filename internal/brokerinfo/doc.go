@@ -1,5 +1,5 @@
 // Package brokerinfo encodes what a broker reports about itself in tagged fields of Kafka responses, which other
-// brokers and older releases ignore. broker/api writes the fields; node/peers and the command line read them. It opens
+// brokers and older releases ignore. broker/api writes the fields; cluster/peers and the command line read them. It opens
 // no connection. docs/protocol.md has the layouts.
 package brokerinfo
 

@@ -2,21 +2,13 @@ package config
 
 import (
 	"fmt"
-	"time"
 
+	"github.com/firnlog/firn/cluster/rebalance"
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// RebalanceConfig is firn.rebalance with its companions.
-type RebalanceConfig struct {
-	On bool
-	// ReplaceAfter is how long a broker may be away before others get its replicas.
-	ReplaceAfter time.Duration
-	// Quiet is how long nothing must have happened before partitions move, and the time between two looks at the load.
-	Quiet time.Duration
-	// BytesPerSecond is what each broker sends, and fetches, for the moves; 0 is no limit.
-	BytesPerSecond int64
-}
+// RebalanceConfig holds firn.rebalance and its related settings.
+type RebalanceConfig = rebalance.Config
 
 func rebalanceRows(c *Config) []row {
 	return []row{

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/textfile"
 )

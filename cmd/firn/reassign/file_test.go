@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/internal/kafka"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/firnlog/firn/balance"
+	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 )

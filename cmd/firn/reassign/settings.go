@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/balance"
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"

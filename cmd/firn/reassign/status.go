@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/settings"
 )

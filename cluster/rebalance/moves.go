@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/balance"
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/config"
 )
 
 // underWay are the moves of a note that have not ended.
@@ -27,7 +26,7 @@ func underWay(img *image.Image, note throttle.Note) (moves []balance.Move) {
 }
 
 // advance begins as many waiting moves as there is room for, and has the throttle cover exactly those that are active.
-func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg config.RebalanceConfig, active []balance.Move,
+func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, active []balance.Move,
 ) error {
 	r.waiting = slices.DeleteFunc(r.waiting, func(move balance.Move) bool { // it has begun, or does not fit any more
 		p, found := img.Partition(move.Partition)

@@ -6,12 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/balance"
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/config"
 )
 
 // state is what the controller does, or why it does not, as the label of a metric.
@@ -78,13 +77,13 @@ func (w *watch) observe(img *image.Image, now time.Time) {
 
 // givenUp tells whether a broker that does not serve is not waited for: it is forgotten, is being drained, or has had
 // its time.
-func (w *watch) givenUp(id kafka.BrokerID, cfg config.RebalanceConfig, now time.Time) bool {
+func (w *watch) givenUp(id kafka.BrokerID, cfg Config, now time.Time) bool {
 	b, known := w.brokers[id]
 	return !known || b.fenced && (slices.Contains(w.cordoned, id) || now.Sub(b.since) >= cfg.ReplaceAfter)
 }
 
 // judge tells why nothing may begin to move now; nil if something may.
-func (w *watch) judge(img *image.Image, cfg config.RebalanceConfig, note throttle.Note, now time.Time) *status {
+func (w *watch) judge(img *image.Image, cfg Config, note throttle.Note, now time.Time) *status {
 	found := examine(img, note)
 	w.urgent = false
 	lost := slices.DeleteFunc(slices.Clone(found.absent), func(id kafka.BrokerID) bool {
@@ -116,7 +115,7 @@ func (w *watch) judge(img *image.Image, cfg config.RebalanceConfig, note throttl
 
 // inTheWay tells whether a move under way should be cancelled: it needs a broker that is given up, and might never end;
 // or it only evens out the load, and would keep missing replicas waiting.
-func (w *watch) inTheWay(move balance.Move, cfg config.RebalanceConfig, now time.Time) bool {
+func (w *watch) inTheWay(move balance.Move, cfg Config, now time.Time) bool {
 	gone := func(id kafka.BrokerID) bool { return w.givenUp(id, cfg, now) }
 	leaving := func(id kafka.BrokerID) bool { return gone(id) || slices.Contains(w.cordoned, id) }
 	return slices.ContainsFunc(move.To, gone) || cfg.On && w.urgent && !slices.ContainsFunc(move.From, leaving)

@@ -1,6 +1,6 @@
 package throttle
 
-import "github.com/firnlog/firn/balance"
+import "github.com/firnlog/firn/cluster/balance"
 
 const (
 	// DefaultAtOnce is how many partitions are copied at a time: enough to keep the throttles of many brokers busy, and

@@ -8,14 +8,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/balance"
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/config"
 )
 
 // Metadata is what a Rebalancer needs of the metastore.
@@ -31,7 +30,7 @@ type Options struct {
 	NodeID     kafka.BrokerID
 	Metadata   Metadata
 	Brokers    ask.Brokers
-	Config     func() config.RebalanceConfig // as it is altered at run time
+	Config     func() Config // as it is altered at run time
 }
 
 // Rebalancer moves partitions while its node is the controller.
@@ -112,7 +111,7 @@ func (r *Rebalancer) rest() {
 }
 
 // step looks at the cluster once, and tells when to look again.
-func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg config.RebalanceConfig) time.Duration {
+func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg Config) time.Duration {
 	limited, cancel := context.WithTimeout(ctx, stepPatience)
 	defer cancel()
 	now, note := time.Now(), throttle.Read(img.BrokerConfig(""))
@@ -153,7 +152,7 @@ func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg config.Reba
 
 // plan measures the partitions, and plans. After moves it plans again at once, to see what has come of them; but only
 // once in a quiet time does the load get evened out.
-func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg config.RebalanceConfig) {
+func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg Config) {
 	partitions, err := measure(ctx, r.options.Brokers, img)
 	if err != nil {
 		r.planned = because(noSizes, "%v", err)

@@ -4,12 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/balance"
-	"github.com/firnlog/firn/balance/throttle"
+	"github.com/firnlog/firn/cluster/balance"
+	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/config"
 )
 
 type ids = []kafka.BrokerID
@@ -35,7 +34,7 @@ func TestWhenPartitionsMayMove(t *testing.T) {
 	moving := imageOf(image.Partition{Leader: 1, Replicas: ids{4, 1}, ISR: ids{1}, Adding: ids{4}, Removing: ids{1}})
 	own := throttle.Note{Owner: throttle.Controller, Topics: map[string]throttle.Topic{"t": {Partitions: []int32{0}}}}
 	drained := map[string]string{settings.CordonedBrokers: "2,3"}
-	cfg := config.RebalanceConfig{On: true, Quiet: 5 * time.Minute, ReplaceAfter: 15 * time.Minute}
+	cfg := Config{On: true, Quiet: 5 * time.Minute, ReplaceAfter: 15 * time.Minute}
 	for _, test := range []struct {
 		name string
 		img  *image.Image // from minute 10 on; until then all is well
@@ -95,7 +94,7 @@ func TestBytesMayDriftBeforeTheyAreEvenedOut(t *testing.T) {
 
 func TestMissingReplicasGoBeforeAnEvenLoad(t *testing.T) {
 	img := imageOf(image.Partition{Leader: 1, Replicas: ids{1, 3}, ISR: ids{1}}, 3)
-	cfg := config.RebalanceConfig{On: true, Quiet: time.Minute, ReplaceAfter: time.Hour}
+	cfg := Config{On: true, Quiet: time.Minute, ReplaceAfter: time.Hour}
 	var w watch
 	for _, overdue := range []bool{false, true} {
 		now := map[bool]time.Time{false: time.Unix(0, 0), true: time.Unix(3600, 0)}[overdue]
