@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // Cleaner is a pool of workers that compact logs, the dirtiest first, and each copy of a log by itself. One that cannot
@@ -20,7 +20,7 @@ import (
 type Cleaner struct {
 	options Options
 	metrics *metrics
-	budget  *budget.Bytes // that all workers share
+	budget  *limit.Bytes // that all workers share
 
 	mu      sync.Mutex // guards the fields below
 	config  Config
@@ -61,7 +61,7 @@ func New(options Options) *Cleaner {
 		options.Now = time.Now
 	}
 	c := &Cleaner{
-		options: options, config: options.Config, budget: budget.New(options.Config.MaxBytesPerSecond),
+		options: options, config: options.Config, budget: limit.NewBytes(options.Config.MaxBytesPerSecond),
 		changed: make(chan struct{}), woken: make(chan struct{}), jobs: map[target]*job{},
 	}
 	c.metrics = newMetrics(c, options.Registerer)

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/search"
-	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -39,7 +39,7 @@ func TestAReplayDoesNotHoardEmptyHeaders(t *testing.T) {
 			return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}}, nil
 		},
 	}
-	p := &replay{producer: target.Producer(), rate: budget.New(0), left: []search.Span{{End: 5}}, reading: &reading{
+	p := &replay{producer: target.Producer(), rate: limit.NewBytes(0), left: []search.Span{{End: 5}}, reading: &reading{
 		search: &search.Search{Pause: func(context.Context, int) error { return nil }}, began: time.Now().Add(time.Hour),
 	}}
 	for offset := range int64(5) {

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
@@ -30,7 +30,7 @@ type readers struct {
 
 type reader struct {
 	calls int
-	bytes *budget.Bytes
+	bytes *limit.Bytes
 }
 
 // callLimit is the number of running calls on the node at which a user gets no further one.
@@ -45,20 +45,20 @@ func callLimit(userCalls int, administrator bool) int {
 }
 
 // enter admits a call that reads records.
-func (s *service) enter(c *call.Caller) (bytes *budget.Bytes, leave func(), err error) {
+func (s *service) enter(c *call.Caller) (bytes *limit.Bytes, leave func(), err error) {
 	return s.readers.enter(c.Who.Principal, c.May(access.Alter, acl.Cluster()), s.BytesPerSecond)
 }
 
 // enter gives a call the budget of its user, until it leaves.
 func (r *readers) enter(principal string, administrator bool, bytesPerSecond int64) (
-	bytes *budget.Bytes, leave func(), err error,
+	bytes *limit.Bytes, leave func(), err error,
 ) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.users, func(_ string, user *reader) bool { return user.calls == 0 && !user.bytes.Owed() })
 	user := r.users[principal]
 	if user == nil {
-		user = &reader{bytes: budget.New(float64(bytesPerSecond))}
+		user = &reader{bytes: limit.NewBytes(float64(bytesPerSecond))}
 	}
 	if r.calls >= callLimit(user.calls, administrator) || user.calls == maxUserCalls {
 		return nil, nil, call.Refuse(http.StatusTooManyRequests, "this node runs %d searches, %d of them for %s: stop "+

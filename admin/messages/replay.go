@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -29,7 +29,7 @@ type replay struct {
 	*reading
 	view.Replay
 	producer *search.Producer
-	rate     *budget.Bytes // of records
+	rate     *limit.Bytes // of records
 	done     view.ReplayUpdate
 	left     []search.Span // what the other topic has not acknowledged
 	added    search.Span   // ends behind the last record that the producer has
@@ -53,7 +53,7 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	if p.left, err = read.whole(r.Context()); err != nil {
 		return err
 	}
-	p.producer, p.rate = target.Producer(), budget.New(float64(p.RecordsPerSecond))
+	p.producer, p.rate = target.Producer(), limit.NewBytes(float64(p.RecordsPerSecond))
 	p.producer.Throttled = func() error { return cmp.Or(s.checkStop(r), c.Valid()) }
 	err = p.run(r.Context())
 	if !p.Preview {

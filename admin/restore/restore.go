@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -38,8 +38,8 @@ type Options struct {
 type API struct {
 	options Options
 
-	reading *gate.Gate // one at a time reads the bucket; guards the field below
-	last    *reading   // nil when it is too old
+	reading *limit.Gate // one at a time reads the bucket; guards the field below
+	last    *reading    // nil when it is too old
 }
 
 // reading is what the bucket has had at one index of the metadata.
@@ -52,7 +52,7 @@ type reading struct {
 }
 
 // New makes an API.
-func New(options Options) *API { return &API{options: options, reading: gate.New(1)} }
+func New(options Options) *API { return &API{options: options, reading: limit.NewGate(1)} }
 
 // Routes lists its calls.
 func (a *API) Routes() []call.Route {

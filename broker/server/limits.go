@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // connectionSlots counts connections, in all and by address.
 type connectionSlots struct {
-	all *gate.Gate
+	all *limit.Gate
 
 	mu        sync.Mutex // guards the fields below
 	limits    ConnectionLimits
@@ -19,7 +19,7 @@ type connectionSlots struct {
 }
 
 func newConnectionSlots(limits ConnectionLimits) *connectionSlots {
-	return &connectionSlots{all: gate.New(limits.MaxConnections), limits: limits, byAddress: make(map[string]int)}
+	return &connectionSlots{all: limit.NewGate(limits.MaxConnections), limits: limits, byAddress: make(map[string]int)}
 }
 
 // change takes over other limits.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // limitReminder is how often a listener logs that its connections wait for a limit.
@@ -15,7 +15,7 @@ const limitReminder = time.Minute
 // listenerLimits holds back the new connections of one listener.
 type listenerLimits struct {
 	name  string
-	slots *gate.Gate
+	slots *limit.Gate
 	pacer *pacer
 	// exempt says that its connections do not count towards the limits of all listeners. It is set before Run.
 	exempt bool
@@ -23,7 +23,7 @@ type listenerLimits struct {
 }
 
 func newListenerLimits(name string, limits ConnectionLimits) *listenerLimits {
-	l := &listenerLimits{name: name, slots: gate.New(0), pacer: newPacer(0)}
+	l := &listenerLimits{name: name, slots: limit.NewGate(0), pacer: newPacer(0)}
 	l.change(limits)
 	return l
 }
@@ -79,7 +79,7 @@ func (s *Server) takeSlot(ctx context.Context, l *listenerLimits, address string
 }
 
 // enter takes a slot of the listener or of the broker, and logs if the connection has to wait for it.
-func (s *Server) enter(ctx context.Context, l *listenerLimits, slots *gate.Gate, address string) error {
+func (s *Server) enter(ctx context.Context, l *listenerLimits, slots *limit.Gate, address string) error {
 	if slots.TryEnter() {
 		return nil
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -81,7 +81,7 @@ type Manager struct {
 	dirs     []*directory
 	deleted  func(kafka.TopicIDPartition) bool // may be nil
 	changed  chan struct{}                     // a token when removal has grown
-	moveRate *budget.Bytes
+	moveRate *limit.Bytes
 	toMove   chan struct{} // a token when there is a move that nobody works on
 	// wishing holds one token while it is changed, here and in the state database, where a log is to move. It is taken
 	// before mu.
@@ -134,7 +134,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		busy:    map[kafka.TopicPartition]chan struct{}{},
 		changed: make(chan struct{}, 1),
 
-		moveRate:  budget.New(0),
+		moveRate:  limit.NewBytes(0),
 		toMove:    make(chan struct{}, 1),
 		wishing:   make(chan struct{}, 1),
 		moves:     map[kafka.TopicIDPartition]*move{},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/gate"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
@@ -63,7 +63,7 @@ func signal(tokens chan<- struct{}) {
 func (c *Coordinator) writeMarkers(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	places := gate.New(maxEnding)
+	places := limit.NewGate(maxEnding)
 	write := func(markers []Marker) []error {
 		if len(markers) == 0 || places.Enter(ctx) != nil {
 			return slices.Repeat([]error{ctx.Err()}, len(markers))

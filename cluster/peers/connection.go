@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/gate"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 type connection struct {
 	target target
 	opened chan struct{} // closed once there is a socket, or an error
-	places *gate.Gate    // of requests in flight
+	places *limit.Gate   // of requests in flight
 	turn   chan struct{} // holds a token while a request is written
 
 	mu      sync.Mutex // guards the fields below
@@ -60,7 +60,7 @@ type call struct {
 
 func newConnection(to target) *connection {
 	return &connection{
-		target: to, opened: make(chan struct{}), places: gate.New(maxInFlight), turn: make(chan struct{}, 1),
+		target: to, opened: make(chan struct{}), places: limit.NewGate(maxInFlight), turn: make(chan struct{}, 1),
 	}
 }
 

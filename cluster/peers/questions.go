@@ -14,9 +14,9 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/ask"
-	"github.com/firnlog/firn/internal/gate"
 	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
@@ -41,7 +41,7 @@ type Questions struct {
 
 	mu     sync.Mutex // guards the fields below
 	duties map[byte]ask.Duty
-	places map[lane]*gate.Gate
+	places map[lane]*limit.Gate
 	kept   map[kafka.BrokerID][]*keptLine
 }
 
@@ -64,7 +64,7 @@ type keptLine struct {
 func NewQuestions(client *Client, self kafka.BrokerID) *Questions {
 	q := &Questions{
 		client: client, self: self,
-		duties: map[byte]ask.Duty{}, places: map[lane]*gate.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
+		duties: map[byte]ask.Duty{}, places: map[lane]*limit.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
 	}
 	q.running, q.stop = context.WithCancel(context.Background())
 	return q
@@ -187,11 +187,11 @@ func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.
 	return answers
 }
 
-func (q *Questions) placesOf(of lane) *gate.Gate {
+func (q *Questions) placesOf(of lane) *limit.Gate {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.places[of] == nil {
-		q.places[of] = gate.New(maxAsked)
+		q.places[of] = limit.NewGate(maxAsked)
 	}
 	return q.places[of]
 }

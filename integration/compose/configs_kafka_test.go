@@ -13,7 +13,7 @@ import (
 
 	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/integration/process"
-	"github.com/firnlog/firn/internal/propfile"
+	"github.com/firnlog/firn/internal/properties"
 )
 
 // TestLongKafkaAdvertisesTheSameListeners holds Apache Kafka to what the deployments expect of firn. The start scripts
@@ -68,19 +68,19 @@ func kafkaImage(t *testing.T, format string) image {
 
 // forKafka writes the container's file and variables into one file, as the images do.
 func forKafka(c container, script string) container {
-	properties := lines(script)
+	written := lines(script)
 	for _, name := range slices.Sorted(maps.Keys(c.files)) {
 		if strings.HasSuffix(name, ".properties") {
-			properties = append(properties, c.files[name])
+			written = append(written, c.files[name])
 		}
 	}
 	for _, variable := range lines(c.env) {
 		if rest, found := strings.CutPrefix(variable, "KAFKA_"); found {
 			name, value, _ := strings.Cut(strings.TrimPrefix(rest, "CFG_"), "=")
-			properties = append(properties, propfile.NameOfVariable(name)+"="+value)
+			written = append(written, properties.NameOfVariable(name)+"="+value)
 		}
 	}
-	files := map[string]string{"/server.properties": strings.Join(properties, "\n")}
+	files := map[string]string{"/server.properties": strings.Join(written, "\n")}
 	maps.Copy(files, c.files)
 	c.files, c.command = files, ""
 	return c

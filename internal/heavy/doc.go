@@ -5,5 +5,5 @@
 // the steps are small and take turns at the disk; without any they are large and cost next to nothing. Most work gets
 // its steps from the files and connections that it is handed (Budget.FS, Budget.File, Budget.Conn).
 //
-// The package never refuses work and bounds no rate: that is internal/budget.
+// The package never refuses work and bounds no rate: that is internal/limit.
 package heavy

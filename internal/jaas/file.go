@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 )
 
 // File holds the login modules of each section of a JAAS file, such as KafkaServer.
@@ -30,7 +30,7 @@ func FileIn(environ []string) (name string) {
 
 // ReadFile reads a JAAS file.
 func ReadFile(name string) (File, error) {
-	text, err := provider.ReadSecret(name)
+	text, err := properties.ReadSecret(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the JAAS file: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/group/consumer"
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -11,8 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/propfile"
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -44,7 +43,7 @@ func (c container) bitnamiFile(name string) string {
 // bitnamiName is the setting of a variable without its prefix. The listeners SASL_SSL and SASL_PLAINTEXT are written
 // with one underscore there.
 func bitnamiName(variable string) string {
-	name := propfile.NameOfVariable(variable)
+	name := properties.NameOfVariable(variable)
 	for _, protocol := range []string{"ssl.", "plaintext."} {
 		key, found := strings.CutPrefix(name, settings.ListenerPrefix+"sasl."+protocol)
 		if found && (strings.Contains(key, "ssl.") || strings.Contains(key, "sasl.")) {
@@ -72,7 +71,7 @@ func (r *reader) secret(variable string) string {
 	if file == "" {
 		return r.container.variables[variable]
 	}
-	text, err := provider.ReadSecret(file)
+	text, err := properties.ReadSecret(file)
 	if err != nil {
 		r.fail(fmt.Errorf("%s_FILE: %w", variable, err))
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -83,7 +83,7 @@ func (r *reader) implyFile(name, file, origin string) {
 		return
 	}
 	named := settingValue{text: file, origin: origin, inFile: true}
-	value, err := named.resolved(settings.Password, provider.New(nil, nil))
+	value, err := named.resolved(settings.Password, properties.NewProviders(nil, nil))
 	r.settings.values[name] = value
 	r.failAt(name, err)
 }

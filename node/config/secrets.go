@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -62,7 +62,7 @@ func (s *Settings) resolve(environ []string) error {
 	for name, value := range s.values {
 		texts[name] = value.text
 	}
-	providers := provider.New(texts, environ)
+	providers := properties.NewProviders(texts, environ)
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		if strings.HasPrefix(name, provider.Setting) {
@@ -78,7 +78,7 @@ func (s *Settings) resolve(environ []string) error {
 	return errors.Join(errs...)
 }
 
-func (v settingValue) resolved(kind settings.Type, providers *provider.Providers) (_ settingValue, err error) {
+func (v settingValue) resolved(kind settings.Type, providers *properties.Providers) (_ settingValue, err error) {
 	written := v.text
 	if kind == settings.Password {
 		if err := providers.CheckDeclared(written); err != nil {
@@ -91,9 +91,9 @@ func (v settingValue) resolved(kind settings.Type, providers *provider.Providers
 	switch {
 	case v.inFile && v.text != "":
 		file := v.text
-		v.text, err = provider.ReadSecret(file)
+		v.text, err = properties.ReadSecret(file)
 		if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() { // a pipe gives its content once
-			v.reread = func() (string, error) { return provider.ReadSecret(file) }
+			v.reread = func() (string, error) { return properties.ReadSecret(file) }
 		}
 	case kind != settings.Password:
 		v.text = settings.Canonical(kind, v.text)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/propfile"
+	"github.com/firnlog/firn/internal/properties"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -80,7 +80,7 @@ func readSources(sources Sources) (*Settings, error) {
 
 // parseFile reads Kafka's properties format. Nothing like ${…} in a value is expanded.
 func parseFile(name string, data []byte) ([]assignment, error) {
-	entries, err := propfile.Parse(name, data)
+	entries, err := properties.Parse(name, data)
 	assignments := make([]assignment, len(entries))
 	for i, entry := range entries {
 		assignments[i] = assignment{name: entry.Name, value: entry.Value, origin: entry.Origin, kind: fromFile}
@@ -115,10 +115,10 @@ func parseEnvironment(variables map[string]string) []assignment {
 			a.name = bitnamiName(rest)
 			older = append(older, a)
 		} else if rest, ok := strings.CutPrefix(variable, "KAFKA_"); ok {
-			a.name = propfile.NameOfVariable(rest)
+			a.name = properties.NameOfVariable(rest)
 			kafka = append(kafka, a)
 		} else if rest, ok := strings.CutPrefix(variable, "FIRN_"); ok {
-			a.name = ownName(propfile.NameOfVariable(rest))
+			a.name = ownName(properties.NameOfVariable(rest))
 			own = append(own, a)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firnlog/firn/internal/propfile"
+	"github.com/firnlog/firn/internal/properties"
 )
 
 func TestPrecedence(t *testing.T) {
@@ -47,7 +47,7 @@ func TestEnvironmentNames(t *testing.T) {
 		"Foo_BAR": "foo.bar", "KAFKA_METRICS_REPORTERS": "kafka.metrics.reporters",
 		"LISTENER_NAME_INTERNAL_SSL_KEYSTORE_LOCATION": "listener.name.internal.ssl.keystore.location",
 	} {
-		if got := propfile.NameOfVariable(variable); got != want {
+		if got := properties.NameOfVariable(variable); got != want {
 			t.Errorf("%s is %s, want %s", variable, got, want)
 		}
 	}

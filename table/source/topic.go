@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/budget"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/segment"
@@ -35,8 +35,8 @@ type Topic struct {
 
 	history  atomic.Pointer[history]
 	detoured sync.Once
-	limit    *budget.Bytes // nil if there is none
-	step     int64         // bytes that are paid for at a time
+	limit    *limit.Bytes // nil if there is none
+	step     int64        // bytes that are paid for at a time
 }
 
 var _ export.Source = (*Topic)(nil)
@@ -52,7 +52,7 @@ type history struct {
 func (t *Topic) Limit(bytesPerSecond int64) {
 	const stepsPerSecond = 20 // a wait for each small batch would oversleep
 	if bytesPerSecond > 0 {
-		t.limit, t.step = budget.New(float64(bytesPerSecond)), max(bytesPerSecond/stepsPerSecond, 1)
+		t.limit, t.step = limit.NewBytes(float64(bytesPerSecond)), max(bytesPerSecond/stepsPerSecond, 1)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -88,7 +88,7 @@ type Uploader struct {
 	replicas Replicas
 	metrics  metrics
 	slots    queue // for uploads under way
-	budget   *budget.Bytes
+	budget   *limit.Bytes
 	// rollAfter is the limit of that name.
 	rollAfter atomic.Int64
 	failures  atomic.Int64 // of uploads, since the last write that the bucket accepted
@@ -97,7 +97,7 @@ type Uploader struct {
 // New makes an uploader. It runs nothing: tasks do.
 func New(options Options) *Uploader {
 	metrics := newMetrics(options.Registerer, options.MaxTopicSeries)
-	u := &Uploader{options: options, metrics: metrics, budget: budget.New(0)}
+	u := &Uploader{options: options, metrics: metrics, budget: limit.NewBytes(0)}
 	u.SetLimits(options.Limits)
 	return u
 }

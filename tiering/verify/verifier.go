@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/budget"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -130,7 +130,7 @@ var ErrBusy = errors.New("a verification is under way already: see `firn tier ve
 type Verifier struct {
 	options Options
 	metrics metrics
-	budget  *budget.Bytes
+	budget  *limit.Bytes
 	wake    chan struct{} // has room for one: there may be something new to do
 
 	mu       sync.Mutex // guards the fields below
@@ -142,7 +142,7 @@ type Verifier struct {
 func New(options Options) *Verifier {
 	return &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
-		budget: budget.New(float64(options.BytesPerSecond)),
+		budget: limit.NewBytes(float64(options.BytesPerSecond)),
 	}
 }
 

@@ -49,7 +49,7 @@ func Load(file string, environ []string) (*Config, error) {
 }
 
 // brokers is bootstrap.servers, without the names of listeners that Kafka's clients let stand before the addresses.
-func (p properties) brokers() string {
+func (p clientProperties) brokers() string {
 	addresses := strings.Fields(strings.ReplaceAll(p["bootstrap.servers"], ",", " "))
 	for i, address := range addresses {
 		if _, rest, found := strings.Cut(address, "://"); found {
@@ -61,7 +61,7 @@ func (p properties) brokers() string {
 
 // protocol is security.protocol. Kafka's clients fall back to plain text without it, whatever else is set; nobody who
 // names a password or a trust store means that.
-func (p properties) protocol() (string, error) {
+func (p clientProperties) protocol() (string, error) {
 	const known = "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
 	switch protocol := strings.ToUpper(p["security.protocol"]); protocol {
 	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
@@ -78,12 +78,12 @@ func (p properties) protocol() (string, error) {
 }
 
 // tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.
-func (p properties) tls() (*keystore.Store, error) {
+func (p clientProperties) tls() (*keystore.Store, error) {
 	const identification = "ssl.endpoint.identification.algorithm"
 	if p["ssl.crl.location"] != "" {
 		return nil, errors.New("ssl.crl.location: firn checks no revocation lists; take it out to connect without")
 	}
-	java := properties{identification: "https"}
+	java := clientProperties{identification: "https"}
 	maps.Copy(java, p)
 	if strings.EqualFold(java[identification], "none") {
 		java[identification] = ""

@@ -26,7 +26,7 @@ type Login struct {
 }
 
 // login reads the login. As in Java, the section KafkaClient of a JAAS file counts where the properties have none.
-func (p properties) login(jaasFile string) (*Login, error) {
+func (p clientProperties) login(jaasFile string) (*Login, error) {
 	var entry jaas.Entry
 	if text := p["sasl.jaas.config"]; text != "" {
 		var err error
@@ -66,7 +66,7 @@ func (p properties) login(jaasFile string) (*Login, error) {
 }
 
 // tokenLogin is the login by OAUTHBEARER; options are those of the JAAS entry.
-func (p properties) tokenLogin(options properties) (*Login, error) {
+func (p clientProperties) tokenLogin(options clientProperties) (*Login, error) {
 	source, err := newTokenSource(p, options)
 	if err != nil {
 		return nil, err

@@ -7,8 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/firnlog/firn/internal/propfile"
-	"github.com/firnlog/firn/internal/provider"
+	"github.com/firnlog/firn/internal/properties"
 )
 
 // variablePrefix begins the name of a property in the environment. A node's settings have the same names as a client's,
@@ -18,18 +17,18 @@ const variablePrefix = "FIRN_CLIENT_"
 // maxFileBytes has room for all public certificate authorities as PEM.
 const maxFileBytes = 4 << 20
 
-// properties are values by Java's names.
-type properties map[string]string
+// clientProperties are values by Java's names.
+type clientProperties map[string]string
 
 // readProperties lays the environment over a file, if one is named.
-func readProperties(file string, environ []string) (properties, error) {
-	written := properties{}
+func readProperties(file string, environ []string) (clientProperties, error) {
+	written := clientProperties{}
 	if file != "" {
 		data, err := readFile(file)
 		if err != nil {
 			return nil, err
 		}
-		entries, err := propfile.Parse(file, data)
+		entries, err := properties.Parse(file, data)
 		if err != nil {
 			return nil, err
 		}
@@ -40,10 +39,10 @@ func readProperties(file string, environ []string) (properties, error) {
 	for _, variable := range environ {
 		if rest, ours := strings.CutPrefix(variable, variablePrefix); ours {
 			name, value, _ := strings.Cut(rest, "=")
-			written.set(propfile.NameOfVariable(name), value)
+			written.set(properties.NameOfVariable(name), value)
 		}
 	}
-	providers, resolved := provider.New(written, environ), properties{}
+	providers, resolved := properties.NewProviders(written, environ), clientProperties{}
 	for name, value := range written {
 		if !used(name) {
 			continue
@@ -67,7 +66,7 @@ func used(name string) bool {
 }
 
 // set gives librdkafka's names their Java twins, and cuts off spaces as Kafka's clients do.
-func (p properties) set(name, value string) {
+func (p clientProperties) set(name, value string) {
 	switch name {
 	case "metadata.broker.list":
 		name = "bootstrap.servers"

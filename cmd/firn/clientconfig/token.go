@@ -54,7 +54,7 @@ type issued struct {
 	renewAt time.Time
 }
 
-func newTokenSource(p, options properties) (*tokenSource, error) {
+func newTokenSource(p, options clientProperties) (*tokenSource, error) {
 	endpoint, err := url.Parse(p[endpointProperty])
 	if err != nil || endpoint.Scheme != "https" && endpoint.Scheme != "http" && endpoint.Scheme != "file" {
 		return nil, fmt.Errorf("OAUTHBEARER needs %s: https://… of the issuer, or file:PATH of a token", endpointProperty)

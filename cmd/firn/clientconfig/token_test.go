@@ -62,8 +62,9 @@ func TestF169AnIssuerMayHaveOnlyACommonName(t *testing.T) {
 		}))
 		issuer.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue(name).TLS()}}
 		issuer.StartTLS()
-		source, err := newTokenSource(properties{endpointProperty: strings.Replace(issuer.URL, "127.0.0.1", "localhost", 1)},
-			properties{"clientId": "a", "clientSecret": "b", "ssl.truststore.location": trusted})
+		endpoint := strings.Replace(issuer.URL, "127.0.0.1", "localhost", 1)
+		source, err := newTokenSource(clientProperties{endpointProperty: endpoint},
+			clientProperties{"clientId": "a", "clientSecret": "b", "ssl.truststore.location": trusted})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package provider
+package properties
 
 import (
 	"cmp"
@@ -10,8 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/firnlog/firn/internal/propfile"
 )
 
 const (
@@ -28,8 +26,10 @@ type Providers struct {
 	environ  []string
 }
 
-// New finds the providers among all settings. environ is as os.Environ returns it.
-func New(all map[string]string, environ []string) *Providers { return &Providers{all, environ} }
+// NewProviders finds the providers among all settings. environ is as os.Environ returns it.
+func NewProviders(all map[string]string, environ []string) *Providers {
+	return &Providers{all, environ}
+}
 
 // reference is ${name:key} or ${name:path:key}.
 type reference struct{ name, path, key string }
@@ -140,7 +140,7 @@ func (p *Providers) property(r reference) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	entries, err := propfile.Parse(r.path, data)
+	entries, err := Parse(r.path, data)
 	if err != nil {
 		return "", fmt.Errorf("%s is not a properties file", r.path) // the parser may quote it
 	}

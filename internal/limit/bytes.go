@@ -1,6 +1,4 @@
-// Package budget limits work in the background to an average number of bytes a second: uploads, compaction,
-// verification. This saves network, disk and money. It does not divide the budget among its users.
-package budget
+package limit
 
 import (
 	"context"
@@ -29,8 +27,8 @@ const (
 	shortest = time.Millisecond
 )
 
-// New makes a budget of so many bytes a second; see SetRate.
-func New(perSecond float64) *Bytes {
+// NewBytes makes a budget of so many bytes a second; see SetRate.
+func NewBytes(perSecond float64) *Bytes {
 	b := &Bytes{turn: make(chan struct{}, 1), changed: make(chan struct{})}
 	b.SetRate(perSecond)
 	return b

@@ -1,4 +1,4 @@
-package gate
+package limit
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 
 func TestAWiderGateLetsThoseInWhoWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, in := New(2), make(chan int, 10)
+		g, in := NewGate(2), make(chan int, 10)
 		for i := range 5 {
 			go func() {
 				if err := g.Enter(t.Context()); err != nil {
@@ -40,7 +40,7 @@ func TestAWiderGateLetsThoseInWhoWait(t *testing.T) {
 }
 
 func TestWhoGivesUpTakesNoPlace(t *testing.T) {
-	g := New(0)
+	g := NewGate(0)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := g.Enter(ctx); !errors.Is(err, context.Canceled) {

@@ -1,4 +1,4 @@
-package budget
+package limit
 
 import (
 	"context"
@@ -16,7 +16,7 @@ const slack = 10 * time.Millisecond
 
 func TestBytesKeepToTheirRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, began := New(100), time.Now()
+		b, began := NewBytes(100), time.Now()
 		var waited time.Duration
 		spend := func(bytes int64, want time.Duration) {
 			t.Helper()
@@ -64,7 +64,7 @@ func TestBytesKeepToTheirRate(t *testing.T) {
 func TestManyShareOneBudget(t *testing.T) {
 	for _, rate := range []float64{1e6, 1e8, 1e11} {
 		synctest.Test(t, func(t *testing.T) {
-			b, start := New(rate), time.Now()
+			b, start := NewBytes(rate), time.Now()
 			const seconds, pieces, spenders = 2, 20_000, 4
 			var all sync.WaitGroup
 			for range spenders {
@@ -86,7 +86,7 @@ func TestManyShareOneBudget(t *testing.T) {
 
 func TestTheFirstToComeGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(10)
+		b := NewBytes(10)
 		var mu sync.Mutex // guards order
 		var order []int64
 		var all sync.WaitGroup

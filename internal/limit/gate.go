@@ -1,4 +1,4 @@
-package gate
+package limit
 
 import (
 	"context"
@@ -13,8 +13,8 @@ type Gate struct {
 	opened chan struct{} // closed when those who wait should look again; nil while nobody waits
 }
 
-// New makes a gate for so many.
-func New(width int) *Gate { return &Gate{width: width} }
+// NewGate makes a gate for so many.
+func NewGate(width int) *Gate { return &Gate{width: width} }
 
 // Enter waits for a place. Its error is that of ctx, which ended before there was one.
 func (g *Gate) Enter(ctx context.Context) error {
