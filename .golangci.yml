@@ -1,4 +1,4 @@
-# golangci-lint, the version pinned in integration/tools/lint: `make lint`. What the rules of docs/testing.md and
+# golangci-lint, the version pinned in integration/tools/lint: `make lint`. What the rules of docs/internals/testing.md and
 # CONTRIBUTING.md can have checked is checked here; who may import whom is checked by imports_test.go.
 version: "2"
 

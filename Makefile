@@ -205,7 +205,7 @@ race: ## the tests under the race detector (RACE=packages TESTS=names); needs a 
 	  -run "$$(tr -s ' ' '|' <<<'$(TESTS)')" $(RACE)
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
-# A variable that is set becomes a flag of the runner, which has the defaults. docs/testing.md describes them.
+# A variable that is set becomes a flag of the runner, which has the defaults. docs/internals/testing.md describes them.
 SIMULATE_FLAGS := FIRST:first SEEDS:seeds FOR:for JOBS:jobs WITH:with WITHOUT:without BREAK:break TRACE:trace LOG:log \
 	REPLAY:replay REDUCE:reduce FAILURES:failures REACH:reach COVER:cover TIMEOUT:timeout OVERLAY:overlay SIMULATOR:binary
 simulate-flag = $(if $($(word 1,$1)),-$(word 2,$1)='$($(word 1,$1))')
@@ -213,7 +213,7 @@ SIMULATE = $(GO) run ./integration/simulation/runner -go $(GO) \
 	$(foreach pair,$(SIMULATE_FLAGS),$(call simulate-flag,$(subst :, ,$(pair))))
 
 .PHONY: simulate
-simulate: ## a cluster under random faults (SEEDS=count or FOR=5m, FIRST=seed, TRACE=file; see docs/testing.md)
+simulate: ## a cluster under random faults (SEEDS=count or FOR=5m, FIRST=seed, TRACE=file; see docs/internals/testing.md)
 	$(if $(filter-out $(BREAKAGES),$(BREAK)),$(error BREAK must be one of: $(BREAKAGES)))
 	@$(SIMULATE) -- $(ARGS)
 
@@ -249,7 +249,7 @@ bench: $(BIN)/tools/benchstat ## benchmarks of the hot path beside a saved run (
 	  elif [[ -f $(CACHE)/bench/saved.txt ]]; then $(BIN)/tools/benchstat $(CACHE)/bench/saved.txt $(CACHE)/bench/new.txt; \
 	  else echo "make bench SAVE=1 saves a run to compare with"; fi
 
-# The client has a processor of its own, 1; the brokers get 0. See docs/testing.md.
+# The client has a processor of its own, 1; the brokers get 0. See docs/internals/testing.md.
 .PHONY: bench-kafka
 bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
 bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)

@@ -43,14 +43,14 @@ func TestPagesNameTestsThatExist(t *testing.T) {
 
 // The tree of the architecture page names every package, and no folder that is gone.
 func TestArchitecturePageNamesEveryPackage(t *testing.T) {
-	page, err := os.ReadFile("docs/architecture.md")
+	page, err := os.ReadFile("docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, tree, _ := strings.Cut(string(page), "```\nfirn.go")
 	tree, _, found := strings.Cut(tree, "```")
 	if !found {
-		t.Fatal("docs/architecture.md has no tree that begins with firn.go")
+		t.Fatal("docs/internals/architecture.md has no tree that begins with firn.go")
 	}
 	named := map[string]bool{}
 	var above []string // the folder that each level is in
@@ -62,7 +62,7 @@ func TestArchitecturePageNamesEveryPackage(t *testing.T) {
 			folder := path.Join(parent, name)
 			named[folder] = true
 			if _, err := os.Stat(filepath.FromSlash(folder)); err != nil {
-				t.Errorf("the tree of docs/architecture.md names a folder that does not exist: %v", err)
+				t.Errorf("the tree of docs/internals/architecture.md names a folder that does not exist: %v", err)
 			}
 		}
 		above = append(above, strings.Fields(cells[2])[0])
@@ -71,14 +71,14 @@ func TestArchitecturePageNamesEveryPackage(t *testing.T) {
 	for _, file := range sourceFiles(t) {
 		if file.folder != "." && !named[file.folder] && !missing[file.folder] {
 			missing[file.folder] = true
-			t.Errorf("the tree of docs/architecture.md does not name %s", file.folder)
+			t.Errorf("the tree of docs/internals/architecture.md does not name %s", file.folder)
 		}
 	}
 }
 
 // The page's table of APIs is the one that is served.
 func TestProtocolPageListsWhatIsServed(t *testing.T) {
-	page, err := os.ReadFile("docs/protocol.md")
+	page, err := os.ReadFile("docs/reference/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,20 +91,20 @@ func TestProtocolPageListsWhatIsServed(t *testing.T) {
 		written = append(written, strings.Join(cells[1:], " "))
 	}
 	if diff := cmp.Diff(served, written); diff != "" {
-		t.Errorf("docs/protocol.md does not list what broker/wire/versions.go has (-served +written):\n%s", diff)
+		t.Errorf("docs/reference/protocol.md does not list what broker/wire/versions.go has (-served +written):\n%s", diff)
 	}
 }
 
 // The page's list of what acts at once is the table's. What topics inherit stands there as their defaults.
 func TestConfigurationPageListsWhatActsAtRunTime(t *testing.T) {
-	page, err := os.ReadFile("docs/configuration.md")
+	page, err := os.ReadFile("docs/reference/settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, list, _ := strings.Cut(string(page), "These broker settings take effect without a restart")
 	list, _, found := strings.Cut(list, "Listeners are read once")
 	if !found {
-		t.Fatal("docs/configuration.md does not list what acts at run time")
+		t.Fatal("docs/reference/settings.md does not list what acts at run time")
 	}
 	written := regexp.MustCompile("`[^`]+`").FindAllString(list, -1)
 	slices.Sort(written)
@@ -122,13 +122,13 @@ func TestConfigurationPageListsWhatActsAtRunTime(t *testing.T) {
 	}
 	slices.Sort(acts)
 	if diff := cmp.Diff(acts, written); diff != "" {
-		t.Errorf("docs/configuration.md does not list what acts at run time (-acts +written):\n%s", diff)
+		t.Errorf("docs/reference/settings.md does not list what acts at run time (-acts +written):\n%s", diff)
 	}
 }
 
 // The page has a row for each setting of ours, with its default.
 func TestConfigurationPageListsOurSettings(t *testing.T) {
-	page, err := os.ReadFile("docs/configuration.md")
+	page, err := os.ReadFile("docs/reference/settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestConfigurationPageListsOurSettings(t *testing.T) {
 	slices.Sort(there)
 	slices.Sort(written)
 	if diff := cmp.Diff(there, written); diff != "" {
-		t.Errorf("docs/configuration.md does not list the settings of internal/settings/own.go (-there +written):\n%s", diff)
+		t.Errorf("docs/reference/settings.md does not list the settings of internal/settings/own.go (-there +written):\n%s", diff)
 	}
 }
 
@@ -186,10 +186,10 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestRowsOfTheCatalogueAreHeld: each row of docs/cases.md has a test or says what it waits for, and whatever carries
+// TestRowsOfTheCatalogueAreHeld: each row of docs/internals/cases.md has a test or says what it waits for, and whatever carries
 // the id of a row is listed there.
 func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
-	page, err := os.ReadFile("docs/cases.md")
+	page, err := os.ReadFile("docs/internals/cases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,13 +198,13 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 	for _, cells := range row.FindAllStringSubmatch(string(page), -1) {
 		id := cells[1] + cells[2]
 		if held[id] != "" {
-			t.Errorf("%s stands twice in docs/cases.md", id)
+			t.Errorf("%s stands twice in docs/internals/cases.md", id)
 		}
 		held[id] = cells[3]
 		count[cells[1]]++
 		if !regexp.MustCompile("`(Test\\w+|\\w+\\.txt)`|\\bwaits? for (a second broker|groups|transactions|compaction|security)").
 			MatchString(cells[3]) {
-			t.Errorf("%s has no test, and docs/cases.md does not say what it waits for", id)
+			t.Errorf("%s has no test, and docs/internals/cases.md does not say what it waits for", id)
 		}
 	}
 	want := map[string]int{
@@ -212,14 +212,14 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 		"RP": 6, "CN": 8, "TI": 18, "PF": 4, "EX": 7, "QU": 6, "SE": 10,
 	}
 	if diff := cmp.Diff(want, count); diff != "" {
-		t.Errorf("rows in docs/cases.md (-want +got):\n%s", diff)
+		t.Errorf("rows in docs/internals/cases.md (-want +got):\n%s", diff)
 	}
 	scenarios := map[string]bool{}
 	inName := regexp.MustCompile(`(?:_|Test|And|\d)((?:PR|PD|FE|OF|ME|AD|CL|CR|GR|TX|MX|RE|CO|CN|TI|EX|QU|PF)_?\d\d)`)
 	listed := func(name string) {
 		for _, carried := range inName.FindAllStringSubmatch(name, -1) {
 			if id := strings.Replace(carried[1], "_", "", 1); !strings.Contains(held[id], "`"+name+"`") {
-				t.Errorf("docs/cases.md does not list %s at row %s", name, id)
+				t.Errorf("docs/internals/cases.md does not list %s at row %s", name, id)
 			}
 		}
 	}
@@ -245,7 +245,7 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 	}
 	for _, scenario := range regexp.MustCompile("`(\\w+\\.txt)`").FindAllStringSubmatch(string(page), -1) {
 		if !scenarios[scenario[1]] {
-			t.Errorf("docs/cases.md names %s, which does not exist", scenario[1])
+			t.Errorf("docs/internals/cases.md names %s, which does not exist", scenario[1])
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // After a power loss a partition waits only for the replicas that were in sync last.
 
-// docs/cluster.md: "All lose power: a partition has a leader again when all replicas that were in sync are back."
+// docs/guides/cluster.md: "All lose power: a partition has a leader again when all replicas that were in sync are back."
 func TestAPowerCutDoesNotWaitForABrokerThatLeftLongBefore(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 1)
@@ -26,7 +26,7 @@ func TestAPowerCutDoesNotWaitForABrokerThatLeftLongBefore(t *testing.T) {
 	})
 }
 
-// docs/guarantees.md: "The last leader is enough if it had waited for its disk." One machine loses power here.
+// docs/reference/guarantees.md: "The last leader is enough if it had waited for its disk." One machine loses power here.
 func TestTheLastLeaderIsEnoughAlthoughItWasTheController(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3, 4)

@@ -42,7 +42,7 @@ func TestTheNamesOfMetrics(t *testing.T) {
 		if want := string(golden); got != want {
 			gone, new := missing(want, got), missing(got, want)
 			t.Errorf("metrics that are gone:\n%s\nand new:\n%s\n"+
-				"Docs name them, too: see docs/metrics.md. Then go test -run %s -rewrite ./node", gone, new, t.Name())
+				"Docs name them, too: see docs/reference/metrics.md. Then go test -run %s -rewrite ./node", gone, new, t.Name())
 		}
 	})
 }

@@ -49,7 +49,7 @@ func Read(r *http.Request, document any) error {
 
 // ReadUpTo is Read with other limits.
 func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) error {
-	const malformed = "read the request, which is JSON as in docs/json-api.md: %w"
+	const malformed = "read the request, which is JSON as in docs/reference/http-api.md: %w"
 	body := &meteredBody{request: r, body: http.MaxBytesReader(nil, r.Body, maxBytes)}
 	text, err := io.ReadAll(body)
 	if body.rejected != nil {

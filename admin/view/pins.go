@@ -50,7 +50,7 @@ type PinPartition struct {
 	Start            int64 `json:"start"`
 	End              int64 `json:"end"`
 	// Items are the top level of the manifest as far as it reaches into the range, in the binary form that the metadata
-	// log has (docs/format.md): a list, read by command.ParseItems. They may reach beyond the range.
+	// log has (docs/internals/format.md): a list, read by command.ParseItems. They may reach beyond the range.
 	Items []byte `json:"items"`
 }
 

@@ -38,9 +38,9 @@ func TestFieldsOfReleasedDocumentsStay(t *testing.T) {
 	released.Check(t, "http-json", fields)
 }
 
-// docs/json-api.md has a table for each document, with all of its fields.
+// docs/reference/http-api.md has a table for each document, with all of its fields.
 func TestThePageListsAllFields(t *testing.T) {
-	page, err := os.ReadFile("../../docs/json-api.md")
+	page, err := os.ReadFile("../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestThePageListsAllFields(t *testing.T) {
 	slices.Sort(written)
 	slices.Sort(there)
 	if diff := cmp.Diff(there, written); diff != "" {
-		t.Errorf("docs/json-api.md does not list the fields of this package (-there +written):\n%s", diff)
+		t.Errorf("docs/reference/http-api.md does not list the fields of this package (-there +written):\n%s", diff)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 	var written []string
 	line := regexp.MustCompile("(?m)^(?:\\*\\*(\\w+)\\*\\*.*|\\| `(\\w+)` \\| ([\\w\\[\\]]+) \\|.*)$")
 	for _, name := range []string{"topics", "messages", "groups", "history", "access"} {
-		page, err := os.ReadFile("../../docs/" + name + "-api.md")
+		page, err := os.ReadFile("../../docs/reference/" + name + "-api.md")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +52,7 @@ func TestThePagesOfTheScreensListAllFields(t *testing.T) {
 }
 
 // kindOnPage is what a page calls a type. It notes the fields of the structs that it meets, but for the two that
-// docs/json-api.md explains.
+// docs/reference/http-api.md explains.
 func kindOnPage(t reflect.Type, fields *[]string) string {
 	switch {
 	case t.Kind() == reflect.Pointer:

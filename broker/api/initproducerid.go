@@ -15,7 +15,7 @@ import (
 // initProducerID serves InitProducerID v0–v5. An idempotent producer gets a new id with epoch 0, also if it already has
 // one and asks for a new epoch (v3, KIP-360), as with Kafka. A transactional one is begun by the coordinator of its
 // transactional id. v6, which prepares transactions for a second coordinator (KIP-939), is not served: see
-// docs/differences.md.
+// docs/reference/compatibility.md.
 func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrInitProducerIDRequest())
 	if err != nil {

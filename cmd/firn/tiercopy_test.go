@@ -59,7 +59,7 @@ func (n *copiedNode) copy(t *testing.T, url string) (result copied) {
 	return result
 }
 
-// The steps of docs/object-store.md: copy while the node serves, stop it, copy the rest, start it with the new URL.
+// The steps of docs/guides/tiered-storage.md: copy while the node serves, stop it, copy the rest, start it with the new URL.
 func TestANodeStartsOnTheCopyOfItsHistory(t *testing.T) {
 	n := &copiedNode{dir: t.TempDir()}
 	url := "file://" + filepath.Join(t.TempDir(), "shared")

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/integration/process"
 )
 
-// TestMirrorMakerMovesTopicsToFirn runs MirrorMaker 2 with the file that docs/moving-from-kafka.md shows. The copies have
+// TestMirrorMakerMovesTopicsToFirn runs MirrorMaker 2 with the file that docs/guides/migrate.md shows. The copies have
 // the records of the originals and their settings, and groups are never past what they have read.
 func TestMirrorMakerMovesTopicsToFirn(t *testing.T) {
 	t.Parallel()
@@ -97,13 +97,13 @@ func mirrorMaker(t *testing.T, config string) process.Command {
 // mirrorConfig writes the file of the page, for two clusters, with intervals that suit a test.
 func mirrorConfig(t *testing.T, from, to *process.Node) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/moving-from-kafka.md")
+	page, err := os.ReadFile("../../docs/guides/migrate.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	shown := regexp.MustCompile("(?s)```\n(clusters = .*?)```").FindSubmatch(page)
 	if shown == nil {
-		t.Fatal("docs/moving-from-kafka.md shows no file for MirrorMaker")
+		t.Fatal("docs/guides/migrate.md shows no file for MirrorMaker")
 	}
 	text := strings.NewReplacer("OLD:9092", from.Kafka, "NEW:9092", to.Kafka).Replace(string(shown[1])) + `
 refresh.topics.interval.seconds = 1

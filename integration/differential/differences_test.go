@@ -67,7 +67,7 @@ func TestGlob(t *testing.T) {
 }
 
 const (
-	pageName   = "../../docs/differences.md"
+	pageName   = "../../docs/reference/compatibility.md"
 	tableBegin = "<!-- differences: begin. Written by `go test ./integration/differential -rewrite`. -->\n"
 	tableEnd   = "<!-- differences: end -->\n"
 )

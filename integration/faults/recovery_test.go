@@ -14,7 +14,7 @@ import (
 var rounds = flag.Int("rounds", 0, "strike a broker and the controller with each fault so many times; 0 is a short run")
 
 const (
-	// maxPause is how long docs/guarantees.md allows acks=all to stand still.
+	// maxPause is how long docs/reference/guarantees.md allows acks=all to stand still.
 	maxPause = 15 * time.Second
 	// A fault lasts longer than maxPause, so that writes must resume while it lasts.
 	shortFault = 20 * time.Second
@@ -22,7 +22,7 @@ const (
 	// Three nodes may together hold so many more goroutines or descriptors than before the first fault: each keeps spare
 	// connections to the others.
 	goroutineSlack, descriptorSlack = 30, 30
-	// maxHeapGrowthMB is what the memtables and caches of a node's two metadata databases may take, as docs/sizing.md
+	// maxHeapGrowthMB is what the memtables and caches of a node's two metadata databases may take, as docs/guides/sizing.md
 	// says. Nothing else may grow with the number of faults.
 	maxHeapGrowthMB = nodeCount * 24
 )

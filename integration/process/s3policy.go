@@ -38,7 +38,7 @@ type statement struct {
 	Resource  string
 }
 
-// policiesOfThePage reads the JSON blocks of docs/bucket.md.
+// policiesOfThePage reads the JSON blocks of docs/guides/bucket.md.
 func policiesOfThePage(t testing.TB, bucket string) (policies []policy) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "bucket.md"))

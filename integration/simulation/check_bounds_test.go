@@ -65,7 +65,7 @@ func (c *retryCounter) reset() {
 }
 
 func (c *retryCounter) noteFailure(key segment.Key) {
-	// docs/architecture.md allows eight failures in a row. As many again are for uploads that are cancelled and restarted.
+	// docs/internals/architecture.md allows eight failures in a row. As many again are for uploads that are cancelled and restarted.
 	const inARow = 8
 	id := key.UploadID
 	key.UploadID = kafka.UUID{}

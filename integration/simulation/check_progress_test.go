@@ -46,7 +46,7 @@ func progress(a *actor) {
 	})
 }
 
-// outlook derives from docs/guarantees.md what must be available.
+// outlook derives from docs/reference/guarantees.md what must be available.
 type outlook struct {
 	outcasts []*node
 	brokers  []*node // the healthy ones

@@ -192,7 +192,7 @@ func (s *simulation) noteCrash(nodes []*node) {
 	}
 }
 
-// mayWaitFor reports whether docs/guarantees.md allows a partition to have no leader while a node is away: the node is
+// mayWaitFor reports whether docs/reference/guarantees.md allows a partition to have no leader while a node is away: the node is
 // in sync or eligible, or was so when another replica crashed.
 func (s *simulation) mayWaitFor(n *node, name kafka.TopicPartition) bool {
 	p, exists := s.newestImage().Partition(name)

@@ -11,7 +11,7 @@ import (
 	broker "github.com/firnlog/firn/node"
 )
 
-// lossHistory says when docs/guarantees.md allows a partition to lose committed records: after an unclean election,
+// lossHistory says when docs/reference/guarantees.md allows a partition to lose committed records: after an unclean election,
 // and when every replica that the partition counts on has lost them.
 type lossHistory struct {
 	excuses      []*excuse

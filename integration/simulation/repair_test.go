@@ -76,7 +76,7 @@ func (e *episode) damagedLeaders(n *node) []placement {
 	})
 }
 
-// putBack does what docs/operations.md says about a damaged log that is the last in-sync replica, which firn never
+// putBack does what docs/guides/troubleshooting.md says about a damaged log that is the last in-sync replica, which firn never
 // gives up: it stops the node, restores the files, and starts the node.
 func (e *episode) putBack(n *node, wanted func(placement) bool) {
 	last := slices.DeleteFunc(e.damagedLeaders(n), func(p placement) bool {

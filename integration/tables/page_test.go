@@ -18,11 +18,11 @@ func TestTheExamplesOfThePageRun(t *testing.T) {
 	s.runPage()
 }
 
-// runPage runs the examples of docs/tables.md in order. It leaves those with Spark in examples.json.
+// runPage runs the examples of docs/guides/export-import.md in order. It leaves those with Spark in examples.json.
 func (s *site) runPage() {
 	server := s.startS3()
 	bucket := regexp.MustCompile(`"?s3://lake/([\w-]+)"?`)
-	page := bucket.ReplaceAllString(string(must(os.ReadFile("../../docs/tables.md"))), `"`+launch.S3URL(server, "${1}")+`"`)
+	page := bucket.ReplaceAllString(string(must(os.ReadFile("../../docs/guides/export-import.md"))), `"`+launch.S3URL(server, "${1}")+`"`)
 	var examples [][]string
 	kinds := map[string]bool{}
 	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```").FindAllStringSubmatch(page, -1) {

@@ -105,7 +105,7 @@ func (f *fleet) stop(id int) {
 	}
 }
 
-// replace does with one node after the other what docs/upgrade.md says.
+// replace does with one node after the other what docs/guides/upgrade.md says.
 func (f *fleet) replace(l *load, binary string, ids ...int) {
 	f.t.Helper()
 	for _, id := range ids {

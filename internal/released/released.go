@@ -112,7 +112,7 @@ func compare(promises []promise, offered map[string]string) []string {
 				"what takes its place, and hide it from help and docs if need be", p.name))
 		case value != p.value:
 			broken = append(broken, fmt.Sprintf("%s is %q and was released as %q. Keep that, or, if it was wrong, write "+
-				"%q below its line in internal/released/lists with the reason, and tell users in docs/upgrade.md",
+				"%q below its line in internal/released/lists with the reason, and tell users in docs/guides/upgrade.md",
 				p.name, value, p.value, changed+value+": REASON"))
 		}
 	}

@@ -66,7 +66,7 @@ func (o Options) refuseKafkaData() error {
 			continue // this node's own, with a file that somebody has copied there
 		}
 		return fmt.Errorf("%s holds data of Apache Kafka, which firn does not open and has not changed: give firn an "+
-			"empty directory or volume, and copy the topics as docs/moving-from-kafka.md describes", dir)
+			"empty directory or volume, and copy the topics as docs/guides/migrate.md describes", dir)
 	}
 	return nil
 }

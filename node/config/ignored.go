@@ -53,6 +53,6 @@ func (r *reader) refuseZooKeeper(cfg *Config) {
 		places = append(places, a.name+" ("+a.origin+")")
 	}
 	r.fail(fmt.Errorf("firn does not use ZooKeeper: remove %s, and ZooKeeper itself. A single broker needs nothing "+
-		"in its place; several need %s and a controller listener, as docs/cluster.md describes",
+		"in its place; several need %s and a controller listener, as docs/guides/cluster.md describes",
 		strings.Join(places, ", "), votersSetting))
 }

@@ -25,7 +25,7 @@ const (
 	// is declared before they are sent.
 	wholeBytes = 8 << 20
 	blockBytes = 1 << 20
-	// checkpointFolder has the objects that name others (docs/format.md, section 7).
+	// checkpointFolder has the objects that name others (docs/internals/format.md, section 7).
 	checkpointFolder = "/meta/ckpt/"
 )
 

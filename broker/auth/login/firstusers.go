@@ -13,7 +13,7 @@ import (
 )
 
 // FirstUsersName is the file in a data directory with the users that a cluster gets while it has none. Its form is in
-// docs/format.md.
+// docs/internals/format.md.
 const FirstUsersName = "first-users.json"
 
 const firstUsersVersion = 1

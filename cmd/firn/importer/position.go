@@ -24,7 +24,7 @@ const (
 	sumBytes = 256 << 10
 )
 
-// position is how far an input is imported: a committed offset and its metadata (docs/format.md).
+// position is how far an input is imported: a committed offset and its metadata (docs/internals/format.md).
 type position struct {
 	row           int64 // the number of the last row that is sent or rejected
 	Version       int   `json:"version"`

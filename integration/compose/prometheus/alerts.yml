@@ -1,4 +1,4 @@
-# What somebody should look at. docs/metrics.md and docs/operations.md say what to do.
+# What somebody should look at. docs/reference/metrics.md and docs/guides/troubleshooting.md say what to do.
 groups:
   - name: firn
     rules:

@@ -4,5 +4,5 @@
 // waits for a mutex also counts as durably blocked, so fake time advances while the holder sleeps.
 //
 // Only the runner of the simulation uses it. It never changes GOROOT, and the product is never built with it.
-// docs/testing.md describes its limits.
+// docs/internals/testing.md describes its limits.
 package overlay

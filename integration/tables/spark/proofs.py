@@ -1,4 +1,4 @@
-"""What TestLongSparkReadsAndWrites has Spark do, after the other examples of docs/tables.md have run."""
+"""What TestLongSparkReadsAndWrites has Spark do, after the other examples of docs/guides/export-import.md have run."""
 
 import json
 import os

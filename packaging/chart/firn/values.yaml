@@ -27,7 +27,7 @@ rack:
   from: node
   label: topology.kubernetes.io/zone
 
-# Settings of all nodes, by their names in docs/configuration.md; they win over those of the chart. The listeners are
+# Settings of all nodes, by their names in docs/reference/settings.md; they win over those of the chart. The listeners are
 # called CLIENTS, BROKERS and CONTROLLER. Kubernetes replaces $(POD_NAME) in a value, and makes $ of $$.
 settings:
   default.replication.factor: 3
