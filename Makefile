@@ -38,7 +38,7 @@ CLUSTER_RELEASE ?= 49a8531e
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= ./...
-RACE_CI := ./node/... ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
+RACE_CI := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
 	./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))

@@ -123,7 +123,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets,
 	},
 
-	{packages: "balance/...", never: pebbleAndRaft + " " + buckets + " net os log/slog"},
+	{packages: "cluster/balance/...", never: pebbleAndRaft + " " + buckets + " net os log/slog"},
 	{packages: "retention", may: "broker/storage", never: pebbleAndRaft + " " + buckets + " os"},
 	{
 		packages: "compaction", may: "broker/storage broker/record",
@@ -133,10 +133,12 @@ var imports = []importRow{
 	{packages: "tiering/objectstore", testsMay: "tiering/objectstore/objectstoretest", never: pebbleAndRaft},
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
 	{packages: "table/columns", never: "github.com/parquet-go net os"},
-	{packages: "table/parquetfile/...", may: "table/columns", never: "net os"},
+	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
+	{packages: "table/parquetfile", may: "table/columns", never: "net os"},
 	{
-		packages: "table/export/...", may: "broker/record tiering/bulk tiering/objectstore tiering/segment",
-		never: pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
+		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
+		testsMay: "integration/bench/bare",
+		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
 	},
 	{
 		packages: "tiering/...",
@@ -148,8 +150,9 @@ var imports = []importRow{
 
 	{
 		packages: "node/config",
-		may:      "broker/auth/... broker/fetcher broker/quota broker/group/... broker/record broker/server broker/txn compaction",
-		never:    pebbleAndRaft + " " + buckets,
+		may: "broker/auth/... broker/fetcher broker/quota broker/group/... broker/record broker/server broker/txn compaction " +
+			"cluster/rebalance",
+		never: pebbleAndRaft + " " + buckets,
 	},
 	{packages: "admin/health", may: "admin/view metastore/command metastore/image", never: pebbleAndRaft + " net os sync"},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},
@@ -189,13 +192,13 @@ var imports = []importRow{
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
-		packages: "cluster/rebalance", may: "balance/... node/config metastore/command metastore/controller metastore/image",
+		packages: "cluster/rebalance", may: "cluster/balance/... metastore/command metastore/controller metastore/image",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	// What puts a node together knows every part.
 	{
-		packages: "node", may: "node/... broker/... metastore/... compaction retention tiering/...",
-		testsMay: "integration/crowd", never: modulePath + "/table/export",
+		packages: "node", may: "node/... admin/... cluster/... broker/... metastore/... compaction retention tiering/...",
+		testsMay: "integration/crowd", never: modulePath + "/table",
 	},
 	{
 		packages: "node/restore",
@@ -227,18 +230,17 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/export",
 		may: "cmd/firn/cli cmd/firn/consume admin/view " +
-			"table/export/... tiering/bulk tiering/checkpoint tiering/objectstore",
+			"table/... tiering/bulk tiering/checkpoint tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
-	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
 	{
 		packages: "cmd/firn/importer", may: "table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
 		testsMay: "firntest cmd/firn/consume cmd/firn/group",
 	},
-	{packages: "cmd/firn/reassign", may: "cmd/firn/cli balance/..."},
-	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign balance"},
+	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},
+	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
@@ -269,11 +271,12 @@ var imports = []importRow{
 	},
 	{
 		packages: "integration/bench", // which writes metadata that no request makes
-		may:      ". node node/base node/lifecycle broker/... metastore/... tiering/... integration/... cmd/firn/httpapi",
+		may: ". node node/base node/lifecycle admin/... table/... broker/... metastore/... tiering/... integration/... " +
+			"cmd/firn/httpapi",
 	},
 	{
 		packages: "integration/...",
-		may:      ". node broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
+		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
 	},
 }
 
@@ -282,6 +285,32 @@ const (
 	pebbleAndRaft = raftLibrary + " github.com/cockroachdb/pebble"
 	buckets       = "github.com/aws github.com/minio/minio-go" // SDKs of object stores
 )
+
+// layers lists the top-level directories. Each may import only itself and those in later rows.
+var layers = []string{
+	"integration", "cmd", "firntest", ".", "node", "admin", "table", "cluster", "tiering compaction retention", "broker",
+	"metastore", "internal",
+}
+
+func layerOf(directory string) int {
+	top, _, _ := strings.Cut(directory, "/")
+	return slices.IndexFunc(layers, func(layer string) bool { return slices.Contains(strings.Fields(layer), top) })
+}
+
+func TestTopLevelDirectoriesImportOnlyLowerLayers(t *testing.T) {
+	for _, file := range sourceFiles(t) {
+		own := layerOf(file.folder)
+		if own < 0 && !file.isTest {
+			t.Errorf("%s: add its top-level directory to layers in imports_test.go", file.name)
+		}
+		for _, imported := range file.imports() {
+			rest, ours := strings.CutPrefix(imported, modulePath)
+			if ours && !file.isTest && layerOf(path.Clean("./"+rest)) < own {
+				t.Errorf("%s must not import %s, which is in a higher layer", file.name, imported)
+			}
+		}
+	}
+}
 
 func TestPackagesImportOnlyWhatTheTableAllows(t *testing.T) {
 	used := map[string]bool{}

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// Setting lists the providers, and starts the names of their classes and parameters.
-	Setting = "config.providers"
-	classes = "org.apache.kafka.common.config.provider."
+	// ProvidersSetting lists the providers, and starts the names of their classes and parameters.
+	ProvidersSetting = "config.providers"
+	classes          = "org.apache.kafka.common.config.provider."
 	// maxFileBytes has room for all public CAs as PEM, several times.
 	maxFileBytes = 1 << 20
 )
@@ -71,7 +71,7 @@ func (p *Providers) CheckDeclared(text string) (err error) {
 	replace(text, func(r reference) (string, bool) {
 		if !p.declared(r.name) {
 			err = fmt.Errorf("${NAME:…} in it names no config provider: set %[1]s=NAME and %[1]s.NAME.class=%[2]s"+
-				"FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider", Setting, classes)
+				"FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider", ProvidersSetting, classes)
 		}
 		return "", false
 	})
@@ -79,11 +79,11 @@ func (p *Providers) CheckDeclared(text string) (err error) {
 }
 
 func (p *Providers) declared(name string) bool {
-	return slices.Contains(list(p.settings[Setting]), name) && p.of(name, "class") != ""
+	return slices.Contains(list(p.settings[ProvidersSetting]), name) && p.of(name, "class") != ""
 }
 
 func (p *Providers) of(name, key string) string {
-	return strings.TrimSpace(p.settings[Setting+"."+name+"."+key])
+	return strings.TrimSpace(p.settings[ProvidersSetting+"."+name+"."+key])
 }
 
 func list(text string) []string {

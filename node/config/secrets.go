@@ -65,7 +65,7 @@ func (s *Settings) resolve(environ []string) error {
 	providers := properties.NewProviders(texts, environ)
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		if strings.HasPrefix(name, provider.Setting) {
+		if strings.HasPrefix(name, properties.ProvidersSetting) {
 			continue
 		}
 		setting, _ := settings.LookupBroker(name)

@@ -197,13 +197,13 @@ func carry[K comparable](last, next map[K]time.Time, key K, now time.Time) time.
 }
 
 // borders are those of the partitions of some positions, as far as their leaders tell.
-func (w *Watch) borders(positions []position) map[kafka.TopicPartition]lag.Borders {
-	borders, elsewhere := map[kafka.TopicPartition]lag.Borders{}, map[kafka.TopicPartition]bool{}
+func (w *Watch) borders(positions []position) map[kafka.TopicPartition]metrics.Borders {
+	borders, elsewhere := map[kafka.TopicPartition]metrics.Borders{}, map[kafka.TopicPartition]bool{}
 	for _, at := range positions {
 		if w.Leaders.Elsewhere(at.TopicPartition) {
 			elsewhere[at.TopicPartition] = true
 		} else if start, end, here := w.Replicas.Borders(at.TopicPartition); here {
-			borders[at.TopicPartition] = lag.Borders{Start: start, HighWatermark: end}
+			borders[at.TopicPartition] = metrics.Borders{Start: start, HighWatermark: end}
 		}
 	}
 	maps.Copy(borders, w.Leaders.Borders(slices.Collect(maps.Keys(elsewhere))))
