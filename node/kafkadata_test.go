@@ -29,7 +29,7 @@ func TestADirectoryOfKafkaIsLeftUntouched(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err = Start(t.Context(), cfg, Dependencies{}); err == nil || !strings.Contains(err.Error(), "moving-from-kafka.md") {
+		if _, err = Start(t.Context(), cfg, Dependencies{}); err == nil || !strings.Contains(err.Error(), "migrate.md") {
 			t.Errorf("%s: %v", test.variables, err)
 		}
 		top, _ := filepath.Glob("*")

@@ -41,7 +41,7 @@ type statement struct {
 // policiesOfThePage reads the JSON blocks of docs/guides/bucket.md.
 func policiesOfThePage(t testing.TB, bucket string) (policies []policy) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "bucket.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "bucket.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,7 @@ func TestTheCommandsOfTheSecurityPage(t *testing.T) {
 
 // securityScript is the page's commands on free ports. It ends at the first one that does not do as the page says.
 func securityScript(t *testing.T) string {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "security.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
