@@ -52,7 +52,7 @@ func (c *Chunk) hasBatch() bool {
 var ErrNoLeader = errors.New("it has no leader that answers")
 
 // Aborted is a transaction whose records are left out.
-type Aborted struct{ ProducerID, FirstOffset int64 }
+type Aborted = record.AbortedTransaction
 
 // Search is one call: what it looks for, and how far it has come. It is for one goroutine.
 type Search struct {

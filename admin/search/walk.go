@@ -2,7 +2,6 @@ package search
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +25,7 @@ const (
 type walker struct {
 	records   record.Iterator
 	current   kgo.Record
-	aborting  map[int64]bool // producers whose transaction is an aborted one at this place
+	committed record.ReadCommitted
 	unyielded int
 }
 
@@ -36,10 +35,7 @@ type visitor func(record *kgo.Record, matches bool) bool
 // walk visits the records of a chunk that lie in a span. It returns the offset from which to go on: that of the record
 // at which visit has stopped it, or else the end of the batches.
 func (s *Search) walk(chunk *Chunk, span Span, visit visitor) (next int64, err error) {
-	w := &s.walker
-	clear(w.aborting)
-	aborted := chunk.Aborted
-	slices.SortFunc(aborted, func(a, b Aborted) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	s.walker.committed.Reset(chunk.Aborted)
 	next = span.Start
 	for rest := chunk.Batches; len(rest) > 0 && next < span.End; {
 		var batch record.Batch
@@ -48,7 +44,6 @@ func (s *Search) walk(chunk *Chunk, span Span, visit visitor) (next int64, err e
 			break
 		}
 		if err == nil {
-			aborted = w.beginAborted(aborted, batch)
 			var stopped bool
 			if next, stopped, err = s.walkBatch(batch, Span{span.Partition, next, span.End}, visit); stopped {
 				return next, nil
@@ -59,20 +54,6 @@ func (s *Search) walk(chunk *Chunk, span Span, visit visitor) (next int64, err e
 		}
 	}
 	return next, nil
-}
-
-// beginAborted notes the transactions that have begun by the end of a batch, and returns the others.
-func (w *walker) beginAborted(aborted []Aborted, batch record.Batch) []Aborted {
-	for ; len(aborted) > 0 && aborted[0].FirstOffset <= batch.LastOffset(); aborted = aborted[1:] {
-		if w.aborting == nil {
-			w.aborting = map[int64]bool{}
-		}
-		w.aborting[aborted[0].ProducerID] = true
-	}
-	if batch.IsControl() {
-		delete(w.aborting, batch.ProducerID())
-	}
-	return aborted
 }
 
 func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next int64, stopped bool, err error) {
@@ -91,10 +72,7 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 	s.progress.sampleBytes += int64(len(batch))
 	s.progress.sampleOffsets += batch.NextOffset() - min(batch.BaseOffset(), span.Start)
 	w.begin(batch, span.Partition)
-	shown := s.Markers
-	if !batch.IsControl() {
-		shown = !batch.IsTransactional() || !w.aborting[batch.ProducerID()]
-	}
+	shown := w.committed.Visible(batch) || s.Markers && batch.IsControl()
 	for next = span.Start; w.records.Next() && w.records.Offset() < span.End; {
 		if w.records.Offset() < span.Start {
 			continue

@@ -1,9 +1,7 @@
 package source
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,8 +15,12 @@ import (
 func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
 	batches []record.Batch, next int64, err error,
 ) {
-	aborted := abortions{ahead: answer.AbortedTransactions, open: map[int64]bool{}}
-	slices.SortFunc(aborted.ahead, func(a, b abortion) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	aborted := make([]record.AbortedTransaction, len(answer.AbortedTransactions))
+	for i, a := range answer.AbortedTransactions {
+		aborted[i] = record.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset}
+	}
+	var filter record.ReadCommitted
+	filter.Reset(aborted)
 	next = r.From
 	for data := answer.RecordBatches; len(data) >= record.PrefixSize && next < r.To; {
 		if data[record.PrefixSize-1] < record.Magic {
@@ -34,34 +36,12 @@ func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
 		if err != nil {
 			return nil, 0, err
 		}
-		if aborted.lets(batch) && batch.NextOffset() > next && batch.BaseOffset() < r.To {
+		if filter.Visible(batch) && batch.Count() > 0 && batch.NextOffset() > next && batch.BaseOffset() < r.To {
 			batches = append(batches, batch)
 		}
 		next = max(next, batch.NextOffset())
 	}
 	return batches, next, nil
-}
-
-type abortion = kmsg.FetchResponseTopicPartitionAbortedTransaction
-
-// abortions follows the aborted transactions of one fetch. Each lasts from its first offset to its marker.
-type abortions struct {
-	ahead []abortion     // by first offset
-	open  map[int64]bool // by producer
-}
-
-// lets is shown every batch in order, and tells whether it has committed records.
-func (a *abortions) lets(batch record.Batch) bool {
-	for len(a.ahead) > 0 && a.ahead[0].FirstOffset <= batch.LastOffset() {
-		a.open[a.ahead[0].ProducerID], a.ahead = true, a.ahead[1:]
-	}
-	if !batch.IsControl() {
-		return batch.Count() > 0 && !(batch.IsTransactional() && a.open[batch.ProducerID()])
-	}
-	if kind, err := batch.ControlType(); err == nil && kind == record.Abort { // compaction leaves empty ones
-		delete(a.open, batch.ProducerID())
-	}
-	return false
 }
 
 // converted is committed for a fetch with messages from before Kafka 0.11, which old clusters still hold.
