@@ -43,7 +43,7 @@ func TestAFetchGivesCommittedBatchesAndPassesMarkers(t *testing.T) {
 		return batch
 	}
 	answer := &kmsg.FetchResponseTopicPartition{
-		AbortedTransactions: []abortion{{ProducerID: 1, FirstOffset: 6}, {ProducerID: 1, FirstOffset: 0}},
+		AbortedTransactions: []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 1, FirstOffset: 6}, {ProducerID: 1, FirstOffset: 0}},
 		RecordBatches: slices.Concat(batchAt(1, 1), batchAt(2, 2), marker(3, record.Abort), batchAt(4, 1), marker(5, record.Commit),
 			batchAt(6, 1), marker(7, record.Abort), batchAt(8, -1)[:40]),
 	}
