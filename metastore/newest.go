@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -103,9 +105,7 @@ func (n *newest) index(ctx context.Context, ask func() (uint64, error)) (uint64,
 		return own.index, own.err
 	default:
 	}
-	select {
-	case <-time.After(n.pause()):
-	case <-ctx.Done():
+	if retry.Sleep(ctx, n.pause()) != nil {
 		return 0, ctx.Err() // another one who waits asks
 	}
 	n.mu.Lock()

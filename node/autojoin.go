@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 )
@@ -27,9 +28,7 @@ func autoJoin(ctx context.Context, b *base.Base) error {
 		if ctx.Err() == nil {
 			b.Logger.Warn("failed to add this controller to the voters; retrying", "err", err)
 		}
-		select {
-		case <-time.After(autoJoinBackoff):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, autoJoinBackoff) != nil {
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
@@ -92,10 +93,8 @@ func (d *directories) evacuate(ctx context.Context) error {
 			d.base.Logger.Warn("no log directory is left, and replicas could not be given to other brokers; this is "+
 				"tried again", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, evacuationInterval) != nil {
 			return nil
-		case <-time.After(evacuationInterval):
 		}
 	}
 }

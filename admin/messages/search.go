@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -104,9 +105,7 @@ func (a *results) follow(ctx context.Context, spans []search.Span) error {
 				return err
 			}
 		}
-		select {
-		case <-time.After(lineEvery):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, lineEvery) != nil {
 			return ctx.Err()
 		}
 		err := tail.Poll(ctx, lineEvery, func(hit search.Hit) {

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // produceTimeout is that of Kafka's Java client.
@@ -83,7 +84,7 @@ func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
 		case !stuck || time.Since(moved) > electionTime:
 			return nil, err
 		default:
-			if err := rest(ctx); err != nil {
+			if err := retry.Sleep(ctx, fetchWait); err != nil {
 				return nil, err
 			}
 		}

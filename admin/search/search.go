@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Log is a topic as one caller may read it. Its methods may be called from any goroutine, and answer for each partition
@@ -164,7 +165,7 @@ func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, err
 		case errors.Is(chunk.Err, kafka.OffsetOutOfRange):
 			chunk.Err = s.fit(ctx, span)
 		case errors.Is(chunk.Err, ErrNoLeader) && time.Since(began) < electionTime:
-			chunk.Err = rest(ctx)
+			chunk.Err = retry.Sleep(ctx, fetchWait)
 		case chunk.hasBatch():
 			return chunk, nil
 		case chunk.Err == nil && chunk.End <= span.Start:
@@ -179,16 +180,6 @@ func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, err
 		}
 	}
 	return Chunk{}, nil
-}
-
-// rest is the pause before a request is sent again.
-func rest(ctx context.Context) error {
-	select {
-	case <-time.After(fetchWait):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // fit cuts a span whose start is not in the log.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +19,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -104,13 +104,14 @@ type Handlers struct {
 	routes   map[int16]route
 	carried  map[int16]route // for other brokers
 
-	failureLogged atomic.Int64 // when a failure was last logged, in Unix nanoseconds
+	failureLog limit.Log
 }
 
 // New makes the handlers of one broker.
 func New(options Options) *Handlers {
 	h := &Handlers{
 		options: options, sessions: newSessionCache(options.FetchSessionSlots), joiner: options.Joiner,
+		failureLog: limit.Log{Lines: 1, Interval: failureEvery},
 	}
 	if h.joiner == nil && options.Transactions != nil {
 		h.joiner = options.Transactions
@@ -135,8 +136,7 @@ const failureEvery = time.Second
 
 // logFailure logs what failed for no fault of the client's, unless something else did a moment ago.
 func (h *Handlers) logFailure(message string, err error) {
-	now, last := time.Now().UnixNano(), h.failureLogged.Load()
-	if now-last >= int64(failureEvery) && h.failureLogged.CompareAndSwap(last, now) {
+	if allowed, _ := h.failureLog.Allow(); allowed {
 		h.options.Logger.Error(message, "err", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -33,7 +34,7 @@ func (s *Shard) run(ctx context.Context) {
 			s.fail(err)
 			if !errors.Is(err, errReload) && !s.over(ctx) {
 				s.logger.Error("a coordinator's partition does not serve and is tried again", "err", err)
-				s.pause(ctx, retryAfter)
+				_ = retry.SleepUntil(ctx, retryAfter, s.gone)
 			}
 		}
 	}
@@ -53,16 +54,6 @@ func (s *Shard) over(ctx context.Context) bool {
 	}
 }
 
-func (s *Shard) pause(ctx context.Context, duration time.Duration) {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-s.gone:
-	case <-ctx.Done():
-	}
-}
-
 // fail tells everybody who waits that the shard does not serve any more.
 func (s *Shard) fail(cause error) {
 	for _, w := range s.takeWaiters(maxOffset) {
@@ -76,7 +67,7 @@ func (s *Shard) serve(ctx context.Context, loaded func()) error {
 		return s.forget()
 	}
 	if s.role == leader && !s.change(loading) { // the node is about to stop
-		s.pause(ctx, retryAfter)
+		_ = retry.SleepUntil(ctx, retryAfter, s.gone)
 		return nil
 	}
 	apply := &applier{view: s.view}

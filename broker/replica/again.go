@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -26,17 +27,15 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			return
 		case <-m.unserved:
 		}
-		for wait, left := openAgainMin, true; left; wait = min(2*wait, openAgainMax) {
-			select {
-			case <-ctx.Done():
+		backoff := retry.Backoff{Min: openAgainMin, Max: openAgainMax}
+		for left := true; left; {
+			wait := backoff.Next()
+			if retry.Sleep(ctx, openAgainMin) != nil {
 				return
-			case <-time.After(openAgainMin):
 			}
-			select {
-			case <-ctx.Done():
+			// A new partition need not wait as long as those that can never be served.
+			if retry.SleepUntil(ctx, wait-openAgainMin, m.unserved) != nil {
 				return
-			case <-time.After(wait - openAgainMin):
-			case <-m.unserved: // it need not wait as long as those that never can be served
 			}
 			var served bool
 			if served, left = m.openAgain(); served && m.options.Served != nil {

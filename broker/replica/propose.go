@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/replica/insync"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -208,10 +209,8 @@ func (a *asking) failed() {
 // of by nothing else.
 func (m *Manager) watchFollowers(ctx context.Context) {
 	for {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, max(m.lagMax()/looksPerLag, minLook)) != nil {
 			return
-		case <-time.After(max(m.lagMax()/looksPerLag, minLook)):
 		}
 		m.tellFollowers(func(*Partition) func(*insync.Ledger, time.Time) { return (*insync.Ledger).Tick })
 	}

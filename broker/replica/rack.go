@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -147,10 +148,8 @@ const touchLook = time.Second
 // its consumers would wait for records that never come.
 func (m *Manager) watchTouch(ctx context.Context) {
 	for {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, touchLook) != nil {
 			return
-		case <-time.After(touchLook):
 		}
 		if cutOff := !m.options.InTouch(); m.cutOff.Swap(cutOff) != cutOff {
 			m.WakeAll()

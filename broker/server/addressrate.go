@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // maxTurnedAway is how many connections over their quota are held at a time. Each takes a file descriptor, so further
@@ -42,7 +44,7 @@ func (s *Server) turnsAway(ctx context.Context, l listener, accepted net.Conn, h
 		wait = 0
 	}
 	s.serving.Go(func() {
-		sleep(ctx, wait)
+		_ = retry.Sleep(ctx, wait)
 		_ = accepted.Close() // nothing is owed on it
 		s.rate.held.Add(-1)
 	})

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -71,7 +72,8 @@ type patientListener struct {
 
 // Accept implements net.Listener.
 func (l *patientListener) Accept() (net.Conn, error) {
-	for backoff := acceptBackoffMin; ; {
+	backoff := retry.Backoff{Min: acceptBackoffMin, Max: acceptBackoffMax}
+	for {
 		accepted, err := l.Listener.Accept()
 		switch {
 		case err == nil && l.door.admits(accepted):
@@ -84,9 +86,8 @@ func (l *patientListener) Accept() (net.Conn, error) {
 		l.door.tell(err)
 		select {
 		case <-l.closed:
-		case <-time.After(backoff):
+		case <-time.After(backoff.Next()):
 		}
-		backoff = min(2*backoff, acceptBackoffMax)
 	}
 }
 

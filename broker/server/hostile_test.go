@@ -449,24 +449,6 @@ func TestAListenerThatClosesByItselfEndsTheServer(t *testing.T) {
 	server.err = nil
 }
 
-func TestLogLinesThatClientsProvokeAreBounded(t *testing.T) {
-	var limiter logLimiter
-	now := time.Unix(1000, 0)
-	lines := 0
-	for range 1000 {
-		if allowed, _ := limiter.allow(now); allowed {
-			lines++
-		}
-	}
-	if lines != maxLinesPerSecond {
-		t.Errorf("%d lines in one second", lines)
-	}
-	allowed, suppressed := limiter.allow(now.Add(time.Second))
-	if !allowed || suppressed != 1000-maxLinesPerSecond {
-		t.Errorf("a second later: allowed %v, %d suppressed", allowed, suppressed)
-	}
-}
-
 // A machine that has lost its power says nothing, and the system gives it up after a while. So does the server.
 func TestAClientWithoutPowerIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // connectionSlots counts connections, in all and by address.
@@ -59,30 +60,6 @@ func (s *connectionSlots) forget(address string) {
 // maxLinesPerSecond bounds the log lines that misbehaving clients cause.
 const maxLinesPerSecond = 10
 
-// logLimiter lets a few lines per second through and counts the others.
-type logLimiter struct {
-	mu         sync.Mutex // guards the fields below
-	second     time.Time  // begin of the current second
-	lines      int
-	suppressed int
-}
-
-// allow reports whether a line may be logged, and how many were not since the last one that was.
-func (l *logLimiter) allow(now time.Time) (allowed bool, suppressed int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now.Sub(l.second) >= time.Second {
-		l.second, l.lines = now, 0
-	}
-	if l.lines >= maxLinesPerSecond {
-		l.suppressed++
-		return false, 0
-	}
-	l.lines++
-	suppressed, l.suppressed = l.suppressed, 0
-	return true, suppressed
-}
-
 // pacer bounds how often something is done a second, on an average over one second.
 type pacer struct {
 	mu   sync.Mutex // guards the fields below
@@ -109,7 +86,7 @@ func (p *pacer) wait(ctx context.Context) error {
 		if wait <= 0 {
 			return nil
 		}
-		if !sleep(ctx, min(wait, recheck)) {
+		if retry.Sleep(ctx, min(wait, recheck)) != nil {
 			return ctx.Err()
 		}
 	}

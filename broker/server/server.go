@@ -15,6 +15,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -31,7 +33,7 @@ type Network interface {
 // Server accepts connections and serves them until its context ends.
 type Server struct {
 	logger   *slog.Logger
-	logLimit *logLimiter
+	logLimit *limit.Log
 	network  Network
 	config   Config
 	dispatch Dispatch
@@ -73,7 +75,7 @@ func New(
 ) *Server {
 	s := &Server{
 		logger:      logger,
-		logLimit:    &logLimiter{},
+		logLimit:    &limit.Log{Lines: maxLinesPerSecond, Interval: time.Second},
 		network:     network,
 		config:      config,
 		dispatch:    dispatch,
@@ -185,12 +187,12 @@ const (
 // accept takes connections of one listener until ctx ends. Errors such as a lack of file descriptors are waited out:
 // they are no reason to stop a broker.
 func (s *Server) accept(ctx, connections context.Context, l listener) error {
-	backoff := acceptBackoffMin
+	backoff := retry.Backoff{Min: acceptBackoffMin, Max: acceptBackoffMax}
 	for {
 		accepted, err := l.Accept()
 		switch {
 		case err == nil:
-			backoff = acceptBackoffMin
+			backoff.Reset()
 			if !l.door.admits(accepted) {
 				s.metrics.acceptErrors.Inc()
 				continue
@@ -205,15 +207,15 @@ func (s *Server) accept(ctx, connections context.Context, l listener) error {
 			return fmt.Errorf("accept on %s: %w", l.name, err)
 		}
 		s.metrics.acceptErrors.Inc()
+		wait := backoff.Next()
 		if vfs.Shortage(err) {
 			l.door.tell(err)
 		} else {
-			s.warn("a connection could not be accepted", "listener", l.name, "error", err, "retry_after", backoff)
+			s.warn("a connection could not be accepted", "listener", l.name, "error", err, "retry_after", wait)
 		}
-		if !sleep(ctx, backoff) {
+		if retry.Sleep(ctx, wait) != nil {
 			return nil
 		}
-		backoff = min(2*backoff, acceptBackoffMax)
 	}
 }
 
@@ -263,23 +265,11 @@ func (s *Server) serve(c *connection) {
 
 // warn logs something that clients can provoke at will, at a bounded rate.
 func (s *Server) warn(message string, attributes ...any) {
-	if allowed, suppressed := s.logLimit.allow(time.Now()); allowed {
+	if allowed, suppressed := s.logLimit.Allow(); allowed {
 		if suppressed > 0 {
 			attributes = append(attributes, "similar_suppressed", suppressed)
 		}
 		s.logger.Warn(message, attributes...)
-	}
-}
-
-// sleep waits and reports whether ctx was still alive all the time.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

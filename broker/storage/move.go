@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -286,7 +287,7 @@ func (m *Manager) carry(ctx context.Context, mv *move, f *future, name Naming) e
 		if !errors.Is(err, errNotNow) && !vfs.Shortage(err) {
 			return err
 		}
-		if err := rest(ctx); err != nil {
+		if err := retry.Sleep(ctx, moveRest); err != nil {
 			return err
 		}
 	}
@@ -326,13 +327,4 @@ func (m *Manager) attempt(ctx context.Context, mv *move, f *future, name Naming)
 		}
 	}
 	return m.switchOver(mv, f)
-}
-
-func rest(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(moveRest):
-		return nil
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // moveNote says where a log is while the metadata may name another directory. As long as there is one, the log serves
@@ -106,7 +107,7 @@ func (m *Manager) settle(ctx context.Context, mv *move, name Naming) error {
 			m.env.logger.Warn("the metadata does not know in which directory a log has stayed; it is told again",
 				"partition", mv.topicPartition.String(), "err", err)
 		}
-		if err := rest(ctx); err != nil {
+		if err := retry.Sleep(ctx, moveRest); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -79,14 +80,13 @@ type Recall func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64
 
 // RunRecalls has logs that have lost what came before them told by the bucket, until ctx ends. It begins after Load.
 func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
-	wait := firstRecallWait
+	backoff := retry.Backoff{Min: firstRecallWait, Max: lastRecallWait}
 	for {
 		var again <-chan time.Time
 		if m.recallAll(ctx, recall) {
-			wait = firstRecallWait
+			backoff.Reset()
 		} else {
-			again = time.After(wait)
-			wait = min(2*wait, lastRecallWait)
+			again = time.After(backoff.Next())
 		}
 		select {
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -86,7 +87,8 @@ func (c *Coordinator) writeMarkers(ctx context.Context) {
 // end writes the markers of a transaction until each partition has its own, or another coordinator goes on.
 func (c *Coordinator) end(ctx context.Context, j job, write func([]Marker) []error) {
 	left, reported := j.transaction.Partitions, false
-	for pause := retryMarkersAfter; ; pause = min(2*pause, retryMarkersMax) {
+	backoff := retry.Backoff{Min: retryMarkersAfter, Max: retryMarkersMax}
+	for {
 		errs := write(j.markers(left))
 		var done, missing []kafka.TopicPartition
 		var cause error
@@ -106,26 +108,15 @@ func (c *Coordinator) end(ctx context.Context, j job, write func([]Marker) []err
 			return
 		}
 		left = missing
+		pause := backoff.Next()
 		if pause >= retryMarkersMax && len(left) > 0 && !reported {
 			reported = true
 			c.options.Logger.Warn("a transaction does not end: its markers are written again until they are there",
 				"transactional_id", j.id, "partitions", len(left), "partition", left[len(left)-1].String(), "err", cause)
 		}
-		if !sleep(ctx, pause) {
+		if retry.Sleep(ctx, pause) != nil {
 			return
 		}
-	}
-}
-
-// sleep waits; false if ctx ends first.
-func sleep(ctx context.Context, duration time.Duration) bool {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -150,9 +151,7 @@ func (m *Member) Join(ctx context.Context) error {
 			m.options.Logger.Info("the broker is not registered yet", "reason", text)
 			said = text
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, retryPause) != nil {
 			return fmt.Errorf("register the broker: %w", errors.Join(ctx.Err(), err))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Shortage tells whether an operation has failed for want of descriptors or of memory, in the process or in the whole
@@ -77,14 +79,14 @@ type patientFS struct {
 }
 
 func patiently[T any](p *patientFS, do func() (T, error)) (T, error) {
-	for delay := patienceMin; ; {
+	backoff := retry.Backoff{Min: patienceMin, Max: patienceMax}
+	for {
 		result, err := do()
 		if !Shortage(err) {
 			return result, err
 		}
 		if !p.relieve(err) {
-			<-time.After(delay)
-			delay = min(2*delay, patienceMax)
+			<-time.After(backoff.Next())
 		}
 	}
 }

@@ -59,7 +59,7 @@ func New(options Options) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
 		options: options, ctx: ctx, cancel: cancel, offers: newOffers(),
-		notices: notices{logger: options.Logger},
+		notices: newNotices(options.Logger),
 		open:    map[net.Conn]struct{}{}, calls: map[target]*callConn{},
 	}
 	n.raft = &stream{node: n, incoming: make(chan net.Conn), closed: make(chan struct{})}

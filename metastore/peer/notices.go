@@ -6,23 +6,26 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
 	// noticeInterval is how often the log says the same of the same host: whoever is not taken tries again at once.
 	noticeInterval = time.Minute
-	// maxNotices bounds what is remembered of that.
+	// maxNotices bounds the lines of an interval.
 	maxNotices = 1000
 )
 
 // notices log which connections are not taken.
 type notices struct {
 	logger *slog.Logger
+	limit  *limit.Log
+}
 
-	mu   sync.Mutex // guards the field below
-	last map[string]time.Time
+func newNotices(logger *slog.Logger) notices {
+	return notices{logger, &limit.Log{Lines: maxNotices, Interval: noticeInterval}}
 }
 
 // dropped tells of a connection that did not begin as one between nodes does.
@@ -52,15 +55,5 @@ func (n *notices) repeats(from net.Addr, reason string) bool {
 	if err != nil {
 		host = from.String()
 	}
-	key := host + " " + reason
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if at, known := n.last[key]; known && time.Since(at) < noticeInterval {
-		return true
-	}
-	if n.last == nil || len(n.last) >= maxNotices {
-		n.last = map[string]time.Time{}
-	}
-	n.last[key] = time.Now()
-	return false
+	return !n.limit.AllowOnce(host, reason)
 }

@@ -15,7 +15,7 @@ import (
 func TestWhoeverIsNotTakenIsNamedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		n := notices{logger: slog.New(slog.NewTextHandler(&out, nil))}
+		n := newNotices(slog.New(slog.NewTextHandler(&out, nil)))
 		from := func(host byte, port int) net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, host), Port: port} }
 		for port := range 20 {
 			n.refused(from(1, port), Identity{Node: 7}, "another cluster")

@@ -27,7 +27,7 @@ type Channels struct {
 
 // Open reads the keys and certificates of all listeners that the node opens or dials.
 func Open(logger *slog.Logger, registry prometheus.Registerer, cfg config.Config) (*Channels, error) {
-	c := &Channels{notices: &notices{logger: logger}, tls: map[string]*TLS{}}
+	c := &Channels{notices: newNotices(logger), tls: map[string]*TLS{}}
 	for _, l := range cfg.Listeners {
 		if err := c.add(l, cfg.Settings); err != nil {
 			return nil, err

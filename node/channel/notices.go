@@ -5,8 +5,9 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/limit"
 )
 
 const (
@@ -22,14 +23,12 @@ const (
 // notices log what goes wrong with connections.
 type notices struct {
 	logger *slog.Logger
-
-	mu     sync.Mutex // guards the fields below; a leaf
-	since  time.Time
-	said   map[notice]bool
-	byHost map[string]int
+	limit  *limit.Log
 }
 
-type notice struct{ message, listener, host, reason string }
+func newNotices(logger *slog.Logger) *notices {
+	return &notices{logger, &limit.Log{Lines: maxNotices, LinesPerHost: maxNoticesOfHost, Interval: noticeInterval}}
+}
 
 func (n *notices) warn(message, listener string, remote net.Addr, err error, attributes ...any) {
 	reason := err.Error()
@@ -37,23 +36,9 @@ func (n *notices) warn(message, listener string, remote net.Addr, err error, att
 		reason = strings.Replace(reason, failed.Error(), failed.Err.Error(), 1)
 	}
 	reason = reason[:min(len(reason), maxReason)]
-	if n.isNew(notice{message, listener, hostOf(remote.String()), reason}) {
+	if n.limit.AllowOnce(hostOf(remote.String()), message+" "+listener+" "+reason) {
 		n.logger.With("listener", listener, "remote", remote.String(), "reason", reason).Warn(message, attributes...)
 	}
-}
-
-func (n *notices) isNew(one notice) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if time.Since(n.since) >= noticeInterval {
-		n.since, n.said, n.byHost = time.Now(), map[notice]bool{}, map[string]int{}
-	}
-	if n.said[one] || len(n.said) >= maxNotices || n.byHost[one.host] >= maxNoticesOfHost {
-		return false
-	}
-	n.said[one] = true
-	n.byHost[one.host]++
-	return true
 }
 
 func hostOf(address string) string {

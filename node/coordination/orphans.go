@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -28,10 +29,8 @@ const (
 func (c *Coordinators) EndOrphans(ctx context.Context) error {
 	var due map[replica.OpenTransaction]time.Time // when to ask about what was open at the last look
 	for {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, orphanLook) != nil {
 			return nil
-		case <-time.After(orphanLook):
 		}
 		now, before := time.Now(), due
 		due = map[replica.OpenTransaction]time.Time{}

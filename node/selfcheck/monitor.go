@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/stall"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -138,10 +139,8 @@ func (m *Monitor) repeat(ctx context.Context, checks ...func(context.Context)) e
 	for _, check := range checks {
 		running.Go(func() {
 			for {
-				select {
-				case <-ctx.Done():
+				if retry.Sleep(ctx, stall.Interval) != nil {
 					return
-				case <-time.After(stall.Interval):
 				}
 				if m.needsChecks() {
 					check(ctx)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -41,7 +43,7 @@ func (l Ledger) Alone(ctx context.Context, self Runner, dead func(Runner) bool, 
 	beating, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for pause(beating, beatInterval) == nil {
+		for retry.Sleep(beating, beatInterval) == nil {
 			self.Beat = time.Now().UnixNano()
 			_ = l.write(beating, claimKey, self) // the work itself reports a store that fails
 		}
@@ -75,18 +77,9 @@ func (l Ledger) claim(ctx context.Context, self Runner, dead func(Runner) bool) 
 			return fmt.Errorf("%w: process %d on %s, since %s; wait for it to end", ErrBusy, other.PID, other.Host,
 				other.Since)
 		}
-		if err := pause(ctx, beatLook); err != nil {
-			return err
+		if retry.Sleep(ctx, beatLook) != nil {
+			return context.Cause(ctx)
 		}
 	}
 	return l.write(ctx, claimKey, self)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

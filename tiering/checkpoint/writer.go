@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -92,7 +93,7 @@ const (
 // Run writes checkpoints until ctx ends. If journals is nil there are no groups.
 func (w *Writer) Run(ctx context.Context, journals Journals) {
 	w.journals = journals
-	retry := retryMin
+	backoff := retry.Backoff{Min: retryMin, Max: w.options.Interval}
 	for {
 		err := w.round(ctx)
 		wait, wake := w.pause(), w.tracker.wake
@@ -104,21 +105,14 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 		case err != nil:
 			w.metrics.errors.Inc()
 			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "a checkpoint has failed and will be tried again", "err", err)
-			wait, wake = min(retry, w.options.Interval), nil
-			retry = min(2*retry, w.options.Interval)
+			wait, wake = backoff.Next(), nil
 		default:
 			w.metrics.superseded.Set(0)
 			w.succeeded.Store(new(time.Now()))
-			retry = retryMin
+			backoff.Reset()
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if retry.SleepUntil(ctx, wait, wake) != nil {
 			return
-		case <-timer.C:
-		case <-wake:
-			timer.Stop()
 		}
 	}
 }

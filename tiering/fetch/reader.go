@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -65,8 +65,8 @@ type Reader struct {
 	mostSlots int
 	lookup    record.Lookup
 	work      sync.WaitGroup // requests, downloads and look-ups under way
-	warned    atomic.Int64   // when a failure was last logged, in Unix nanoseconds
-	begun     chan struct{}  // closed by Run
+	warnings  limit.Log
+	begun     chan struct{} // closed by Run
 
 	mu      sync.Mutex      // guards the fields below
 	base    context.Context // Run's; nil while it does not run
@@ -81,6 +81,7 @@ func New(options Options) *Reader {
 	r := &Reader{
 		options: options, metrics: newMetrics(options.Registerer, options.MaxTopicSeries),
 		concurrency: max(options.Concurrency, 1), begun: make(chan struct{}),
+		warnings: limit.Log{Lines: 1, Interval: warnEvery},
 	}
 	tailBytes := options.MemoryBytes / tailShare
 	chunkBytes := options.MemoryBytes - tailBytes
@@ -251,8 +252,7 @@ func (r *Reader) judge(ctx context.Context, topic string, err error) error {
 const warnEvery = 10 * time.Second
 
 func (r *Reader) warn(err error) {
-	now, last := time.Now().UnixNano(), r.warned.Load()
-	if now-last >= int64(warnEvery) && r.warned.CompareAndSwap(last, now) {
+	if allowed, _ := r.warnings.Allow(); allowed {
 		r.options.Logger.Warn("reading from the object store has failed", "err", err)
 	}
 }

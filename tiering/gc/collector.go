@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -131,7 +132,7 @@ const (
 
 // Run collects until ctx ends.
 func (c *Collector) Run(ctx context.Context) {
-	retry := retryMin
+	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
 	for {
 		wait, wake := c.options.Interval, c.wake
 		due, err := c.round(ctx)
@@ -142,18 +143,13 @@ func (c *Collector) Run(ctx context.Context) {
 		case err != nil:
 			c.metrics.errors.Inc()
 			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
-			wait, wake, retry = retry, nil, min(2*retry, retryMax)
+			wait, wake = backoff.Next(), nil
 		default:
-			wait, retry = min(max(due, minWait), wait), retryMin
+			wait = min(max(due, minWait), wait)
+			backoff.Reset()
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if retry.SleepUntil(ctx, wait, wake) != nil {
 			return
-		case <-timer.C:
-		case <-wake:
-			timer.Stop()
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -83,9 +84,7 @@ func (p *Proof) Give(ctx context.Context) error {
 			p.Logger.Info("the node does not join yet: it must prove that it shares the object store", "reason", err)
 			reason = err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, retryPause) != nil {
 			return fmt.Errorf("prove that the node shares the object store of the cluster: %w", errors.Join(ctx.Err(), reason))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -77,7 +78,7 @@ type task struct {
 	cursor    cursor
 	checked   int64          // version of a tier state in which nothing is due
 	damaged   map[int64]bool // base offsets of objects that cannot be read; one more in a round at most
-	rest      time.Duration  // after the last failure
+	backoff   retry.Backoff  // after failures
 	again     time.Time      // not before
 }
 
@@ -89,10 +90,8 @@ func New(options Options) *Merger {
 // Run merges until ctx ends.
 func (m *Merger) Run(ctx context.Context) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, m.options.Interval) != nil {
 			return nil
-		case <-time.After(m.options.Interval):
 		}
 		// Partitions take turns, merge by merge, so that a backlog holds up no other one.
 		m.garbage = -1
@@ -137,7 +136,8 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 	if err != nil {
 		return false
 	}
-	t.cursor, t.rest = next.after, 0
+	t.cursor = next.after
+	t.backoff.Reset()
 	return next.run != nil
 }
 
@@ -220,7 +220,7 @@ func (m *Merger) failed(t *task, err error) {
 		logger.Warn("an object is damaged or missing; its neighbours are merged without it")
 		return
 	}
-	t.rest = min(max(2*t.rest, m.options.Interval), maxRest)
-	t.again = time.Now().Add(t.rest)
+	t.backoff.Min, t.backoff.Max = m.options.Interval, maxRest
+	t.again = time.Now().Add(t.backoff.Next())
 	logger.Warn("a merge of small objects has failed and will be tried again")
 }

@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // RetryPolicy says how often and how patiently a request is tried.
@@ -74,7 +76,7 @@ func (r *Retrier) do(ctx context.Context, what attemptOf, attempt func(ctx conte
 		wait := r.backoff(n)
 		r.logger.Warn("object store request failed, trying again", "operation", failure.Operation, "bucket", failure.Bucket,
 			"key", failure.Key, "status", failure.Status, "attempt", n, "wait", wait, "error", failure.Err)
-		if !sleep(ctx, wait) {
+		if retry.Sleep(ctx, wait) != nil {
 			return &Error{Operation: failure.Operation, Bucket: failure.Bucket, Key: failure.Key, Status: "cancelled",
 				Attempts: n, Err: fmt.Errorf("%w while waiting after: %s", ctx.Err(), failure.Error())}
 		}
@@ -114,18 +116,6 @@ func (r *Retrier) backoff(attempt int) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Duration(r.rng.Int64N(int64(bound) + 1))
-}
-
-// sleep waits and tells whether it could to the end.
-func sleep(ctx context.Context, wait time.Duration) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func joinClose(err error, closer io.Closer) error { return errors.Join(err, closer.Close()) }

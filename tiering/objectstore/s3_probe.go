@@ -10,6 +10,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // statusNoBucket is the status of a probe that found no bucket and may not make one.
@@ -51,7 +53,7 @@ func (s *S3) firstAnswer(ctx context.Context, prefix string, patience time.Durat
 			}
 			return nil
 		})
-		if !errors.Is(err, ErrUnavailable) || time.Since(began) >= patience || !sleep(ctx, askInterval) {
+		if !errors.Is(err, ErrUnavailable) || time.Since(began) >= patience || retry.Sleep(ctx, askInterval) != nil {
 			return err
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -50,7 +52,7 @@ func (s *Store) String() string { return s.place }
 // uploads that nobody works on any more, at once and every hour. It returns when ctx ends.
 func (s *Store) Run(ctx context.Context) error {
 	for wait := askInterval; !s.probed.Load(); {
-		if !sleep(ctx, wait) {
+		if retry.Sleep(ctx, wait) != nil {
 			return nil
 		}
 		err := s.probeWithin(ctx, probeInterval)
@@ -70,7 +72,7 @@ func (s *Store) Run(ctx context.Context) error {
 		if aborted > 0 {
 			s.logger.Info("aborted stale uploads", "bucket", s.place, "uploads", aborted)
 		}
-		if !sleep(ctx, staleInterval) {
+		if retry.Sleep(ctx, staleInterval) != nil {
 			return nil
 		}
 	}

@@ -3,6 +3,8 @@ package upload
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // The first and the longest wait before something is tried again, as remote.log.manager.task.retry.backoff.* in Kafka.
@@ -14,15 +16,15 @@ const (
 // backoff spreads retries: each wait is drawn from twice the range of the one before it (full jitter).
 type backoff struct {
 	random *rand.Rand
-	limit  time.Duration
+	limit  retry.Backoff
 }
 
-func newBackoff(random *rand.Rand) *backoff { return &backoff{random: random, limit: retryMin} }
+func newBackoff(random *rand.Rand) *backoff {
+	return &backoff{random: random, limit: retry.Backoff{Min: retryMin, Max: retryMax}}
+}
 
 func (b *backoff) next() time.Duration {
-	wait := time.Duration(b.random.Int64N(int64(b.limit))) + 1
-	b.limit = min(2*b.limit, retryMax)
-	return wait
+	return time.Duration(b.random.Int64N(int64(b.limit.Next()))) + 1
 }
 
-func (b *backoff) reset() { b.limit = retryMin }
+func (b *backoff) reset() { b.limit.Reset() }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -125,7 +126,7 @@ func firstSealed(segments []storage.SegmentInfo, from int64) int64 {
 }
 
 // upload puts a segment into the bucket, however often it has to be tried, each time under an id of its own.
-func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, retry *backoff) (
+func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff) (
 	command.SegmentEntry, error,
 ) {
 	for {
@@ -141,13 +142,13 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 		case ctx.Err() != nil || errors.Is(err, errFenced) || isLasting(err):
 			return entry, fmt.Errorf("copy segment %d: %w", job.SegmentBase, err)
 		}
-		wait := retry.next()
+		wait := delay.next()
 		if errors.Is(err, errNotSaved) {
 			wait = notSavedWait
 		} else {
 			t.failed(job.BaseOffset, fmt.Errorf("copy segment %d: %w", job.SegmentBase, err))
 		}
-		if !sleep(ctx, wait, nil) {
+		if retry.Sleep(ctx, wait) != nil {
 			return entry, ctx.Err()
 		}
 	}
@@ -193,7 +194,7 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 			return tier, fmt.Errorf("segment [%d, %d): %w", entry.BaseOffset, entry.EndOffset, err)
 		}
 	}
-	retry, endEpoch := newBackoff(t.random), log.EpochAt(entry.EndOffset-1)
+	delay, endEpoch := newBackoff(t.random), log.EpochAt(entry.EndOffset-1)
 	for {
 		state, err := t.propose(ctx, command.CommitSegment{
 			Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, Version: tier.Version, Entry: entry,
@@ -218,7 +219,7 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 		case overtaken && tier.Version != proposed:
 			continue // after a wait the next merge would have come first again
 		}
-		if !sleep(ctx, retry.next(), nil) {
+		if retry.Sleep(ctx, delay.next()) != nil {
 			return tier, ctx.Err()
 		}
 	}
@@ -226,14 +227,14 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 
 // settle reads the tier state until the metastore answers.
 func (t *Task) settle(ctx context.Context, log *storage.Log) (image.TierState, error) {
-	retry := newBackoff(t.random)
+	delay := newBackoff(t.random)
 	for {
 		tier, err := t.readTier(ctx, log)
 		if err == nil || errors.Is(err, errFenced) {
 			return tier, err
 		}
 		t.failed(-1, err)
-		if !sleep(ctx, retry.next(), nil) {
+		if retry.Sleep(ctx, delay.next()) != nil {
 			return tier, ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -72,7 +73,7 @@ func (t *Task) Advanced() {
 
 // Run copies until ctx ends or the partition has another leader.
 func (t *Task) Run(ctx context.Context) {
-	retry := newBackoff(t.random)
+	delay := newBackoff(t.random)
 	for {
 		wait, err := t.round(ctx)
 		wake := t.wake
@@ -84,30 +85,17 @@ func (t *Task) Run(ctx context.Context) {
 			return
 		case errors.Is(err, errNoLog): // the replica reports it, and another one will lead
 			t.logger().Debug("cannot upload without a log", "err", err)
-			wait, wake = retry.next(), nil
+			wait, wake = delay.next(), nil
 		case err != nil:
 			t.failed(-1, err)
-			wait, wake = retry.next(), nil // what happens to the log must not hurry what has failed
+			wait, wake = delay.next(), nil // what happens to the log must not hurry what has failed
 		default:
-			retry.reset()
+			delay.reset()
 		}
-		if !sleep(ctx, wait, wake) {
+		if retry.SleepUntil(ctx, wait, wake) != nil {
 			return
 		}
 	}
-}
-
-// sleep waits and tells whether to go on. A nil wake never comes.
-func sleep(ctx context.Context, wait time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-	case <-wake:
-	}
-	return true
 }
 
 func (t *Task) logger() *slog.Logger {

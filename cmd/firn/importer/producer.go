@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -248,14 +249,13 @@ func (p *producer) ask(doing string, do func() error) error {
 
 // persist repeats a request while the cluster answers that it is not ready.
 func persist(ctx context.Context, patience time.Duration, do func() error) error {
-	for began, pause := time.Now(), firstPause; ; pause = min(2*pause, longestPause) {
+	began, backoff := time.Now(), retry.Backoff{Min: firstPause, Max: longestPause}
+	for {
 		err := do()
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) || time.Since(began) > patience {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, backoff.Next()) != nil {
 			return err
 		}
 	}

@@ -1,0 +1,61 @@
+package limit
+
+import (
+	"sync"
+	"time"
+)
+
+// Log limits the log lines that clients, peers or an outage can cause. Set its exported fields before the first call.
+// Its methods may be called concurrently.
+type Log struct {
+	// Lines is the number of lines that are allowed in each Interval.
+	Lines    int
+	Interval time.Duration
+	// LinesPerHost is the share of Lines that AllowOnce gives one host. 0 is no limit.
+	LinesPerHost int
+
+	mu         sync.Mutex // guards the fields below; a leaf
+	start      time.Time  // of the current interval
+	lines      int
+	suppressed int
+	logged     map[string]map[string]bool // by host and text
+}
+
+// Allow reports whether a line may be logged. If so, it also returns how many were suppressed since the previous one.
+func (l *Log) Allow() (allowed bool, suppressed int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.hasRoom() {
+		l.suppressed++
+		return false, 0
+	}
+	l.lines++
+	suppressed, l.suppressed = l.suppressed, 0
+	return true, suppressed
+}
+
+// AllowOnce reports whether a line about a host may be logged. It allows each text once per host and interval.
+func (l *Log) AllowOnce(host, text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.hasRoom() || l.logged[host][text] || l.LinesPerHost > 0 && len(l.logged[host]) >= l.LinesPerHost {
+		return false
+	}
+	if l.logged == nil {
+		l.logged = map[string]map[string]bool{}
+	}
+	if l.logged[host] == nil {
+		l.logged[host] = map[string]bool{}
+	}
+	l.logged[host][text] = true
+	l.lines++
+	return true
+}
+
+// hasRoom starts a new interval if one is due, and reports whether it has room for a line. The caller holds mu.
+func (l *Log) hasRoom() bool {
+	if now := time.Now(); now.Sub(l.start) >= l.Interval {
+		l.start, l.lines, l.logged = now, 0, nil
+	}
+	return l.lines < l.Lines
+}

@@ -1,0 +1,40 @@
+// Package retry provides the waits between attempts: a sleep that a context can interrupt, and exponential backoff.
+// Callers decide which errors are retriable and when to give up.
+package retry
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. It returns the error of ctx if that ends first.
+func Sleep(ctx context.Context, d time.Duration) error { return SleepUntil(ctx, d, nil) }
+
+// SleepUntil is like Sleep, but returns nil early when it receives from wake, which may be nil.
+func SleepUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timer.C:
+	case <-wake:
+	}
+	return nil
+}
+
+// Backoff is a delay that starts at Min and doubles up to Max. It is not safe for concurrent use.
+type Backoff struct {
+	Min, Max time.Duration
+
+	last time.Duration
+}
+
+// Next returns the delay before the next attempt.
+func (b *Backoff) Next() time.Duration {
+	b.last = min(max(2*b.last, b.Min), b.Max)
+	return b.last
+}
+
+// Reset makes the next delay Min again.
+func (b *Backoff) Reset() { b.last = 0 }
