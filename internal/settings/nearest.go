@@ -24,6 +24,12 @@ const maxTypoEdits = 3
 // broker or lose records. Otherwise it returns "".
 func UnsafeTypo(name string) string {
 	name = strings.ToLower(name)
+	if variable, ok := strings.CutPrefix(name, "kafka_"); ok { // a variable of Kafka's images in a properties file
+		name = strings.ReplaceAll(strings.TrimPrefix(variable, "cfg_"), "_", ".")
+	}
+	if meant := withListenerPrefix(name); meant != "" {
+		return meant
+	}
 	if setting, ok := topicIndex.lookup(name); ok && len(setting.Synonyms) > 0 && protects(setting.Synonyms[0]) {
 		return setting.Synonyms[0]
 	}
@@ -39,11 +45,26 @@ func UnsafeTypo(name string) string {
 	return best
 }
 
+// withListenerPrefix returns the security setting of a listener that a name is but for a typo in ListenerPrefix, or "".
+func withListenerPrefix(name string) string {
+	first, rest, _ := strings.Cut(name, ".")
+	if editDistance(first, "listener") > maxTypoEdits {
+		return ""
+	}
+	if second, after, _ := strings.Cut(rest, "."); editDistance(second, "name") <= 1 {
+		rest = after
+	}
+	if setting, _ := LookupBroker(ListenerPrefix + rest); setting.Effect != Acts || !protects(rest) {
+		return ""
+	}
+	return ListenerPrefix + rest
+}
+
 // protects reports whether a setting is one of firn's own, or concerns security, retention, flushes or replication.
 func protects(name string) bool {
-	return strings.HasPrefix(name, Prefix) || slices.ContainsFunc([]string{
+	return strings.HasPrefix(name, Prefix) || name == "listeners" || slices.ContainsFunc([]string{
 		"ssl.", "sasl.", "security.", "authorizer.", "super.users", ".acl.", "principal.", ".reauth.",
-		"retention.", "cleanup.policy", "flush.", "replica", "min.isr", "unclean.",
+		"retention.", "cleanup.policy", "flush.", "replica", "min.isr", "unclean.", "inter.broker.listener",
 	}, func(part string) bool { return strings.Contains(name, part) })
 }
 

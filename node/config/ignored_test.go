@@ -12,7 +12,7 @@ func fromText(lines ...string) Sources {
 func TestAnUnknownNameInAFileIsAWarning(t *testing.T) {
 	for _, name := range []string{
 		"logs.dir", "num.partition", "security.protocol", "confluent.license.topic.replication.factor",
-		"cruise.control.metrics.reporter.ssl.keystore.type",
+		"cruise.control.metrics.reporter.ssl.keystore.type", "advertised.listener", "kafka.metrics.ssl.protocol",
 	} {
 		cfg := load(t, fromText(name+"=x"))
 		if said := noticesOf(cfg); !strings.HasPrefix(said, "! f line 1 is ignored: "+name) {
@@ -30,6 +30,10 @@ func TestATypoThatIsUnsafeToIgnoreStopsTheStart(t *testing.T) {
 		"ssl.client.aut": "ssl.client.auth", "super.user": "super.users", "authorizer.class.nam": "authorizer.class.name",
 		"log.retention.hour": "log.retention.hours", "retention.ms": "log.retention.ms",
 		"log.flush.interval.message": "log.flush.interval.messages", "min.insync.replica": "min.insync.replicas",
+		"listener": "listeners", "inter.broker.listner.name": "inter.broker.listener.name",
+		"KAFKA_SSL_CLIENT_AUTH": "ssl.client.auth", "KAFKA_CFG_AUTHORIZER_CLASS_NAME": "authorizer.class.name",
+		"listeners.name.a.ssl.client.auth": "listener.name.a.ssl.client.auth",
+		"listener.a.ssl.client.auth":       "listener.name.a.ssl.client.auth",
 	} {
 		if _, err := Load(fromText(name + "=1")); err == nil || !strings.Contains(err.Error(), meant) {
 			t.Errorf("%s: %v", name, err)
