@@ -78,14 +78,21 @@ func (r *reader) secret(variable string) string {
 	return text
 }
 
-// bitnamiTLS uses the stores that are mounted under fixed names. With them, clients need a certificate by default.
-func (r *reader) bitnamiTLS(secured []Listener) {
-	c := r.container
-	for _, l := range secured {
-		variable := "KAFKA_TLS_" + l.Name + "_CLIENT_AUTH"
-		r.imply(listenerPrefix(l.Name)+"ssl.client.auth", c.variables[variable], variable)
+// bitnamiClientAuth reads KAFKA_TLS_CLIENT_AUTH and KAFKA_TLS_LISTENER_CLIENT_AUTH. They count wherever the other
+// settings come from, and one that names no listener gets the warning of such a setting.
+func (r *reader) bitnamiClientAuth() {
+	for _, variable := range slices.Sorted(maps.Keys(r.container.variables)) {
+		rest, isTLS := strings.CutPrefix(variable, "KAFKA_TLS_")
+		if listener, found := strings.CutSuffix(rest, "_CLIENT_AUTH"); isTLS && found {
+			r.imply(listenerPrefix(listener)+"ssl.client.auth", r.container.variables[variable], variable)
+		}
 	}
-	r.imply("ssl.client.auth", c.variables["KAFKA_TLS_CLIENT_AUTH"], "KAFKA_TLS_CLIENT_AUTH")
+	r.imply("ssl.client.auth", r.container.variables["KAFKA_TLS_CLIENT_AUTH"], "KAFKA_TLS_CLIENT_AUTH")
+}
+
+// bitnamiTLS uses the stores that are mounted under fixed names. With them, clients need a certificate by default.
+func (r *reader) bitnamiTLS() {
+	c := r.container
 	kind := strings.ToLower(cmp.Or(c.variables["KAFKA_TLS_TYPE"], "JKS"))
 	keys := c.bitnamiFile("certs/kafka.keystore." + kind)
 	if keys == "" {
@@ -138,7 +145,6 @@ func (r *reader) clientAccounts() (accounts []account) {
 // bitnamiSASL gives each listener with SASL the users of the image's variables.
 func (r *reader) bitnamiSASL(cfg *Config, secured []Listener) {
 	r.imply(mechanismsSetting, login.Plain+","+login.ScramSHA256+","+login.ScramSHA512, bitnamiOrigin)
-	r.loginFile.name = cmp.Or(r.loginFile.name, r.container.bitnamiFile("kafka_jaas.conf"))
 	r.loginHint = " (KAFKA_CLIENT_PASSWORDS, KAFKA_INTER_BROKER_PASSWORD and KAFKA_CONTROLLER_PASSWORD have no default)"
 	clients := r.clientAccounts()
 	broker, controller := r.account("KAFKA_INTER_BROKER", "user"), r.account("KAFKA_CONTROLLER", "controller_user")

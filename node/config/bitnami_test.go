@@ -56,3 +56,25 @@ func TestBitnamisStoresRequireClientCertificates(t *testing.T) {
 		"ssl.keystore.location="+certs+"keystore.jks", "ssl.truststore.location="+certs+"truststore.jks",
 		"listener.name.sasl_ssl.ssl.client.auth=requested", "listener.name.sasl.ssl.protocol=TLSv1.2")
 }
+
+func TestBitnamisClientAuthenticationIsNeverIgnoredSilently(t *testing.T) {
+	root := t.TempDir()
+	sources := fromText("listeners=SSL://:1", "ssl.keystore.location=k", "ssl.truststore.location=t")
+	sources.root, sources.Environ = root, []string{"KAFKA_TLS_CLIENT_AUTH=required", "KAFKA_TLS_B_CLIENT_AUTH=required"}
+	cfg := load(t, sources)
+	expect(t, cfg, root, "ssl.client.auth=required")
+	if said := noticesOf(cfg); !strings.Contains(said, "KAFKA_TLS_B_CLIENT_AUTH") {
+		t.Errorf("a variable for no listener: %q", said)
+	}
+}
+
+func TestBitnamisJAASFileGoesWithItsPropertiesFile(t *testing.T) {
+	root := t.TempDir()
+	const dir = "/bitnami/kafka/config/"
+	writeFile(t, root+dir+"server.properties", "listeners=SASL_PLAINTEXT://:1\nsasl.enabled.mechanisms=PLAIN")
+	writeFile(t, root+dir+"kafka_jaas.conf", "KafkaServer { "+plainModule+`user_a="p"; };`)
+	cfg := load(t, Sources{root: root, Environ: []string{"FIRN_IN_IMAGE=true", "FIRN_DATA_DIR=" + root + imageDataDir}})
+	if users := cfg.SASL.Listeners["SASL_PLAINTEXT"].Passwords; len(users) != 1 {
+		t.Errorf("%d users", len(users))
+	}
+}

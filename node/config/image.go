@@ -27,11 +27,27 @@ func (s *Sources) readMountedFile() (read bool, unread string, err error) {
 	if apache := c.root + "/mnt/shared/config/server.properties"; exists(apache) {
 		name = apache
 	}
-	metadata := filepath.Join(c.root, imageDataDir, "metadata")
-	if name == "" || exists(metadata, "meta.properties") && !exists(metadata, MarkerName) {
+	if name == "" || s.hasRunWithoutFile() {
 		return false, name, nil
 	}
 	return true, "", s.ReadFile(name)
+}
+
+// hasRunWithoutFile reports whether the variables and flags alone lead to metadata that lacks MarkerName.
+func (s *Sources) hasRunWithoutFile() bool {
+	given, _ := readSources(*s) // Load reports the errors
+	if given == nil {
+		return false
+	}
+	dataDir, _ := given.Lookup("firn.data.dir")
+	dirs := []string{filepath.Join(dataDir, "metadata")}
+	if dir, _ := given.Lookup("metadata.log.dir"); dir != "" && !exists(dir, nestedDataDir) {
+		dirs = append(dirs, dir)
+	}
+	has := func(file string) bool {
+		return slices.ContainsFunc(dirs, func(dir string) bool { return exists(dir, file) })
+	}
+	return has("meta.properties") && !has(MarkerName)
 }
 
 // useKafkaVolume keeps the data in a volume that is mounted where one of Kafka's images has its data. Without such a

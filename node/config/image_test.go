@@ -38,3 +38,28 @@ func TestTheImageReadsAMountedFileUnlessTheNodeHasRunWithoutIt(t *testing.T) {
 	writeFile(t, root+"/var/lib/firn/metadata/"+MarkerName, "")
 	expect(t, load(t, sources), root, "num.partitions=7")
 }
+
+func TestAMountedFileIsIgnoredWhereverTheNodeHasRunWithoutIt(t *testing.T) {
+	for _, test := range []struct {
+		variable, files string
+		partitions      int32
+	}{
+		{"FIRN_DATA_DIR", "metadata/meta.properties", 1},
+		{"FIRN_DATA_DIR", "metadata/meta.properties metadata/" + MarkerName, 7},
+		{"KAFKA_METADATA_LOG_DIR", "meta.properties", 1},
+		{"KAFKA_METADATA_LOG_DIR", "meta.properties " + MarkerName, 7},
+		{"KAFKA_METADATA_LOG_DIR", "meta.properties __firn/metadata/" + MarkerName, 7},
+	} {
+		root := t.TempDir()
+		writeFile(t, root+"/mnt/shared/config/server.properties", "num.partitions=7")
+		for name := range strings.FieldsSeq(test.files) {
+			writeFile(t, root+"/data/"+name, "")
+		}
+		cfg := load(t, Sources{root: root, Environ: []string{
+			"FIRN_IN_IMAGE=true", "FIRN_DATA_DIR=" + root + imageDataDir, test.variable + "=" + root + "/data",
+		}})
+		if cfg.Topics.DefaultPartitions != test.partitions {
+			t.Errorf("%+v: %d partitions", test, cfg.Topics.DefaultPartitions)
+		}
+	}
+}

@@ -1,9 +1,9 @@
 package config
 
 import (
-	"fmt"
 	"strings"
 
+	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/internal/jaas"
 )
 
@@ -35,13 +35,14 @@ func (r *reader) serverSection(listener string) []jaas.Entry {
 	return file.sections["KafkaServer"]
 }
 
-// fileOptions is options for a listener without sasl.jaas.config.
+// fileOptions is options for a listener without sasl.jaas.config. No login module decides on a token.
 func (r saslReader) fileOptions(mechanism string) (options map[string]string, ok bool) {
 	section := r.reader.serverSection(r.listener)
 	for _, entry := range section {
-		if !strings.HasPrefix(entry.Module, kafkaModules) && !strings.HasSuffix(entry.Module, ".Krb5LoginModule") {
-			r.reader.fail(fmt.Errorf("JAAS file %s: listener %s: firn loads no Java classes: name only Kafka's own login "+
-				"modules, with their package", r.reader.loginFile.name, r.listener))
+		if mechanism != login.OAuthBearer && !strings.HasPrefix(entry.Module, kafkaModules) &&
+			!strings.HasSuffix(entry.Module, ".Krb5LoginModule") {
+			r.refuse(mechanism, jaasSetting, "JAAS file %s: listener %s: firn loads no Java classes: name only Kafka's own "+
+				"login modules, with their package", r.reader.loginFile.name, r.listener)
 			return nil, false
 		}
 	}

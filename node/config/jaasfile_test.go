@@ -44,3 +44,12 @@ func TestAJAASFileGivesTheLogins(t *testing.T) {
 		}
 	}
 }
+
+func TestAForeignLoginModuleDoesNotStopASingleNodeWithSCRAM(t *testing.T) {
+	sources := withSASL("sasl.enabled.mechanisms=SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
+	file := writeFile(t, filepath.Join(t.TempDir(), "jaas.conf"), "KafkaServer { com.example.Own required; };")
+	sources.Environ = []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + file}
+	if cfg := load(t, sources); cfg.SASL.ToBrokers != nil {
+		t.Errorf("it logs in as %s", cfg.SASL.ToBrokers.User)
+	}
+}

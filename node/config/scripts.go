@@ -56,9 +56,13 @@ func (r *reader) followScripts(cfg *Config) {
 	if slices.ContainsFunc(secured, func(l Listener) bool { return l.TLS }) {
 		r.secretStore("KEYSTORE", "ssl.keystore.key", "KEYSTORE", "KEY")
 		r.secretStore("TRUSTSTORE", "ssl.truststore.certificates", "TRUSTSTORE")
+		r.bitnamiClientAuth()
 		if r.container.isBitnami() {
-			r.bitnamiTLS(secured)
+			r.bitnamiTLS()
 		}
+	}
+	if r.mountedFile || r.container.isBitnami() {
+		r.loginFile.name = cmp.Or(r.loginFile.name, r.container.bitnamiFile("kafka_jaas.conf"))
 	}
 	if slices.ContainsFunc(secured, func(l Listener) bool { return l.SASL }) && r.container.isBitnami() {
 		r.bitnamiSASL(cfg, secured)
