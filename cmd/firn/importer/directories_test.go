@@ -23,6 +23,9 @@ func TestDirectoriesOfTableFormatsAreRejected(t *testing.T) {
 			t.Errorf("%s: %v, want an error with %s", arg, err, format)
 		}
 	}
+	if _, err := findInputs([]string{"lake/delta"}, nil); strings.Count(fmt.Sprint(err), "lake/delta") != 1 {
+		t.Errorf("the path is not named once: %v", err)
+	}
 	inputs, err := findInputs([]string{"hudi/2013/01/a.parquet", "plain"}, nil)
 	if err != nil || len(inputs) != 3 || !strings.Contains(inputs[0].warning, "Hudi") || inputs[1].warning != "" {
 		t.Errorf("%d inputs, %v", len(inputs), err)
@@ -74,4 +77,19 @@ func TestValuesInDoubtAreCounted(t *testing.T) {
 	}
 	u.firn("import t - --escape quote", 2, "backslash")
 	u.firn("import t - --empty-rows drop", 2, "keep or skip")
+}
+
+func TestAPositionWithoutDirectoryFieldsStandsForOneFile(t *testing.T) {
+	u := newUser(t)
+	for _, name := range []string{"d/all.csv", "d/day=1/a.csv", "d/day=2/a.csv"} {
+		save(t, name, "n,m\n1,2\n")
+	}
+	const plain, first, second = `{"n":1,"m":2}` + "\n", `{"n":1,"m":2,"day":1}` + "\n", `{"n":1,"m":2,"day":2}` + "\n"
+	u.firn("import old d/day=1 --create --no-directory-fields", 0)
+	for range 2 {
+		u.firn("import new d --create", 0)
+		u.has("new", "%v", plain+first+second)
+		u.firn("import old d/day=1 d/day=2", 0, "without the fields of its directories")
+		u.has("old", "%v", plain+second)
+	}
 }

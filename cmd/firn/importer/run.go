@@ -25,6 +25,7 @@ type job struct {
 	result        imported
 	samples       rowfile.Samples
 	noted         map[string]bool
+	resumed       map[string]bool // the names under which this run has connected
 }
 
 // imported is what the command has done.
@@ -48,7 +49,7 @@ type importedFile struct {
 	RejectedFile string `json:"rejected_file,omitempty"`
 	Done         bool   `json:"done"`
 	// Notes are the reader's decisions, and Doubts count the values that these affect. Both are of this run only.
-	Notes  []string          `json:"notes"`
+	Notes  []string        `json:"notes"`
 	Doubts []rowfile.Doubt `json:"doubts"`
 }
 
@@ -137,14 +138,15 @@ func (j *job) send(ctx context.Context, in *input) error {
 }
 
 // resume connects under the name that has the position of an input. Files with the same content in directories such as
-// day=1 and day=2 are different inputs. An import of that content without directory fields continues under its name.
+// day=1 and day=2 are different inputs. If that content was imported without directory fields, the first of them
+// continues that import.
 func (j *job) resume(ctx context.Context, in *input) (name string, p *producer, err error) {
 	if name, err = fingerprint(ctx, in, j.topic, j.id); err != nil {
 		return "", nil, err
 	}
 	if len(in.constants) > 0 {
 		own := withConstants(name, in.constants)
-		if p, err = j.connect(ctx, own, in); err != nil || p.committed != (position{}) {
+		if p, err = j.connect(ctx, own, in); err != nil || p.committed != (position{}) || j.resumed[name] {
 			return own, p, err
 		}
 		switch started, err := p.hasPosition(namePrefix + name); {
@@ -155,7 +157,12 @@ func (j *job) resume(ctx context.Context, in *input) (name string, p *producer, 
 			return own, p, nil
 		}
 		p.close()
+		j.note(in.name + ": an earlier run has sent rows of this content without the fields of its directories")
 	}
+	if j.resumed == nil {
+		j.resumed = map[string]bool{}
+	}
+	j.resumed[name] = true
 	p, err = j.connect(ctx, name, in)
 	return name, p, err
 }

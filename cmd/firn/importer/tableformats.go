@@ -75,8 +75,8 @@ func (m managedTables) check(arg string, files []string) (warning string, err er
 		case found && file == arg:
 			return table.String() + "; the named files are imported whole", nil
 		case found:
-			return "", fmt.Errorf("%s: %s. Read the table with DuckDB or Spark, write its rows to a Parquet file, and "+
-				"import that", arg, table)
+			return "", fmt.Errorf("%s. Read the table with DuckDB or Spark, write its rows to a Parquet file, and "+
+				"import that", table)
 		}
 	}
 	return "", nil
