@@ -20,6 +20,13 @@ type Constant struct {
 	Type Type
 }
 
+const (
+	// nullDirectory is the value that stands for null.
+	nullDirectory = "__HIVE_DEFAULT_PARTITION__"
+	// nullWord is null for some versions of DuckDB, and a text for other writers.
+	nullWord = "NULL"
+)
+
 // DirectoryFields returns the constants of each file, as Hive, Spark and DuckDB read them from its path. A field has
 // the same type in all files: the one in types, or else the one that fits all its values.
 func DirectoryFields(files []string, types map[string]Type) [][]Constant {
@@ -31,8 +38,10 @@ func DirectoryFields(files []string, types map[string]Type) [][]Constant {
 				continue
 			}
 			c := Constant{Name: unescapePath(name)}
-			if text != "__HIVE_DEFAULT_PARTITION__" && text != "NULL" {
+			if text != nullDirectory {
 				c.Text = append([]byte{}, unescapePath(text)...)
+			}
+			if c.Text != nil && text != nullWord {
 				kind := typeOfText(c.Text)
 				if seen[c.Name] = cmp.Or(seen[c.Name], kind); seen[c.Name] != kind {
 					seen[c.Name] = Text
@@ -99,6 +108,14 @@ func (r *Reader) prepareConstants() {
 	r.constants = make([]constant, len(r.options.Constants))
 	for i, given := range r.options.Constants {
 		c := &r.constants[i]
+		switch {
+		case string(given.Text) != nullWord:
+		case given.Type == Number || given.Type == Boolean:
+			given.Text = nil
+		default:
+			r.note(fmt.Sprintf("the directory %s=%s gives the text %[2]q; if it means null, rename it to %[1]s=%[3]s",
+				given.Name, nullWord, nullDirectory))
+		}
 		c.Constant, c.quoted, c.value = given, appendString(nil, []byte(given.Name)), appendString(nil, given.Text)
 		switch {
 		case c.Text == nil:

@@ -25,6 +25,7 @@ type table struct {
 	sample          tableSample // of this file alone
 	watchCommas     bool        // numbers such as 1.500 are read as fractions only because no decimal comma was seen
 	commas, escapes doubt
+	quotes          doubt // see countQuotes
 
 	mayBePlain bool
 	endsText   [256]bool // the bytes that a plain text does not have
@@ -89,6 +90,7 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 		t.picked = append(t.picked, at)
 	}
 	t.preparePlain()
+	t.watchQuotes()
 	r.table, c.split, t.escapes.reason = t, t.splitRows(c.skip), t.escapeAdvice(rows)
 	return t.settleTypes(names, t.dataRows(rows))
 }
@@ -190,6 +192,7 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 		return err
 	}
 	t.countEscapes(p, raw)
+	t.countQuotes(p, raw)
 	t.countCommas(p, raw)
 	cells := p.cells[:min(len(p.cells), len(t.columns))]
 	start := len(p.decoded)

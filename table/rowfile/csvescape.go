@@ -165,6 +165,27 @@ func (t *table) countEscapes(p *Piece, raw *rawRow) {
 	}
 }
 
+// watchQuotes raises a doubt for a file with tabs that may be in the format of EscapePostgres, where quotes are data.
+// Writers that quote every text also quote the header.
+func (t *table) watchQuotes() {
+	if t.reader.options.Escape == "" && t.delimiter == '\t' && bytes.IndexByte(t.header, '"') < 0 {
+		t.quotes.reason = "the quotes around a value are dropped; if they belong to it, as in a file of PostgreSQL or " +
+			"MySQL, give --escape postgres, else --escape none"
+	}
+}
+
+// countQuotes counts the cells of the current row whose quotes a CSV writer would not need.
+func (t *table) countQuotes(p *Piece, raw *rawRow) {
+	if t.quotes.reason == "" {
+		return
+	}
+	for _, c := range p.cells {
+		if c.quoted && len(c.text) > 0 && !bytes.ContainsAny(c.text, "\t\r\n\",;") {
+			t.reader.count(p, &t.quotes, 1, func() string { return fmt.Sprintf("%.40q in line %d", c.text, raw.number) })
+		}
+	}
+}
+
 func (t *table) looksEscaped(c cell) bool {
 	escapes := `\"nrt`
 	switch {

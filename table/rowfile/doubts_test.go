@@ -32,6 +32,9 @@ func TestBackslashesAreReadOrReported(t *testing.T) {
 		"a doubled backslash":    {content: "a,b\nx,\"p,\\\\\"\n", rows: `{"a":"x","b":"p,\\\\"}`, told: "--escape backslash"},
 		"the other dialect":      {content: "a|b\nx|y\\n\n", options: backslash, rows: `{"a":"x","b":"y\\n"}`, told: "--escape postgres"},
 		"JSON in CSV":            {content: "a,b\nx,\"[\"\"p\\\\\"\"]\"\n", rows: `{"a":"x","b":"[\"p\\\\\"]"}`},
+		"only quotes show it":    {content: "a\tb\nx\t\"q\"\n", rows: `{"a":"x","b":"q"}`, told: "--escape postgres"},
+		"quotes that are needed": {content: "a\tb\n\"p,q\"\t\"\"\"q\"\"\"\n", rows: `{"a":"p,q","b":"\"q\""}`},
+		"quotes in the header":   {content: "\"a\"\tb\nx\t\"q\"\n", rows: `{"a":"x","b":"q"}`},
 		"none":                   {content: "a\tb\nx\tC:\\temp\n", options: Options{Escape: EscapeNone}, rows: `{"a":"x","b":"C:\\temp"}`},
 	} {
 		t.Run(name, c.run)
@@ -113,6 +116,12 @@ func TestDirectoriesGiveFields(t *testing.T) {
 	} {
 		t.Run(name, c.run)
 	}
+}
+
+func TestADirectoryNamedNULLIsNullOnlyAmongNumbersAndBooleans(t *testing.T) {
+	constants := DirectoryFields([]string{"n=NULL/ok=NULL/f", "name=NULL/f", "n=1/ok=true/name=Li/f"}, nil)
+	t.Run("null", textCase{content: `{}`, options: Options{Constants: constants[0]}, rows: `{"n":null,"ok":null}`}.run)
+	t.Run("text", textCase{content: `{}`, options: Options{Constants: constants[1]}, rows: `{"name":"NULL"}`, told: "name=NULL"}.run)
 }
 
 func TestNotesBeyondTheLimitAreCounted(t *testing.T) {
