@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 		defer s.close()
 		done := newResult(args[0], s.destination)
 		err = s.Ledger.Alone(s.ctx, thisRunner(), isDead, func() error { return s.exportAll(done) })
-		s.noteMisfits(done.Misfits)
+		s.noteMisfits(done)
 		if err != nil {
 			if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
 				s.note("%s", problems)
@@ -66,6 +66,7 @@ func (s *session) exportAll(done *result) error {
 			return err
 		}
 		s.unpin()
+		done.declared = plan.Layout.Types
 		if done.Add(totals); !resumed {
 			return nil
 		}

@@ -305,3 +305,13 @@ func TestMisfitsAreReportedAndTypesCanBeDeclared(t *testing.T) {
 	c.export("t --to raw --types price=double", cli.ExitFailed, "--schema infer")
 	c.export("t --to new --schema infer --types price=money", cli.ExitUsage, "FIELD=TYPE")
 }
+
+func TestTheTypesThatAReportSuggestsAreAccepted(t *testing.T) {
+	c := start(t)
+	c.produce(c.client, 0, `{"l":[{"a":1}],"list":1,"p":1,"a,b":1}`)
+	c.export("t --to first --schema infer --types p=double", 0, "")
+	c.produce(c.client, 0, `{"l":[{"a":0.5},3],"list":0.5}`, `{"l":7,"a,b":0.5}`)
+	const types = `"a,b=double",l=json,list=double,p=double`
+	c.export("t --to first", 0, "--types '"+types+"'")
+	c.export("t --to second --schema infer -f json --types "+types, 0, `"misfits": []`)
+}

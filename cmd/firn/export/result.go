@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +25,8 @@ type result struct {
 	BucketBytes int64 `json:"bucket_bytes"`
 	BrokerBytes int64 `json:"broker_bytes"`
 
-	split bool // the table is not complete yet
+	split    bool                    // the table is not complete yet
+	declared map[string]columns.Type // by the plan
 }
 
 func newResult(topic string, to destination) *result {
@@ -79,11 +81,11 @@ func (r *result) problems() error {
 const notedMisfits = 20
 
 // noteMisfits reports the values that queries on the columns do not find, the most frequent first.
-func (s *session) noteMisfits(misfits []columns.Misfit) {
-	misfits = slices.SortedStableFunc(slices.Values(misfits), func(a, b columns.Misfit) int {
+func (s *session) noteMisfits(done *result) {
+	misfits := slices.SortedStableFunc(slices.Values(done.Misfits), func(a, b columns.Misfit) int {
 		return cmp.Compare(b.Values, a.Values)
 	})
-	var types []string
+	var named []columns.Misfit
 	for _, m := range misfits[:min(len(misfits), notedMisfits)] {
 		values := cli.Counted(int(m.Values), "value")
 		switch {
@@ -95,15 +97,45 @@ func (s *session) noteMisfits(misfits []columns.Misfit) {
 		default:
 			s.note("field %q: %s had no column", m.Field, values)
 		}
-		types = append(types, m.Field+"="+string(m.Fits))
+		named = append(named, m)
 	}
 	if len(misfits) > notedMisfits {
 		s.note("and so on for %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
 	}
-	if len(types) > 0 {
+	if len(named) > 0 {
 		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+
-			"--schema infer --types %q", strings.Join(types, ","))
+			"--schema infer --types %s", suggestTypes(done.declared, named))
 	}
+}
+
+// suggestTypes returns the argument of --types for a new table, quoted for a shell: the declared types, changed so that
+// the misfits fit.
+func suggestTypes(declared map[string]columns.Type, misfits []columns.Misfit) string {
+	types := map[string]columns.Type{}
+	maps.Copy(types, declared)
+	for _, m := range misfits {
+		types[m.Field] = m.Fits
+	}
+	for _, m := range misfits {
+		if m.Type == columns.Struct || m.Type == columns.List { // it becomes JSON text, which has no columns within
+			maps.DeleteFunc(types, func(field string, _ columns.Type) bool {
+				return strings.HasPrefix(field, m.Field+".") || strings.HasPrefix(field, m.Field+"[]")
+			})
+		}
+	}
+	var items []string
+	for _, field := range slices.Sorted(maps.Keys(types)) {
+		item := field + "=" + string(types[field])
+		if strings.ContainsAny(item, `,"`) { // the flag's list is read as CSV
+			item = `"` + strings.ReplaceAll(item, `"`, `""`) + `"`
+		}
+		items = append(items, item)
+	}
+	list := cli.Printable(strings.Join(items, ","))
+	if strings.ContainsAny(list, "\"$`\\!") {
+		return "'" + strings.ReplaceAll(list, "'", `'\''`) + "'"
+	}
+	return `"` + list + `"`
 }
 
 // printedPlan is what a scheduler needs to know of a plan.

@@ -63,7 +63,8 @@ func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
 		return nil, s.explain(err)
 	}
 	done.Add(totals)
-	s.noteMisfits(done.Misfits)
+	done.declared = plan.Layout.Types
+	s.noteMisfits(done)
 	done.countReads(&s.source)
 	return done, nil
 }
@@ -100,7 +101,8 @@ func commitCommand() *cobra.Command {
 			}
 			s.unpin()
 			done.Add(totals)
-			s.noteMisfits(done.Misfits)
+			done.declared = plan.Layout.Types
+			s.noteMisfits(done)
 			return done, done.problems()
 		})
 	})
