@@ -7,7 +7,7 @@ import (
 
 // After a power loss a partition waits only for the replicas that were in sync last.
 
-// docs/guides/cluster.md: "All lose power: a partition has a leader again when all replicas that were in sync are back."
+// docs/guides/troubleshooting.md: after all nodes lost power, "a partition waits for all its in-sync replicas".
 func TestAPowerCutDoesNotWaitForABrokerThatLeftLongBefore(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 1)

@@ -15,7 +15,7 @@ type Search struct {
 // offlineAdvice is the next step for partitions without a leader. It names an unclean election, which discards
 // records, only after every broker with a replica has searched all its log directories in vain.
 func (j *judge) offlineAdvice(offline *subject) string {
-	const lost = "see \"When a disk is lost\" in docs/guides/cluster.md."
+	const lost = "see \"When a disk is lost\" in docs/guides/troubleshooting.md."
 	found := j.topicsWith(func(r *Report) []Trouble {
 		if r.Search == nil {
 			return nil

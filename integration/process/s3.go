@@ -34,7 +34,8 @@ type S3 struct {
 	running *running
 }
 
-// ServeS3 starts an S3 server with one bucket, and a user who has the policy of docs/guides/bucket.md in its folder "firn".
+// ServeS3 starts an S3 server with one bucket, and a user who has the policy of docs/guides/tiered-storage.md for the
+// prefix "firn".
 func ServeS3(t testing.TB, bucket string) *S3 {
 	t.Helper()
 	s := &S3{t: t, Dir: t.TempDir(), address: FreeAddress(t), bucket: bucket, users: t.TempDir()}

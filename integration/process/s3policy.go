@@ -38,14 +38,14 @@ type statement struct {
 	Resource  string
 }
 
-// policiesOfThePage reads the JSON blocks of docs/guides/bucket.md.
+// policiesOfThePage reads the JSON blocks of docs/guides/tiered-storage.md.
 func policiesOfThePage(t testing.TB, bucket string) (policies []policy) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "bucket.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "tiered-storage.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := strings.NewReplacer("BUCKET", bucket, "FOLDER", s3Folder)
+	names := strings.NewReplacer("BUCKET", bucket, "PREFIX", s3Folder)
 	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		var found policy
 		if err := json.Unmarshal([]byte(names.Replace(block[1])), &found); err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// quorumRecovery loses all voters but the controller for good, and follows the steps of docs/guides/troubleshooting.md. The
-// controller has every committed change of the metadata, so only records can be lost.
+// quorumRecovery loses all voters but the controller for good, and follows the steps of
+// docs/guides/disaster-recovery.md. The controller has every committed change of the metadata, so only records can be
+// lost.
 func quorumRecovery(e *episode) {
 	if len(e.voters()) < 3 || !e.maintain() || !e.claimCalmCluster() {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/cgroup"
 )
 
-// leastMemory is what a container needs, with a few topics and the usual clients. docs/guides/troubleshooting.md names it.
+// leastMemory is what a container needs, with a few topics and the usual clients. docs/guides/install.md names it.
 const leastMemory = 128 << 20
 
 // processMemory is what there is for a node.
