@@ -42,7 +42,7 @@ func (f *fakeCleaner) Status(_ context.Context, topic *image.Topic, partitions [
 }
 
 func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
-	switchedOff := errors.New("the log cleaner is switched off; set log.cleaner.enable=true")
+	switchedOff := errors.New("the log cleaner is disabled; set log.cleaner.enable=true")
 	for name, c := range map[string]struct {
 		method, path string
 		cleaner      fakeCleaner

@@ -340,16 +340,16 @@ func (c *Cleaner) clean(ctx context.Context, at picked, memory *workspace) {
 	logger := c.options.Logger.With("partition", at.tp.String(), "copy", at.of.String())
 	switch c.passed(ctx, at.target, stats, took, state.begin(), err) {
 	case finished:
-		logger.Info("a log was compacted",
-			"from", stats.StartOffset, "to", stats.EndOffset, "bytes read", stats.BytesRead, "bytes written",
-			stats.BytesWritten, "records read", stats.RecordsRead, "records kept", stats.RecordsKept, "took", took.String())
+		logger.Info("compacted log",
+			"from", stats.StartOffset, "to", stats.EndOffset, "bytes_read", stats.BytesRead, "bytes_written",
+			stats.BytesWritten, "records_read", stats.RecordsRead, "records_kept", stats.RecordsKept, "took", took.String())
 	case setAside:
-		logger.Error("a log cannot be compacted and is set aside; the others go on. See `firn topic compact`, "+
-			"which tries again", "err", err)
+		logger.Error("failed to compact log; marked it as uncleanable and continuing with other logs. Run `firn topic "+
+			"compact` to retry", "err", err)
 	case overtaken:
-		logger.Info("compaction was overtaken by a change of the log", "reason", err)
+		logger.Info("abandoned compaction because the log changed", "reason", err)
 	case brokenOff:
-		logger.Warn("compaction of a log was broken off, and will be tried again", "err", err)
+		logger.Warn("compaction was interrupted and will be retried", "err", err)
 	case stopped: // with the pool
 	}
 }
@@ -419,9 +419,8 @@ func (c *Cleaner) tellWithoutKey(at picked, records int64) {
 	job.toldWithoutKey = true
 	c.mu.Unlock()
 	if !told {
-		c.options.Logger.Warn("compaction has removed records that have no key, since nothing could ever take their place; "+
-			"firn_compaction_records_without_key_total counts them. A topic that is to keep such records needs "+
-			"cleanup.policy=delete", "partition", at.tp.String(), "records", records)
+		c.options.Logger.Warn("compaction removed records without a key; firn_compaction_records_without_key_total counts "+
+			"them. To keep such records, use cleanup.policy=delete", "partition", at.tp.String(), "records", records)
 	}
 }
 
@@ -437,20 +436,21 @@ func passesBy(err error) bool {
 }
 
 // ErrNotCompacted says that a partition is not one that the cleaner looks after.
-var ErrNotCompacted = errors.New("no compacted log of this broker; set cleanup.policy=compact with `firn topic alter`")
+var ErrNotCompacted = errors.New("not a compacted log on this broker; set cleanup.policy=compact with `firn topic " +
+	"alter`")
 
 // Compact asks for a pass over a log: what was written last is sealed, and neither the dirty ratio nor an earlier
 // failure keep it from being cleaned; min.compaction.lag.ms does. It returns at once, see Status.
 func (c *Cleaner) Compact(tp kafka.TopicPartition) error {
 	if !c.enabled() {
-		return errors.New("the log cleaner is switched off; set log.cleaner.enable=true and log.cleaner.threads")
+		return errors.New("the log cleaner is disabled; set log.cleaner.enable=true and log.cleaner.threads")
 	}
 	logs := c.options.Find(tp)
 	if len(logs) == 0 {
 		return fmt.Errorf("%s: %w", tp, ErrNotCompacted)
 	}
 	if err := c.options.Roll(tp); err != nil {
-		return fmt.Errorf("seal the active segment of %s: %w", tp, err)
+		return fmt.Errorf("roll the active segment of %s: %w", tp, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -168,7 +168,7 @@ func (p *pass) mapSegment(ctx context.Context, s Segment, tracked *transactions)
 }
 
 // errStop ends a walk over batches early, without being an error.
-var errStop = errors.New("the map is full")
+var errStop = errors.New("the offset map is full")
 
 // mapBatch puts the keys of a batch into the map, unless its transaction was aborted.
 func (p *pass) mapBatch(b record.Batch, tracked *transactions) (full bool, err error) {

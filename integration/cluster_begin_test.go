@@ -38,7 +38,7 @@ func TestAClusterBeginsInEachOrder(t *testing.T) {
 func TestANewClusterWaitsForItsLastVoterAndNamesIt(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.start(1, 2)
-		c.waits(1, 20*time.Second, "waits for node 3 at n3:9093")
+		c.waits(1, 20*time.Second, "waiting for node 3 at n3:9093")
 		c.waits(2, time.Second, "node 3 at n3:9093")
 		c.start(3, 2)
 		time.Sleep(10 * time.Second)
@@ -70,8 +70,8 @@ func TestHistory2NodesWithOtherSettingsFormNothing(t *testing.T) {
 		before := c.agree()
 		c.voters = []int{1, 2, 3}
 		c.start(1, 3)
-		c.waits(1, 20*time.Second, "node 1 is none of them")
-		c.waits(3, time.Second, "node 3 is none of them")
+		c.waits(1, 20*time.Second, "node 1 is not one of them")
+		c.waits(3, time.Second, "node 3 is not one of them")
 		if after := c.agree(); after != before {
 			t.Errorf("the foreign cluster was\n%s\nand is\n%s", before, after)
 		}

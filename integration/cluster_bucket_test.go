@@ -60,7 +60,7 @@ func TestANodeWithAnotherBucketIsRefused(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.give("s3://other", 3)
 		c.start(1, 2, 3)
-		c.refuses(3, "does not share the object store", "set firn.object.store")
+		c.refuses(3, "does not use the cluster's object store", "set firn.object.store")
 		c.ready(1, 2)
 		c.give("", 3)
 		c.start(3)
@@ -140,7 +140,7 @@ func TestANewNodeWaitsForTheBucket(t *testing.T) {
 		refuse := objectstore.Refuse()
 		c.breakBucket(&refuse)
 		c.start(4)
-		c.waits(4, time.Minute, "prove that the node shares the object store", "refused")
+		c.waits(4, time.Minute, "verify that the node uses the cluster's object store", "refused")
 		c.start(4)
 		c.breakBucket(nil)
 		c.ready(4)

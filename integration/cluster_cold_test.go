@@ -105,6 +105,6 @@ func TestAVoterThatIsLeftBehindNamesTheOtherCluster(t *testing.T) {
 		c.begin(1, 2)
 		c.voters = []int{1, 2, 3}
 		c.start(3)
-		c.waits(3, 10*time.Second, "is of another cluster", "must start on empty directories")
+		c.waits(3, 10*time.Second, "belongs to a different cluster", "must start with empty directories")
 	})
 }

@@ -52,7 +52,7 @@ func TestAClusterRunsAtEitherLevel(t *testing.T) {
 	}
 }
 
-// levelOneRelease knows the levels of 49a8531e.
+// levelOneRelease supports levels of 49a8531e.
 func levelOneRelease() []command.FeatureRange {
 	return []command.FeatureRange{{Name: featureName, Max: command.Level1}}
 }
@@ -101,7 +101,7 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 		c.begin(1)
 		c.member(2).features = levelOneRelease()
 		c.start(2)
-		c.waits(2, 30*time.Second, "uses level 2 of firn.version", "knows 0 to 1")
+		c.waits(2, 30*time.Second, "uses level 2 of firn.version", "supports 0 to 1")
 	})
 	for _, initial := range []int16{0, 1} {
 		inCluster(t, 1, 1, nil, func(c *cluster) {
@@ -109,7 +109,7 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 			c.member(2).features = levelOneRelease()
 			c.begin(2)
 			c.expectLevel(1)
-			c.updateLevel(1, 2, featureUpgrade, "broker 2 knows the levels 0 to 1")
+			c.updateLevel(1, 2, featureUpgrade, "broker 2 supports levels 0 to 1")
 			c.members[2].features = nil
 			c.restart(2)
 			c.expectLevel(1)

@@ -100,7 +100,7 @@ func TestAPartitionGoesOnFromTheBucketAfterAnUncleanElection(t *testing.T) {
 			t.Errorf("a clean election: %v", err)
 		}
 		reason, code := c.refusedBy(leader, "events")
-		if !errors.Is(code, kerr.KafkaStorageError) || !strings.Contains(reason, "put it back") ||
+		if !errors.Is(code, kerr.KafkaStorageError) || !strings.Contains(reason, "add that directory again") ||
 			strings.Contains(reason, "unclean") { // nobody has looked for the records yet
 			t.Errorf("records are refused with %v: %s", code, reason)
 		}

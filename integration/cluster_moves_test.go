@@ -383,7 +383,7 @@ func TestBrokersAreForgotten(t *testing.T) {
 		refused(4, "stop it first")
 		c.stop(4, 5)
 		must(t, unregister(broker, 4))
-		refused(5, "(1, such as t-0): start it and move them away")
+		refused(5, "(1, such as t-0): start it and reassign them")
 
 		c.moveReplicas("t", 0, 3)
 		refused(5, "unclean election")

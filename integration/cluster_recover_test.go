@@ -91,14 +91,14 @@ func TestTwoOfThreeAreLostForGood(t *testing.T) {
 		c.crash(loseAllUnsynced, 1, 2)
 		c.wipe(1, 2)
 		c.start(3)
-		c.waits(3, 10*time.Second, "nobody leads the quorum")
+		c.waits(3, 10*time.Second, "the quorum has no leader")
 
 		report = try(c.recover(3, firn.RecoverOptions{})).orFail(t)
 		if report.Refused != "" || report.Executed || len(report.Voters) != 3 || len(report.Found) != 0 {
 			t.Errorf("%+v", report)
 		}
 		c.start(3)
-		c.waits(3, 10*time.Second, "nobody leads the quorum") // nothing has changed
+		c.waits(3, 10*time.Second, "the quorum has no leader") // nothing has changed
 		_, err = c.recover(3, firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}})
 		if err == nil || !strings.Contains(err.Error(), "2 of the 3 voters are not among the lost nodes") {
 			t.Errorf("one of three is lost: %v", err)

@@ -34,7 +34,7 @@ func (c *cluster) level(id int) int16 {
 func TestAnOlderReleaseCannotJoin(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.beginAt(command.Level1, 1, 2, 3)
-		refusal := []string{"uses level 1 of firn.version", "knows 0 to 0", "start another release there"}
+		refusal := []string{"uses level 1 of firn.version", "supports 0 to 0", "run another release on that node"}
 		c.member(4).features = olderRelease()
 		c.start(4)
 		c.waits(4, 30*time.Second, refusal...)
@@ -63,7 +63,7 @@ func TestTheLevelRisesWhenOthersJoin(t *testing.T) {
 		c.begin(1)
 		c.member(2).features = olderRelease()
 		c.start(2)
-		c.waits(2, 30*time.Second, "start another release there")
+		c.waits(2, 30*time.Second, "run another release on that node")
 		if level := c.level(1); level != 0 {
 			t.Errorf("level %d, and nobody has joined", level)
 		}
@@ -76,7 +76,7 @@ func TestTheLevelRisesWhenOthersJoin(t *testing.T) {
 		}
 		c.member(4).features = olderRelease()
 		c.start(4)
-		c.waits(4, 30*time.Second, "start another release there")
+		c.waits(4, 30*time.Second, "run another release on that node")
 		if !c.has(3, "alone") {
 			t.Error("the topic of the single node is gone")
 		}

@@ -77,7 +77,7 @@ func TestControllersOfTheirOwn(t *testing.T) {
 		c.start(4)
 		c.within(time.Second, "the broker says over HTTP what it waits for", func() bool {
 			status, body := c.get(4, "/readyz")
-			return status == http.StatusServiceUnavailable && strings.Contains(body, "waits for node 1 at n1:9093")
+			return status == http.StatusServiceUnavailable && strings.Contains(body, "waiting for node 1 at n1:9093")
 		})
 		if status, body := c.get(4, "/healthz"); status != http.StatusOK {
 			t.Errorf("a node that waits is not healthy: %s", body)
@@ -85,7 +85,7 @@ func TestControllersOfTheirOwn(t *testing.T) {
 		if status, body := c.get(4, "/api/v1/tier"); status != http.StatusServiceUnavailable {
 			t.Errorf("a node that waits answers %d %s", status, body)
 		}
-		c.waits(4, 20*time.Second, "waits for node 1 at n1:9093", "node 3 at n3:9093")
+		c.waits(4, 20*time.Second, "waiting for node 1 at n1:9093", "node 3 at n3:9093")
 		c.begin(1, 2, 3, 4, 5)
 		c.tellOf(4, 5)
 		if voters := c.votersOf(4); !slices.Equal(voters, []int{1, 2, 3}) {

@@ -70,7 +70,7 @@ func TestANodeWithAnEmptyVolumeRecoversWithoutWarnings(t *testing.T) {
 			c.begin(id)
 			c.inSync("t")
 			lines, warnings := logs.take()
-			warnings = slices.DeleteFunc(warnings, func(line string) bool { return strings.Contains(line, "a broker is silent") })
+			warnings = slices.DeleteFunc(warnings, func(line string) bool { return strings.Contains(line, "fenced broker that is not sending heartbeats") })
 			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "segment") })
 			if text := strings.Join(lines, ""); len(warnings) > 0 || len(lines) > 30 || strings.Contains(text, "unclean") {
 				t.Errorf("%d warnings in %d lines:\n%s", len(warnings), len(lines), text)

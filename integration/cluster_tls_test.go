@@ -117,7 +117,7 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 				g.start(4) // it knocks before there is metadata, too
 				g.begin(1, 2, 3)
 				if test.protocol == "SASL_SSL" { // brokers need the user, controllers do not
-					g.waits(4, 3*time.Second, "does not take username and password")
+					g.waits(4, 3*time.Second, "rejected the username and password")
 					user := kadm.UpsertSCRAM{User: "node", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "hush"}
 					must(g.t, try(g.admin().AlterUserSCRAMs(g.context(), nil, []kadm.UpsertSCRAM{user})).orFail(g.t).Error())
 				} else {

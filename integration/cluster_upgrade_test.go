@@ -55,7 +55,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 			}
 		}
 		replace(nextRelease(), 1, 2)
-		c.updateLevel(1, 3, featureUpgrade, "knows the levels 0 to 2")
+		c.updateLevel(1, 3, featureUpgrade, "supports levels 0 to 2")
 		replace(nextRelease(), 3)
 		if level := c.level(1); level != 2 {
 			t.Fatalf("level %d, and nobody has raised it", level)
@@ -68,7 +68,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
-		c.refuses(3, "uses level 3 of firn.version", "knows 0 to 2")
+		c.refuses(3, "uses level 3 of firn.version", "supports 0 to 2")
 		c.members[3].features = nextRelease()
 		load.during("t", func() { c.begin(3) })
 		stop()
@@ -90,7 +90,7 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		behind := c.controllerOf(4)%3 + 1
 		c.stop(behind)
 		c.sleep(10 * time.Second)
-		c.updateLevel(4, 3, featureUpgrade, "has not said lately")
+		c.updateLevel(4, 3, featureUpgrade, "has not recently reported")
 		c.members[behind].features = nil
 		c.begin(behind)
 		c.sleep(2 * time.Second)

@@ -98,7 +98,7 @@ func TestTheRestoreThatIsShownIsTheOneThatHappens(t *testing.T) {
 		})
 		expectEqual(t, "the command", sees[view.RestorePreview](v, "/restore?topic=events").Command,
 			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", sharedStore, sees[view.Overview](v, "/overview").ClusterID, dataDir))
-		v.calls("GET /restore?topic=none", nil, 200, "not in the newest checkpoint")
+		v.calls("GET /restore?topic=none", nil, 200, "not in the latest checkpoint")
 
 		newest := preview.Checkpoints[0].Key
 		must(t, c.bucket.Delete(c.context(), newest))

@@ -117,7 +117,7 @@ func TestS26EveryMechanismWorksAndLeavesNoSecret(t *testing.T) {
 				t.Errorf("the log lacks %q", word)
 			}
 		}
-		if strings.Contains(log.String(), "not renewed") {
+		if strings.Contains(log.String(), "without re-authentication") {
 			t.Error("a client that renews its login was cut off")
 		}
 		places := map[string][]byte{"the log": log.Bytes(), "DescribeConfigs": described}

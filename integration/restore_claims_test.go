@@ -36,7 +36,7 @@ func TestOfTwoRestoresOneSucceedsAndTheOldClusterStops(t *testing.T) {
 			switch {
 			case err == nil:
 				won++
-			case !errors.Is(err, checkpoint.ErrSuperseded) && !strings.Contains(err.Error(), "no cluster in this store"):
+			case !errors.Is(err, checkpoint.ErrSuperseded) && !strings.Contains(err.Error(), "no cluster found in this store"):
 				t.Errorf("restore %d: %v", i, err)
 			}
 		}

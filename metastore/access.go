@@ -115,7 +115,7 @@ type validated interface{ Validate() error }
 
 func checkAccessChanges[T validated](set []T, removed int) error {
 	if changes := len(set) + removed; changes > command.MaxAccessChanges {
-		return fmt.Errorf("%d changes are too many: make at most %d at a time: %w",
+		return fmt.Errorf("too many changes (%d): make at most %d at a time: %w",
 			changes, command.MaxAccessChanges, kafka.PolicyViolation)
 	}
 	for _, item := range set {

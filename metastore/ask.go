@@ -40,7 +40,7 @@ func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (answer []b
 }
 
 // ErrBehind accompanies ErrUnknownOutcome if the controller has responded, but this node has not applied the result.
-var ErrBehind = errors.New("this node lags behind the metadata")
+var ErrBehind = errors.New("this node's metadata is behind")
 
 // Ask is Store.Ask without the wait for this node to see what has changed.
 func (v ControllerView) Ask(ctx context.Context, kind byte, question []byte) (answer []byte, err error) {
@@ -75,7 +75,7 @@ func (s *Store) answerQuestion(ctx context.Context, from kafka.BrokerID, kind by
 	}
 	duty := s.duty(kind)
 	if duty == nil { // the node is starting, or it is of another release
-		return 0, applied{err: fmt.Errorf("the controller does not answer questions of kind %q: %w", kind, ErrNotLeader)}
+		return 0, applied{err: fmt.Errorf("the controller has no handler for RPC kind %q: %w", kind, ErrNotLeader)}
 	}
 	answer, err := duty(ctx, from, question)
 	return s.Latest().Index, applied{result: answer, err: err}

@@ -29,7 +29,7 @@ func (t *transition) applyDecision(cmd command.Command) (result any, refusal err
 	case command.WantReplicas:
 		return nil, t.wantReplicas(cmd)
 	}
-	return nil, fmt.Errorf("command %s is no decision", cmd.Type())
+	return nil, fmt.Errorf("command %s is not a controller decision", cmd.Type())
 }
 
 func (t *transition) admitBroker(cmd command.AdmitBroker) (any, error) {
@@ -41,7 +41,7 @@ func (t *transition) admitBroker(cmd command.AdmitBroker) (any, error) {
 		replaced = before.Epoch
 	}
 	if replaced != cmd.Replaces {
-		return nil, fmt.Errorf("broker %d has been registered by another process meanwhile: %w",
+		return nil, fmt.Errorf("broker %d was registered by another process in the meantime: %w",
 			cmd.ID, kafka.DuplicateBrokerRegistration)
 	}
 	// The changes take the broker out of what it may have lost. Nobody could tell later that one of them is missing.
@@ -49,7 +49,8 @@ func (t *transition) admitBroker(cmd command.AdmitBroker) (any, error) {
 		change := &cmd.Changes[i]
 		if p, found := t.image.PartitionByID(change.Partition); found && len(p.Replicas) > 1 &&
 			p.PartitionEpoch != change.PartitionEpoch {
-			return nil, fmt.Errorf("a partition of broker %d has changed meanwhile: %w", cmd.ID, kafka.InvalidUpdateVersion)
+			return nil, fmt.Errorf("a partition of broker %d has changed in the meantime: %w",
+				cmd.ID, kafka.InvalidUpdateVersion)
 		}
 	}
 	broker := &image.Broker{
@@ -169,7 +170,7 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 
 func (l *loader) loadFeatures() error {
 	return l.metadata.Scan([]byte{keyFeature}, func(key, value []byte) error {
-		level, err := parseNumber("the level of a feature", value)
+		level, err := parseNumber("a feature level", value)
 		if err == nil {
 			l.image = l.image.WithFeatureLevel(string(key[1:]), int16(level))
 		}

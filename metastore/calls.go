@@ -36,12 +36,12 @@ func (s *Store) answerCall(ctx context.Context, from peer.Identity, kind byte, r
 		return encodeOutcome(index, applied{err: err})
 	case callAsk:
 		if len(request) == 0 {
-			return nil, errors.New("a question is empty")
+			return nil, errors.New("empty RPC request")
 		}
 		index, outcome := s.answerQuestion(ctx, from.Node, request[0], request[1:])
 		return encodeOutcome(index, outcome)
 	}
-	return nil, fmt.Errorf("a call of kind %q is not known to this program", kind)
+	return nil, fmt.Errorf("RPC kind %q is not supported by this release", kind)
 }
 
 // proposeFor has this node, if it leads, append a command of another one.

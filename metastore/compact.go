@@ -44,7 +44,7 @@ func tuningOf(given thresholds.Snapshots) tuning {
 func (s *Store) watchLog(quorum *raft.Raft) {
 	for {
 		if err := s.tuneSnapshots(quorum); err != nil {
-			s.options.Logger.Warn("raft does not take new limits for its log", "error", err)
+			s.options.Logger.Warn("failed to update the limits of the raft log", "err", err)
 		}
 		select {
 		case <-time.After(s.tuning.snapshotInterval / 2):

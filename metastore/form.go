@@ -43,8 +43,9 @@ func (s *Store) form(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case decision.Action == quorum.Found && s.mayLeadElsewhere():
-			decision.Reason = fmt.Sprintf("%s leads to this node, and may lead to others later: if it is the address of this "+
-				"node alone, name it in advertised.listeners as that of the controller, else list the address of each node",
+			decision.Reason = fmt.Sprintf("%s resolves to this node, and may resolve to others later: if it is only this "+
+				"node's address, set it as the controller's address in advertised.listeners; otherwise list the address of each "+
+				"node",
 				s.options.Cluster.Voters[0].Address)
 		case decision.Action == quorum.Found:
 			if err := s.chooseLevel(answers); err != nil {
@@ -52,7 +53,7 @@ func (s *Store) form(ctx context.Context) error {
 			}
 			return s.begin()
 		case decision.Action == quorum.Join:
-			s.options.Logger.Info("joins a cluster", "cluster", decision.Cluster.String())
+			s.options.Logger.Info("joining cluster", "cluster", decision.Cluster.String())
 			return s.belong(decision.Cluster)
 		}
 		s.waitsFor(decision.Reason)
@@ -77,7 +78,7 @@ func (s *Store) mayLeadElsewhere() bool {
 // do where a node that has always been alone gets company.
 func (s *Store) begin() error {
 	cluster := kafka.NewUUID()
-	s.options.Logger.Info("begins a cluster", "cluster", cluster.String())
+	s.options.Logger.Info("creating new cluster", "cluster", cluster.String())
 	if len(s.options.Cluster.Voters) > 1 {
 		if err := s.stable.Set([]byte(foundingKey), []byte{1}); err != nil {
 			return err
@@ -140,7 +141,7 @@ func (s *Store) find(ctx context.Context, address string) (quorum.Status, error)
 	case 1:
 		return found[nodes[0]], nil
 	default:
-		return quorum.Status{}, fmt.Errorf("it leads to the nodes %v: list an address of each instead", nodes)
+		return quorum.Status{}, fmt.Errorf("it resolves to the nodes %v: list the address of each instead", nodes)
 	}
 }
 
@@ -201,7 +202,7 @@ func (s *Store) waitsFor(reason string) {
 		return
 	}
 	s.logged, s.loggedAt = reason, time.Now()
-	s.options.Logger.Warn("the metadata quorum is not complete", "reason", reason)
+	s.options.Logger.Warn("metadata quorum is incomplete", "reason", reason)
 }
 
 func nodeOf(id raft.ServerID) kafka.BrokerID {

@@ -35,7 +35,7 @@ func TestANewClusterWaitsForItsLastVoterAndNamesIt(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.start(1)
 		c.start(2)
-		c.waits(1, "waits for node 3 at n3:9093")
+		c.waits(1, "waiting for node 3 at n3:9093")
 		c.waits(2, "node 3")
 		c.start(3)
 		c.ready()
@@ -71,9 +71,9 @@ func TestNothingBeginsAtAnAddressOfSeveralNodes(t *testing.T) {
 			c.memory.Name("pods", "n1", "n2", "n3")
 			c.start(id)
 		}
-		c.waits(1, "pods:9093", "it leads to the nodes [1 2 3]: list an address of each")
+		c.waits(1, "pods:9093", "it resolves to the nodes [1 2 3]: list the address of each")
 		c.memory.Name("pods", "n2")
-		c.waits(2, "pods:9093 leads to this node, and may lead to others")
+		c.waits(2, "pods:9093 resolves to this node, and may resolve to others")
 		c.waits(3, "no voter has metadata yet")
 	})
 }
@@ -99,8 +99,8 @@ func TestHistory2NodesWithOtherSettingsFormNothing(t *testing.T) {
 		c.voters = voterList(3)
 		c.start(1)
 		c.start(3)
-		c.waits(1, "node 1 is none of them")
-		c.waits(3, "node 3 is none of them")
+		c.waits(1, "node 1 is not one of them")
+		c.waits(3, "node 3 is not one of them")
 		c.voting(2)
 		c.create(2, "more")
 	})
@@ -343,7 +343,7 @@ func TestASecondNodeWithTheSameIDIsKeptOut(t *testing.T) {
 			options.NodeID = 3
 			options.Cluster.Voters = append([]quorum.Voter{{ID: 9, Address: "n9:9093"}}, voterList(3)...)
 		})
-		c.waits(9, "runs twice")
+		c.waits(9, "is running twice")
 		c.voting(1, 2, 3)
 		c.create(3, "by-the-first")
 	})

@@ -87,7 +87,7 @@ func (s *Store) storedID(key string) (kafka.UUID, error) {
 	var id kafka.UUID
 	value, err := s.stable.Get([]byte(key))
 	if err == nil && len(value) != 0 && len(value) != len(id) {
-		err = fmt.Errorf("%s in %s is damaged: it has %d bytes", key, s.options.Dir, len(value))
+		err = fmt.Errorf("%s in %s is corrupt: it has %d bytes", key, s.options.Dir, len(value))
 	}
 	copy(id[:], value)
 	return id, err

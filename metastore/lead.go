@@ -62,14 +62,14 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 		err = s.nameCluster(quorum)
 	}
 	if err != nil {
-		s.lostLeadership("leadership of the metadata quorum was lost before it began", "error", err)
+		s.lostLeadership("lost leadership of the metadata quorum before it was established", "err", err)
 		return false
 	}
 	s.clock.lead(s.Latest().ElapsedMs)
 	s.metrics.leader.Set(1)
 	s.members.begin()
 	s.reign.Store(term)
-	s.options.Logger.Info("leads the metadata quorum",
+	s.options.Logger.Info("became leader of the metadata quorum",
 		"applied", s.Latest().Index, "topics", s.Latest().TopicCount(), "took", time.Since(start))
 	s.leads.Store(true)
 	s.changed.raise()
@@ -120,7 +120,7 @@ func (s *Store) stepDown() {
 	}
 	s.clock.stop()
 	s.metrics.leader.Set(0)
-	s.lostLeadership("no longer leads the metadata quorum")
+	s.lostLeadership("lost leadership of the metadata quorum")
 	s.changed.raise()
 }
 

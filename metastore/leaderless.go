@@ -34,8 +34,8 @@ func foreignCause(responses []response) string {
 	for _, r := range responses {
 		var refusal *peer.Refusal
 		if errors.As(r.err, &refusal) && refusal.Reason == peer.AnotherCluster {
-			return fmt.Sprintf(", and node %d at %s is of another cluster than this node: the one that is to join the "+
-				"other must start on empty directories", refusal.By.Node, r.address)
+			return fmt.Sprintf(", and node %d at %s belongs to a different cluster than this node: the node that is to join "+
+				"the other must start with empty directories", refusal.By.Node, r.address)
 		}
 	}
 	return ""
@@ -50,7 +50,7 @@ func (s *Store) leaderlessCause(responses []response) string {
 		at := slices.IndexFunc(responses, func(r response) bool { return r.err == nil && r.by.Node == voter.ID })
 		switch {
 		case at < 0:
-			faults = append(faults, fmt.Sprintf("node %d at %s does not respond", voter.ID, s.addressIn(responses, voter.ID)))
+			faults = append(faults, fmt.Sprintf("node %d at %s is not responding", voter.ID, s.addressIn(responses, voter.ID)))
 		case responses[at].said.cluster.IsZero(),
 			!voter.Directory.IsZero() && voter.Directory != responses[at].by.Directory:
 			faults = append(faults, fmt.Sprintf("node %d has lost its metadata", voter.ID))
@@ -63,11 +63,11 @@ func (s *Store) leaderlessCause(responses []response) string {
 	}
 	cause := fmt.Sprintf(": it needs %d of its %d voters, but %s", majority, len(voters), strings.Join(faults, " and "))
 	if len(voters)-len(lost) >= majority {
-		return cause + ": start the voters that do not respond, or check the network and their addresses in the " +
-			"settings. If they are lost for good, see `firn cluster recover --help`"
+		return cause + ": start the voters that are not responding, or check the network and their addresses in the " +
+			"settings. If they are permanently lost, see `firn cluster recover --help`"
 	}
-	return fmt.Sprintf("%s: restart them with their old disks. If these are lost for good, stop a node that still has "+
-		"its metadata and run `firn cluster recover --lost %s` with its settings", cause, strings.Join(lost, ","))
+	return fmt.Sprintf("%s: restart them with their old disks. If those are permanently lost, stop a node that still "+
+		"has its metadata and run `firn cluster recover --lost %s` with its settings", cause, strings.Join(lost, ","))
 }
 
 // electorate returns the voters by id: those of this node's log or, if it has none, those that another node wants.

@@ -30,7 +30,7 @@ func TestAQuorumWithoutALeaderNamesTheCause(t *testing.T) {
 		c.start(1)
 		time.Sleep(10 * time.Second)
 		for _, id := range c.runningIDs() {
-			c.expectReason(id, "node 2 at n2:9093 does not respond", "node 1 has lost its metadata", "start")
+			c.expectReason(id, "node 2 at n2:9093 is not responding", "node 1 has lost its metadata", "start")
 			if reason := c.nodes[id].store.Waits(); strings.Contains(reason, "--lost") {
 				t.Errorf("node %d advises a recovery although node 2 may come back: %s", id, reason)
 			}

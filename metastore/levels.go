@@ -57,12 +57,12 @@ func (s *Store) CheckLevel(name string, level int16) error {
 		case server.ID == s.options.NodeID:
 		case heard && time.Since(report.at) < silentAfter:
 			if controller.CheckFeatures(raised, server.ID, report.features) != nil {
-				return fmt.Errorf("node %d does not know it: start a newer release there: %w", server.ID,
+				return fmt.Errorf("node %d does not support it: upgrade that node: %w", server.ID,
 					kafka.InvalidUpdateVersion)
 			}
 		case !registered:
-			return fmt.Errorf("node %d is a controller that has not said lately which levels it knows: start it, or take it "+
-				"out with `firn cluster remove-voter`: %w", server.ID, kafka.InvalidUpdateVersion)
+			return fmt.Errorf("controller %d has not recently reported its supported levels: start it, or remove it with "+
+				"`firn cluster remove-voter`: %w", server.ID, kafka.InvalidUpdateVersion)
 		}
 	}
 	return nil

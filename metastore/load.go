@@ -51,7 +51,7 @@ func (l *loader) loadCluster() error {
 		return err
 	}
 	if len(id) != 0 && len(id) != len(kafka.UUID{}) {
-		return errors.New("the cluster id in the state database is damaged")
+		return errors.New("the cluster id in the state database is corrupt")
 	}
 	copy(l.image.ClusterID[:], id)
 	if l.image.NextProducerID, err = l.number("the next producer id", keyNextProducer); err != nil {
@@ -135,7 +135,7 @@ func (l *loader) loadPartitions(topics map[kafka.TopicID]*image.Topic) error {
 		}
 		topic := topics[tp.ID]
 		if topic == nil || int(tp.Partition) != len(topic.Partitions) {
-			return fmt.Errorf("partition %s in the state database has no topic or no predecessor", tp)
+			return fmt.Errorf("partition %s in the state database has no topic or no preceding partition", tp)
 		}
 		topic.Partitions = append(topic.Partitions, &partition)
 		return nil
@@ -151,7 +151,7 @@ func (l *loader) loadPartitions(topics map[kafka.TopicID]*image.Topic) error {
 		}
 		topic := topics[tp.ID]
 		if topic == nil || int(tp.Partition) >= len(topic.Partitions) {
-			return fmt.Errorf("the tier state of %s in the state database has no partition", tp)
+			return fmt.Errorf("the tiered storage state of %s in the state database has no partition", tp)
 		}
 		topic.Partitions[tp.Partition].Tier = tier
 		return nil

@@ -149,7 +149,7 @@ var errSuperseded = errors.New("the snapshot is not needed: a newer one was inst
 // database first: commands are applied unsynced, and it is the log that brings them back after a power cut.
 func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	if err := f.db.Flush(); err != nil {
-		return fmt.Errorf("make the metadata durable before its log is cut: %w", err)
+		return fmt.Errorf("sync the metadata before truncating its log: %w", err)
 	}
 	if err := writeSnapshot(sink, f.snapshot); err != nil {
 		return err

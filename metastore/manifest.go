@@ -61,7 +61,7 @@ func checkBelow(items []command.Item, start int64, below command.Below) error {
 	inside := referenceAt(items, start)
 	switch {
 	case below.Reference != inside.UploadID:
-		return fmt.Errorf("offset %d lies in reference %s, not in %s: %w",
+		return fmt.Errorf("offset %d is in reference %s, not in %s: %w",
 			start, inside.UploadID, below.Reference, command.ErrTierMoved)
 	case below.Segments < 0 || below.Bytes < 0 || below.Bytes > inside.ObjectBytes ||
 		(below.Segments == 0) != (below.Bytes == 0) ||
@@ -84,13 +84,13 @@ func run(items []command.Item, base int64, uploads []kafka.UUID) (first int, err
 			return first, nil
 		}
 	}
-	return 0, fmt.Errorf("the manifest has not the %d items from offset %d on: %w",
+	return 0, fmt.Errorf("the manifest does not have the %d items starting at offset %d: %w",
 		len(uploads), base, command.ErrTierMoved)
 }
 
 func checkVersion(seen int64, tier image.TierState) error {
 	if seen != tier.Version {
-		return fmt.Errorf("the manifest is at version %d, not at %d: %w", tier.Version, seen, command.ErrTierMoved)
+		return fmt.Errorf("the manifest is at version %d, expected %d: %w", tier.Version, seen, command.ErrTierMoved)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (t *transition) seal(cmd command.Seal) (any, error) {
 		return tier, err
 	}
 	if len(cmd.Removed) == 0 || len(cmd.Removed) > command.MaxSealed {
-		return tier, fmt.Errorf("%d items cannot be sealed at once: %w", len(cmd.Removed), kafka.InvalidRequest)
+		return tier, fmt.Errorf("cannot seal %d items at once: %w", len(cmd.Removed), kafka.InvalidRequest)
 	}
 	items := t.items(cmd.Partition)
 	first, err := run(items, cmd.Reference.BaseOffset, cmd.Removed)
@@ -125,7 +125,7 @@ func (t *transition) seal(cmd command.Seal) (any, error) {
 		}
 	}
 	if !cmd.Reference.Covers(sealed) {
-		return tier, fmt.Errorf("reference %s does not say what its %d items do: %w",
+		return tier, fmt.Errorf("reference %s does not match its %d items: %w",
 			cmd.Reference.UploadID, len(sealed), kafka.InvalidRequest)
 	}
 	if err := t.consume(cmd.Partition, cmd.Reference.UploadID); err != nil {
@@ -164,7 +164,7 @@ func (t *transition) replaceRange(cmd command.ReplaceRange) (any, error) {
 	removed := items[first : first+len(cmd.Removed)]
 	end := cmd.Added[len(cmd.Added)-1].Summary().EndOffset
 	if removedEnd := removed[len(removed)-1].Summary().EndOffset; removedEnd != end {
-		return tier, fmt.Errorf("the added items end at %d, the removed ones at %d: %w", end, removedEnd,
+		return tier, fmt.Errorf("the added items end at offset %d, but the removed ones end at %d: %w", end, removedEnd,
 			kafka.InvalidRequest)
 	}
 	next := slices.Concat(items[:first], cmd.Added, items[first+len(removed):])

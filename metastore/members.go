@@ -93,7 +93,7 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 	}
 	said := account{elapsedMs: m.store.ElapsedMs(), unreachable: m.store.addressOf(from.Node) == ""}
 	if from.Node == m.store.options.NodeID {
-		said.refusal = fmt.Sprintf("node %d is the leader: two nodes have the same id", from.Node)
+		said.refusal = fmt.Sprintf("node %d is the leader: two nodes have the same node.id", from.Node)
 	} else if !m.follows(from.Directory) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -152,13 +152,14 @@ func (m *members) change(ctx context.Context) {
 			return
 		}
 		if err := m.store.nameVoters(ctx); err != nil {
-			m.store.options.Logger.Warn("the voters of the settings are not in the metadata yet", "error", err)
+			m.store.options.Logger.Warn("failed to store the configured voters in the metadata", "err", err)
 			return
 		}
-		m.store.options.Logger.Info("changes the metadata quorum",
+		m.store.options.Logger.Info("changing metadata quorum membership",
 			"change", next.Kind.String(), "node", next.ID, "directory", next.Directory.String(), "reason", next.Reason)
 		if err := carryOut(running, next); err != nil {
-			m.store.options.Logger.Warn("the metadata quorum was not changed", "change", next.Kind.String(), "error", err)
+			m.store.options.Logger.Warn("failed to change metadata quorum membership",
+				"change", next.Kind.String(), "err", err)
 			return
 		}
 		if next.Kind == quorum.Remove { // its last report would make it the successor of the one that takes its place
@@ -178,7 +179,7 @@ func (m *members) settle(state quorum.State, reason string) {
 		}
 	}
 	if len(state.Wanted) == 0 && reason == "" {
-		reason = "an address of the settings has not said yet which node is there"
+		reason = "a configured address has not reported its node id yet"
 	}
 	m.mu.Lock()
 	m.reason = reason
@@ -187,7 +188,7 @@ func (m *members) settle(state quorum.State, reason string) {
 	if s.founding.Load() {
 		if len(state.Wanted) == 0 || votes <= len(state.Wanted)/2 {
 			if reason == "" {
-				reason = "a new cluster waits until most of its voters follow the log"
+				reason = "a new cluster waits until a majority of its voters replicate the log"
 			}
 		} else if err := s.stable.Set([]byte(foundingKey), nil); err != nil {
 			reason = err.Error()

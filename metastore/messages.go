@@ -62,7 +62,7 @@ func parseGreeting(data []byte) (greeting, error) {
 	if withLevel {
 		data = append([]byte{messageVersion}, data[1:]...)
 	}
-	return parseMessage("a greeting", data, func(c *command.Cursor) greeting {
+	return parseMessage("the greeting", data, func(c *command.Cursor) greeting {
 		said := greeting{
 			cluster: c.UUID(), owner: c.UUID(), listed: c.Voters(), wanted: c.Voters(), leader: c.Broker(),
 			level: command.Level1,
@@ -110,7 +110,7 @@ func (a account) encode() []byte {
 }
 
 func parseAccount(data []byte) (account, error) {
-	return parseMessage("the leader's account", data, func(c *command.Cursor) account {
+	return parseMessage("the leader's status", data, func(c *command.Cursor) account {
 		return account{elapsedMs: c.Int64(), unreachable: c.Bool(), refusal: c.String()}
 	})
 }
@@ -120,7 +120,7 @@ func (r reportMessage) encode() []byte {
 }
 
 func parseReport(data []byte) (reportMessage, error) {
-	return parseMessage("a report", data, func(c *command.Cursor) reportMessage {
+	return parseMessage("the report", data, func(c *command.Cursor) reportMessage {
 		return reportMessage{lastIndex: c.Uvarint(), features: c.Features()}
 	})
 }
@@ -128,12 +128,12 @@ func parseReport(data []byte) (reportMessage, error) {
 func parseMessage[T any](what string, data []byte, read func(c *command.Cursor) T) (T, error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != messageVersion {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	message := read(&c)
 	if err := c.Finish(); err != nil {
 		var none T
-		return none, fmt.Errorf("%s of another node: %w", what, err)
+		return none, fmt.Errorf("parse %s from another node: %w", what, err)
 	}
 	return message, nil
 }

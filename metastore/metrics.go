@@ -23,20 +23,20 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	return &metrics{
 		commands: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_metastore_commands_total",
-			Help: "Commands of the metadata log applied by this node, by type.",
+			Help: "Metadata log commands applied by this node, by type.",
 		}, []string{"type"}),
 		propose: factory.NewHistogram(prometheus.HistogramOpts{
 			Name:    "firn_metastore_propose_seconds",
-			Help:    "Time from proposing a command until it was applied and every part of the node knew.",
+			Help:    "Time from proposing a command until it was applied by every component of the node.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14),
 		}),
 		appliedIndex: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_metastore_applied_index",
-			Help: "Index of the last command of the metadata log that this node has applied.",
+			Help: "Index of the last metadata log command that this node has applied.",
 		}),
 		leader: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_metastore_leader",
-			Help: "1 while this node leads the metadata quorum, else 0.",
+			Help: "1 while this node is the leader of the metadata quorum, otherwise 0.",
 		}),
 	}
 }
@@ -69,14 +69,14 @@ func (s *Store) registerQuorum(registry prometheus.Registerer) {
 			return float64(nodes)
 		}
 	}
-	gauge("current_leader", "Node that leads the metadata quorum, -1 if this node knows of none.",
+	gauge("current_leader", "Node id of the metadata quorum's leader, or -1 if unknown.",
 		func(*raft.Raft) float64 { return float64(s.leader()) })
-	gauge("current_epoch", "Epoch of the metadata quorum, which grows with each election.",
+	gauge("current_epoch", "Epoch of the metadata quorum, which increases with each election.",
 		func(running *raft.Raft) float64 { return float64(running.CurrentTerm()) })
-	gauge("high_watermark", "End of what is committed of the metadata log, as far as this node knows.",
+	gauge("high_watermark", "High watermark of the metadata log, as known to this node.",
 		func(running *raft.Raft) float64 { return float64(running.CommitIndex() + 1) })
-	gauge("log_end_offset", "End of this node's metadata log.",
+	gauge("log_end_offset", "End offset of this node's metadata log.",
 		func(running *raft.Raft) float64 { return float64(running.LastIndex() + 1) })
-	gauge("number_of_voters", "Nodes that vote on the metadata.", count(true))
-	gauge("number_of_observers", "Nodes that follow the metadata log without a vote.", count(false))
+	gauge("number_of_voters", "Voters in the metadata quorum.", count(true))
+	gauge("number_of_observers", "Observers: nodes that replicate the metadata log without voting.", count(false))
 }

@@ -139,7 +139,7 @@ func encodeOutcome(index uint64, outcome applied) ([]byte, error) {
 func parseOutcome(data []byte) (index uint64, outcome applied, err error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != outcomeVersion {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	index = c.Uvarint()
 	outcome.err = ReadError(&c)
@@ -180,10 +180,10 @@ func parseOutcome(data []byte) (index uint64, outcome applied, err error) {
 		}
 		outcome.result = result
 	default:
-		c.Fail(fmt.Sprintf("results of type %d are not known to this program", kind))
+		c.Fail(fmt.Sprintf("result type %d is not supported by this release", kind))
 	}
 	if err := c.Finish(); err != nil {
-		return 0, applied{}, fmt.Errorf("the outcome of a command: %w", err)
+		return 0, applied{}, fmt.Errorf("parse the result of a command: %w", err)
 	}
 	return index, outcome, nil
 }

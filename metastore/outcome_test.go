@@ -30,17 +30,24 @@ func overTheNetwork(t *testing.T, result any, err error) (any, error) {
 	return outcome.result, outcome.err
 }
 
+// worded returns a sentinel with the text that it has in the golden file. Nodes identify it by number, not by text.
+func worded(text string, sentinel error) error {
+	code, _ := errors.AsType[kafka.Errno](sentinel)
+	return &foreignError{text: text + ": " + code.Error(), code: code, sentinel: sentinel}
+}
+
 func TestOutcomesKeepTheirEncoding(t *testing.T) {
+	moved := worded("the tier state has moved on", command.ErrTierMoved)
 	refused := fmt.Errorf("topic %q: %w", "a", kafka.TopicAlreadyExists)
 	outcomes := []applied{
 		{},
 		{err: errors.New("no code")},
-		{err: fmt.Errorf("partition: %w", command.ErrTierMoved), result: image.TierState{Start: 1, End: 9, Version: 3}},
+		{err: fmt.Errorf("partition: %w", moved), result: image.TierState{Start: 1, End: 9, Version: 3}},
 		{err: command.ErrUploadNotReserved},
 		{err: command.ErrTierNotOpen},
-		{err: command.ErrNoPin},
+		{err: worded("there is no such pin", command.ErrNoPin)},
 		{err: fmt.Errorf("%w: the disk", ErrUnknownOutcome)},
-		{err: ErrNotLeader},
+		{err: worded("this node does not lead the metadata quorum", ErrNotLeader)},
 		{err: ErrStopped},
 		{result: id("c")},
 		{result: int64(-3)},

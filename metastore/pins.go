@@ -22,10 +22,11 @@ func (t *transition) pinSnapshot(cmd command.PinSnapshot) error {
 			slices.Equal(pin.Ranges, cmd.Pin.Ranges) {
 			return nil
 		}
-		return fmt.Errorf("pin %s exists: %w", pin.ID, kafka.InvalidRequest)
+		return fmt.Errorf("pin %s already exists: %w", pin.ID, kafka.InvalidRequest)
 	}
 	if count >= command.MaxPins {
-		return fmt.Errorf("there are %d pins already, end some or wait until they lapse: %w", count, kafka.PolicyViolation)
+		return fmt.Errorf("there are already %d pins; release some or wait until they expire: %w",
+			count, kafka.PolicyViolation)
 	}
 	t.observe(cmd.ElapsedMs)
 	t.batch.Set(state.SpaceTier, pinKey(cmd.Pin.ID), encodePin(cmd.Pin))
@@ -38,13 +39,13 @@ func (t *transition) checkPin(pin command.Pin, now int64) error {
 	case !found:
 		return fmt.Errorf("topic %s: %w", pin.TopicID, kafka.UnknownTopicID)
 	case pin.ID.IsZero() || len(pin.Ranges) == 0 || len(pin.Ranges) > command.MaxPinRanges:
-		return fmt.Errorf("pin %s of %d ranges is none: %w", pin.ID, len(pin.Ranges), kafka.InvalidRequest)
+		return fmt.Errorf("invalid pin %s with %d ranges: %w", pin.ID, len(pin.Ranges), kafka.InvalidRequest)
 	case pin.DeadlineMs <= now:
-		return fmt.Errorf("the deadline %d ms is over at %d ms: %w", pin.DeadlineMs, now, kafka.InvalidRequest)
+		return fmt.Errorf("the deadline %d ms has passed at %d ms: %w", pin.DeadlineMs, now, kafka.InvalidRequest)
 	}
 	for i, part := range pin.Ranges {
 		if part.From < 0 || part.To < part.From || i > 0 && part.Partition <= pin.Ranges[i-1].Partition {
-			return fmt.Errorf("range [%d, %d) of partition %d is none, or not in order: %w",
+			return fmt.Errorf("range [%d, %d) of partition %d is invalid or out of order: %w",
 				part.From, part.To, part.Partition, kafka.InvalidRequest)
 		}
 		if !topic.Has(part.Partition) {
@@ -74,7 +75,7 @@ func (t *transition) extendPin(cmd command.ExtendPin) error {
 		return err
 	}
 	if now := max(cmd.ElapsedMs, t.image.ElapsedMs); cmd.DeadlineMs <= now {
-		return fmt.Errorf("the deadline %d ms is over at %d ms: %w", cmd.DeadlineMs, now, kafka.InvalidRequest)
+		return fmt.Errorf("the deadline %d ms has passed at %d ms: %w", cmd.DeadlineMs, now, kafka.InvalidRequest)
 	}
 	t.observe(cmd.ElapsedMs)
 	pin.DeadlineMs = cmd.DeadlineMs
@@ -94,7 +95,7 @@ func (t *transition) lapsePins(elapsedMs int64) {
 
 func (t *transition) checkpointWritten(cmd command.CheckpointWritten) error {
 	if cmd.Checkpoint.ID.IsZero() || cmd.Checkpoint.Index > t.index {
-		return fmt.Errorf("checkpoint %s of index %d is not one of this log at %d: %w",
+		return fmt.Errorf("checkpoint %s at index %d does not belong to this log, which is at index %d: %w",
 			cmd.Checkpoint.ID, cmd.Checkpoint.Index, t.index, kafka.InvalidRequest)
 	}
 	var known []command.CheckpointID
@@ -103,7 +104,7 @@ func (t *transition) checkpointWritten(cmd command.CheckpointWritten) error {
 		return nil
 	}))
 	if len(known) > 0 && known[len(known)-1].Index > cmd.Checkpoint.Index {
-		return fmt.Errorf("checkpoint %s of index %d is older than the newest, of index %d: %w",
+		return fmt.Errorf("checkpoint %s at index %d is older than the latest one, at index %d: %w",
 			cmd.Checkpoint.ID, cmd.Checkpoint.Index, known[len(known)-1].Index, kafka.InvalidRequest)
 	}
 	t.observe(cmd.ElapsedMs)

@@ -33,7 +33,7 @@ func (s *Store) Quorum(ctx context.Context) (image.Quorum, error) {
 	defer cancel()
 	answer, err := ControllerView{s}.Ask(ctx, askQuorum, nil)
 	if err != nil {
-		s.options.Logger.Warn("the leader of the metadata quorum does not tell how that is", "error", err)
+		s.options.Logger.Warn("failed to get the quorum status from the leader of the metadata quorum", "err", err)
 		own, err := s.ownQuorum()
 		own.Leader = kafka.NoBroker
 		return own, err
@@ -120,7 +120,7 @@ func (s *Store) AddVoter(ctx context.Context, id kafka.BrokerID, address string,
 		return err
 	}
 	if node, _ := state.Node(id); node.Wanted {
-		return fmt.Errorf("node %d is a voter already; to give it another address, remove it first: %w", id,
+		return fmt.Errorf("node %d is already a voter; to change its address, remove it first: %w", id,
 			kafka.DuplicateVoter)
 	}
 	err = s.alterVoters(ctx, command.AlterVoters{Add: []command.Voter{{ID: id, Address: address}}})
@@ -128,10 +128,10 @@ func (s *Store) AddVoter(ctx context.Context, id kafka.BrokerID, address string,
 		return err
 	}
 	if err := s.alterVoters(ctx, command.AlterVoters{Remove: []kafka.BrokerID{id}}); err != nil {
-		return fmt.Errorf("node %d does not vote yet, and was not taken out again: %w", id, err)
+		return fmt.Errorf("node %d is not a voter yet, and its addition could not be undone: %w", id, err)
 	}
-	return fmt.Errorf("node %d at %s has not caught up with the metadata in %v, and was not made a voter: "+
-		"start it first: %w", id, address, patience, kafka.RequestTimedOut)
+	return fmt.Errorf("node %d at %s did not catch up with the metadata in %v and was not made a voter: start it first: "+
+		"%w", id, address, patience, kafka.RequestTimedOut)
 }
 
 // awaitVote tells whether a node gets its vote within a time.
@@ -160,9 +160,9 @@ func (s *Store) RemoveVoter(ctx context.Context, id kafka.BrokerID, directory ka
 	node, _ := state.Node(id)
 	switch isThere := !node.Directory.IsZero(); {
 	case !node.Wanted:
-		return fmt.Errorf("node %d is no voter: %w", id, kafka.VoterNotFound)
+		return fmt.Errorf("node %d is not a voter: %w", id, kafka.VoterNotFound)
 	case isThere && directory.IsZero():
-		return fmt.Errorf("name the metadata directory of node %d, too: it is %s: %w", id, node.Directory,
+		return fmt.Errorf("also specify the metadata directory of node %d, which is %s: %w", id, node.Directory,
 			kafka.InvalidRequest)
 	case isThere && directory != node.Directory:
 		return fmt.Errorf("node %d has the metadata directory %s, not %s: %w", id, node.Directory, directory,
@@ -178,8 +178,8 @@ func (s *Store) quorumToChange(ctx context.Context) (image.Quorum, error) {
 			kafka.UnsupportedVersion)
 	}
 	if s.options.Cluster == nil {
-		return image.Quorum{}, fmt.Errorf("this node is alone: set controller.quorum.voters on it, with an address that "+
-			"other machines can reach, to let others join: %w", kafka.UnsupportedVersion)
+		return image.Quorum{}, fmt.Errorf("this node is standalone: to let others join, set controller.quorum.voters on "+
+			"it, with an address that other machines can reach: %w", kafka.UnsupportedVersion)
 	}
 	return s.Quorum(ctx)
 }
@@ -214,7 +214,7 @@ func encodeQuorum(state image.Quorum) []byte {
 }
 
 func parseQuorum(data []byte) (image.Quorum, error) {
-	return parseMessage("the state of the quorum", data, readQuorum)
+	return parseMessage("the quorum status", data, readQuorum)
 }
 
 func readQuorum(c *command.Cursor) image.Quorum {

@@ -96,13 +96,14 @@ func (s *Store) Reign() (term uint64, err error) {
 	ctx, cancel := context.WithTimeout(s.running, leaderPatience)
 	defer cancel()
 	if err := s.AwaitWatchers(ctx); err != nil {
-		return 0, fmt.Errorf("%w: its broker lags behind the metadata: %w", ErrNotLeader, err)
+		return 0, fmt.Errorf("%w: its broker has not caught up with the metadata: %w", ErrNotLeader, err)
 	}
 	if err := s.ConfirmLeader(); err != nil {
 		return 0, err
 	}
 	if present := s.raft.Load().CurrentTerm(); present != term {
-		return 0, fmt.Errorf("it led in term %d and has not begun to in term %d: %w", term, present, ErrNotLeader)
+		return 0, fmt.Errorf("it was the leader in term %d and has not taken over in term %d: %w",
+			term, present, ErrNotLeader)
 	}
 	return term, nil
 }

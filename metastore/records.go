@@ -29,7 +29,7 @@ func parseVersions[T any](what string, value []byte, newest uint8, read func(*co
 	c := command.NewCursor(value)
 	version := c.Uint8()
 	if version < recordVersion || version > newest {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	record := read(&c, version)
 	if err := c.Finish(); err != nil {
@@ -49,7 +49,7 @@ func parseNumber(what string, value []byte) (int64, error) {
 	case 8:
 		return int64(binary.BigEndian.Uint64(value)), nil
 	}
-	return 0, fmt.Errorf("%s in the state database has %d bytes instead of 8", what, len(value))
+	return 0, fmt.Errorf("%s in the state database has %d bytes, expected 8", what, len(value))
 }
 
 // encodeBroker writes the first version, which older programs read, for what that can hold.
@@ -247,20 +247,21 @@ func encodeTier(tier *image.TierState) []byte {
 }
 
 func parseTier(value []byte) (*image.TierState, error) {
-	return parseVersions("a tier state", value, recordVersion3, func(c *command.Cursor, version uint8) *image.TierState {
-		tier := &image.TierState{
-			Start: c.Int64(), End: c.Int64(), LeaderEpoch: c.LeaderEpoch(),
-			Version: c.Int64(), Bytes: c.Int64(), Segments: c.Int64(),
-		}
-		if version > recordVersion {
-			tier.Cleaned = image.Cleaned(c.Cleaned())
-		}
-		if version > recordVersion2 {
-			tier.EndEpoch = c.LeaderEpoch()
-			tier.EndsInEpochZero = tier.EndEpoch == 0
-		}
-		return tier
-	})
+	return parseVersions("a tiered storage state",
+		value, recordVersion3, func(c *command.Cursor, version uint8) *image.TierState {
+			tier := &image.TierState{
+				Start: c.Int64(), End: c.Int64(), LeaderEpoch: c.LeaderEpoch(),
+				Version: c.Int64(), Bytes: c.Int64(), Segments: c.Int64(),
+			}
+			if version > recordVersion {
+				tier.Cleaned = image.Cleaned(c.Cleaned())
+			}
+			if version > recordVersion2 {
+				tier.EndEpoch = c.LeaderEpoch()
+				tier.EndsInEpochZero = tier.EndEpoch == 0
+			}
+			return tier
+		})
 }
 
 // reservation is an upload id that may be committed until it lapses.

@@ -34,14 +34,14 @@ func (s *Store) recover() error {
 	if len(snapshots) == 0 {
 		switch {
 		case applied > last:
-			return fmt.Errorf("the metadata log in %s ends at %d, but the state has %d commands of it: "+
-				"put the log's folder back as it was", s.options.Dir, last, applied)
+			return fmt.Errorf("the metadata log in %s ends at %d, but the state has applied %d commands: restore the log's "+
+				"directory as it was", s.options.Dir, last, applied)
 		case last == 0 && s.options.Cluster == nil:
 			return s.bootstrap(raft.ServerAddress(serverID(s.options.NodeID)))
 		case last == 0:
 			return s.clearUnfinished(0) // Run finds out which cluster it is to belong to
 		case first > 1:
-			return fmt.Errorf("the metadata log in %s begins at %d and has no snapshot: put the folder back as it was",
+			return fmt.Errorf("the metadata log in %s starts at %d and has no snapshot: restore the directory as it was",
 				s.options.Dir, first)
 		}
 		return s.clearUnfinished(applied)
@@ -69,11 +69,11 @@ func (s *Store) recoverFromSnapshot(applied uint64, newest *raft.SnapshotMeta) e
 	first, last := s.logRange()
 	switch {
 	case applied > max(last, newest.Index):
-		return fmt.Errorf("the metadata log in %s ends at %d, but the state has %d commands of it: "+
-			"put the log's folder back as it was", s.options.Dir, max(last, newest.Index), applied)
+		return fmt.Errorf("the metadata log in %s ends at %d, but the state has applied %d commands: restore the log's "+
+			"directory as it was", s.options.Dir, max(last, newest.Index), applied)
 	case last > newest.Index && first > newest.Index+1:
-		return fmt.Errorf("the metadata log in %s begins at %d, but its snapshot ends at %d: "+
-			"put the folder back as it was", s.options.Dir, first, newest.Index)
+		return fmt.Errorf("the metadata log in %s starts at %d, but its snapshot ends at %d: restore the directory as it was",
+			s.options.Dir, first, newest.Index)
 	case applied >= newest.Index:
 		return nil
 	}

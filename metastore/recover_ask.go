@@ -47,14 +47,14 @@ func (r *Recovery) Voters(ctx context.Context) []VoterState {
 // ask fails if a voter is not there any more, with the disk on which it has voted.
 func (r *Recovery) ask(ctx context.Context, address string, voter quorum.Server) (leader kafka.BrokerID, err error) {
 	if address == "" {
-		return kafka.NoBroker, fmt.Errorf("nothing says where node %d listens", voter.ID)
+		return kafka.NoBroker, fmt.Errorf("the address of node %d is unknown", voter.ID)
 	}
 	by, said, err := r.store.greet(ctx, address)
 	switch {
 	case err != nil:
 		return kafka.NoBroker, err
 	case by.Directory != voter.Directory:
-		return said.leader, fmt.Errorf("node %d is there with another disk", by.Node)
+		return said.leader, fmt.Errorf("node %d is running there with a different disk", by.Node)
 	}
 	return said.leader, nil
 }

@@ -64,7 +64,7 @@ func (s *Store) askPosition(ctx context.Context, node kafka.BrokerID, address st
 	defer cancel()
 	response, err := s.peers.CallNode(ctx, node, address, callGreet, []byte(positionRequest))
 	if err != nil {
-		return Position{}, errors.New("it does not respond") // Voters has the details
+		return Position{}, errors.New("it is not responding") // Voters has the details
 	}
 	if len(response) == 0 || response[0] != positionResponse {
 		return Position{}, errors.New("it runs an older release")

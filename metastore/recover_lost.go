@@ -47,7 +47,7 @@ func (r *Recovery) AddTopic(topic command.RestoredTopic) ([]MovedPartition, erro
 	err := r.change(func(t *transition) error {
 		left := withDirectories(t.image)
 		if len(left) == 0 {
-			return fmt.Errorf("topic %s needs a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
+			return fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
 		}
 		for i := range topic.Partitions {
 			broker, p := left[i%len(left)], &topic.Partitions[i]

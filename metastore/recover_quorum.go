@@ -38,7 +38,7 @@ func ParsePosition(text string) (Position, error) {
 	p.Term, termErr = strconv.ParseUint(term, 10, 64)
 	p.Index, indexErr = strconv.ParseUint(index, 10, 64)
 	if termErr != nil || indexErr != nil {
-		return Position{}, fmt.Errorf("%q is not a position TERM:INDEX", text)
+		return Position{}, fmt.Errorf("%q is not a position in the form TERM:INDEX", text)
 	}
 	return p, nil
 }
@@ -62,8 +62,7 @@ const (
 const recoveringKey = "firn.recovering"
 
 // errRecovering says that a recovery was cut short.
-var errRecovering = errors.New("the recovery of the cluster was not finished: give `firn cluster recover --execute` " +
-	"again")
+var errRecovering = errors.New("cluster recovery was interrupted: run `firn cluster recover --execute` again")
 
 // Recovery makes a stopped node the only voter of its cluster, which has lost the majority of its voters for good. What
 // its log has counts as committed. Nothing is written before Commit.

@@ -291,7 +291,7 @@ func TestAStateWithoutItsLogIsRefused(t *testing.T) {
 				if err := damage(t, fs); err != nil {
 					t.Fatal(err)
 				}
-				if err := openError(t, fs, 1); err == nil || !strings.Contains(err.Error(), "put the") {
+				if err := openError(t, fs, 1); err == nil || !strings.Contains(err.Error(), "restore the") {
 					t.Errorf("the start: %v", err)
 				}
 			})

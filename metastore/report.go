@@ -53,7 +53,7 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	s.leaderFound.Store(&leader)
 	if leader.Address == "" {
 		s.locator.suspect()
-		s.waitsFor("nobody leads the quorum" + cause)
+		s.waitsFor("the quorum has no leader" + cause)
 		return false
 	}
 	message := reportMessage{lastIndex: running.LastIndex(), features: s.options.Cluster.Features}
@@ -64,7 +64,7 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	}
 	if err != nil {
 		s.locator.suspect()
-		s.waitsFor("the leader does not answer: " + err.Error())
+		s.waitsFor("the leader is not responding: " + err.Error())
 		r.checkCluster(err)
 		return false
 	}
@@ -95,8 +95,8 @@ func (r *reporter) unheard(running *raft.Raft) string {
 	if address := r.store.addressOf(id); address != "" {
 		at = " at " + address
 	}
-	return fmt.Sprintf("the leader answers, and its log does not arrive: either the network holds it up, or another "+
-		"process with node.id=%d and a copy of this node's disks%s gets it", id, at)
+	return fmt.Sprintf("the leader responds, but its log does not arrive: either the network delays it, or another "+
+		"process with node.id=%d and a copy of this node's disks%s receives it", id, at)
 }
 
 // findLeader finds the leader: by raft or, as long as that has heard from none, by asking the voters, all at once:
@@ -144,8 +144,8 @@ func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, cause s
 func (r *reporter) checkCluster(err error) {
 	var refusal *peer.Refusal
 	if errors.As(err, &refusal) && refusal.Reason == peer.AnotherCluster && r.store.isEmpty() {
-		r.store.fail(errors.New("the cluster that this node has joined is gone before it had any of its metadata: " +
-			"start the node again to look for another"))
+		r.store.fail(errors.New("the cluster that this node joined disappeared before the node received its metadata: " +
+			"restart the node to look for another"))
 	}
 }
 

@@ -24,7 +24,7 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 		return err
 	}
 	if len(restored.Partitions) == 0 {
-		return fmt.Errorf("topic %q needs at least one partition: %w", restored.Name, kafka.InvalidPartitions)
+		return fmt.Errorf("topic %q requires at least one partition: %w", restored.Name, kafka.InvalidPartitions)
 	}
 	for i := range restored.Partitions {
 		p := &restored.Partitions[i]
@@ -61,7 +61,7 @@ func (t *transition) restoredTopic(restored *command.RestoredTopic) (*image.Topi
 			return nil, fmt.Errorf("topic %s: %w", restored.ID, kafka.UnknownTopicID)
 		}
 		if topic.Name != restored.Name || int(restored.First) != len(topic.Partitions) {
-			return nil, fmt.Errorf("topic %q has %d partitions, not %d, or another name than %q: %w",
+			return nil, fmt.Errorf("topic %q has %d partitions instead of %d, or is not named %q: %w",
 				topic.Name, len(topic.Partitions), restored.First, restored.Name, kafka.InvalidPartitions)
 		}
 		return topic, nil
@@ -89,7 +89,7 @@ func (t *transition) restoredTopic(restored *command.RestoredTopic) (*image.Topi
 // checkRestored checks that a partition's items are what its tier state says.
 func checkRestored(p *command.RestoredPartition, origins int) error {
 	if p.LeaderEpoch < 0 {
-		return fmt.Errorf("leader epoch %d is none: %w", p.LeaderEpoch, kafka.InvalidRequest)
+		return fmt.Errorf("invalid leader epoch %d: %w", p.LeaderEpoch, kafka.InvalidRequest)
 	}
 	if !p.Tiered {
 		return nil
@@ -109,7 +109,7 @@ func checkRestored(p *command.RestoredPartition, origins int) error {
 	}
 	tier := image.TierState{Segments: p.Segments, Bytes: p.Bytes}
 	if p.Start < 0 || end != p.End || p.Version < 1 || len(p.Items) == 0 && p.Segments != 0 {
-		return fmt.Errorf("%d items up to offset %d are no range [%d, %d) at version %d: %w",
+		return fmt.Errorf("%d items up to offset %d do not match the range [%d, %d) at version %d: %w",
 			len(p.Items), end, p.Start, p.End, p.Version, kafka.InvalidRequest)
 	}
 	if len(p.Items) == 0 {

@@ -129,7 +129,7 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 		// A node that was taken out of a cluster is no longer listed, and may be put in again.
 		isOther := server.ID != s.options.NodeID
 		if isOther && (server.Directory.IsZero() || server.Directory == s.Directory()) {
-			return fmt.Errorf("the metadata in %s belongs to node %d, not to %d: set node.id to what it was",
+			return fmt.Errorf("the metadata in %s belongs to node %d, not to %d: restore the previous node.id",
 				s.options.Dir, server.ID, s.options.NodeID)
 		}
 		if server.Votes {
@@ -140,11 +140,12 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 	switch {
 	case votes == 1 && own:
 	case s.options.Misconfigured != nil:
-		return fmt.Errorf("the metadata in %s is shared with other nodes, which this node cannot join: %w", s.options.Dir,
+		return fmt.Errorf("the metadata in %s belongs to a cluster of several nodes, which this node cannot join: %w",
+			s.options.Dir,
 			s.options.Misconfigured)
 	case s.options.Cluster == nil:
-		return fmt.Errorf("the metadata in %s is shared with other nodes, and the settings name none: set "+
-			"controller.quorum.voters and the controller's listener as they were", s.options.Dir)
+		return fmt.Errorf("the metadata in %s belongs to a cluster of several nodes, but none is configured: restore "+
+			"controller.quorum.voters and the controller listener", s.options.Dir)
 	default:
 		return nil
 	}
@@ -153,7 +154,7 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 		serverID(s.options.NodeID), transport.LocalAddr(), request, &raft.TimeoutNowResponse{})
 	if err != nil {
 		// It only costs time: raft stands for election by itself a little later.
-		s.options.Logger.Warn("the sole voter of the metadata quorum waits for its election", "error", err)
+		s.options.Logger.Warn("the only voter of the metadata quorum is still waiting to be elected", "err", err)
 	}
 	return nil
 }

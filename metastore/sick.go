@@ -55,10 +55,11 @@ func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 		}
 		transport.Suspend(suspended)
 		if suspended {
-			s.options.Logger.Warn("suspended this node's part in the metadata quorum: a write to the metadata disk hangs",
+			s.options.Logger.Warn("suspended this node's participation in the metadata quorum: a write to the metadata disk "+
+				"hangs",
 				"timeout", s.options.Cluster.DiskTimeout)
 		} else {
-			s.options.Logger.Info("resumed this node's part in the metadata quorum")
+			s.options.Logger.Info("resumed this node's participation in the metadata quorum")
 		}
 		select {
 		case s.suspension <- struct{}{}:
@@ -164,5 +165,5 @@ func (s *Store) successors(running *raft.Raft, sick bool) (voters []quorum.Serve
 	return slices.DeleteFunc(voters, func(voter quorum.Server) bool {
 		broker, _ := img.Broker(voter.ID)
 		return silent(voter) || behind(voter) || broker.Sick()
-	}), "this node is sick"
+	}), "this node is unhealthy"
 }

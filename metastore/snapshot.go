@@ -62,15 +62,15 @@ func writeSnapshot(sink io.Writer, frozen *state.Snapshot) error {
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("write a snapshot of the metadata: %w", err)
+			return fmt.Errorf("write a metadata snapshot: %w", err)
 		}
 	}
 	_, _ = w.Write(binary.BigEndian.AppendUint64([]byte{0}, keys))
 	if err := w.Flush(); err != nil {
-		return fmt.Errorf("write a snapshot of the metadata: %w", err)
+		return fmt.Errorf("write a metadata snapshot: %w", err)
 	}
 	if _, err := sink.Write(checksum.Sum(nil)); err != nil {
-		return fmt.Errorf("write a snapshot of the metadata: %w", err)
+		return fmt.Errorf("write a metadata snapshot: %w", err)
 	}
 	return nil
 }
@@ -93,9 +93,9 @@ func openSnapshot(source io.Reader) (*snapshotReader, uint64, error) {
 	case err != nil:
 		return nil, 0, err
 	case !bytes.HasPrefix(header, []byte(snapshotMagic)):
-		return nil, 0, errors.New("this is not a snapshot of the metadata")
+		return nil, 0, errors.New("not a metadata snapshot")
 	case header[len(snapshotMagic)] != snapshotVersion:
-		return nil, 0, fmt.Errorf("a snapshot of version %d is not known to this program", header[len(snapshotMagic)])
+		return nil, 0, fmt.Errorf("snapshot version %d is not supported by this release", header[len(snapshotMagic)])
 	}
 	return r, binary.BigEndian.Uint64(header[len(snapshotMagic)+1:]), nil
 }
@@ -113,7 +113,7 @@ func cutShort(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return fmt.Errorf("read a snapshot of the metadata: %w", err)
+	return fmt.Errorf("read a metadata snapshot: %w", err)
 }
 
 func (r *snapshotReader) length(limit uint64) (uint64, error) {
@@ -122,7 +122,7 @@ func (r *snapshotReader) length(limit uint64) (uint64, error) {
 		return 0, cutShort(err)
 	}
 	if length > limit {
-		return 0, fmt.Errorf("a snapshot of the metadata has a length of %d, the limit is %d", length, limit)
+		return 0, fmt.Errorf("a metadata snapshot has a length field of %d, the limit is %d", length, limit)
 	}
 	return length, nil
 }
@@ -171,7 +171,7 @@ func (r *snapshotReader) finish() error {
 		return cutShort(err)
 	}
 	if binary.BigEndian.Uint32(sum) != want || binary.BigEndian.Uint64(count) != r.keys {
-		return errors.New("a snapshot of the metadata is damaged: its checksum or its number of keys is wrong")
+		return errors.New("corrupt metadata snapshot: wrong checksum or number of keys")
 	}
 	return io.EOF
 }
@@ -218,7 +218,7 @@ func readSnapshot(source io.Reader, db *state.DB) (err error) {
 // replaceUpTo has the bulk replace the spaces behind one, up to another: also those of which the snapshot has nothing.
 func replaceUpTo(bulk *state.Bulk, done, next state.Space) (state.Space, error) {
 	if !isReplicated(next) {
-		return done, fmt.Errorf("a snapshot of the metadata has a key of space %q", next)
+		return done, fmt.Errorf("a metadata snapshot has a key in the unexpected key space %q", next)
 	}
 	for _, space := range state.ReplicatedSpaces() {
 		if space > done && space <= next {

@@ -28,7 +28,7 @@ var (
 	// ErrUnknownOutcome: the command may have been applied, may be applied later, or never. Read the state to find out.
 	ErrUnknownOutcome = fmt.Errorf("the outcome of the command is unknown: %w", kafka.RequestTimedOut)
 	// ErrNotLeader: the command was not applied, because this node does not lead the metadata quorum.
-	ErrNotLeader = fmt.Errorf("this node does not lead the metadata quorum: %w", kafka.NotController)
+	ErrNotLeader = fmt.Errorf("this node is not the leader of the metadata quorum: %w", kafka.NotController)
 	// ErrStopped: the command was not applied, because the store has stopped.
 	ErrStopped = fmt.Errorf("the metadata store has stopped: %w", kafka.NotController)
 )

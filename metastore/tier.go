@@ -71,7 +71,7 @@ func (t *transition) tierCleaned(cmd command.TierCleaned) (any, error) {
 		return tier, err
 	}
 	if offset := cmd.Cleaned.Offset; offset < 0 || offset > tier.End {
-		return tier, fmt.Errorf("what is remote ends at %d and cannot be cleaned up to %d: %w", tier.End, offset,
+		return tier, fmt.Errorf("the remote segments end at offset %d and cannot be compacted up to %d: %w", tier.End, offset,
 			command.ErrTierMoved)
 	}
 	tier.Cleaned = image.Cleaned(cmd.Cleaned)
@@ -88,7 +88,7 @@ func (t *transition) openTier(cmd command.OpenTier) (any, error) {
 		return *partition.Tier, nil
 	}
 	if cmd.Start < 0 {
-		return image.TierState{}, fmt.Errorf("a log cannot start at %d: %w", cmd.Start, kafka.InvalidRequest)
+		return image.TierState{}, fmt.Errorf("invalid log start offset %d: %w", cmd.Start, kafka.InvalidRequest)
 	}
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, image.TierState{Start: cmd.Start, End: cmd.Start}), nil
 }
@@ -119,16 +119,16 @@ func (t *transition) reserveUploads(cmd command.ReserveUploads) (any, error) {
 // are random, so that it can only be a mistake of the proposer's.
 func (t *transition) checkReservation(cmd command.ReserveUploads) error {
 	if len(cmd.UploadIDs) == 0 || len(cmd.UploadIDs) > command.MaxReservedUploads {
-		return fmt.Errorf("%d upload ids cannot be reserved at once: %w", len(cmd.UploadIDs), kafka.InvalidRequest)
+		return fmt.Errorf("cannot reserve %d upload ids at once: %w", len(cmd.UploadIDs), kafka.InvalidRequest)
 	}
 	if now := max(cmd.ElapsedMs, t.image.ElapsedMs); cmd.DeadlineMs <= now {
-		return fmt.Errorf("the deadline %d ms is over at %d ms: %w", cmd.DeadlineMs, now, kafka.InvalidRequest)
+		return fmt.Errorf("the deadline %d ms has passed at %d ms: %w", cmd.DeadlineMs, now, kafka.InvalidRequest)
 	}
 	for _, upload := range cmd.UploadIDs {
 		if upload.IsZero() ||
 			t.get(uploadKey(keyReservation, cmd.Partition, upload)) != nil ||
 			t.get(uploadKey(keyGarbage, cmd.Partition, upload)) != nil {
-			return fmt.Errorf("upload id %s is not a new one: %w", upload, kafka.InvalidRequest)
+			return fmt.Errorf("upload id %s is not new: %w", upload, kafka.InvalidRequest)
 		}
 	}
 	return nil
@@ -144,14 +144,14 @@ func (t *transition) commitSegment(cmd command.CommitSegment) (any, error) {
 		return tier, err
 	}
 	if entry.LeaderEpoch > cmd.LeaderEpoch {
-		return tier, fmt.Errorf("the segment's leader epoch %d is above the leader's %d: %w",
+		return tier, fmt.Errorf("the segment's leader epoch %d is greater than the current leader epoch %d: %w",
 			entry.LeaderEpoch, cmd.LeaderEpoch, kafka.InvalidRequest)
 	}
 	if err := t.checkOrigin(cmd.Partition, entry.Origin()); err != nil {
 		return tier, err
 	}
 	if cmd.Version != tier.Version || entry.BaseOffset != tier.End {
-		return tier, fmt.Errorf("segment [%d, %d) at version %d does not follow the remote end %d at version %d: %w",
+		return tier, fmt.Errorf("segment [%d, %d) at version %d does not follow the remote end offset %d at version %d: %w",
 			entry.BaseOffset, entry.EndOffset, cmd.Version, tier.End, tier.Version, command.ErrTierMoved)
 	}
 	if err := t.consume(cmd.Partition, entry.UploadID); err != nil {
@@ -196,7 +196,7 @@ func (t *transition) consume(tp kafka.TopicIDPartition, uploads ...kafka.UUID) e
 func (t *transition) checkOrigin(tp kafka.TopicIDPartition, origin int) error {
 	topic, _ := t.image.HeadingByID(tp.ID)
 	if want := topic.Origin(); origin != want {
-		return fmt.Errorf("an object of %s has origin %d instead of %d: %w", tp, origin, want, kafka.InvalidRequest)
+		return fmt.Errorf("an object of %s has origin %d, expected %d: %w", tp, origin, want, kafka.InvalidRequest)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (t *transition) advanceStart(cmd command.AdvanceStart) (any, error) {
 		return tier, err
 	}
 	if gone == 0 && cmd.Below.Segments < hidden.Segments {
-		return tier, fmt.Errorf("%d segments below %d, where %d have gone already, make no sense: %w",
+		return tier, fmt.Errorf("inconsistent count of %d segments below offset %d, where %d were already removed: %w",
 			cmd.Below.Segments, cmd.Start, hidden.Segments, kafka.InvalidRequest)
 	}
 	elapsedMs := t.observe(cmd.ElapsedMs)

@@ -25,7 +25,7 @@ func (t *transition) createTopic(new command.NewTopic) error {
 		return err
 	}
 	if len(new.Partitions) == 0 {
-		return fmt.Errorf("topic %q needs at least one partition: %w", new.Name, kafka.InvalidPartitions)
+		return fmt.Errorf("topic %q requires at least one partition: %w", new.Name, kafka.InvalidPartitions)
 	}
 	if err := t.checkReplicas(new.Partitions); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (t *transition) checkNewTopic(name string, id kafka.TopicID) error {
 		return err
 	}
 	if _, taken := t.image.TopicByID(id); taken || id.IsZero() || t.isDeleted(id) {
-		return fmt.Errorf("topic id %s is not a new one: %w", id, kafka.InvalidRequest)
+		return fmt.Errorf("topic id %s is not new: %w", id, kafka.InvalidRequest)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (t *transition) checkReplicas(partitions []command.NewPartition) error {
 
 func checkReplicationFactor(replicationFactor int16) error {
 	if replicationFactor < 0 {
-		return fmt.Errorf("%d is no number of replicas: %w", replicationFactor, kafka.InvalidReplicationFactor)
+		return fmt.Errorf("invalid replication factor %d: %w", replicationFactor, kafka.InvalidReplicationFactor)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (t *transition) createPartitions(cmd command.CreatePartitions) error {
 		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
 	}
 	if int(cmd.Existing) != len(topic.Partitions) || len(cmd.Partitions) == 0 {
-		return fmt.Errorf("topic %q has %d partitions, not %d, and %d are to be added: %w",
+		return fmt.Errorf("topic %q has %d partitions instead of %d, with %d to be added: %w",
 			topic.Name, len(topic.Partitions), cmd.Existing, len(cmd.Partitions), kafka.InvalidPartitions)
 	}
 	if err := t.checkReplicas(cmd.Partitions); err != nil {
@@ -206,7 +206,7 @@ func (t *transition) alterConfigs(cmd command.AlterConfigs) error {
 		t.setConfigs(keyBrokerConfig, cmd.Name, configs)
 	case command.ResourceGroup:
 		if cmd.Name == "" {
-			return fmt.Errorf("a group has a name: %w", kafka.InvalidRequest)
+			return fmt.Errorf("a group name is required: %w", kafka.InvalidRequest)
 		}
 		configs := alter(t.image.GroupConfig(cmd.Name), cmd.Ops)
 		t.image = t.image.WithGroupConfig(cmd.Name, configs)

@@ -95,7 +95,7 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 		t.topicCollected(cmd)
 		return nil, nil
 	default:
-		t.fault = fmt.Errorf("command %s has no place in the state machine", cmd.Type())
+		t.fault = fmt.Errorf("command %s is not handled by the state machine", cmd.Type())
 		return nil, t.fault
 	}
 }
@@ -157,7 +157,7 @@ func (t *transition) registerBroker(cmd command.RegisterBroker) (any, error) {
 
 func (t *transition) allocateProducerIDs(cmd command.AllocateProducerIDs) (any, error) {
 	if cmd.Count < 1 || cmd.Count > command.MaxProducerIDBlock {
-		return nil, fmt.Errorf("a block of %d producer ids cannot be given: %w", cmd.Count, kafka.InvalidRequest)
+		return nil, fmt.Errorf("cannot allocate a block of %d producer ids: %w", cmd.Count, kafka.InvalidRequest)
 	}
 	block := command.ProducerIDBlock{First: t.image.NextProducerID, End: t.image.NextProducerID + int64(cmd.Count)}
 	t.image = t.image.With(func(next *image.Image) { next.NextProducerID = block.End })

@@ -22,13 +22,13 @@ func (t *transition) alterVoters(cmd command.AlterVoters) error {
 	})
 	for _, added := range cmd.Add {
 		if _, _, err := net.SplitHostPort(added.Address); err != nil || added.ID < 0 {
-			return fmt.Errorf("voter %d at %q needs an id and an address with a port: %w",
+			return fmt.Errorf("voter %d at %q requires an id and an address with a port: %w",
 				added.ID, added.Address, kafka.InvalidRequest)
 		}
 		voters = append(voters, image.Voter(added))
 	}
 	if len(voters) == 0 {
-		return fmt.Errorf("the metadata needs a voter: %w", kafka.InvalidRequest)
+		return fmt.Errorf("the metadata quorum requires at least one voter: %w", kafka.InvalidRequest)
 	}
 	slices.SortFunc(voters, func(a, b image.Voter) int { return cmp.Compare(a.ID, b.ID) })
 	t.image = t.image.With(func(next *image.Image) { next.Voters = voters })

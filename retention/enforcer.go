@@ -15,7 +15,7 @@ import (
 
 // ErrUnknown says that what a log holds is not known yet. It is the way of things for a moment after a start, so nobody
 // is told; the log is left alone.
-var ErrUnknown = errors.New("what the log holds is not known yet")
+var ErrUnknown = errors.New("the log's segments are not known yet")
 
 // Log is a log as retention needs it.
 type Log interface {
@@ -112,7 +112,7 @@ func (e *Enforcer) enforceAll(ctx context.Context, work []kafka.TopicPartition) 
 		retained += bytes
 		if err != nil && !errors.Is(err, ErrUnknown) {
 			e.metrics.failures.Inc()
-			e.options.Logger.Warn("retention left a log alone, the next run tries again",
+			e.options.Logger.Warn("failed to apply retention to log; retrying at the next run",
 				"partition", tp.String(), "err", err)
 		}
 	}
@@ -153,7 +153,7 @@ func (e *Enforcer) enforce(ctx context.Context, tp kafka.TopicPartition) (retain
 	}
 	if start > state.LogStart {
 		if err := log.MoveLogStart(ctx, start); err != nil {
-			return retained, fmt.Errorf("move the log start offset to %d: %w", start, err)
+			return retained, fmt.Errorf("advance the log start offset to %d: %w", start, err)
 		}
 		e.metrics.logStartMoves.Inc()
 		state.LogStart = start

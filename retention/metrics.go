@@ -21,23 +21,23 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	m := &metrics{
 		logStartMoves: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_retention_log_start_moves_total",
-			Help: "Times that retention moved a log start offset.",
+			Help: "Times that retention advanced a log start offset.",
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_retention_failures_total",
-			Help: "Runs over one log that ended with an error and are tried again.",
+			Help: "Retention runs over one log that failed and will be retried.",
 		}),
 		deletedBytes: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_retention_deleted_bytes_total",
-			Help: "Bytes of the segments that retention let go, by what made them go.",
+			Help: "Bytes of the segments deleted by retention, by reason.",
 		}, []string{"reason"}),
 		deletedSegments: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_retention_deleted_segments_total",
-			Help: "Segments that retention let go, by what made them go.",
+			Help: "Segments deleted by retention, by reason.",
 		}, []string{"reason"}),
 		retainedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_retention_retained_bytes",
-			Help: "Bytes of all logs, what is both local and remote once, after the last run over all of them.",
+			Help: "Size of all logs after the last retention run. Data in both tiers counts once.",
 		}),
 	}
 	for reason := range reasons {

@@ -88,7 +88,7 @@ func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settings {
 	cfg, err := settings.ResolveTopic(topic.Configs, m.options.Layers(img).Lookup)
 	if err != nil {
-		m.options.Logger.Error("topic settings do not fit any more, the topic is not copied to the object store",
+		m.options.Logger.Error("topic settings are no longer valid; not uploading the topic to tiered storage",
 			"topic", topic.Name, "err", err)
 		return nil
 	}

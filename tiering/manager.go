@@ -168,10 +168,10 @@ func (m *Manager) Manifests() *manifest.Manifests { return m.manifests }
 func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error {
 	partition, found := m.options.Metadata.Image().PartitionByID(tp)
 	if !found {
-		return fmt.Errorf("advance the start of %s: %w", tp, kafka.UnknownTopicOrPartition)
+		return fmt.Errorf("advance the log start offset of %s: %w", tp, kafka.UnknownTopicOrPartition)
 	}
 	if partition.Leader != m.options.BrokerID {
-		return fmt.Errorf("advance the start of %s: %w", tp, kafka.NotLeaderOrFollower)
+		return fmt.Errorf("advance the log start offset of %s: %w", tp, kafka.NotLeaderOrFollower)
 	}
 	for attempt := 1; ; attempt++ {
 		err := m.proposeStart(ctx, tp, partition, offset)
@@ -182,7 +182,7 @@ func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, o
 		case errors.Is(err, command.ErrTierMoved) && attempt < advanceAttempts:
 			m.manifests.Forget(tp) // what was counted is in another reference by now
 		default:
-			return fmt.Errorf("advance the start of %s to %d: %w", tp, offset, err)
+			return fmt.Errorf("advance the log start offset of %s to %d: %w", tp, offset, err)
 		}
 	}
 }

@@ -16,19 +16,19 @@ type lagCollector struct{ manager *Manager }
 
 var (
 	lagBytesDesc = prometheus.NewDesc("kafka_server_brokertopicmetrics_remotecopylagbytes",
-		"Bytes of sealed local segments that are not in the object store yet.", []string{"topic"}, nil)
+		"Bytes of sealed local segments that are not uploaded yet.", []string{"topic"}, nil)
 	lagSegmentsDesc = prometheus.NewDesc("kafka_server_brokertopicmetrics_remotecopylagsegments",
-		"Sealed local segments that are not in the object store yet.", []string{"topic"}, nil)
+		"Sealed local segments that are not uploaded yet.", []string{"topic"}, nil)
 	remoteBytesDesc = prometheus.NewDesc("kafka_server_brokertopicmetrics_remotelogsizebytes",
-		"Bytes of the objects that are part of the log.", []string{"topic"}, nil)
+		"Bytes of the log's remote segments.", []string{"topic"}, nil)
 	remoteCountDesc = prometheus.NewDesc("kafka_server_brokertopicmetrics_remotelogmetadatacount",
-		"Segments in the object store that are part of the log.", []string{"topic"}, nil)
+		"Remote segments of the log.", []string{"topic"}, nil)
 	pendingBytesDesc = prometheus.NewDesc("firn_tier_pending_bytes",
-		"Bytes of local segments that are not in the object store yet, active segments included.", []string{"topic"}, nil)
+		"Bytes of local segments that are not uploaded yet, including active segments.", []string{"topic"}, nil)
 	lagSecondsDesc = prometheus.NewDesc("firn_tier_upload_lag_seconds",
-		"For how long the oldest record has waited for the object store; 0 without one.", []string{"topic"}, nil)
+		"Time that the oldest record has waited to be uploaded, or 0 if none is waiting.", []string{"topic"}, nil)
 	oldestDesc = prometheus.NewDesc("firn_tier_oldest_pending_timestamp_seconds",
-		"When the oldest record that is not in the object store was appended, in Unix time; 0 without one.",
+		"Unix time at which the oldest record that is not uploaded yet was appended, or 0 if there is none.",
 		[]string{"topic"}, nil)
 )
 

@@ -324,7 +324,7 @@ func TestAnUploadThatWaitedTooLongIsMadeAgain(t *testing.T) {
 		if got := b.tierState(); got.Segments != 2 {
 			t.Errorf("%+v, %q", got, b.failures())
 		}
-		if !slices.ContainsFunc(b.failures(), func(failure string) bool { return strings.Contains(failure, "lapsed") }) {
+		if !slices.ContainsFunc(b.failures(), func(failure string) bool { return strings.Contains(failure, "has expired") }) {
 			t.Errorf("%q", b.failures())
 		}
 		b.sleep(time.Hour)

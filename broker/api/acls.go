@@ -18,7 +18,7 @@ import (
 
 // errNoAuthorizer is what requests about ACLs are told, as by Apache Kafka without an authorizer: tools that ask when
 // they start go on without them.
-var errNoAuthorizer = fmt.Errorf("there is no authorizer on this broker: everybody may do everything: %w",
+var errNoAuthorizer = fmt.Errorf("no authorizer is configured on this broker, so all operations are allowed: %w",
 	kafka.SecurityDisabled)
 
 // describeACLs serves DescribeAcls v1–v3. The answer has what any broker had acknowledged before.
@@ -148,7 +148,7 @@ func matchACLs(img *image.Image, filters []kmsg.DeleteACLsRequestFilter) (
 		}
 		for rule := range img.FindACLs(filter) {
 			if listed++; listed > command.MaxAccessChanges {
-				return nil, nil, fmt.Errorf("the filters match more than %d ACLs, so none was deleted: use narrower ones: %w",
+				return nil, nil, fmt.Errorf("the filters match more than %d ACLs, so none was deleted: use narrower filters: %w",
 					command.MaxAccessChanges, kafka.InvalidRequest)
 			}
 			if !seen[rule] {

@@ -34,9 +34,9 @@ func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Re
 		made, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if _, err := h.ensureInternalTopic(made, kafka.GroupMetadataTopic); err != nil {
-			err = fmt.Errorf("%s cannot be made, ask again: %s: %w", kafka.GroupMetadataTopic, err.Error(),
+			err = fmt.Errorf("failed to create %s, retry: %s: %w", kafka.GroupMetadataTopic, err.Error(),
 				kafka.CoordinatorNotAvailable)
-			h.logFailure("offsets cannot be added to a transaction", err)
+			h.logFailure("failed to add offsets to transaction", err)
 			return answer([]txn.Outcome{{Err: err}})
 		}
 		promise, ok := h.addOffsets(request)

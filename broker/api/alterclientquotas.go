@@ -60,7 +60,7 @@ func planQuotas(entries []kmsg.AlterClientQuotasRequestEntry) (*kmsg.AlterClient
 		switch {
 		case err != nil:
 		case named[entity] > 1:
-			err = fmt.Errorf("%s stands more than once in the request: %w", entity, kafka.InvalidRequest)
+			err = fmt.Errorf("%s appears more than once in the request: %w", entity, kafka.InvalidRequest)
 		default:
 			quotas, err = parseQuotas(entity, entries[i].Ops)
 		}
@@ -79,10 +79,10 @@ func parseEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (entity acces
 	for _, one := range parts {
 		part, name := entityPart(one.Type, one.Name)
 		if part < 0 {
-			return entity, fmt.Errorf("there are no quotas for %q: %w", one.Type, kafka.InvalidRequest)
+			return entity, fmt.Errorf("unsupported quota entity type %q: %w", one.Type, kafka.InvalidRequest)
 		}
 		if entity.Names()[part].Kind != access.NoName {
-			return entity, fmt.Errorf("the entity has %s more than once: %w", one.Type, kafka.InvalidRequest)
+			return entity, fmt.Errorf("the entity contains %s more than once: %w", one.Type, kafka.InvalidRequest)
 		}
 		*entity.Names()[part] = name
 	}
@@ -94,7 +94,7 @@ func parseQuotas(entity access.Entity, ops []kmsg.AlterClientQuotasRequestEntryO
 	named := map[string]bool{}
 	for _, op := range ops {
 		if named[op.Key] {
-			return nil, fmt.Errorf("quota %q stands more than once: %w", op.Key, kafka.InvalidRequest)
+			return nil, fmt.Errorf("quota %q appears more than once: %w", op.Key, kafka.InvalidRequest)
 		}
 		named[op.Key] = true
 		key, known := access.ParseQuotaKey(op.Key)
@@ -104,9 +104,9 @@ func parseQuotas(entity access.Entity, ops []kmsg.AlterClientQuotasRequestEntryO
 			continue // the entity cannot have it, so it is gone
 		case op.Remove:
 		case !known:
-			return nil, fmt.Errorf("there is no quota %q: %w", op.Key, kafka.InvalidRequest)
+			return nil, fmt.Errorf("unknown quota %q: %w", op.Key, kafka.InvalidRequest)
 		case op.Value == 0:
-			return nil, fmt.Errorf("%s must be above 0: remove it to lift the limit: %w", key, kafka.InvalidRequest)
+			return nil, fmt.Errorf("%s must be greater than 0; remove it to lift the limit: %w", key, kafka.InvalidRequest)
 		default:
 			one.Value = op.Value
 		}

@@ -48,7 +48,7 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 func missingValue(asked *kmsg.AlterConfigsRequestResource) error {
 	for _, setting := range asked.Configs {
 		if setting.Value == nil {
-			return fmt.Errorf("setting %q has no value: give one, or leave the setting out to take it back: %w",
+			return fmt.Errorf("setting %q has no value: provide one, or omit the setting to reset it: %w",
 				setting.Name, kafka.InvalidRequest)
 		}
 	}

@@ -63,11 +63,11 @@ func (h *Handlers) moveAll(who audit.Who, destinations map[kafka.TopicPartition]
 // move has a replica go to a directory.
 func (h *Handlers) move(tp kafka.TopicPartition, path string, directories []LogDirectory) error {
 	if len(tp.String()) > longestMovedName {
-		return fmt.Errorf("the name of %s is too long to be moved: %w", tp, kafka.InvalidTopic)
+		return fmt.Errorf("the name of %s is too long to move it: %w", tp, kafka.InvalidTopic)
 	}
 	at := slices.IndexFunc(directories, func(dir LogDirectory) bool { return dir.Path == path })
 	if at < 0 {
-		return fmt.Errorf("%s is none of log.dirs: %w", path, kafka.LogDirNotFound)
+		return fmt.Errorf("%s is not in log.dirs: %w", path, kafka.LogDirNotFound)
 	}
 	if err := directories[at].Err; err != nil {
 		return fmt.Errorf("%s is offline: %w: %w", path, kafka.KafkaStorageError, err)

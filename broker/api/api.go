@@ -186,7 +186,7 @@ func unknownTopicError(name string) error {
 	if err := image.CheckTopicName(name); err != nil {
 		return err
 	}
-	return fmt.Errorf("there is no topic %q: %w", name, kafka.UnknownTopicOrPartition)
+	return fmt.Errorf("topic %q does not exist: %w", name, kafka.UnknownTopicOrPartition)
 }
 
 // within bounds what a request may take in the waiting phase by the client's own timeout.

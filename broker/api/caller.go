@@ -78,7 +78,7 @@ func (c caller) need(op access.Operation, resource access.Resource) error {
 	if c.unchecked() || c.authorizer.Authorize(c.who, op, resource, kmsg.NameForKey(c.key)) {
 		return nil
 	}
-	return fmt.Errorf("this user lacks the right %s on the %s: %w", op, resource.Type, deniedCode(resource.Type))
+	return fmt.Errorf("this user lacks the %s permission on the %s: %w", op, resource.Type, deniedCode(resource.Type))
 }
 
 // needTopicOr is need for a topic, where a right on the cluster does as well.

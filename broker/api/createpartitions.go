@@ -41,7 +41,7 @@ func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.R
 				continue // answered, for all its places
 			case named[asked.Topic] > 1:
 				named[asked.Topic] = -1
-				err = fmt.Errorf("topic %q stands more than once in the request: %w",
+				err = fmt.Errorf("topic %q appears more than once in the request: %w",
 					asked.Topic, kafka.InvalidRequest)
 			default:
 				err = c.need(access.Alter, acl.Topic(asked.Topic))
@@ -91,7 +91,7 @@ func (h *Handlers) placeMore(img *image.Image, topic *image.Topic, asked *kmsg.C
 	case asked.Count == existing:
 		return nil, fmt.Errorf("topic %q already has %d partitions: %w", topic.Name, existing, kafka.InvalidPartitions)
 	case asked.Count < existing:
-		return nil, fmt.Errorf("topic %q has %d partitions, and their number cannot go down to %d: %w",
+		return nil, fmt.Errorf("topic %q has %d partitions, which cannot be reduced to %d: %w",
 			topic.Name, existing, asked.Count, kafka.InvalidPartitions)
 	}
 	replicas := len(topic.Partitions[0].Target())
@@ -99,14 +99,14 @@ func (h *Handlers) placeMore(img *image.Image, topic *image.Topic, asked *kmsg.C
 		return h.options.Placement.Place(img, existing, asked.Count-existing, int16(replicas))
 	}
 	if len(asked.Assignment) != int(asked.Count-existing) {
-		return nil, fmt.Errorf("%d new partitions of %q need as many assignments, not %d: %w",
+		return nil, fmt.Errorf("%d new partitions of %q require the same number of assignments, not %d: %w",
 			asked.Count-existing, topic.Name, len(asked.Assignment), kafka.InvalidReplicaAssignment)
 	}
 	brokers := make([][]kafka.BrokerID, len(asked.Assignment))
 	for i := range asked.Assignment {
 		brokers[i] = brokersOf(asked.Assignment[i].Replicas)
 		if len(brokers[i]) != replicas {
-			return nil, fmt.Errorf("new partition %d of %q would have %d replicas, and the first one has %d: %w",
+			return nil, fmt.Errorf("new partition %d of %q would have %d replicas, but the first partition has %d: %w",
 				int(existing)+i, topic.Name, len(brokers[i]), replicas, kafka.InvalidReplicaAssignment)
 		}
 	}

@@ -60,7 +60,7 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 		case named[asked.Topic] > 1:
 			named[asked.Topic] = -1
 			resp.Topics = append(resp.Topics, createFailed(asked.Topic, fmt.Errorf(
-				"topic %q stands more than once in the request: %w", asked.Topic, kafka.InvalidRequest)))
+				"topic %q appears more than once in the request: %w", asked.Topic, kafka.InvalidRequest)))
 			continue
 		}
 		topic, err := h.newTopic(c, img, asked)
@@ -120,7 +120,7 @@ func (h *Handlers) commitTopics(ctx context.Context, create command.CreateTopics
 // happened, and asking again finds out.
 func commitError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return fmt.Errorf("the change was not committed in time, it may still be: ask again: %w", kafka.RequestTimedOut)
+		return fmt.Errorf("the change was not committed in time and may still be applied; retry: %w", kafka.RequestTimedOut)
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 ) (command.NewTopic, error) {
 	topic := command.NewTopic{Name: asked.Topic, Configs: map[string]string{}}
 	if asked.Topic == metadataTopicName {
-		return topic, fmt.Errorf("%s is the metadata quorum's own: %w", metadataTopicName, kafka.InvalidRequest)
+		return topic, fmt.Errorf("%s is reserved for the metadata quorum: %w", metadataTopicName, kafka.InvalidRequest)
 	}
 	if err := c.needTopicOr(access.Create, access.Create, asked.Topic); err != nil {
 		return topic, err
@@ -143,7 +143,7 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 	}
 	for _, setting := range asked.Configs {
 		if setting.Value == nil {
-			return topic, fmt.Errorf("setting %q of topic %q has no value: give one, or leave it out: %w",
+			return topic, fmt.Errorf("setting %q of topic %q has no value: provide one, or omit the setting: %w",
 				setting.Name, asked.Topic, kafka.InvalidConfig)
 		}
 		topic.Configs[setting.Name] = *setting.Value
@@ -184,7 +184,8 @@ func (h *Handlers) placeTopic(
 
 func (h *Handlers) assignTopic(img *image.Image, asked *kmsg.CreateTopicsRequestTopic) ([]command.NewPartition, error) {
 	if asked.NumPartitions != -1 || asked.ReplicationFactor != -1 {
-		return nil, fmt.Errorf("topic %q: give either an assignment or counts of partitions and replicas: %w",
+		return nil, fmt.Errorf("topic %q: specify either a replica assignment, or a partition count and a replication "+
+			"factor: %w",
 			asked.Topic, kafka.InvalidRequest)
 	}
 	brokers := make([][]kafka.BrokerID, len(asked.ReplicaAssignment))

@@ -75,7 +75,7 @@ func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.D
 			}
 			if err != nil {
 				answer.ErrorCode = int16(kafka.CodeOf(err))
-				h.options.Logger.Debug("delete records failed",
+				h.options.Logger.Debug("failed to delete records",
 					"topic", asked.Topic, "partition", one.Partition, "err", err)
 			}
 			topic.Partitions = append(topic.Partitions, answer)

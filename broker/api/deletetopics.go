@@ -117,17 +117,18 @@ func findTopic(img *image.Image, asked *kmsg.DeleteTopicsRequestTopic) (*image.T
 	if topic, ok := img.TopicByID(asked.TopicID); ok {
 		return topic, nil
 	}
-	return nil, fmt.Errorf("there is no topic with the id %s: %w", kafka.TopicID(asked.TopicID), kafka.UnknownTopicID)
+	return nil, fmt.Errorf("no topic has the id %s: %w", kafka.TopicID(asked.TopicID), kafka.UnknownTopicID)
 }
 
 func noTopic(name string) error {
-	return fmt.Errorf("there is no topic %q: %w", name, kafka.UnknownTopicOrPartition)
+	return fmt.Errorf("topic %q does not exist: %w", name, kafka.UnknownTopicOrPartition)
 }
 
 func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Image, topic *image.Topic) error {
 	settings, err := settings.ResolveTopic(topic.Configs, h.options.Layers(img).Lookup)
 	if err != nil {
-		return fmt.Errorf("the settings of topic %q, which say what becomes of its objects: %w", topic.Name, err)
+		return fmt.Errorf("read the settings of topic %q, which decide whether its remote segments are deleted: %w",
+			topic.Name, err)
 	}
 	if err := mutate(ctx, len(topic.Partitions)); err != nil {
 		return err
@@ -148,13 +149,13 @@ func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Im
 	topic, err := findTopic(img, asked)
 	switch {
 	case !agreed(h, "delete.topic.enable", h.options.DeleteTopicEnable):
-		err = fmt.Errorf("topics cannot be deleted here: delete.topic.enable is false: %w", kafka.TopicDeletionDisabled)
+		err = fmt.Errorf("topic deletion is disabled (delete.topic.enable=false): %w", kafka.TopicDeletionDisabled)
 	case asked.Topic != nil && !kafka.TopicID(asked.TopicID).IsZero():
-		err = fmt.Errorf("give either a topic's name or its id: %w", kafka.InvalidRequest)
+		err = fmt.Errorf("specify either a topic name or a topic id, not both: %w", kafka.InvalidRequest)
 	case asked.Topic == nil && kafka.TopicID(asked.TopicID).IsZero():
-		err = fmt.Errorf("give a topic's name or its id: %w", kafka.InvalidRequest)
+		err = fmt.Errorf("specify a topic name or a topic id: %w", kafka.InvalidRequest)
 	case repeated:
-		err = fmt.Errorf("a topic stands more than once in the request: %w", kafka.InvalidRequest)
+		err = fmt.Errorf("a topic appears more than once in the request: %w", kafka.InvalidRequest)
 	}
 	if err == nil {
 		answer.Topic, answer.TopicID = &topic.Name, topic.ID

@@ -57,20 +57,21 @@ func parseQuotaFilter(request *kmsg.DescribeClientQuotasRequest) (quotaFilter, e
 		part, name := entityPart(one.EntityType, one.Match)
 		switch {
 		case one.EntityType == "":
-			return f, fmt.Errorf("a part of the filter has no type: %w", kafka.InvalidRequest)
+			return f, fmt.Errorf("a filter component has no entity type: %w", kafka.InvalidRequest)
 		case part < 0:
-			return f, fmt.Errorf("there are no quotas for %q: %w", one.EntityType, kafka.UnsupportedVersion)
+			return f, fmt.Errorf("unsupported quota entity type %q: %w", one.EntityType, kafka.UnsupportedVersion)
 		case f.entity.Names()[part].Kind != access.NoName:
-			return f, fmt.Errorf("the filter has %s more than once: %w", one.EntityType, kafka.InvalidRequest)
+			return f, fmt.Errorf("the filter contains %s more than once: %w", one.EntityType, kafka.InvalidRequest)
 		case one.MatchType < kmsg.QuotasMatchTypeExact || one.MatchType > kmsg.QuotasMatchTypeAny:
-			return f, fmt.Errorf("match type %d is not known: %w", one.MatchType, kafka.InvalidRequest)
+			return f, fmt.Errorf("unknown match type %d: %w", one.MatchType, kafka.InvalidRequest)
 		case (one.MatchType == kmsg.QuotasMatchTypeExact) != (one.Match != nil):
-			return f, fmt.Errorf("a name goes with match type 0 and with no other: %w", kafka.InvalidRequest)
+			return f, fmt.Errorf("match type 0 requires a name, and other match types do not allow one: %w",
+				kafka.InvalidRequest)
 		}
 		*f.entity.Names()[part], f.anyName[part] = name, one.MatchType == kmsg.QuotasMatchTypeAny
 	}
 	if len(request.Components) > 1 && f.entity.IP.Kind != access.NoName {
-		return f, fmt.Errorf("an address has quotas of its own, whatever the user or the client: %w", kafka.InvalidRequest)
+		return f, fmt.Errorf("an ip filter cannot be combined with a user or client-id filter: %w", kafka.InvalidRequest)
 	}
 	return f, nil
 }

@@ -41,7 +41,7 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 		if request.EndpointType == endpointControllers {
 			code = kafka.MismatchedEndpointType
 		}
-		text := "this listener belongs to a broker: ask for endpoint type 1 (brokers)"
+		text := "this is a broker listener: request endpoint type 1 (brokers)"
 		resp.ErrorCode, resp.ErrorMessage = int16(code), &text
 		return now(req, resp)
 	}

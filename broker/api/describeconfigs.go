@@ -81,19 +81,20 @@ func (h *Handlers) entries(img *image.Image, kind command.ResourceType, name str
 func (h *Handlers) checkBroker(name string) error {
 	own := strconv.Itoa(int(h.options.BrokerID))
 	if name != own {
-		return fmt.Errorf("this is broker %s, which knows nothing of broker %q: ask that one, or name none: %w",
+		return fmt.Errorf("this is broker %s, which cannot describe broker %q: send the request to that broker, or omit "+
+			"the name: %w",
 			own, name, kafka.InvalidRequest)
 	}
 	return nil
 }
 
 func unsupportedResource(kind command.ResourceType) error {
-	return fmt.Errorf("resource type %d has no settings here: topics (2), brokers (4), loggers (8) and groups (32) "+
-		"have: %w", kind, kafka.InvalidRequest)
+	return fmt.Errorf("unsupported resource type %d: topics (2), brokers (4), loggers (8) and groups (32) have "+
+		"settings: %w", kind, kafka.InvalidRequest)
 }
 
 // errGroupWithoutName: there are no settings for all groups but the broker's group.*.
-var errGroupWithoutName = fmt.Errorf("the group has no name: %w", kafka.InvalidRequest)
+var errGroupWithoutName = fmt.Errorf("the group name is empty: %w", kafka.InvalidRequest)
 
 func describedConfig(
 	entry *settings.Entry, request *kmsg.DescribeConfigsRequest,

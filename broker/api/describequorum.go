@@ -49,7 +49,7 @@ func (h *Handlers) describeQuorum(_ context.Context, req *wire.Request) wire.Rep
 	return later(req, func(ctx context.Context) kmsg.Response {
 		state, err := h.options.Quorum.Quorum(ctx)
 		if err != nil {
-			h.options.Logger.Error("describe the metadata quorum", "err", err)
+			h.options.Logger.Error("failed to describe the metadata quorum", "err", err)
 			resp.ErrorCode, resp.ErrorMessage = fail(err)
 			return resp
 		}
@@ -69,7 +69,7 @@ func quorumPartition(state *image.Quorum) kmsg.DescribeQuorumResponseTopicPartit
 	partition.ErrorMessage = new(string)
 	if state.Leader == kafka.NoBroker { // what this node knows by itself follows all the same
 		partition.ErrorCode, partition.ErrorMessage = fail(fmt.Errorf(
-			"no node leads the metadata quorum: a majority of the voters must run: %w", kafka.LeaderNotAvailable))
+			"the metadata quorum has no leader: a majority of the voters must be running: %w", kafka.LeaderNotAvailable))
 	}
 	partition.LeaderID, partition.LeaderEpoch = int32(state.Leader), int32(state.Term)
 	partition.HighWatermark = int64(state.Index) + 1

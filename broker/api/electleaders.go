@@ -136,14 +136,14 @@ func election(img *image.Image, tp kafka.TopicPartition, kind int8) error {
 	partition, ok := img.Partition(tp)
 	switch {
 	case kind != electPreferred && kind != electUnclean:
-		return fmt.Errorf("there is no election of type %d: %w", kind, kafka.InvalidRequest)
+		return fmt.Errorf("unknown election type %d: %w", kind, kafka.InvalidRequest)
 	case !ok:
-		return fmt.Errorf("there is no partition %s: %w", tp, kafka.UnknownTopicOrPartition)
+		return fmt.Errorf("partition %s does not exist: %w", tp, kafka.UnknownTopicOrPartition)
 	case kind == electUnclean && partition.Leader != kafka.NoBroker,
 		kind == electPreferred && partition.Leader == partition.Replicas[0]:
-		return fmt.Errorf("%s already has the leader it should have: %w", tp, kafka.ElectionNotNeeded)
+		return fmt.Errorf("%s does not need an election: %w", tp, kafka.ElectionNotNeeded)
 	case kind == electPreferred:
 		return fmt.Errorf("the preferred leader of %s is not available: %w", tp, kafka.PreferredLeaderNotAvailable)
 	}
-	return fmt.Errorf("no replica of %s can lead: %w", tp, kafka.EligibleLeadersNotAvailable)
+	return fmt.Errorf("no replica of %s is eligible to be the leader: %w", tp, kafka.EligibleLeadersNotAvailable)
 }

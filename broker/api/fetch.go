@@ -314,7 +314,7 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 			answer.CurrentLeader = c.hints.hint(c.handlers, c.conn, state)
 		}
 	case kafka.UnknownServerError, kafka.KafkaStorageError:
-		c.handlers.logFailure("fetch failed", result.Err)
+		c.handlers.logFailure("failed to serve fetch request", result.Err)
 	}
 	return answer
 }

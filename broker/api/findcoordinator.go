@@ -50,8 +50,8 @@ func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Re
 		defer cancel()
 		topic, err := h.ensureInternalTopic(made, topicName)
 		if err != nil {
-			h.options.Logger.Error("a coordinator's topic cannot be made", "topic", topicName, "err", err)
-			err = fmt.Errorf("%s cannot be made, ask again: %w", topicName, kafka.CoordinatorNotAvailable)
+			h.options.Logger.Error("failed to create the coordinator's internal topic", "topic", topicName, "err", err)
+			err = fmt.Errorf("failed to create %s, retry: %w", topicName, kafka.CoordinatorNotAvailable)
 		} else {
 			loaded, cancel := context.WithTimeout(ctx, loadingTimeout)
 			defer cancel()
@@ -103,9 +103,9 @@ func topicOfCoordinator(request *kmsg.FindCoordinatorRequest) (string, error) {
 	case kind == transactionCoordinator:
 		return kafka.TransactionStateTopic, nil
 	case kind == shareCoordinator && request.Version >= 6:
-		return "", fmt.Errorf("share groups are not served: %w", kafka.UnsupportedVersion)
+		return "", fmt.Errorf("share groups are not supported: %w", kafka.UnsupportedVersion)
 	default:
-		return "", fmt.Errorf("there is no coordinator of type %d: %w", kind, kafka.InvalidRequest)
+		return "", fmt.Errorf("unknown coordinator type %d: %w", kind, kafka.InvalidRequest)
 	}
 }
 
@@ -147,9 +147,9 @@ func (h *Handlers) coordinator(conn *wire.Conn, key string, topic *image.Topic, 
 			answer.Host, answer.Port = h.address(broker, conn)
 			return answer
 		}
-		failed = fmt.Errorf("%s-%d has no leader now: %w", topic.Name, partition, kafka.CoordinatorNotAvailable)
+		failed = fmt.Errorf("%s-%d has no leader: %w", topic.Name, partition, kafka.CoordinatorNotAvailable)
 		if alive {
-			failed = fmt.Errorf("broker %d advertises no listener %s: %w", broker.ID, conn.Listener,
+			failed = fmt.Errorf("broker %d does not advertise listener %s: %w", broker.ID, conn.Listener,
 				kafka.CoordinatorNotAvailable)
 		}
 	}

@@ -43,14 +43,14 @@ func (h *Handlers) atController(handle route) route {
 				response.AppendChunk(wire.Chunk{Bytes: frame})
 				return response
 			}
-			h.logFailure("the controller has not answered a request", err)
+			h.logFailure("no response from the controller to a forwarded request", err)
 			reason := errNoResponse
 			if errors.Is(err, kafka.NotController) {
 				reason = errNoController
 			}
 			response, err := withoutController(request, reason)
 			if err != nil {
-				h.logFailure("a request for the controller was not answered", err)
+				h.logFailure("failed to handle a forwarded request", err)
 			}
 			return response
 		}}
@@ -106,7 +106,7 @@ func (h *Handlers) carryOut(ctx context.Context, request []byte) (*wire.Response
 	}
 	handle := h.carried[req.Key]
 	if handle == nil {
-		return nil, fmt.Errorf("API %d is not for the controller: %w", req.Key, kafka.InvalidRequest)
+		return nil, fmt.Errorf("API %d cannot be forwarded to the controller: %w", req.Key, kafka.InvalidRequest)
 	}
 	return complete(ctx, handle(ctx, req))
 }
@@ -191,7 +191,7 @@ func parseForwarded(data []byte) (req *wire.Request, policy acl.Policy, err erro
 	c := command.NewCursor(data)
 	version := c.Uint8()
 	if version != forwardedAnonymous && version != forwardedWithCaller {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	req = &wire.Request{
 		Key: int16(c.Int32()), Version: int16(c.Int32()), CorrelationID: c.Int32(), ClientID: c.String(),
@@ -208,7 +208,7 @@ func parseForwarded(data []byte) (req *wire.Request, policy acl.Policy, err erro
 		}
 	}
 	if err := c.Finish(); err != nil {
-		return nil, policy, fmt.Errorf("a request of another broker: %w", err)
+		return nil, policy, fmt.Errorf("request forwarded by another broker: %w", err)
 	}
 	return req, policy, nil
 }

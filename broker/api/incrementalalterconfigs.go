@@ -51,7 +51,7 @@ func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.Incre
 	for j := range request.Resources {
 		other := &request.Resources[j]
 		if j != i && other.ResourceType == asked.ResourceType && other.ResourceName == asked.ResourceName {
-			return fmt.Errorf("resource %q stands more than once in the request: %w",
+			return fmt.Errorf("resource %q appears more than once in the request: %w",
 				asked.ResourceName, kafka.InvalidRequest)
 		}
 	}
@@ -86,7 +86,7 @@ func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.Incre
 func (h *Handlers) alterTopic(asked *kmsg.IncrementalAlterConfigsRequestResource) ([]command.ConfigOp, error) {
 	img := h.options.Metadata.Image()
 	if asked.ResourceName == "" {
-		return nil, fmt.Errorf("the topic to change has no name: %w", kafka.InvalidRequest)
+		return nil, fmt.Errorf("the topic name is empty: %w", kafka.InvalidRequest)
 	}
 	topic, ok := img.Topic(asked.ResourceName)
 	if !ok {
@@ -203,7 +203,7 @@ func resolveOps(asked *kmsg.IncrementalAlterConfigsRequestResource,
 	for i := range asked.Configs {
 		one := &asked.Configs[i]
 		if seen[one.Name] {
-			return nil, fmt.Errorf("setting %q stands more than once for %q: %w",
+			return nil, fmt.Errorf("setting %q appears more than once for %q: %w",
 				one.Name, asked.ResourceName, kafka.InvalidRequest)
 		}
 		seen[one.Name] = true
@@ -226,23 +226,23 @@ func resolveOp(one *kmsg.IncrementalAlterConfigsRequestResourceConfig,
 		return op, nil
 	case kmsg.IncrementalAlterConfigOpSet:
 		if one.Value == nil {
-			return op, fmt.Errorf("setting %q is to be set and has no value: %w", one.Name, kafka.InvalidRequest)
+			return op, fmt.Errorf("cannot set %q without a value: %w", one.Name, kafka.InvalidRequest)
 		}
 		return op, nil
 	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 		setting, ok := lookup(one.Name)
 		if ok && setting.Type != settings.List {
-			return op, fmt.Errorf("setting %q is no list, so nothing can be appended to or subtracted from it: %w",
+			return op, fmt.Errorf("setting %q is not a list, so APPEND and SUBTRACT do not apply to it: %w",
 				one.Name, kafka.InvalidConfig)
 		}
 		if one.Value == nil {
-			return op, fmt.Errorf("setting %q is to be changed and has no value: %w", one.Name, kafka.InvalidRequest)
+			return op, fmt.Errorf("cannot change setting %q without a value: %w", one.Name, kafka.InvalidRequest)
 		}
 		value := changedList(current(one.Name), *one.Value, one.Op == kmsg.IncrementalAlterConfigOpAppend)
 		op.Value = &value
 		return op, nil
 	}
-	return op, fmt.Errorf("operation %d on setting %q is not known: %w", one.Op, one.Name, kafka.InvalidRequest)
+	return op, fmt.Errorf("unknown operation %d on setting %q: %w", one.Op, one.Name, kafka.InvalidRequest)
 }
 
 func changedList(current, change string, appending bool) string {

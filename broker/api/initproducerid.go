@@ -60,7 +60,7 @@ func needProducerID(c caller, transactionalID *string) error {
 func (h *Handlers) idempotentProducer(ctx context.Context) (txn.Producer, error) {
 	id, err := h.options.ProducerIDs.Next(ctx)
 	if err != nil {
-		h.options.Logger.Error("no producer id", "err", err)
+		h.options.Logger.Error("failed to allocate producer id", "err", err)
 		return txn.NoProducer, kafka.CoordinatorNotAvailable // the client asks again
 	}
 	return txn.Producer{ID: id}, nil

@@ -27,7 +27,7 @@ func checkNotInternal(name, action string) error {
 	if !kafka.IsInternalTopic(name) {
 		return nil
 	}
-	return fmt.Errorf("%s is the cluster's own and cannot be %s: it is made when it is first needed: %w",
+	return fmt.Errorf("%s is an internal topic and cannot be %s; it is created automatically when first needed: %w",
 		name, action, kafka.InvalidTopic)
 }
 
@@ -84,7 +84,7 @@ func (h *Handlers) ensureInternalTopic(ctx context.Context, name string) (*image
 		select {
 		case <-others:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%s is being made: %w", name, kafka.CoordinatorNotAvailable)
+			return nil, fmt.Errorf("%s is being created: %w", name, kafka.CoordinatorNotAvailable)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (h *Handlers) makeInternalTopic(ctx context.Context, name string) (*image.T
 	}
 	created, ok := h.options.Metadata.Image().Topic(name)
 	if !ok {
-		return nil, fmt.Errorf("%s is not there yet: %w", name, kafka.CoordinatorNotAvailable)
+		return nil, fmt.Errorf("%s does not exist yet: %w", name, kafka.CoordinatorNotAvailable)
 	}
 	return created, nil
 }

@@ -28,7 +28,7 @@ func decodeNamed[T kmsg.Request](h *Handlers, req *wire.Request, into T) (T, err
 func (h *Handlers) catchUp(conn *wire.Conn) {
 	conn.BeforeWait()
 	if err := h.options.Metadata.CatchUp(conn.Context); err != nil {
-		h.options.Logger.Debug("a request is answered from metadata that may be old", "err", err)
+		h.options.Logger.Debug("serving request from metadata that may be stale", "err", err)
 	}
 }
 

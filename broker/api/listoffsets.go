@@ -112,7 +112,7 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 	})
 	if err != nil {
 		answer.ErrorCode = int16(kafka.CodeOf(err))
-		h.options.Logger.Debug("offset look-up failed", "topic", topic, "partition", asked.Partition, "err", err)
+		h.options.Logger.Debug("failed to look up offset", "topic", topic, "partition", asked.Partition, "err", err)
 		return answer
 	}
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)

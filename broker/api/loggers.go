@@ -29,7 +29,7 @@ func logLevels() []string { return []string{"TRACE", "DEBUG", "INFO", "WARN", "E
 
 func (h *Handlers) checkLoggers(broker string) error {
 	if h.options.LogLevel == nil {
-		return fmt.Errorf("the program that runs this broker sets its log level: %w", kafka.InvalidRequest)
+		return fmt.Errorf("the log level is controlled by the program that embeds this broker: %w", kafka.InvalidRequest)
 	}
 	return h.checkBroker(broker)
 }
@@ -59,10 +59,10 @@ func (h *Handlers) alterLoggers(who audit.Who, asked *kmsg.IncrementalAlterConfi
 			return fmt.Errorf("logger %q does not exist: firn has one logger, %s: %w", change.Name, rootLogger,
 				kafka.InvalidConfig)
 		case change.Op != kmsg.IncrementalAlterConfigOpSet || change.Value == nil || at >= 0:
-			return fmt.Errorf("the level of the root logger can only be set, once in a request: %w", kafka.InvalidRequest)
+			return fmt.Errorf("the root logger supports only one SET operation per request: %w", kafka.InvalidRequest)
 		}
 		if at = slices.Index(logLevels(), *change.Value); at < 0 {
-			return fmt.Errorf("%q is no log level: use one of %v: %w", *change.Value, logLevels(), kafka.InvalidConfig)
+			return fmt.Errorf("invalid log level %q: use one of %v: %w", *change.Value, logLevels(), kafka.InvalidConfig)
 		}
 	}
 	if validateOnly || at < 0 {

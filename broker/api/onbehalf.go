@@ -94,7 +94,7 @@ func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error)
 		return nil, err
 	}
 	if response == nil {
-		return nil, fmt.Errorf("there is no answer, and it may have been carried out or not: %w", kafka.RequestTimedOut)
+		return nil, fmt.Errorf("no response; the request may or may not have been applied: %w", kafka.RequestTimedOut)
 	}
 	defer response.Release()
 	frame := make([]byte, response.Size())
@@ -133,7 +133,7 @@ func (o *OnBehalf) dispatch(ctx context.Context, req *wire.Request) wire.Reply {
 			rejected := kmsg.NewProduceResponseTopicPartition()
 			rejected.Partition, rejected.BaseOffset = partition.Partition, -1
 			rejected.ErrorCode, rejected.ErrorMessage = fail(fmt.Errorf(
-				"nothing was written, because the user is over its producer_byte_rate: retry later: %w",
+				"nothing was written because the user has exceeded its producer_byte_rate; retry later: %w",
 				kafka.ThrottlingQuotaExceeded))
 			topic.Partitions = append(topic.Partitions, rejected)
 		}
@@ -149,7 +149,7 @@ func readResponse(frame []byte, response kmsg.Response) error {
 		header++ // no tagged fields
 	}
 	if len(frame) < header {
-		return fmt.Errorf("an answer of %d bytes is too short", len(frame))
+		return fmt.Errorf("a response of %d bytes is too short", len(frame))
 	}
 	return response.ReadFrom(frame[header:])
 }

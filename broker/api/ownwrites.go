@@ -37,7 +37,7 @@ func (w *ownWrites) unseen(p *replica.Partition) error {
 			continue
 		}
 		if err := w.commit.Err(i); err != nil {
-			return fmt.Errorf("what was written to %s before is not on the disk yet: %w", p.TopicPartition(), err)
+			return fmt.Errorf("earlier writes to %s are not flushed yet: %w", p.TopicPartition(), err)
 		}
 	}
 	return nil

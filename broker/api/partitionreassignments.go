@@ -94,7 +94,7 @@ func (h *Handlers) reassign(ctx context.Context, moves []command.Move) []error {
 		open = again
 	}
 	for _, number := range open {
-		outcomes[number] = fmt.Errorf("%s keeps changing, and was not moved: ask again: %w",
+		outcomes[number] = fmt.Errorf("%s was not reassigned because it keeps changing; retry: %w",
 			moves[number].Partition, kafka.RequestTimedOut)
 	}
 	return outcomes

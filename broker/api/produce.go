@@ -21,7 +21,7 @@ const (
 )
 
 // errUnheard closes the connection of a client that would not hear otherwise that its records are not taken.
-var errUnheard = errors.New("a produce request with acks=0 was refused")
+var errUnheard = errors.New("a produce request with acks=0 was rejected")
 
 // produceCall is one Produce request from its append to its answer.
 type produceCall struct {
@@ -238,7 +238,7 @@ func (c *produceCall) fail(answer *wire.ProducePartitionResponse, p *replica.Par
 		}
 	}
 	if answer.ErrorCode == kafka.UnknownServerError {
-		c.handlers.logFailure("produce failed", err)
+		c.handlers.logFailure("failed to serve produce request", err)
 	}
 }
 

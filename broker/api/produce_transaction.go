@@ -91,7 +91,7 @@ func (c *produceCall) findTransaction(view *wire.ProduceView) (start transaction
 			}
 			producer := txn.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}
 			if known && producer != start.producer {
-				return start, fmt.Errorf("the transactional records are of several producers: %w",
+				return start, fmt.Errorf("the transactional records belong to more than one producer: %w",
 					kafka.InvalidProducerIDMapping)
 			}
 			start.producer, known = producer, true
@@ -161,7 +161,7 @@ func refusedTransaction(err error, version int16) error {
 			code = kafka.NotEnoughReplicas
 		}
 	}
-	return fmt.Errorf("the partition has not joined the transaction: %s: %w", err.Error(), code)
+	return fmt.Errorf("the partition was not added to the transaction: %s: %w", err.Error(), code)
 }
 
 // end takes the answer, and tells the log of it: records that are refused for good leave nothing behind there, while
@@ -177,7 +177,8 @@ func (v *verifiedPartition) end(producer txn.Producer, err error) {
 // for the coordinator. The log refuses them, as nobody was asked about them, in words that would end the transaction.
 func (c *produceCall) unverified(entry int, err error) error {
 	if errors.Is(err, kafka.InvalidTxnState) && slices.Contains(c.unled, entry) {
-		return fmt.Errorf("this broker did not lead the partition when the records came: %w", kafka.NotLeaderOrFollower)
+		return fmt.Errorf("this broker was not the partition's leader when the records arrived: %w",
+			kafka.NotLeaderOrFollower)
 	}
 	return err
 }

@@ -165,13 +165,13 @@ func TestUpdateFeaturesRefuses(t *testing.T) {
 		{featureUpdate("group.version", 1, featureUpgrade), ""},
 		{featureUpdate("metadata.version", 29, featureUnsafeDowngrade), ""},
 		{featureUpdate("firn.version", 1, featureSafeDowngrade), "this is an upgrade from 0"},
-		{featureUpdate("firn.version", 2, featureUpgrade), "this release knows the levels 0 to 1"},
-		{featureUpdate("firn.version", -1, featureUpgrade), "this release knows the levels 0 to 1"},
-		{featureUpdate("firn.version", 1, 0), "no upgrade type 0"},
-		{featureUpdate("firn.version", 1, 4), "no upgrade type 4"},
-		{featureUpdate("group.version", 0, featureUnsafeDowngrade), "comes with the release"},
-		{featureUpdate("nonsense", 1, featureUpgrade), "no such feature"},
-		{featureUpdate("nonsense", 0, featureSafeDowngrade), "no such feature"},
+		{featureUpdate("firn.version", 2, featureUpgrade), "this release supports levels 0 to 1"},
+		{featureUpdate("firn.version", -1, featureUpgrade), "this release supports levels 0 to 1"},
+		{featureUpdate("firn.version", 1, 0), "unknown upgrade type 0"},
+		{featureUpdate("firn.version", 1, 4), "unknown upgrade type 4"},
+		{featureUpdate("group.version", 0, featureUnsafeDowngrade), "is fixed by the release"},
+		{featureUpdate("nonsense", 1, featureUpgrade), "unknown feature"},
+		{featureUpdate("nonsense", 0, featureSafeDowngrade), "unknown feature"},
 	} {
 		resp := n.updateFeatures(2, true, test.update)
 		want, message := kafka.InvalidUpdateVersion, ""
@@ -229,7 +229,7 @@ func TestUpdateFeaturesRaisesTheLevelOnceAllBrokersKnowIt(t *testing.T) {
 		t.Errorf("level %d is finalized in epoch %d", level, epoch)
 	}
 	resp = n.updateFeatures(2, false, featureUpdate("firn.version", 0, featureUnsafeDowngrade))
-	if kafka.Errno(resp.ErrorCode) != kafka.InvalidUpdateVersion || !strings.Contains(*resp.ErrorMessage, "could not be read") {
+	if kafka.Errno(resp.ErrorCode) != kafka.InvalidUpdateVersion || !strings.Contains(*resp.ErrorMessage, "would become unreadable") {
 		t.Errorf("a downgrade would lose data: %+v", resp)
 	}
 }

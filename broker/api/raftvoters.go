@@ -43,10 +43,10 @@ func (h *Handlers) addVoter(ctx context.Context, request *kmsg.AddRaftVoterReque
 	case request.VoterID < 0:
 		return fmt.Errorf("%d is not a node id: %w", request.VoterID, kafka.InvalidRequest)
 	case waits && request.VoterDirectoryID == [16]byte{}:
-		return fmt.Errorf("the request does not name the metadata directory of node %d: %w", request.VoterID,
+		return fmt.Errorf("the request has no metadata directory id for node %d: %w", request.VoterID,
 			kafka.InvalidRequest)
 	case len(request.Listeners) == 0 || request.Listeners[0].Host == "" || request.Listeners[0].Port == 0:
-		return fmt.Errorf("the request does not say where the controller of node %d listens: %w", request.VoterID,
+		return fmt.Errorf("the request has no controller listener for node %d: %w", request.VoterID,
 			kafka.InvalidRequest)
 	}
 	patience := time.Duration(0)
@@ -84,7 +84,7 @@ func (h *Handlers) removeRaftVoter(_ context.Context, req *wire.Request) wire.Re
 // checkCluster refuses what is meant for another cluster, if the client says for which one it is.
 func (h *Handlers) checkCluster(named *string) error {
 	if own := h.options.Metadata.Image().ClusterID.String(); named != nil && *named != own {
-		return fmt.Errorf("this is cluster %s, and the request is for %q: %w", own, *named, kafka.InconsistentClusterID)
+		return fmt.Errorf("this is cluster %s, but the request is for %q: %w", own, *named, kafka.InconsistentClusterID)
 	}
 	return nil
 }

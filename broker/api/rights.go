@@ -92,7 +92,7 @@ func (r right) check(c caller) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no right allows this API: %w", kafka.ClusterAuthorizationFailed)
+	return fmt.Errorf("no permission allows this API: %w", kafka.ClusterAuthorizationFailed)
 }
 
 // configResource is what has the rights to the settings of something.

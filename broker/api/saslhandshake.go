@@ -26,6 +26,6 @@ func (h *Handlers) saslAuthenticate(_ context.Context, req *wire.Request) wire.R
 	}
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = int16(kafka.IllegalSASLState)
-	resp.ErrorMessage = kmsg.StringPtr("this listener knows no SASL: connect without it")
+	resp.ErrorMessage = kmsg.StringPtr("this listener does not use SASL: connect without it")
 	return now(req, resp)
 }

@@ -68,13 +68,13 @@ func describeUser(img *image.Image, user string, timesNamed int) kmsg.DescribeUs
 		}
 	}
 	if len(result.CredentialInfos) == 0 {
-		result.ErrorCode, result.ErrorMessage = fail(fmt.Errorf("there is no user %q: %w", user, kafka.ResourceNotFound))
+		result.ErrorCode, result.ErrorMessage = fail(fmt.Errorf("user %q does not exist: %w", user, kafka.ResourceNotFound))
 	}
 	return result
 }
 
 func userTwice(user string) error {
-	return fmt.Errorf("user %q stands more than once in the request: %w", user, kafka.DuplicateResource)
+	return fmt.Errorf("user %q appears more than once in the request: %w", user, kafka.DuplicateResource)
 }
 
 // userChange is what a request wants for one user.
@@ -158,7 +158,7 @@ func (h *Handlers) commitUsers(ctx context.Context, who audit.Who, changes []use
 		case found:
 			cmd.Remove = append(cmd.Remove, id)
 		default:
-			changes[i].err = fmt.Errorf("user %q has no password for %s: %w", id.User, id.Mechanism, kafka.ResourceNotFound)
+			changes[i].err = fmt.Errorf("user %q has no %s credential: %w", id.User, id.Mechanism, kafka.ResourceNotFound)
 		}
 	}
 	if len(cmd.Set)+len(cmd.Remove) == 0 {

@@ -157,6 +157,6 @@ func mutate(ctx context.Context, partitions int) error {
 		return nil
 	}
 	m.until = at.Add(wait)
-	return fmt.Errorf("the client is over its controller_mutation_rate: ask again in %s: %w",
+	return fmt.Errorf("the client has exceeded its controller_mutation_rate: retry in %s: %w",
 		wait, kafka.ThrottlingQuotaExceeded)
 }

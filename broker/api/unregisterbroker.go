@@ -35,15 +35,15 @@ func (h *Handlers) unregisterBroker(_ context.Context, req *wire.Request) wire.R
 func (h *Handlers) forgetBroker(ctx context.Context, id kafka.BrokerID) error {
 	img := h.options.Metadata.Image()
 	if _, alive := img.Alive(id); alive {
-		return fmt.Errorf("broker %d is alive: stop it first: %w", id, kafka.InvalidRequest)
+		return fmt.Errorf("broker %d is running: stop it first: %w", id, kafka.InvalidRequest)
 	}
 	if _, known := img.Broker(id); !known {
-		return fmt.Errorf("there is no broker %d: %w", id, kafka.BrokerIDNotRegistered)
+		return fmt.Errorf("broker %d is not registered: %w", id, kafka.BrokerIDNotRegistered)
 	}
 	if first, count := awaiting(img, id); count > 0 {
-		return fmt.Errorf("broker %d may have the only copy of records of partitions without a leader (%d, such as %s): "+
-			"start it and move them away. If it is lost, reassign them to other brokers and have an unclean election, "+
-			"or delete their topics: %w", id, count, first, kafka.InvalidRequest)
+		return fmt.Errorf("broker %d may have the only copy of records of leaderless partitions (%d, such as %s): start it "+
+			"and reassign them. If it is lost, reassign them to other brokers and run an unclean election, or delete their "+
+			"topics: %w", id, count, first, kafka.InvalidRequest)
 	}
 	_, err := h.options.Metadata.Propose(ctx, command.UnregisterBroker{ID: id})
 	return commitError(err)

@@ -83,13 +83,13 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 	}
 	name, level := update.Feature, update.MaxVersionLevel
 	if update.UpgradeType < featureUpgrade || update.UpgradeType > featureUnsafeDowngrade {
-		return invalid("there is no upgrade type %d", update.UpgradeType)
+		return invalid("unknown upgrade type %d", update.UpgradeType)
 	}
 	for _, fixed := range featureLevels {
 		switch {
 		case fixed.name != name:
 		case level != fixed.max:
-			return invalid("it has level %d, which comes with the release and cannot be changed", fixed.max)
+			return invalid("its level %d is fixed by the release and cannot be changed", fixed.max)
 		default:
 			return level, nil
 		}
@@ -100,11 +100,11 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 	current := img.FeatureLevel(name)
 	switch {
 	case level < current && update.UpgradeType == featureUpgrade:
-		return invalid("this is a downgrade from %d, and the request is for an upgrade", current)
+		return invalid("this is a downgrade from %d, but the request is for an upgrade", current)
 	case level < current:
-		return invalid("what is stored since level %d could not be read any more", current)
+		return invalid("data stored since level %d would become unreadable", current)
 	case level > current && update.UpgradeType != featureUpgrade:
-		return invalid("this is an upgrade from %d, and the request is for a downgrade", current)
+		return invalid("this is an upgrade from %d, but the request is for a downgrade", current)
 	case level > current:
 		return current, h.options.Quorum.CheckLevel(name, level)
 	}
@@ -115,11 +115,11 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 func (h *Handlers) knownByAll(img *image.Image, name string, level int16) error {
 	at := slices.IndexFunc(h.options.Features, func(known command.FeatureRange) bool { return known.Name == name })
 	if at < 0 {
-		return fmt.Errorf("there is no such feature: %w", kafka.InvalidUpdateVersion)
+		return fmt.Errorf("unknown feature: %w", kafka.InvalidUpdateVersion)
 	}
 	own := image.FeatureRange(h.options.Features[at])
 	if level < own.Min || level > own.Max {
-		return fmt.Errorf("this release knows the levels %d to %d: %w", own.Min, own.Max, kafka.InvalidUpdateVersion)
+		return fmt.Errorf("this release supports levels %d to %d: %w", own.Min, own.Max, kafka.InvalidUpdateVersion)
 	}
 	for _, broker := range img.Brokers {
 		known := image.FeatureRange{}
@@ -132,8 +132,8 @@ func (h *Handlers) knownByAll(img *image.Image, name string, level int16) error 
 			}
 		}
 		if level < known.Min || level > known.Max {
-			return fmt.Errorf("broker %d knows the levels %d to %d: start a release there that knows more, or unregister it "+
-				"if it is gone: %w", broker.ID, known.Min, known.Max, kafka.InvalidUpdateVersion)
+			return fmt.Errorf("broker %d supports levels %d to %d: upgrade it, or unregister it if it is permanently gone: %w",
+				broker.ID, known.Min, known.Max, kafka.InvalidUpdateVersion)
 		}
 	}
 	return nil

@@ -11,7 +11,8 @@ import (
 
 // errNoController answers what only the controller can carry out. Nothing was tried, so a client may ask again.
 var errNoController = fmt.Errorf(
-	"nothing was changed: no node leads the metadata quorum, a majority of its voters must run: %w", kafka.NotController)
+	"nothing was changed: the metadata quorum has no leader; a majority of its voters must be running: %w",
+	kafka.NotController)
 
 // errNoResponse is the error for a request that may have reached the controller.
 var errNoResponse = fmt.Errorf(
@@ -30,7 +31,7 @@ func withoutController(forwarded []byte, reason error) (*wire.Response, error) {
 	}
 	body := refusal(request, reason)
 	if body == nil {
-		return nil, fmt.Errorf("%s has no answer without a controller: %w", kmsg.NameForKey(req.Key), reason)
+		return nil, fmt.Errorf("%s cannot be served without a controller: %w", kmsg.NameForKey(req.Key), reason)
 	}
 	return wire.EncodeResponse(req.Version, req.CorrelationID, body), nil
 }

@@ -27,7 +27,7 @@ func (a *applier) apply(data []byte) error {
 			err = batch.VerifyCRC()
 		}
 		if err != nil {
-			return fmt.Errorf("batch of the journal after offset %d: %w", a.view.applied, err)
+			return fmt.Errorf("batch after offset %d of the coordinator's log: %w", a.view.applied, err)
 		}
 		data = rest
 		if batch.NextOffset() <= a.view.applied {
@@ -39,7 +39,7 @@ func (a *applier) apply(data []byte) error {
 			err = a.batch(batch)
 		}
 		if err != nil {
-			return fmt.Errorf("batch of the journal at offset %d: %w", batch.BaseOffset(), err)
+			return fmt.Errorf("batch at offset %d of the coordinator's log: %w", batch.BaseOffset(), err)
 		}
 	}
 	return a.flush()
@@ -103,7 +103,7 @@ func (a *applier) stage(producer int64, key []byte, entry Entry) {
 
 func parseStaged(stored []byte) (Entry, error) {
 	if len(stored) < entryHeader+1 || stored[0] != storeVersion {
-		return Entry{}, unknownFormat("a record of a transaction", stored)
+		return Entry{}, unknownFormat("transactional record", stored)
 	}
 	entry := Entry{Offset: int64(binary.BigEndian.Uint64(stored[1:]))}
 	if stored[entryHeader] == 1 {
@@ -182,4 +182,4 @@ func (a *applier) flush() error {
 	return nil
 }
 
-var errStopped = errors.New("the leadership is over")
+var errStopped = errors.New("this broker is no longer the leader")

@@ -1,8 +1,7 @@
-// Package coordinator has the common part of the group and the transaction coordinator: journals and their views. A
-// journal is a partition of an internal topic in Kafka's record formats. Its view keeps the newest record of each key
-// in the state database, with the journal offset up to which it was applied. So a broker that takes over a partition
-// reads only what was written since.
+// Package coordinator is the common runtime of the group and transaction coordinators. A journal is a partition of
+// __consumer_offsets or __transaction_state. Its view stores the latest record of each key in the state database, along
+// with the last applied offset, so a broker that takes over a partition reads only the records written since.
 //
-// The view is written in one way, at the start and later: from the journal, below the high watermark. The package knows
-// no record format and no protocol. The coordinators know them, and a Shard guards their state in memory.
+// A view is always updated from the journal, below the high watermark. The package knows no record format or protocol.
+// The coordinators do, and a Shard guards their in-memory state.
 package coordinator

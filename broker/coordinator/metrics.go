@@ -10,7 +10,7 @@ type metrics struct {
 
 func newMetrics(r *Runtime, registerer prometheus.Registerer) *metrics {
 	m := &metrics{runtime: r, shards: prometheus.NewDesc("firn_coordinator_partitions",
-		"Partitions of an internal topic that this broker coordinates, by what they are doing.",
+		"Partitions of an internal topic that this broker coordinates, by state.",
 		[]string{"state"}, prometheus.Labels{"topic": r.options.Topic})}
 	if registerer != nil {
 		registerer.MustRegister(m)

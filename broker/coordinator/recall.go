@@ -24,7 +24,7 @@ func (s *Shard) recall(ctx context.Context) error {
 	if s.epoch > 0 { // else it has never been led before
 		var err error
 		if records, err = s.runtime.options.Recall(ctx, s.partition); err != nil {
-			return fmt.Errorf("find out what an empty journal had: %w", err)
+			return fmt.Errorf("read the checkpointed state of an empty coordinator partition: %w", err)
 		}
 	}
 	for from, size := 0, 0; from < len(records); size = 0 {
@@ -33,12 +33,12 @@ func (s *Shard) recall(ctx context.Context) error {
 			size += len(records[to].Key) + len(records[to].Value)
 		}
 		if _, err := s.journal.Append(nil, records[from:to]); err != nil {
-			return fmt.Errorf("write what a lost journal had: %w", err)
+			return fmt.Errorf("write the checkpointed state to a lost coordinator partition: %w", err)
 		}
 		from = to
 	}
 	if len(records) > 0 {
-		s.logger.Warn("a lost journal has again what was known of it elsewhere", "records", len(records))
+		s.logger.Warn("restored a lost coordinator partition from the checkpoint", "records", len(records))
 	}
 	s.lost = false
 	return s.view.begin(s.journal.Bounds().Start) // so that nobody asks the next time

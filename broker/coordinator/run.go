@@ -33,7 +33,7 @@ func (s *Shard) run(ctx context.Context) {
 			s.lose(failed)
 			s.fail(err)
 			if !errors.Is(err, errReload) && !s.over(ctx) {
-				s.logger.Error("a coordinator's partition does not serve and is tried again", "err", err)
+				s.logger.Error("failed to load coordinator partition, retrying", "err", err)
 				_ = retry.SleepUntil(ctx, retryAfter, s.gone)
 			}
 		}
@@ -149,21 +149,21 @@ func (s *Shard) catchUp(ctx context.Context, apply *applier) error {
 	for s.view.applied < s.journal.Bounds().HighWatermark && !s.over(ctx) {
 		data, err := s.journal.Read(ctx, s.view.applied, readBytes)
 		if err != nil {
-			return fmt.Errorf("read the journal from offset %d: %w", s.view.applied, err)
+			return fmt.Errorf("read the coordinator's log from offset %d: %w", s.view.applied, err)
 		}
 		if len(data) == 0 {
 			return nil
 		}
 		before := s.view.applied
 		if !s.fits(s.journal.Bounds()) { // asked after the read: what was read is what comes next in this history
-			return fmt.Errorf("%w: the journal has another history at offset %d", errReload, before)
+			return fmt.Errorf("%w: the coordinator's log has diverged at offset %d", errReload, before)
 		}
 		if err := apply.apply(data); err != nil {
 			return err
 		}
 		s.applied.Store(s.view.applied)
 		if s.view.applied == before {
-			return fmt.Errorf("the journal has nothing at offset %d, below its high watermark", before)
+			return fmt.Errorf("the coordinator's log has no records at offset %d, below its high watermark", before)
 		}
 	}
 	return nil
@@ -192,10 +192,10 @@ func (s *Shard) load(ctx context.Context, apply *applier) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.runtime.options.Loaded(s); err != nil {
-		return fmt.Errorf("build the state in memory: %w", err)
+		return fmt.Errorf("build the in-memory state: %w", err)
 	}
 	if s.status.CompareAndSwap(loading, serving) {
-		s.logger.Debug("a coordinator's partition serves", "from", from, "applied", s.view.applied,
+		s.logger.Debug("loaded coordinator partition", "from", from, "applied", s.view.applied,
 			"took", time.Since(begun))
 	} else {
 		s.runtime.options.Lost(s) // it was lost before anybody could use it
@@ -226,7 +226,7 @@ func (s *Shard) openView() error {
 	if !exists {
 		s.view.applied = bounds.Start
 	} else if reason := s.unfit(bounds); reason != "" {
-		s.logger.Warn("the view of a journal is built anew", "reason", reason, "applied", s.view.applied,
+		s.logger.Warn("rebuilding coordinator state from the log", "reason", reason, "applied", s.view.applied,
 			"leader_epoch", s.view.epoch, "start", bounds.Start, "end", bounds.End)
 		if err := s.view.drop(bounds.Start); err != nil {
 			return err
@@ -242,13 +242,13 @@ func (s *Shard) openView() error {
 func (s *Shard) unfit(bounds Bounds) string {
 	switch applied := s.view.applied; {
 	case applied < bounds.Start:
-		return "the journal begins later"
+		return "the log starts after the applied offset"
 	case applied > bounds.End:
-		return "the journal ends earlier"
+		return "the log ends before the applied offset"
 	case applied < bounds.Cleaned:
-		return "the log cleaner has come further"
+		return "compaction has passed the applied offset"
 	case !s.fits(bounds):
-		return "the journal has another history"
+		return "the log has diverged"
 	}
 	return ""
 }
@@ -266,4 +266,4 @@ func (s *Shard) fits(bounds Bounds) bool {
 const maxOffset = int64(1<<63 - 1)
 
 // errReload is why a shard begins again without a pause.
-var errReload = errors.New("the state in memory is loaded again")
+var errReload = errors.New("the in-memory state is being reloaded")

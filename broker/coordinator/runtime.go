@@ -221,7 +221,7 @@ func (r *Runtime) Find(id string) (*Shard, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.draining {
-		return nil, fmt.Errorf("the broker is about to stop: %w", kafka.CoordinatorNotAvailable)
+		return nil, fmt.Errorf("the broker is shutting down: %w", kafka.CoordinatorNotAvailable)
 	}
 	if r.partitions == 0 {
 		return nil, fmt.Errorf("%s does not exist yet: %w", r.options.Topic, kafka.NotCoordinator)
@@ -229,7 +229,7 @@ func (r *Runtime) Find(id string) (*Shard, error) {
 	partition := kafka.CoordinatorPartition(id, r.partitions)
 	shard, ok := r.shards[partition]
 	if !ok {
-		return nil, fmt.Errorf("%s-%d is not led here: %w", r.options.Topic, partition, kafka.NotCoordinator)
+		return nil, fmt.Errorf("this broker is not the leader of %s-%d: %w", r.options.Topic, partition, kafka.NotCoordinator)
 	}
 	return shard, shard.err()
 }

@@ -121,7 +121,7 @@ func (h *harness) state() string {
 	synctest.Wait()
 	h.t.Helper()
 	for _, state := range []string{"loading", "serving", "failed"} {
-		text := `# HELP firn_coordinator_partitions Partitions of an internal topic that this broker coordinates, by what they are doing.
+		text := `# HELP firn_coordinator_partitions Partitions of an internal topic that this broker coordinates, by state.
 # TYPE firn_coordinator_partitions gauge
 `
 		for _, other := range []string{"failed", "loading", "serving"} {

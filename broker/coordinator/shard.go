@@ -106,10 +106,10 @@ func (s *Shard) err() error {
 	case serving:
 		return nil
 	case loading:
-		return fmt.Errorf("%s-%d is being loaded: %w", s.runtime.options.Topic, s.partition,
+		return fmt.Errorf("%s-%d is loading: %w", s.runtime.options.Topic, s.partition,
 			kafka.CoordinatorLoadInProgress)
 	case draining:
-		return fmt.Errorf("the broker is about to stop: %w", kafka.CoordinatorNotAvailable)
+		return fmt.Errorf("the broker is shutting down: %w", kafka.CoordinatorNotAvailable)
 	}
 	return s.notCoordinator()
 }
@@ -125,7 +125,8 @@ func (s *Shard) isTrying() bool {
 }
 
 func (s *Shard) notCoordinator() error {
-	return fmt.Errorf("%s-%d is not led here: %w", s.runtime.options.Topic, s.partition, kafka.NotCoordinator)
+	return fmt.Errorf("this broker is not the leader of %s-%d: %w",
+		s.runtime.options.Topic, s.partition, kafka.NotCoordinator)
 }
 
 // Entry is what the view holds for a key.

@@ -84,13 +84,13 @@ func encodeEntry(entry Entry) []byte {
 
 func parseEntry(stored []byte) (Entry, error) {
 	if len(stored) < entryHeader || stored[0] != storeVersion {
-		return Entry{}, unknownFormat("a record of a journal", stored)
+		return Entry{}, unknownFormat("coordinator record", stored)
 	}
 	return Entry{Offset: int64(binary.BigEndian.Uint64(stored[1:])), Value: stored[entryHeader:]}, nil
 }
 
 func unknownFormat(what string, stored []byte) error {
-	return fmt.Errorf("%s of %d bytes and version % x in the state database is not known",
+	return fmt.Errorf("unsupported %s in the state database (%d bytes, version % x)",
 		what, len(stored), stored[:min(1, len(stored))])
 }
 
@@ -107,7 +107,7 @@ func (v *view) open() (exists bool, err error) {
 	case err != nil || stored == nil:
 		return false, err
 	case len(stored) != 1+8+4 || stored[0] != storeVersion:
-		return false, unknownFormat("the applied offset", stored)
+		return false, unknownFormat("applied offset", stored)
 	}
 	v.applied = int64(binary.BigEndian.Uint64(stored[1:]))
 	v.epoch = kafka.LeaderEpoch(binary.BigEndian.Uint32(stored[9:]))
@@ -180,7 +180,7 @@ func (v *view) dropKind(kind byte) error {
 	}
 }
 
-const errEnough = stopScan("enough for one batch")
+const errEnough = stopScan("the batch is full")
 
 // stopScan ends a scan early; it never leaves this package.
 type stopScan string

@@ -1,4 +1,4 @@
-// Package fetcher has a follower pull from its leaders. It keeps a connection and a fetch session for each leader and
-// thread, asks for what the partitions want next, and hands them the answers. A node has one Fetcher. What a partition
-// does with an answer is the business of broker/replica; who leads it is the metadata's.
+// Package fetcher fetches records from leaders for the follower replicas of a broker. It keeps one connection and one
+// fetch session for each leader and fetcher thread, and passes each response to its partition. A node has one Fetcher.
+// broker/replica processes the responses, and the metadata determines the leaders.
 package fetcher

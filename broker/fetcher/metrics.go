@@ -19,14 +19,14 @@ func (c *counts) register(registry prometheus.Registerer) {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help},
 			func() float64 { return float64(of.Load()) }))
 	}
-	counter("kafka_server_fetcherstats_requests_total", "Fetches from leaders that were answered.", &c.requests)
+	counter("kafka_server_fetcherstats_requests_total", "Fetch requests to leaders that received a response.", &c.requests)
 	counter("kafka_server_brokertopicmetrics_replicationbytesin_total", "Bytes of batches fetched from leaders.", &c.bytes)
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "kafka_server_replicafetchermanager_failedpartitionscount",
-		Help: "Partitions that could not be fetched and wait for the next attempt.",
+		Help: "Partitions whose fetch failed and that are waiting for a retry.",
 	}, func() float64 { return float64(c.resting.Load()) }))
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "firn_replica_fetchers_failing",
-		Help: "Fetchers that have partitions to copy, and whose last request to their leader has failed.",
+		Help: "Fetchers with partitions to replicate whose last request to the leader failed.",
 	}, func() float64 { return float64(c.unreached.Load()) }))
 }

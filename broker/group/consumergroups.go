@@ -45,7 +45,7 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 }
 
 func noConsumerGroup(id string) error {
-	return fmt.Errorf("group %q is not a group of the consumer protocol: %w", id, kafka.GroupIDNotFound)
+	return fmt.Errorf("group %q does not use the consumer protocol: %w", id, kafka.GroupIDNotFound)
 }
 
 // problem says in words what an error is, unless it is only a code: for that the client has words of its own.

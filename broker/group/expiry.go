@@ -19,7 +19,8 @@ func (c *Coordinator) expire(now time.Time) {
 	for _, shard := range shards {
 		stored, err := storedGroups(shard)
 		if err != nil {
-			c.options.Logger.Error("offsets do not expire this time", "partition", shard.Partition(), "err", err)
+			c.options.Logger.Error("failed to expire offsets; retrying at the next check",
+				"partition", shard.Partition(), "err", err)
 			continue
 		}
 		for _, id := range slices.Sorted(maps.Keys(stored)) {
@@ -42,7 +43,7 @@ func (c *Coordinator) visit(shard *coordinator.Shard, id string, do func(r *regi
 		r.settle(s)
 	}
 	if err != nil {
-		c.options.Logger.Error("a group is not cleaned up this time", "group", id, "err", err)
+		c.options.Logger.Error("failed to clean up group; retrying at the next check", "group", id, "err", err)
 	}
 }
 

@@ -48,7 +48,7 @@ func matches(filter []string, value string) bool {
 func (c *Coordinator) summaries() (map[string]machine.Summary, error) {
 	shards, loading := c.runtime.Shards()
 	if loading {
-		return nil, fmt.Errorf("some groups are still being loaded: %w", kafka.CoordinatorLoadInProgress)
+		return nil, fmt.Errorf("some groups are still loading: %w", kafka.CoordinatorLoadInProgress)
 	}
 	all := map[string]machine.Summary{}
 	for _, shard := range shards {

@@ -19,7 +19,7 @@ func TestEachRebalanceIsLoggedOnceWithItsReason(t *testing.T) {
 		rebalances := func() (lines []string) {
 			t.Helper()
 			synctest.Wait()
-			pattern := regexp.MustCompile(`level=INFO msg="a group rebalances" group=g cause="?([^"]*?)"? member=(\S+?)(?:-\S+)? reason="?([^"]*?)"?\n`)
+			pattern := regexp.MustCompile(`level=INFO msg="rebalancing group" group=g cause="?([^"]*?)"? member=(\S+?)(?:-\S+)? reason="?([^"]*?)"?\n`)
 			for _, match := range pattern.FindAllStringSubmatch(log.String(), -1) {
 				lines = append(lines, strings.Join(match[1:], "|"))
 			}
@@ -38,7 +38,7 @@ func TestEachRebalanceIsLoggedOnceWithItsReason(t *testing.T) {
 		reason := "it begins"
 		join.Reason = &reason
 		first := h.settle("g", h.sendJoin(join))
-		expect("the first member", "a new member has joined|c|it begins")
+		expect("the first member", "a new member joined|c|it begins")
 
 		told = answered[*kmsg.JoinGroupResponse](h, h.sendJoin(joining("g", "")))
 		second := joining("g", told.MemberID)
@@ -49,12 +49,12 @@ func TestEachRebalanceIsLoggedOnceWithItsReason(t *testing.T) {
 		joined := answered[*kmsg.JoinGroupResponse](h, again)
 		answered[*kmsg.JoinGroupResponse](h, waits)
 		h.sync("g", joined)
-		expect("a second one", "a new member has joined|c|"+strings.Repeat("x", 254)+"…")
+		expect("a second one", "a new member joined|c|"+strings.Repeat("x", 254)+"…")
 
 		leave := leaving("g", told.MemberID)
 		leave.Members[0].Reason = &reason
 		answered[*kmsg.LeaveGroupResponse](h, h.coordinator.Leave(leave))
-		expect("it leaves", "a member has left|c|it begins")
+		expect("it leaves", "a member left|c|it begins")
 		time.Sleep(11 * time.Second)
 		expect("the other is silent during the rebalance")
 		time.Sleep(time.Minute)

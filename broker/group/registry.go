@@ -66,7 +66,7 @@ func (r *registry) wait(answer *Answer, refuse refusal) machine.Waiter {
 // take ends a waiter's wait: whoever takes it owes the answer.
 func (r *registry) take(waiter machine.Waiter) waiting {
 	w, ok := r.waiting[waiter]
-	invariant.Check(ok, "waiter %d is answered twice", waiter)
+	invariant.Check(ok, "waiter %d is completed twice", waiter)
 	delete(r.waiting, waiter)
 	return w
 }

@@ -20,7 +20,7 @@ const appendBackoff = 250 * time.Millisecond
 func (r *registry) carryOut(s *slot, step machine.Step) {
 	defer r.settle(s)
 	if why := step.Rebalance; why != nil {
-		r.coordinator.options.Logger.Info("a group rebalances", "group", s.id, "cause", why.Cause, "member", why.Member,
+		r.coordinator.options.Logger.Info("rebalancing group", "group", s.id, "cause", why.Cause, "member", why.Member,
 			"reason", shortened(why.Reason))
 	}
 	replies := r.owe(step.Replies)

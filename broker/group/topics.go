@@ -61,14 +61,14 @@ func (c *Coordinator) sweepTopics(ctx context.Context) {
 	if err := c.options.AwaitTopics(waiting); err != nil {
 		c.putBack(shards)
 		if ctx.Err() == nil {
-			c.options.Logger.Warn("offsets of deleted topics stay for now: which are deleted is not known", "err", err)
+			c.options.Logger.Warn("failed to determine which topics were deleted; keeping their offsets for now", "err", err)
 		}
 		return
 	}
 	for _, shard := range shards {
 		orphans, err := c.orphans(shard)
 		if err != nil {
-			c.options.Logger.Error("offsets of deleted topics stay", "partition", shard.Partition(), "err", err)
+			c.options.Logger.Error("failed to delete the offsets of deleted topics", "partition", shard.Partition(), "err", err)
 			continue
 		}
 		for _, id := range slices.Sorted(maps.Keys(orphans)) {

@@ -1,6 +1,6 @@
-// Package purgatory keeps operations that wait for a condition or a deadline: an acks=all produce for the high
-// watermark, a fetch for min.bytes, a join for the rest of its group. Each operation waits on keys, such as partitions.
-// Code that changes the state of a key calls Check. Every operation completes exactly once. The package neither polls
-// nor starts a goroutine for each operation: an operation completes on the goroutine that made its condition true, or
-// on its timer.
+// Package purgatory holds delayed operations that wait for a condition or a deadline: an acks=all produce for the high
+// watermark, a fetch for min.bytes, a join for the other members of its group. An operation watches keys, such as
+// partitions, and code that changes the state of a key calls Check. Every operation completes exactly once. The package
+// does not poll and starts no goroutine per operation: an operation completes on the goroutine that satisfied its
+// condition, or on its timer.
 package purgatory

@@ -31,16 +31,17 @@ func NewCollector(quotas *Quotas, traffic *Traffic) *Collector {
 	return &Collector{
 		quotas: quotas, traffic: traffic,
 		allThrottles: prometheus.NewDesc("firn_quota_throttles_total",
-			"Requests and connections that were over a quota.", []string{"quota"}, nil),
+			"Requests and connections that exceeded a quota.", []string{"quota"}, nil),
 		trafficBytes: prometheus.NewDesc("firn_quota_traffic_bytes_total",
-			"Bytes that were counted against a limit of the broker.", []string{"limit"}, nil),
+			"Bytes counted against a broker-wide limit.", []string{"limit"}, nil),
 		trafficWait: prometheus.NewDesc("firn_quota_traffic_wait_seconds",
-			"How long the traffic under a limit of the broker has to rest.", []string{"limit"}, nil),
-		limit:     ofEntity("firn_quota_entity_limit", "Bytes, seconds, partitions or connections allowed a second."),
-		tokens:    ofEntity("firn_quota_entity_tokens", "What may be taken at once; below 0 the quota is overdrawn."),
-		used:      ofEntity("firn_quota_entity_used_total", "Bytes, seconds, partitions or connections taken."),
-		throttles: ofEntity("firn_quota_entity_throttles_total", "Requests and connections that were over the quota."),
-		throttled: ofEntity("firn_quota_entity_throttle_seconds_total", "For how long they had to wait."),
+			"Time for which traffic under a broker-wide limit is throttled.", []string{"limit"}, nil),
+		limit: ofEntity("firn_quota_entity_limit", "Bytes, seconds, partitions or connections allowed per second."),
+		tokens: ofEntity("firn_quota_entity_tokens", "Remaining burst allowance. A negative value means that the quota "+
+			"is exceeded."),
+		used:      ofEntity("firn_quota_entity_used_total", "Bytes, seconds, partitions or connections used."),
+		throttles: ofEntity("firn_quota_entity_throttles_total", "Requests and connections that exceeded the quota."),
+		throttled: ofEntity("firn_quota_entity_throttle_seconds_total", "Total throttle time."),
 	}
 }
 

@@ -113,7 +113,7 @@ func SizeOf(prefix []byte) (int, error) {
 		return 0, ErrShort
 	}
 	if magic := int8(prefix[atMagic]); magic != Magic {
-		return 0, &CorruptError{Position: atMagic, Reason: fmt.Sprintf("format version %d instead of 2", magic)}
+		return 0, &CorruptError{Position: atMagic, Reason: fmt.Sprintf("format version %d, expected 2", magic)}
 	}
 	length := int32(binary.BigEndian.Uint32(prefix[atLength:]))
 	if length < minLength {
@@ -243,7 +243,7 @@ func (b Batch) VerifyCRC() error {
 	if computed := b.computeCRC(); computed != b.CRC() {
 		return &CorruptError{
 			Position: atCRC,
-			Reason:   fmt.Sprintf("checksum is %08x but the bytes have %08x", b.CRC(), computed),
+			Reason:   fmt.Sprintf("stored checksum is %08x but the computed checksum is %08x", b.CRC(), computed),
 		}
 	}
 	return nil

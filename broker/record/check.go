@@ -49,14 +49,14 @@ func timestampBounds(opts Options) (oldest, newest int64) {
 // and the walk goes on, since the producer wants to know about all of them.
 func (c *recordCheck) record(offsetDelta int32, timestampDelta int64, hasKey bool) error {
 	if offsetDelta != c.index {
-		return invalid("record %d has the offset delta %d", c.index, offsetDelta)
+		return invalid("record %d has offset delta %d", c.index, offsetDelta)
 	}
 	timestamp := c.baseTimestamp + timestampDelta
 	if timestamp > c.maxTimestamp {
 		c.maxTimestamp, c.maxTimestampIndex = timestamp, c.index
 	}
 	if c.requireKeys && !hasKey {
-		c.refuse(kafka.InvalidRecord, "a compacted topic takes no record without a key")
+		c.refuse(kafka.InvalidRecord, "a compacted topic does not accept records without a key")
 	} else if !c.inBounds(timestamp) {
 		c.refuse(kafka.InvalidTimestamp, c.outOfBounds(timestamp))
 	}

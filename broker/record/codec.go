@@ -51,5 +51,5 @@ func ParseCodec(name string) (Codec, error) {
 	case "zstd":
 		return Zstd, nil
 	}
-	return None, fmt.Errorf("%q is not a codec: none, gzip, snappy, lz4 and zstd are", name)
+	return None, fmt.Errorf("unknown codec %q: use none, gzip, snappy, lz4 or zstd", name)
 }

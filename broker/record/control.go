@@ -59,7 +59,8 @@ func (b Batch) EndMarker() (EndMarker, bool, error) {
 		return EndMarker{}, false, nil
 	}
 	if len(record.Value) < endMarkerLen {
-		return EndMarker{}, false, &CorruptError{Position: atRecords, Reason: "end of transaction without an epoch"}
+		return EndMarker{}, false, &CorruptError{Position: atRecords, Reason: "end transaction marker without a " +
+			"coordinator epoch"}
 	}
 	epoch := int32(binary.BigEndian.Uint32(record.Value[atCoordinatorEpoch:]))
 	return EndMarker{Type: kind, CoordinatorEpoch: epoch}, true, nil

@@ -30,8 +30,8 @@ const (
 )
 
 var (
-	errTooMuch   = errors.New("more comes out than one batch may hold")
-	errTruncated = errors.New("compressed data ends early")
+	errTooMuch   = errors.New("the decompressed size exceeds the limit for one batch")
+	errTruncated = errors.New("compressed data is truncated")
 )
 
 // source decompresses the records of one batch piece by piece. Whatever the data claims, it holds no more memory than

@@ -31,9 +31,9 @@ type InvalidRecordsError struct {
 func (e *InvalidRecordsError) Error() string {
 	first := e.RecordErrors[0]
 	if e.Total == 1 {
-		return fmt.Sprintf("record %d is refused: %s", first.BatchIndex, first.Message)
+		return fmt.Sprintf("record %d was rejected: %s", first.BatchIndex, first.Message)
 	}
-	return fmt.Sprintf("%d records are refused, first record %d: %s", e.Total, first.BatchIndex, first.Message)
+	return fmt.Sprintf("%d records were rejected; the first is record %d: %s", e.Total, first.BatchIndex, first.Message)
 }
 
 // Unwrap gives the error its code.

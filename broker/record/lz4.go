@@ -50,7 +50,7 @@ type lz4Frame struct {
 // version 2 is refused, as Kafka refuses it in such batches: its consumers could not read them.
 func (f *lz4Frame) reset(data []byte) error {
 	if len(data) < lz4MinHeader || binary.LittleEndian.Uint32(data) != lz4Magic {
-		return errors.New("no lz4 frame")
+		return errors.New("not an lz4 frame")
 	}
 	f.flags = data[lz4AtFlags]
 	if f.flags&lz4VersionMask != lz4Version || f.flags&lz4Dictionary != 0 || f.flags&lz4Independent == 0 {
@@ -58,7 +58,7 @@ func (f *lz4Frame) reset(data []byte) error {
 	}
 	class := data[lz4AtDescriptor] >> 4
 	if class < lz4MinBlockClass || class > lz4MaxBlockClass {
-		return fmt.Errorf("lz4 block size class %d", class)
+		return fmt.Errorf("invalid lz4 block size class %d", class)
 	}
 	f.blockMaxSize = lz4MinBlockMaxSize << (2 * (class - lz4MinBlockClass))
 	end := lz4AtDescriptor + 1
@@ -69,7 +69,7 @@ func (f *lz4Frame) reset(data []byte) error {
 		return errTruncated
 	}
 	if data[end] != lz4HeaderChecksum(data[lz4AtFlags:end]) {
-		return errors.New("lz4 header checksum is wrong")
+		return errors.New("lz4 header checksum mismatch")
 	}
 	f.rest = data[end+1:]
 	return nil
@@ -87,7 +87,7 @@ func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 		return nil, buffer, io.EOF
 	}
 	if size > f.blockMaxSize {
-		return nil, buffer, fmt.Errorf("lz4 block of %d bytes", size)
+		return nil, buffer, fmt.Errorf("invalid lz4 block of %d bytes", size)
 	}
 	if size > len(f.rest) {
 		return nil, buffer, errTruncated
@@ -99,7 +99,7 @@ func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 			return nil, buffer, err
 		}
 		if sum != xxh32(block) {
-			return nil, buffer, errors.New("lz4 block checksum is wrong")
+			return nil, buffer, errors.New("lz4 block checksum mismatch")
 		}
 	}
 	if word&lz4Stored != 0 {
@@ -113,7 +113,7 @@ func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 		return nil, buffer, err
 	}
 	if n == 0 {
-		return nil, buffer, errors.New("lz4 block holds nothing")
+		return nil, buffer, errors.New("lz4 block is empty")
 	}
 	return buffer[:n], buffer, nil
 }

@@ -18,15 +18,15 @@ type Record struct {
 // batch makes no garbage.
 const (
 	sound              = ""
-	reasonLength       = "its length is not within the batch"
+	reasonLength       = "its length exceeds the batch"
 	reasonEnds         = "a field runs past its end"
-	reasonLonger       = "its fields end before it does"
+	reasonLonger       = "it has bytes after its last field"
 	reasonOffsetDelta  = "its offset delta is out of range"
 	reasonHeaderCount  = "its number of headers is out of range"
 	reasonHeaderKey    = "a header has no key"
 	reasonBytesRemain  = "bytes follow the last record"
-	reasonRecordsShort = "the records end before their count is reached"
-	reasonOverLimit    = "it is larger than max.decompressed.message.bytes"
+	reasonRecordsShort = "the batch has fewer records than its header declares"
+	reasonOverLimit    = "it exceeds max.decompressed.message.bytes"
 )
 
 const (

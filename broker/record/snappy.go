@@ -64,7 +64,7 @@ func (s *snappyStream) next(buffer []byte) (block, grown []byte, err error) {
 			return nil, buffer, err
 		}
 		if length > len(encoded)*snappyMaxRatio+snappyMinOverhead {
-			return nil, buffer, fmt.Errorf("snappy block of %d bytes claims to hold %d", len(encoded), length)
+			return nil, buffer, fmt.Errorf("snappy block of %d bytes declares a decompressed size of %d", len(encoded), length)
 		}
 		buffer = slices.Grow(buffer[:0], length)
 		block, err = snappy.Decode(buffer[:cap(buffer)], encoded)

@@ -36,7 +36,7 @@ func (v *Validator) Validate(data []byte, opts Options) (Batch, Summary, error) 
 		return nil, Summary{}, err
 	}
 	if len(rest) > 0 {
-		return nil, Summary{}, invalid("%w: %d bytes follow the first", ErrNotOneBatch, len(rest))
+		return nil, Summary{}, invalid("%w: %d bytes follow the first batch", ErrNotOneBatch, len(rest))
 	}
 	if opts.Target.recodes(batch) {
 		return v.recode(batch, opts)
@@ -54,11 +54,11 @@ func (v *Validator) Validate(data []byte, opts Options) (Batch, Summary, error) 
 // firstBatch takes the first batch off data, of which there should be no more.
 func firstBatch(data []byte) (batch Batch, rest []byte, err error) {
 	if len(data) > atMagic && (data[atMagic] == 0 || data[atMagic] == 1) {
-		return nil, nil, invalid("%w, but a message set of format version %d", ErrNotOneBatch, data[atMagic])
+		return nil, nil, invalid("%w, but is a message set of format version %d", ErrNotOneBatch, data[atMagic])
 	}
 	batch, rest, err = Next(data)
 	if errors.Is(err, ErrShort) {
-		return nil, nil, invalid("%w, but %d bytes of one", ErrNotOneBatch, len(data))
+		return nil, nil, invalid("%w, but has only %d bytes of one", ErrNotOneBatch, len(data))
 	}
 	return batch, rest, err
 }
@@ -66,10 +66,11 @@ func firstBatch(data []byte) (batch Batch, rest []byte, err error) {
 // checkHeader makes the checks that need no record, cheapest first; the checksum is computed once, here.
 func checkHeader(b Batch, opts Options) error {
 	if codec := b.Codec(); !codec.Known() || codec == Zstd && opts.RequestVersion < zstdSince {
-		return refused(kafka.UnsupportedCompressionType, "%s in Produce version %d", codec, opts.RequestVersion)
+		return refused(kafka.UnsupportedCompressionType, "%s is not supported in Produce version %d",
+			codec, opts.RequestVersion)
 	}
 	if base := b.BaseOffset(); base != 0 {
-		return invalid("base offset of a producer's batch is %d instead of 0", base)
+		return invalid("the base offset of a produced batch must be 0, not %d", base)
 	}
 	if len(b) > int(opts.MaxBytes) {
 		return tooLarge(len(b), opts.MaxBytes)
@@ -83,7 +84,7 @@ func checkHeader(b Batch, opts Options) error {
 	// Ordered so that no sum overflows.
 	count, last := b.Count(), b.LastOffsetDelta()
 	if count <= 0 || last < 0 || last != count-1 {
-		return invalid("a record count of %d and a last offset delta of %d do not fit", count, last)
+		return invalid("record count %d does not match last offset delta %d", count, last)
 	}
 	if b.TimestampType() == LogAppendTime {
 		return refused(kafka.InvalidTimestamp, "producers may not set the timestamp type LogAppendTime")
@@ -109,7 +110,7 @@ func checkProducer(b Batch) error {
 }
 
 func tooLarge(size int, maxBytes int32) error {
-	return refused(kafka.MessageTooLarge, "the batch has %d bytes and max.message.bytes is %d", size, maxBytes)
+	return refused(kafka.MessageTooLarge, "the batch has %d bytes, more than max.message.bytes=%d", size, maxBytes)
 }
 
 // checkRecords walks over the records, as far as they have to be looked at. Compressed ones are never held as a whole.

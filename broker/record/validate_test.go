@@ -449,7 +449,7 @@ func TestOneBadTimestampMakesTheAnswerInvalidTimestamp(t *testing.T) {
 	if !errors.As(err, &records) || kafka.CodeOf(err) != kafka.InvalidTimestamp || records.Total != 2 {
 		t.Errorf("%v", err)
 	}
-	if !strings.Contains(err.Error(), "2 records are refused, first record 0") {
+	if !strings.Contains(err.Error(), "2 records were rejected; the first is record 0") {
 		t.Errorf("%v", err)
 	}
 }

@@ -67,7 +67,8 @@ func (m *Manager) reportUnserved(fresh []opening, logs []storage.CreatedLog) {
 		case one.log.Copied || one.spec.CanSpare(m.options.BrokerID):
 			spared, cause = append(spared, one.partition.topicPartition), err
 		default:
-			m.options.Logger.Error("partition is not served", "partition", one.partition.topicPartition.String(), "err", err)
+			m.options.Logger.Error("failed to bring partition online",
+				"partition", one.partition.topicPartition.String(), "err", err)
 		}
 	}
 	if cause != nil {

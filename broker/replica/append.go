@@ -72,7 +72,7 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 		return Appended{}, summary, fmt.Errorf("records for %s: %w", p.topicPartition, err)
 	}
 	if int64(len(batch)) > cfg.SegmentBytes {
-		return Appended{}, summary, fmt.Errorf("a batch of %d bytes for %s is larger than a segment, segment.bytes=%d: %w",
+		return Appended{}, summary, fmt.Errorf("a batch of %d bytes for %s exceeds segment.bytes=%d: %w",
 			len(batch), p.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
 	breakage.Stall() // the leadership may end here
@@ -127,7 +127,7 @@ func (p *Partition) checkInsyncReplicas(state *leadership) error {
 		return ErrIsolated
 	}
 	if state.isr < state.minimum {
-		return fmt.Errorf("%s has %d replicas in sync and needs %d: %w",
+		return fmt.Errorf("%s has %d in-sync replicas but requires %d: %w",
 			p.topicPartition, state.isr, state.minimum, kafka.NotEnoughReplicas)
 	}
 	return nil

@@ -50,7 +50,7 @@ func (m *Manager) resolve(img *image.Image, topic *image.Topic) *settings.TopicC
 	if err != nil {
 		// The controller checked the settings before they were committed; a table that became stricter since then must
 		// not take the topic away.
-		m.options.Logger.Error("topic settings do not fit any more, the broker's defaults act",
+		m.options.Logger.Error("topic settings are no longer valid; using the broker's defaults",
 			"topic", topic.Name, "err", err)
 		cfg, _ = settings.ResolveTopic(nil, broker)
 	}
@@ -151,7 +151,7 @@ func (m *Manager) open(fresh []opening) {
 		one, created := &fresh[i], logs[i]
 		p := one.partition
 		if created.Err != nil {
-			p.fault = fmt.Errorf("%s is not served: %w", p.topicPartition, created.Err)
+			p.fault = fmt.Errorf("%s is offline: %w", p.topicPartition, created.Err)
 			m.openSoon()
 		} else {
 			p.log = created.Log
@@ -258,7 +258,8 @@ func (m *Manager) remove(gone []*Partition) {
 	errs := m.options.Logs.DeleteAll(logs)
 	for i, p := range gone {
 		if err := errs[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
-			m.options.Logger.Error("deleted partition leaves its folder behind", "partition", p.topicPartition.String(),
+			m.options.Logger.Error("failed to remove the directory of a deleted partition",
+				"partition", p.topicPartition.String(),
 				"err", err)
 		}
 	}
@@ -277,7 +278,7 @@ func (m *Manager) removeUnclaimed(img *image.Image) {
 
 func (m *Manager) deleteLog(tp kafka.TopicPartition) {
 	if err := m.options.Logs.Delete(tp); err != nil {
-		m.options.Logger.Error("deleted partition leaves its folder behind", "partition", tp.String(), "err", err)
+		m.options.Logger.Error("failed to remove the directory of a deleted partition", "partition", tp.String(), "err", err)
 	}
 }
 

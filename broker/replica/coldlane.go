@@ -57,8 +57,8 @@ func newColdLane(registerer prometheus.Registerer) *coldLane {
 	l := &coldLane{
 		jobs:  make(chan *coldJob, maxColdReads),
 		known: map[coldKey]*coldJob{},
-		reads: counter("firn_fetch_cold_reads_total", "Reads of the local disk because records were not in memory."),
-		bytes: counter("firn_fetch_cold_bytes_total", "Bytes of records that such reads have brought into memory."),
+		reads: counter("firn_fetch_cold_reads_total", "Local disk reads of records that were not in the page cache."),
+		bytes: counter("firn_fetch_cold_bytes_total", "Bytes of records that those reads loaded into the page cache."),
 	}
 	if registerer != nil {
 		registerer.MustRegister(l.reads, l.bytes)

@@ -51,6 +51,7 @@ func (p *Partition) place() kafka.UUID {
 // giveUp leaves the log of a partition behind, which is about to begin anew.
 func (m *Manager) giveUp(p *Partition) {
 	if err := m.options.Logs.GiveUp(p.topicPartition, p.id.ID, p.place()); err != nil {
-		m.options.Logger.Error("a log that was given up is not forgotten", "partition", p.topicPartition.String(), "err", err)
+		m.options.Logger.Error("failed to discard log",
+			"partition", p.topicPartition.String(), "err", err)
 	}
 }

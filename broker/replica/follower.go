@@ -137,10 +137,10 @@ func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders stora
 	end, to := log.EndOffset(), log.DivergesAt(leaders)
 	// What this replica has deleted locally is in the bucket or has expired, whatever it had at those offsets.
 	if from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark(); from < committed {
-		p.manager.options.Logger.Warn("committed records are lost: a replica was elected that does not have them",
+		p.manager.options.Logger.Warn("committed records are lost: the elected leader does not have them",
 			"partition", p.topicPartition.String(), "leader", p.Leader(), "from", from, "records", committed-from)
 	}
-	p.manager.options.Logger.Info("a follower's log is cut to what its leader has",
+	p.manager.options.Logger.Info("truncated follower log to match the leader",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())
 	return log.TruncateAs(epoch, to)
 }
@@ -154,12 +154,12 @@ func (p *Partition) beginAgain(log *storage.Log, epoch kafka.LeaderEpoch, answer
 	}
 	tier := p.state.Load().tier
 	if tier == nil && errors.Is(answer.Err, kafka.OffsetMovedToTieredStorage) {
-		return fmt.Errorf("%s is tiered at its leader, and not yet in this broker's metadata: %w",
+		return fmt.Errorf("%s is tiered on its leader, but not yet in this broker's metadata: %w",
 			p.topicPartition, answer.Err)
 	}
 	if tier != nil {
 		if tier.End < from {
-			return fmt.Errorf("%s begins at %d at its leader, and the metadata has its remote part up to %d: %w",
+			return fmt.Errorf("%s starts at offset %d on its leader, but its remote segments end at %d in the metadata: %w",
 				p.topicPartition, from, tier.End, answer.Err)
 		}
 		from = tier.End
@@ -167,7 +167,8 @@ func (p *Partition) beginAgain(log *storage.Log, epoch kafka.LeaderEpoch, answer
 	if from == log.EndOffset() {
 		return answer.Err // nothing would change
 	}
-	p.manager.options.Logger.Info("a follower's log begins again", "partition", p.topicPartition.String(),
+	p.manager.options.Logger.Info("truncating follower log fully to restart it at a new offset",
+		"partition", p.topicPartition.String(),
 		"end", log.EndOffset(), "at", from, "because", answer.Err)
 	return log.StartAs(epoch, from)
 }

@@ -21,11 +21,11 @@ func newFollowerCollector(m *Manager, maxPartitions int) *followerCollector {
 	return &followerCollector{
 		manager: m, maxPartitions: maxPartitions,
 		maxLag: prometheus.NewDesc("kafka_server_replicafetchermanager_maxlag",
-			"Records that the follower which is furthest behind lacks of what its leader has committed.", nil, nil),
+			"Committed records that the slowest follower has not replicated.", nil, nil),
 		lag: prometheus.NewDesc("kafka_server_fetcherlagmetrics_consumerlag",
-			"Records that a follower lacks of what its leader has committed.", []string{"topic", "partition"}, nil),
+			"Committed records that a follower has not replicated.", []string{"topic", "partition"}, nil),
 		copied: prometheus.NewDesc("kafka_server_brokertopicmetrics_replicationbytesout_total",
-			"Bytes of batches answered to fetches of followers.", nil, nil),
+			"Bytes of batches sent to followers.", nil, nil),
 	}
 }
 

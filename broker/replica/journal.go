@@ -35,10 +35,10 @@ func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64,
 	cfg := j.config.Load()
 	switch size := len(batch); {
 	case size > int(cfg.MaxMessageBytes):
-		return 0, fmt.Errorf("a batch of %d bytes for %s is larger than max.message.bytes=%d: %w",
+		return 0, fmt.Errorf("a batch of %d bytes for %s exceeds max.message.bytes=%d: %w",
 			size, j.topicPartition, cfg.MaxMessageBytes, kafka.MessageTooLarge)
 	case int64(size) > cfg.SegmentBytes:
-		return 0, fmt.Errorf("a batch of %d bytes for %s is larger than a segment, segment.bytes=%d: %w",
+		return 0, fmt.Errorf("a batch of %d bytes for %s exceeds segment.bytes=%d: %w",
 			size, j.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
 	appended, err := j.appendOwn(log, state, batch, storage.AppendOptions{Guard: guard})

@@ -182,7 +182,7 @@ func (p *Partition) noteFetch(from *Follower, f *FetchPartition) error {
 		p.manager.waiters.Check(p)
 	}
 	if !known {
-		return fmt.Errorf("broker %d has no replica of %s that this one knows of: %w",
+		return fmt.Errorf("broker %d is not a known replica of %s: %w",
 			from.ID, p.topicPartition, kafka.UnknownLeaderEpoch)
 	}
 	return nil

@@ -19,7 +19,7 @@ func (m *Manager) leave(img *image.Image, changed []kafka.TopicIDPartition) {
 	}
 	m.mu.RUnlock()
 	if len(gone) > 0 {
-		m.options.Logger.Info("replicas have moved to other brokers, and are deleted here", "partitions", len(gone))
+		m.options.Logger.Info("deleting replicas that were reassigned to other brokers", "partitions", len(gone))
 		m.remove(gone)
 	}
 }

@@ -182,7 +182,7 @@ func (s survey) warn(message string, from int64, attrs ...any) {
 	followers.mu.Unlock()
 	if !warned {
 		s.manager.options.Logger.With(attrs...).Warn(message, "partition", s.topicPartition.String(),
-			"needed from", from, "replicas", s.spec.Replicas, "local starts", s.starts)
+			"needed_from", from, "replicas", s.spec.Replicas, "local_starts", s.starts)
 	}
 }
 

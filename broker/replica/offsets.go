@@ -58,7 +58,7 @@ func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.
 	toEnd := query.Timestamp == TimestampLatest || query.Timestamp == TimestampMax ||
 		found == notFound && query.Timestamp >= 0
 	if err == nil && behind && toEnd {
-		return notFound, fmt.Errorf("%s is not committed up to where its leader has begun: %w",
+		return notFound, fmt.Errorf("the high watermark of %s has not reached the start of the leader's epoch: %w",
 			p.topicPartition, kafka.OffsetNotAvailable)
 	}
 	return found, err
@@ -95,7 +95,7 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 		return p.maxTimestamp(ctx, log, query.limit(log))
 	}
 	if query.Timestamp < 0 {
-		return notFound, fmt.Errorf("timestamp %d of %s means nothing: %w",
+		return notFound, fmt.Errorf("invalid timestamp %d for %s: %w",
 			query.Timestamp, p.topicPartition, kafka.InvalidRequest)
 	}
 	return p.offsetForTimestamp(ctx, log, query)
@@ -116,7 +116,7 @@ func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, qu
 	if remotePart(log) {
 		found, ok, err := p.manager.options.Remote.OffsetForTimestamp(ctx, p.id, query.Timestamp)
 		if err != nil {
-			return notFound, fmt.Errorf("look up time %d of %s in the object store: %w",
+			return notFound, fmt.Errorf("look up timestamp %d of %s in tiered storage: %w",
 				query.Timestamp, p.topicPartition, err)
 		}
 		if ok && found.Offset < query.limit(log) {
@@ -140,7 +140,7 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 	if remotePart(log) {
 		remote, found, err := p.manager.options.Remote.MaxTimestamp(ctx, p.id)
 		if err != nil {
-			return notFound, fmt.Errorf("look up the largest time of %s in the object store: %w", p.topicPartition, err)
+			return notFound, fmt.Errorf("look up the maximum timestamp of %s in tiered storage: %w", p.topicPartition, err)
 		}
 		// The earlier of two records with the same time is the answer, and the remote one is earlier.
 		if found && (!ok || remote.Timestamp >= best.Timestamp) {
@@ -196,7 +196,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 		return unknownOffset, err
 	}
 	if cfg := p.config.Load(); cfg.CleanupCompact && !cfg.CleanupDelete {
-		return unknownOffset, fmt.Errorf("records of %s cannot be deleted: its cleanup.policy is compact alone: %w",
+		return unknownOffset, fmt.Errorf("cannot delete records of %s: its cleanup.policy is only compact: %w",
 			p.topicPartition, kafka.PolicyViolation)
 	}
 	highWatermark := log.HighWatermark()

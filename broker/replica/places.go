@@ -100,7 +100,7 @@ func (m *Manager) narrow(all []asking) (narrowing []*Partition) {
 
 func (m *Manager) flush(p *Partition) {
 	if err := p.log.Flush(); err != nil {
-		m.options.Logger.Warn("a partition whose replicas in sync are in one place is not on the disk",
+		m.options.Logger.Warn("failed to flush a partition whose ISR is on one broker or rack",
 			"partition", p.topicPartition.String(), "err", err)
 	}
 }

@@ -121,7 +121,7 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 	case f.Offset <= log.EndOffset():
 		return m.readRecords(log, result, f, params, maxBytes, atLeastOne)
 	case f.Offset <= f.Partition.leaderHighWatermark.Load():
-		return failed(fmt.Errorf("%s is not copied up to offset %d yet: %w",
+		return failed(fmt.Errorf("%s is not replicated up to offset %d yet: %w",
 			f.Partition.topicPartition, f.Offset, kafka.OffsetNotAvailable)), nil
 	}
 	return referred(log, ToLeader, state.leader), nil

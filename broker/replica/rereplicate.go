@@ -100,7 +100,7 @@ func (p *Partition) discardForRereplication(state *leadership) error {
 	}
 	from := p.neededFrom(state.tier)
 	p.manager.options.Logger.Info("re-replicating a log that lacks records which tiered storage does not keep",
-		"partition", p.topicPartition.String(), "local start", p.log.LocalLogStartOffset(), "from", from)
+		"partition", p.topicPartition.String(), "local_start", p.log.LocalLogStartOffset(), "from", from)
 	if err := p.log.StartAs(state.epoch, from); err != nil {
 		return err
 	}

@@ -16,11 +16,11 @@ func (p *Partition) lead(previous, next *leadership) {
 		p.log.Follow(next.epoch) // stops appends, and drops an epoch without records from the comparison
 	}
 	if tier := next.tier; compares && strays(p.log, tier) {
-		p.manager.options.Logger.Warn("a local log without the newest records of the object store is given up",
-			"partition", p.topicPartition.String(), "end", p.log.EndOffset(), "remote end", tier.End,
-			"epoch", int32(p.log.LatestEpoch()), "remote epoch", int32(tier.EndEpoch))
+		p.manager.options.Logger.Warn("discarding local log that lacks the newest records in tiered storage",
+			"partition", p.topicPartition.String(), "end", p.log.EndOffset(), "remote_end", tier.End,
+			"epoch", int32(p.log.LatestEpoch()), "remote_epoch", int32(tier.EndEpoch))
 		if err := p.log.StartAs(next.epoch, tier.End); err != nil {
-			p.manager.options.Logger.Error("a partition takes no records: its log cannot begin where the object store ends",
+			p.manager.options.Logger.Error("partition rejects appends: failed to restart its log at the remote end offset",
 				"partition", p.topicPartition.String(), "err", err)
 			return
 		}

@@ -59,7 +59,7 @@ func (m *Manager) WriteMarkers(ctx context.Context, markers []Marker, timeout ti
 		return appended.Errs()
 	case <-ctx.Done():
 		for _, i := range appended.waiting {
-			appended.errs[i] = fmt.Errorf("a marker for %s: %w", markers[i].TopicPartition, ctx.Err())
+			appended.errs[i] = fmt.Errorf("marker for %s: %w", markers[i].TopicPartition, ctx.Err())
 		}
 		return appended.errs
 	}

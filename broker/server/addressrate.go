@@ -38,8 +38,8 @@ func (s *Server) turnsAway(ctx context.Context, l listener, accepted net.Conn, h
 		return false
 	}
 	s.metrics.refused.Inc()
-	s.warn("connection refused", "remote", accepted.RemoteAddr().String(), "listener", l.name,
-		"reason", "the address is over its connection_creation_rate")
+	s.warn("rejected connection", "remote", accepted.RemoteAddr().String(), "listener", l.name,
+		"reason", "the address has exceeded its connection_creation_rate")
 	if s.rate.held.Add(1) > maxTurnedAway {
 		wait = 0
 	}

@@ -79,19 +79,19 @@ func Defaults() Config {
 func (c Config) Validate() error {
 	switch {
 	case c.MaxRequestBytes < 1:
-		return errors.New("the largest request must have at least one byte")
+		return errors.New("the maximum request size must be at least one byte")
 	case c.MaxConnections < 1 || c.MaxConnectionsPerIP < 0:
-		return errors.New("the bounds on connections must not be negative, and at least one must be allowed")
+		return errors.New("connection limits must not be negative, and must allow at least one connection")
 	case c.MaxInFlightReplies < 1:
-		return errors.New("at least one request per connection must be allowed in flight")
+		return errors.New("at least one in-flight request per connection must be allowed")
 	case c.MaxInFlightBytes < 1 || c.MaxInFlightBytesPerConnection < 1 || c.MaxPooledBytes < 0:
-		return errors.New("the bounds on memory in flight must be positive")
+		return errors.New("limits on in-flight memory must be positive")
 	case c.IdleTimeout <= 0 || c.FrameTimeout <= 0 || c.GracePeriod < 0:
-		return errors.New("time-outs must be positive")
+		return errors.New("timeouts must be positive")
 	}
 	for address, limit := range c.MaxConnectionsPerIPOverrides {
 		if limit < 0 {
-			return fmt.Errorf("the bound on connections of %s must not be negative", address)
+			return fmt.Errorf("the connection limit of %s must not be negative", address)
 		}
 	}
 	return nil

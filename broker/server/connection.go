@@ -207,7 +207,7 @@ func (c *connection) unmutedAt() time.Time {
 // clock is the time since the connection was opened.
 func (c *connection) clock() time.Duration { return time.Since(c.sender.opened) }
 
-var errDraining = errors.New("the server is stopping")
+var errDraining = errors.New("the server is shutting down")
 
 // longestTurn is how long a reader goes on while the next request is always there. After 10 ms Go's monitor would step
 // in, and then wake some thousand times a second.
@@ -337,7 +337,7 @@ func (c *connection) panicked(value any, attributes ...any) error {
 	c.server.metrics.panics.Inc()
 	attributes = append(attributes, "panic", fmt.Sprint(value), "remote", c.info.Remote.String(),
 		"stack", string(debug.Stack()))
-	c.server.logger.Error("a request's handler panicked; its connection is closed", attributes...)
+	c.server.logger.Error("request handler panicked; closing the connection", attributes...)
 	return &panicError{value}
 }
 
@@ -451,17 +451,17 @@ func (c *connection) logEnd(err error) {
 	switch {
 	case errors.As(err, &malformed):
 		m.malformed.Inc()
-		c.server.warn("connection closed", append(attributes, "api_key", malformed.Key, "api_version", malformed.Version)...)
+		c.server.warn("closed connection", append(attributes, "api_key", malformed.Key, "api_version", malformed.Version)...)
 	case errors.As(err, &unsupported):
 		m.unsupportedVersion.Inc()
-		c.server.warn("connection closed", append(attributes, "client_id", c.clientID)...)
+		c.server.warn("closed connection", append(attributes, "client_id", c.clientID)...)
 	case errors.As(err, &size):
 		m.frameSize.Inc()
-		c.server.warn("connection closed", attributes...)
+		c.server.warn("closed connection", attributes...)
 	case errors.Is(err, errFrameTimeout), errors.Is(err, errIdle), errors.Is(err, errNotTaken), err == errLoginTimeout:
 		m.timeout.Inc()
-		c.server.logger.Debug("connection closed", attributes...)
+		c.server.logger.Debug("closed connection", attributes...)
 	default: // the client's end, a stop, or a panic that has been logged
-		c.server.logger.Debug("connection closed", attributes...)
+		c.server.logger.Debug("closed connection", attributes...)
 	}
 }

@@ -49,9 +49,9 @@ func (d *doorkeeper) tell(reason error) {
 	if last != 0 && now-last < int64(shortageReminder) || !d.told.CompareAndSwap(last, now) {
 		return
 	}
-	d.logger.Warn("connections are turned away: the process lacks file descriptors or memory. Raise its limit "+
-		"(ulimit -n, LimitNOFILE), or have fewer clients",
-		"listener", d.listener, "descriptors", vfs.MaxDescriptors(), "error", reason)
+	d.logger.Warn("rejecting connections: out of file descriptors or memory. Raise the limit (ulimit -n, LimitNOFILE), "+
+		"or reduce the number of clients",
+		"listener", d.listener, "descriptors", vfs.MaxDescriptors(), "err", reason)
 }
 
 // Patient returns a listener for somebody who takes an error of Accept for the end: it gives none but net.ErrClosed,

@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	errIdle         = errors.New("idle for too long")
-	errFrameTimeout = errors.New("the rest of a request did not come in time")
+	errIdle         = errors.New("idle timeout")
+	errFrameTimeout = errors.New("timed out reading a request")
 )
 
 // frameSizeError says that a length prefix is out of bounds.
@@ -40,7 +40,7 @@ type frameSizeError struct {
 }
 
 func (e *frameSizeError) Error() string {
-	text := fmt.Sprintf("a request of %d bytes; %d to %d are accepted", e.size, wire.MinRequestSize, e.limit)
+	text := fmt.Sprintf("invalid request size %d: must be between %d and %d bytes", e.size, wire.MinRequestSize, e.limit)
 	switch uint32(e.size) >> 8 {
 	case 'G'<<16 | 'E'<<8 | 'T', 'P'<<16 | 'O'<<8 | 'S', 'H'<<16 | 'E'<<8 | 'A', 'P'<<16 | 'U'<<8 | 'T':
 		return text + " (is this an HTTP client?)"

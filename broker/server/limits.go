@@ -32,7 +32,7 @@ func (s *connectionSlots) change(limits ConnectionLimits) {
 }
 
 // errAddressFull says that an address has as many connections as it may have.
-var errAddressFull = errors.New("the address has as many connections as it may have")
+var errAddressFull = errors.New("the address has reached its connection limit")
 
 // take counts a connection of the address until forget, or fails with errAddressFull.
 func (s *connectionSlots) take(address string) error {

@@ -89,8 +89,8 @@ func (s *Server) enter(ctx context.Context, l *listenerLimits, slots *limit.Gate
 		if slots == l.slots {
 			setting = "listener.name." + strings.ToLower(l.name) + "." + setting
 		}
-		s.logger.Warn("connection limit reached: new connections wait until others close. Raise the limit, or close "+
-			"idle clients. Brokers are exempt from max.connections only on an inter-broker listener of their own",
+		s.logger.Warn("connection limit reached; new connections wait until others close. Raise the limit, or close idle "+
+			"clients. Brokers are exempt from max.connections only on a dedicated inter-broker listener",
 			"listener", l.name, "setting", setting, "remote", address)
 	}
 	return slots.Enter(ctx)

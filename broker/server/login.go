@@ -11,7 +11,7 @@ import (
 // loginMemory has room for a thousand large tokens at once. Passwords and most tokens are too small to count.
 const loginMemory = 16 << 20
 
-var errLoginTimeout = errors.New("the client did not log in in time")
+var errLoginTimeout = errors.New("the client did not authenticate in time")
 
 // RequireLogins has clients log in at the listeners that logins knows. Until one has, only its ApiVersions are
 // dispatched. It is called before Run.

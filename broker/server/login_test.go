@@ -182,7 +182,7 @@ func TestSE08SE16RefusalsAreToldLateAndHoldNobodyUp(t *testing.T) {
 		}
 		c.expectClosed()
 		const failed = socketServer + "failed_authentication_total"
-		if err := testutil.GatherAndCompare(r.registry, strings.NewReader("# HELP "+failed+" Connections whose login has failed.\n"+
+		if err := testutil.GatherAndCompare(r.registry, strings.NewReader("# HELP "+failed+" Connections that failed to authenticate.\n"+
 			"# TYPE "+failed+" counter\n"+failed+`{listener="PLAINTEXT"} 1001`+"\n"), failed); err != nil {
 			t.Error(err)
 		}

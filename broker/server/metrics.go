@@ -70,7 +70,8 @@ func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 		return c
 	}
 	m := &metrics{
-		refused:      counter("connections_refused_total", "Connections closed because their address had too many."),
+		refused: counter("connections_refused_total", "Connections closed because their address exceeded its "+
+			"connection limit."),
 		acceptErrors: counter("accept_errors_total", "Connections that could not be accepted."),
 		listeners: listenerVectors{
 			open: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -79,8 +80,8 @@ func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 			opened:        perListener(socketServer+"connection_creation_total", "Connections accepted."),
 			closed:        perListener(socketServer+"connection_close_total", "Connections closed."),
 			received:      perListener(socketServer+"incoming_byte_total", "Bytes of requests received."),
-			sent:          perListener(socketServer+"outgoing_byte_total", "Bytes of answers sent."),
-			bytesSendfile: perListener("firn_server_sendfile_bytes_total", "Bytes sent from files without being read."),
+			sent:          perListener(socketServer+"outgoing_byte_total", "Bytes of responses sent."),
+			bytesSendfile: perListener("firn_server_sendfile_bytes_total", "Bytes sent from files with zero-copy."),
 		},
 		byAPI: make(map[int16]*apiMetrics),
 	}
@@ -105,7 +106,7 @@ func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 
 func (m *metrics) registerErrors(registry prometheus.Registerer) {
 	failures := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "firn_server_request_errors_total", Help: "Connections closed because of a request.",
+		Name: "firn_server_request_errors_total", Help: "Connections closed because of an invalid or failed request.",
 	}, []string{"reason"})
 	registry.MustRegister(failures)
 	m.malformed = failures.WithLabelValues("malformed")
@@ -131,11 +132,13 @@ func registerMemory(registry prometheus.Registerer, s *Server) {
 		registry.MustRegister(prometheus.NewGaugeFunc(
 			prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, func() float64 { return float64(read()) }))
 	}
-	gauge("firn_server_buffer_bytes", "Memory for requests.", prometheus.Labels{"state": "in_use"}, s.pool.InUseBytes)
-	gauge("firn_server_buffer_bytes", "Memory for requests.", prometheus.Labels{"state": "idle"}, s.pool.IdleBytes)
-	gauge("firn_server_answer_bytes", "Bytes of answers that are not yet sent.", nil,
+	gauge("firn_server_buffer_bytes", "Memory of the request buffer pool, by state.",
+		prometheus.Labels{"state": "in_use"}, s.pool.InUseBytes)
+	gauge("firn_server_buffer_bytes", "Memory of the request buffer pool, by state.",
+		prometheus.Labels{"state": "idle"}, s.pool.IdleBytes)
+	gauge("firn_server_answer_bytes", "Bytes of responses waiting to be sent.", nil,
 		func() int64 { return s.answers.used.Load() + s.heavyAnswers.Load() })
 	gauge(memoryPool+"used", "Bytes of requests being read or handled.", nil, s.requests.used.Load)
-	gauge(memoryPool+"available", "Bytes that requests may take besides.", nil,
+	gauge(memoryPool+"available", "Request memory that is still free, in bytes.", nil,
 		func() int64 { return max(s.requests.limit-s.requests.used.Load(), 0) })
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // errNoAnswer is a handler's mistake: a reply that was to be an answer had none.
-var errNoAnswer = errors.New("the handler made no answer")
+var errNoAnswer = errors.New("the handler returned no response")
 
 // writeReplies is the connection's writer: it waits for each queued reply in turn and sends it. Replies that are ready
 // together are sent together.
@@ -85,7 +85,7 @@ func (r *pendingReply) ready() bool {
 // abandon ends the connection after a failure and gives back what is still queued.
 func (c *connection) abandon(held *pendingReply, err error) {
 	c.cancel() // closes the connection, which ends the reader, which closes the queue
-	c.server.logger.Debug("sending failed", "remote", c.info.Remote.String(), "error", err)
+	c.server.logger.Debug("failed to send response", "remote", c.info.Remote.String(), "err", err)
 	if held != nil {
 		c.settle(*held)
 		c.owed.Add(-1)

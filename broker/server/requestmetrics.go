@@ -70,20 +70,20 @@ var stages = [...]struct {
 	scale      float64 // from the unit recorded to the one exported
 	of         func(*apiMetrics) *distribution
 }{
-	{"totaltimems", "From the last byte of a request to that of its answer.", 1e-3,
+	{"totaltimems", "Time from the last byte of a request to the last byte of its response.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.total }},
-	{"requestqueuetimems", "Waiting for memory, and to be handled.", 1e-3,
+	{"requestqueuetimems", "Time waiting for memory and for a handler.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.requestQueue }},
-	{"localtimems", "In the handler.", 1e-3, func(m *apiMetrics) *distribution { return &m.local }},
-	{"remotetimems", "Waiting for others: records, replicas, the disk, the object store, the metadata.", 1e-3,
+	{"localtimems", "Time in the handler.", 1e-3, func(m *apiMetrics) *distribution { return &m.local }},
+	{"remotetimems", "Time waiting for records, replicas, the disk, the object store or the metadata quorum.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.remote }},
-	{"throttletimems", "For how long the client was told to wait.", 1e-3,
+	{"throttletimems", "Throttle time returned to the client.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.throttle }},
-	{"responsequeuetimems", "Answers that were ready, behind others of their connection.", 1e-3,
+	{"responsequeuetimems", "Time that a response waited behind earlier responses on its connection.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.responseQueue }},
-	{"responsesendtimems", "Until the operating system had taken the answer.", 1e-3,
+	{"responsesendtimems", "Time until the operating system accepted the response.", 1e-3,
 		func(m *apiMetrics) *distribution { return &m.send }},
-	{"requestbytes", "Sizes of requests.", 1, func(m *apiMetrics) *distribution { return &m.requestBytes }},
+	{"requestbytes", "Request sizes.", 1, func(m *apiMetrics) *distribution { return &m.requestBytes }},
 }
 
 // totalStage is the one that is exported as a histogram as well.
@@ -131,7 +131,7 @@ func newRequestCollector() *requestCollector {
 	}
 	c := &requestCollector{
 		requests: desc("kafka_network_requestmetrics_requests_total", "Requests.", "version"),
-		errors:   desc("kafka_network_requestmetrics_errors_total", "Error codes in answers; NONE is success.", "error"),
+		errors:   desc("kafka_network_requestmetrics_errors_total", "Error codes in responses. NONE is success.", "error"),
 		seconds:  desc("firn_server_request_seconds", stages[totalStage].help),
 	}
 	for i := range stages {

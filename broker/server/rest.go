@@ -17,7 +17,7 @@ const (
 )
 
 // errSilent ends the reader of a connection that may rest.
-var errSilent = errors.New("the client is silent")
+var errSilent = errors.New("the client is idle")
 
 // resting keeps the TCP connections on which nothing moves. They have no goroutines, whose stacks are most of the
 // memory of a connection.

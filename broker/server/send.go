@@ -28,7 +28,7 @@ const (
 const contendedStall = 2 * time.Second
 
 // errNotTaken says that a client does not take what it is owed.
-var errNotTaken = errors.New("the client did not take its answer in time")
+var errNotTaken = errors.New("timed out sending a response to the client")
 
 // sender puts responses on a connection: bytes with as few writes as possible, regions of files with sendfile where
 // the connection is plain TCP. It is used by one goroutine at a time.
@@ -72,7 +72,7 @@ func (s *sender) lastSent() time.Time { return s.opened.Add(time.Duration(s.sent
 // flush has returned.
 func (s *sender) add(response *wire.Response) error {
 	if response.Size() > math.MaxInt32 {
-		return fmt.Errorf("an answer of %d bytes does not fit the protocol", response.Size())
+		return fmt.Errorf("a response of %d bytes exceeds the protocol's limit", response.Size())
 	}
 	chunks := response.Chunks()
 	for i := range chunks {

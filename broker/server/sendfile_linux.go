@@ -12,7 +12,7 @@ import (
 const sendfileSupported = true
 
 // errSendfileUnsupported says that this file cannot be sent without reading it.
-var errSendfileUnsupported = errors.New("the file system cannot sendfile")
+var errSendfileUnsupported = errors.New("the file system does not support sendfile")
 
 // maxSendfile bounds one system call, so that a stop or a deadline is noticed in between.
 const maxSendfile = 4 << 20

@@ -103,7 +103,7 @@ func (s *Server) Listen(ctx context.Context, name, address string) (net.Addr, er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.started {
-		return nil, errors.Join(errors.New("the server has been started or closed already"), opened.Close())
+		return nil, errors.Join(errors.New("the server is already started or closed"), opened.Close())
 	}
 	s.listeners = append(s.listeners, listener{
 		Listener: opened, name: name, door: newDoorkeeper(s.logger, name, vfs.ShareOfFiles),
@@ -169,7 +169,7 @@ func (s *Server) start() []listener {
 // drain closes the listeners and tells every connection to read no further request.
 func (s *Server) drain() {
 	if err := s.Close(); err != nil {
-		s.logger.Warn("a listener did not close", "error", err)
+		s.logger.Warn("failed to close listener", "err", err)
 	}
 	close(s.draining)
 	s.mu.Lock()
@@ -211,7 +211,7 @@ func (s *Server) accept(ctx, connections context.Context, l listener) error {
 		if vfs.Shortage(err) {
 			l.door.tell(err)
 		} else {
-			s.warn("a connection could not be accepted", "listener", l.name, "error", err, "retry_after", wait)
+			s.warn("failed to accept connection", "listener", l.name, "err", err, "retry_after", wait)
 		}
 		if retry.Sleep(ctx, wait) != nil {
 			return nil
@@ -229,7 +229,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 	if err := s.takeSlot(ctx, l.limits, address); err != nil {
 		if errors.Is(err, errAddressFull) {
 			s.metrics.refused.Inc()
-			s.warn("connection refused", "remote", accepted.RemoteAddr().String(), "reason", err)
+			s.warn("rejected connection", "remote", accepted.RemoteAddr().String(), "reason", err)
 		}
 		_ = accepted.Close() // nothing is owed on it
 		return nil

@@ -148,7 +148,7 @@ func (t *tlsLayer) Write(record []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.sealed) > 2*sealedTogether {
-		return 0, errors.New("the client changes its keys without end and asks for no answer")
+		return 0, errors.New("the client sent too many TLS key updates without a request")
 	}
 	t.sealed = append(t.sealed, record...)
 	return len(record), nil

@@ -53,7 +53,7 @@ func (l *Log) viewsWithAborted(offset int64) (views []segmentView, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return nil, fmt.Errorf("read %s, which is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+		return nil, fmt.Errorf("read %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
 	for i := max(l.segmentIndex(offset), 0); i < len(l.segments); i++ {
 		s := l.segments[i]

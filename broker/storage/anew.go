@@ -27,11 +27,11 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 		last := l.stateToSave()
 		last.HighWatermark = l.endOffset.Load() // what was never flushed may have been acknowledged
 		if err := m.env.store.Set(keys.kind(checkpointKind), last.append(nil)); err != nil {
-			return fmt.Errorf("give up the log of %s: %w", tp, err)
+			return fmt.Errorf("discard the log of %s: %w", tp, err)
 		}
 	}
 	if err := m.env.setHome(keys, from); err != nil {
-		return fmt.Errorf("give up the log of %s: %w", tp, err)
+		return fmt.Errorf("discard the log of %s: %w", tp, err)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func appendHome(directory kafka.UUID) []byte { return append([]byte{storeVersion
 
 func parseHome(data []byte) (directory kafka.UUID, err error) {
 	if len(data) != 1+len(directory) || data[0] != storeVersion {
-		return directory, fmt.Errorf("the directory of a log, of %d bytes and version % x, is not known",
+		return directory, fmt.Errorf("unsupported log directory record (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	return kafka.UUID(data[1:]), nil
@@ -72,7 +72,7 @@ func (m *Manager) moveIn(l *Log, wanted *NewLog) error {
 			return err
 		}
 		if folder := l.folder().path(); m.isFolder(folder) { // of a move that the log's directory has not outlived
-			if _, err := m.putAside(l.dir(), folder, l.topicPartition, l.id, "an earlier copy of a log"); err != nil {
+			if _, err := m.putAside(l.dir(), folder, l.topicPartition, l.id, "an outdated copy of a log"); err != nil {
 				return err
 			}
 		}
@@ -99,7 +99,8 @@ func (l *Log) beginAnew() error {
 	if _, tiered := l.remote(); !tiered {
 		start = max(start, end)
 	}
-	l.env.logger.Warn("a partition begins anew in another log directory: what only the old one had is given up",
+	l.env.logger.Warn("recreating partition in another log directory; records that were only in the old directory are "+
+		"discarded",
 		"partition", l.topicPartition.String(), "folder", l.folder().path(), "end", end)
 	next := savedState{LogStartOffset: start, HighWatermark: start}
 	if err := l.env.store.Set(l.keys.kind(checkpointKind), next.append(nil)); err != nil {

@@ -135,10 +135,10 @@ func (l *Log) usable() error {
 		return err
 	}
 	if l.closed {
-		return fmt.Errorf("append to %s, which is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+		return fmt.Errorf("append to %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
 	if l.forgetful.Load() {
-		return fmt.Errorf("append to %s, which waits for the object store to tell what came before offset %d: %w",
+		return fmt.Errorf("append to %s: waiting for the producer state before offset %d from the object store: %w",
 			l.topicPartition, l.endOffset.Load(), kafka.NotEnoughReplicas) // which every client retries
 	}
 	return nil

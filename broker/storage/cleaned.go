@@ -91,7 +91,7 @@ func (l *Log) saveCleaned(all *[copies]Cleaned) error {
 		err = l.env.store.Delete(l.keys.kind(oldCleanedKind))
 	}
 	if err != nil {
-		return fmt.Errorf("save how far %s is cleaned: %w", l.topicPartition, err)
+		return fmt.Errorf("save the cleaner offset of %s: %w", l.topicPartition, err)
 	}
 	l.cleaned.Store(all)
 	l.env.unsynced.Store(true)
@@ -124,7 +124,7 @@ func appendCleaned(dst []byte, all *[copies]Cleaned) []byte {
 
 func parseCleaned(data []byte) (all [copies]Cleaned, err error) {
 	if len(data) != 1+copies*4*8 || data[0] != storeVersion {
-		return all, fmt.Errorf("how far a log is cleaned, in %d bytes of version % x, is not known",
+		return all, fmt.Errorf("unsupported cleaner checkpoint (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	data = data[1:]
@@ -139,7 +139,7 @@ func parseCleaned(data []byte) (all [copies]Cleaned, err error) {
 
 func parseOldCleaned(data []byte) (int64, error) {
 	if len(data) != 1+8 || data[0] != storeVersion {
-		return 0, fmt.Errorf("a cleaned offset of %d bytes and version % x is not known", len(data), data[:min(1, len(data))])
+		return 0, fmt.Errorf("unsupported cleaner offset (%d bytes, version % x)", len(data), data[:min(1, len(data))])
 	}
 	return int64(binary.BigEndian.Uint64(data[1:])), nil
 }

@@ -69,7 +69,7 @@ func (m *Manager) syncParents(created []CreatedLog) {
 	}
 	for dir, logs := range fresh {
 		if err := m.env.fs.SyncDir(dir.path); err != nil {
-			err = dir.fail(fmt.Errorf("sync new folders: %w", err))
+			err = dir.fail(fmt.Errorf("sync new directories: %w", err))
 			for _, one := range logs {
 				one.Err = err
 			}
@@ -164,17 +164,17 @@ func (m *Manager) existing(tp kafka.TopicPartition, id kafka.TopicID, directory 
 	}
 	l, unsettled := m.logs[tp], m.unsettled(kafka.TopicIDPartition{ID: id, Partition: tp.Partition})
 	if l == nil && unsettled {
-		return nil, fmt.Errorf("%s was being moved, and the metadata may name a directory that never had it: %w",
+		return nil, fmt.Errorf("%s was being moved, and the metadata may name a directory that never held it: %w",
 			tp, kafka.KafkaStorageError)
 	}
 	if l == nil {
 		return nil, nil
 	}
 	if l.id != id {
-		return nil, fmt.Errorf("the log of %s is that of topic id %s, not %s: %w", tp, l.id, id, kafka.InconsistentTopicID)
+		return nil, fmt.Errorf("the log of %s has topic id %s, expected %s: %w", tp, l.id, id, kafka.InconsistentTopicID)
 	}
 	if !directory.IsZero() && l.DirectoryID() != directory && !unsettled {
-		return nil, fmt.Errorf("the log of %s lies in %s, and not in the directory with id %s where it should be: %w",
+		return nil, fmt.Errorf("the log of %s is in %s, but is assigned to the directory with id %s: %w",
 			tp, l.dir().path, directory, kafka.KafkaStorageError)
 	}
 	return l, l.Err()
@@ -202,8 +202,8 @@ func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 			return dir, dir.err()
 		}
 	}
-	return nil, fmt.Errorf("its log directory, with id %s, is not among log.dirs: unless another replica leads, "+
-		"put it back, or move the partition's directory into one of log.dirs, and restart: %w",
+	return nil, fmt.Errorf("its log directory (id %s) is not in log.dirs; unless another replica is the leader, add "+
+		"that directory again, or move the partition's directory into one of log.dirs, and restart: %w",
 		wanted, kafka.KafkaStorageError)
 }
 
@@ -219,7 +219,7 @@ func (m *Manager) emptiestDirectory() (*directory, error) {
 		}
 	}
 	if best == nil {
-		return nil, fmt.Errorf("every log directory has failed: %w", kafka.KafkaStorageError)
+		return nil, fmt.Errorf("all log directories have failed: %w", kafka.KafkaStorageError)
 	}
 	return best, nil
 }

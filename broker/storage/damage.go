@@ -79,7 +79,7 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition) error {
 	if damage == nil {
 		return nil
 	}
-	m.env.logger.Warn("a damaged log is given up, and copied anew from another replica", "partition", tp.String(),
+	m.env.logger.Warn("discarding corrupt log to re-replicate it from another replica", "partition", tp.String(),
 		"err", damage)
 	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, _ time.Duration) error {
 		return m.keepDamaged(dir, from, tp, id)
@@ -105,7 +105,7 @@ func (m *Manager) keepDamaged(dirPath string, from *folder, tp kafka.TopicPartit
 		err = m.env.fs.SyncDir(dir.path)
 	}
 	if err != nil {
-		return storageError(fmt.Sprintf("put %s aside", from.path()), err)
+		return storageError(fmt.Sprintf("rename %s out of the way", from.path()), err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -139,7 +139,7 @@ func (m *Manager) Repaired(tp kafka.TopicPartition, id kafka.TopicID) {
 		return
 	}
 	if err := m.moveToDeleted(dir.path, newFolder(dir.path, name), tp, 0); err != nil {
-		m.env.logger.Warn("the folder of a log that was replaced stays until the next start", "error", err)
+		m.env.logger.Warn("failed to remove the directory of a replaced log; it stays until the next start", "err", err)
 	}
 }
 
@@ -196,7 +196,8 @@ func (m *Manager) watchFolders(ctx context.Context) error {
 
 func (m *Manager) checkFolders(dir *directory) {
 	if !dir.isThere() {
-		_ = dir.fail(fmt.Errorf("its %s is gone: it was wiped or unmounted", metaPropertiesName)) // remembered there
+		_ = dir.fail(fmt.Errorf("its %s is missing: the directory was wiped or unmounted",
+			metaPropertiesName)) // remembered there
 		return
 	}
 	names, err := m.env.direct.List(dir.path)
@@ -217,7 +218,7 @@ func (m *Manager) checkFolders(dir *directory) {
 	for _, l := range unlisted { // or made, moved or deleted since
 		release := l.holdSegments()
 		if folder := l.folder().path(); !l.retired.Load() && m.isGone(folder) {
-			_ = l.fail(fmt.Errorf("its folder %s is gone", folder)) // remembered there
+			_ = l.fail(fmt.Errorf("its directory %s is missing", folder)) // remembered there
 		}
 		release()
 	}

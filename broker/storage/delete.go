@@ -32,7 +32,7 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	offline, isOffline := m.offline[tp]
 	if !isOpen && !isOffline {
 		m.mu.Unlock()
-		return fmt.Errorf("this broker has no log of %s: %w", tp, kafka.UnknownTopicOrPartition)
+		return fmt.Errorf("this broker has no log for %s: %w", tp, kafka.UnknownTopicOrPartition)
 	}
 	m.takeOut(tp)
 	done := m.reserve(tp)

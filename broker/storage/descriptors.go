@@ -49,9 +49,9 @@ func (e *environment) relieve(shortage error) (closed bool) {
 
 func (e *environment) tellShortage(shortage error) {
 	if e.tellNow(&e.shortageTold) {
-		e.logger.Warn("the process lacks file descriptors or memory; some requests are refused until there are more. "+
-			"Raise its limit (ulimit -n, LimitNOFILE), or have fewer connections and partitions",
-			"descriptors", vfs.MaxDescriptors(), "error", shortage)
+		e.logger.Warn("out of file descriptors or memory; some requests are rejected until more are available. Raise the "+
+			"limit (ulimit -n, LimitNOFILE), or reduce the number of connections and partitions",
+			"descriptors", vfs.MaxDescriptors(), "err", shortage)
 	}
 }
 
@@ -67,7 +67,7 @@ func (e *environment) postponed(reason error) {
 		e.relieve(reason)
 	}
 	if first := e.tellNow(&e.postponementTold); first {
-		e.logger.Warn("what was produced cannot be flushed yet; it is tried again", "error", reason)
+		e.logger.Warn("failed to flush produced records, retrying", "err", reason)
 	}
 }
 

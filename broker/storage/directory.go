@@ -48,7 +48,7 @@ func (d *directory) err() error {
 func (d *directory) fail(err error) error {
 	err = storageError(fmt.Sprintf("log directory %s has failed", d.path), err)
 	if d.failure.CompareAndSwap(nil, &offlineError{err: err}) {
-		d.env.logger.Error("a log directory has failed; its partitions are offline", "directory", d.path, "error", err)
+		d.env.logger.Error("log directory failed; its partitions are offline", "directory", d.path, "err", err)
 		d.env.metrics.offlineDirectories.Inc()
 		if d.env.events.DirectoryFailed != nil {
 			d.env.events.DirectoryFailed(d.path, err)
@@ -90,13 +90,13 @@ func (w *spaceWatch) take(env *environment, size int64, now int64) error {
 	if w.checkedAt == 0 || w.appended >= spaceCheckBytes || now-w.checkedAt >= spaceCheckMs || now < w.checkedAt {
 		space, err := env.fs.Space(w.path)
 		if err != nil {
-			return storageError(fmt.Sprintf("ask for the free space of %s", w.path), err)
+			return storageError(fmt.Sprintf("get the free space of %s", w.path), err)
 		}
 		w.checkedAt, w.free, w.appended = now, space.FreeBytes, 0
 	}
 	if w.free-size < env.reserve {
 		env.metrics.reserveRefusals.Inc()
-		return fmt.Errorf("%s has %d bytes free, and %d of them are reserved (firn.log.dirs.reserve.bytes): %w",
+		return fmt.Errorf("%s has %d bytes free, of which %d are reserved (firn.log.dirs.reserve.bytes): %w",
 			w.path, w.free, env.reserve, ErrNoSpace)
 	}
 	w.free -= size
@@ -114,7 +114,7 @@ func (d *directory) checkReserve(size int, now int64) error {
 	}
 	if env.metadataFull() {
 		env.metrics.reserveRefusals.Inc()
-		return fmt.Errorf("%s has been full and has no room yet: %w", env.metadata.path, ErrNoSpace)
+		return fmt.Errorf("%s ran out of space and is still full: %w", env.metadata.path, ErrNoSpace)
 	}
 	if env.metadata.path != "" {
 		if err := env.metadata.take(env, int64(size), now); err != nil {
@@ -143,10 +143,10 @@ func (m *Manager) RoomForLogs() error {
 		}
 		space, err := env.fs.Space(path)
 		if err != nil {
-			return storageError(fmt.Sprintf("ask for the free space of %s", path), err)
+			return storageError(fmt.Sprintf("get the free space of %s", path), err)
 		}
 		if space.FreeBytes < env.reserve/4 {
-			return fmt.Errorf("%s has %d bytes free, too few for new partitions (firn.log.dirs.reserve.bytes is %d): %w",
+			return fmt.Errorf("%s has %d bytes free, not enough for new partitions (firn.log.dirs.reserve.bytes is %d): %w",
 				path, space.FreeBytes, env.reserve, kafka.KafkaStorageError)
 		}
 	}

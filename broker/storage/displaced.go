@@ -56,8 +56,8 @@ func (r *recovery) checkDisplaced(start int64) error {
 	diverges := saved.FlushedOffset > start && saved.FlushedEpoch != kafka.NoLeaderEpoch &&
 		r.log.epochs.at(saved.FlushedOffset-1) != saved.FlushedEpoch
 	if r.displaced != inPlace && diverges || r.displaced == movedOrCopied && r.end < saved.HighWatermark {
-		return fmt.Errorf("it is an old copy, not the log that this broker had last, up to offset %d: put that log, or "+
-			"the log directory that holds it, back", max(saved.FlushedOffset, saved.HighWatermark))
+		return fmt.Errorf("this is an outdated copy; the log that this broker last had reached offset %d: restore that "+
+			"log, or the log directory that holds it", max(saved.FlushedOffset, saved.HighWatermark))
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (m *Manager) adoptDisplaced() error {
 		m.mu.Lock()
 		m.moveOf(id, l.topicPartition).note = note
 		m.mu.Unlock()
-		m.env.logger.Info("found a partition in another log directory than expected; it is served there",
+		m.env.logger.Info("found partition in an unexpected log directory; serving it from there",
 			"partition", l.topicPartition.String(), "directory", dir.path)
 	}
 	return nil

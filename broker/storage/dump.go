@@ -165,7 +165,7 @@ func Dump(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.String
 		}
 	}
 	if !found {
-		return fmt.Errorf("%s holds no files of a log: name the folder of one partition", name)
+		return fmt.Errorf("%s contains no log files: specify the directory of one partition", name)
 	}
 	return nil
 }
@@ -199,7 +199,7 @@ func dumperOf(name string) dumper {
 func dumpFile(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.Stringer) error) error {
 	dump := dumperOf(name)
 	if dump == nil {
-		return fmt.Errorf("%s is no file of a log: %s are", name, strings.Join([]string{
+		return fmt.Errorf("%s is not a log file: expected one of %s", name, strings.Join([]string{
 			"*" + logSuffix, "*" + offsetIndexSuffix, "*" + timeIndexSuffix, "*" + txnIndexSuffix, "*" + snapshotSuffix,
 			epochFileName, metadataFileName,
 		}, ", "))
@@ -234,7 +234,7 @@ func dumpParsed[T fmt.Stringer](parse func(data []byte) ([]T, error)) dumper {
 func baseOffsetOf(name, suffix string) (int64, error) {
 	baseOffset, ok := parseSegmentName(path.Base(name), suffix)
 	if !ok {
-		return 0, fmt.Errorf("%s is not named by a base offset of %d digits", name, offsetDigits)
+		return 0, fmt.Errorf("the name of %s is not a base offset of %d digits", name, offsetDigits)
 	}
 	return baseOffset, nil
 }

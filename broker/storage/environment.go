@@ -109,7 +109,7 @@ func (f *folder) file(name string) string { return path.Join(f.path(), name) }
 
 func (e *environment) indexRebuilt(s *segment, reason error) {
 	e.metrics.indexRebuilds.Inc()
-	e.logger.Warn("the indexes of a segment were made anew", "segment", s.path(logSuffix), "reason", reason)
+	e.logger.Warn("rebuilt segment indexes", "segment", s.path(logSuffix), "reason", reason)
 	if e.events.IndexRebuilt != nil {
 		e.events.IndexRebuilt(s.path(logSuffix), reason)
 	}

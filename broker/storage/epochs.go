@@ -154,7 +154,7 @@ func parseEpochFile(data []byte) ([]EpochEntry, error) {
 		return nil, err
 	}
 	if version != epochFileVersion {
-		return nil, fmt.Errorf("version %d of a leader epoch file is not known", version)
+		return nil, fmt.Errorf("unsupported leader epoch file version %d", version)
 	}
 	count, err := epochFileNumber(lines, "number of entries")
 	if err != nil {
@@ -167,7 +167,8 @@ func parseEpochFile(data []byte) ([]EpochEntry, error) {
 			return nil, err
 		}
 		if n := len(entries); n > 0 && (entry.Epoch <= entries[n-1].Epoch || entry.StartOffset < entries[n-1].StartOffset) {
-			return nil, fmt.Errorf("leader epoch %d at %d is not above the one before it", entry.Epoch, entry.StartOffset)
+			return nil, fmt.Errorf("leader epoch %d at offset %d is not greater than the previous entry",
+				entry.Epoch, entry.StartOffset)
 		}
 		entries = append(entries, entry)
 	}
@@ -175,18 +176,18 @@ func parseEpochFile(data []byte) ([]EpochEntry, error) {
 		return nil, err
 	}
 	if int64(len(entries)) != count {
-		return nil, fmt.Errorf("a leader epoch file announces %d entries and has %d", count, len(entries))
+		return nil, fmt.Errorf("leader epoch file declares %d entries but has %d", count, len(entries))
 	}
 	return entries, nil
 }
 
 func epochFileNumber(lines *bufio.Scanner, what string) (int64, error) {
 	if !lines.Scan() {
-		return 0, fmt.Errorf("a leader epoch file has no %s", what)
+		return 0, fmt.Errorf("leader epoch file has no %s", what)
 	}
 	n, err := strconv.ParseInt(lines.Text(), 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("a leader epoch file's %s: %w", what, err)
+		return 0, fmt.Errorf("invalid %s in leader epoch file: %w", what, err)
 	}
 	return n, nil
 }
@@ -194,7 +195,7 @@ func epochFileNumber(lines *bufio.Scanner, what string) (int64, error) {
 func parseEpochLine(line string) (EpochEntry, error) {
 	epochText, offsetText, found := strings.Cut(line, " ")
 	if !found {
-		return EpochEntry{}, fmt.Errorf("%q is no leader epoch entry", line)
+		return EpochEntry{}, fmt.Errorf("invalid leader epoch entry %q", line)
 	}
 	epoch, err := strconv.ParseInt(epochText, 10, 32)
 	if err != nil {

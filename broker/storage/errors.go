@@ -9,13 +9,13 @@ import (
 
 // ErrNotLocal says that an offset is at or above the log start offset but below the local one: a remote segment holds
 // it. It is not for clients.
-var ErrNotLocal = errors.New("the offset is not on local disk")
+var ErrNotLocal = errors.New("the offset is not on the local disk")
 
 // errSegmentRemoved says that a segment was dropped between the look-up and its use; the look-up is done again.
 var errSegmentRemoved = errors.New("segment removed")
 
 // errIndexMismatch says that an index points to a place where no such batch begins: the index is rebuilt.
-var errIndexMismatch = errors.New("the offset index does not fit the log")
+var errIndexMismatch = errors.New("the offset index does not match the log")
 
 // CorruptError says where a file of a log stops being what it should be. To clients it is a KAFKA_STORAGE_ERROR.
 type CorruptError struct {
@@ -41,7 +41,7 @@ type MissingError struct {
 
 // Error prints the range.
 func (e *MissingError) Error() string {
-	return fmt.Sprintf("%s lacks the offsets [%d, %d), which had been flushed", e.Folder, e.Start, e.EndOffset)
+	return fmt.Sprintf("%s is missing the flushed offsets [%d, %d)", e.Folder, e.Start, e.EndOffset)
 }
 
 // Unwrap gives the error the code for clients.

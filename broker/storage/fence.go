@@ -27,8 +27,9 @@ func (l *Log) Lead(epoch kafka.LeaderEpoch) {
 	l.leads, l.epoch = l.endOffset.Load() >= remoteEnd, epoch
 	if !l.leads {
 		l.epochs.dropAssigned()
-		l.env.logger.Error("a log takes no records, as it ends before the remote end", "partition", l.topicPartition.String(),
-			"end", l.endOffset.Load(), "remote end", remoteEnd)
+		l.env.logger.Error("log rejects appends because it ends before the remote end offset",
+			"partition", l.topicPartition.String(),
+			"end", l.endOffset.Load(), "remote_end", remoteEnd)
 		return
 	}
 	l.beginEpoch()
@@ -61,7 +62,7 @@ func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
 	if l.leads && epoch == l.epoch && epoch >= l.epochs.latest() && !l.cutting || breakage.NoFence {
 		return nil
 	}
-	return fmt.Errorf("append to %s under leader epoch %d, in which this broker does not lead: %w",
+	return fmt.Errorf("append to %s: this broker is not the leader in epoch %d: %w",
 		l.topicPartition, epoch, kafka.NotLeaderOrFollower)
 }
 
@@ -70,7 +71,7 @@ func (l *Log) checkFollowing(epoch kafka.LeaderEpoch) error {
 	if err := l.checkEpoch(epoch); err != nil || !l.leads {
 		return err
 	}
-	return fmt.Errorf("%s leads in epoch %d and follows nobody: %w", l.topicPartition, epoch, kafka.FencedLeaderEpoch)
+	return fmt.Errorf("%s is the leader in epoch %d, not a follower: %w", l.topicPartition, epoch, kafka.FencedLeaderEpoch)
 }
 
 // checkEpoch tells whether an epoch is the one in which the log leads or follows; it needs mu.
@@ -78,6 +79,6 @@ func (l *Log) checkEpoch(epoch kafka.LeaderEpoch) error {
 	if epoch == l.epoch {
 		return nil
 	}
-	return fmt.Errorf("%s is changed in the name of leader epoch %d and is in epoch %d: %w",
+	return fmt.Errorf("cannot change %s in leader epoch %d: the current epoch is %d: %w",
 		l.topicPartition, epoch, l.epoch, kafka.FencedLeaderEpoch)
 }

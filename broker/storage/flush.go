@@ -84,7 +84,7 @@ func (l *Log) flush() error {
 const flushAgain = 100 * time.Millisecond
 
 // errPostponed says that nothing is wrong but the time: the log serves, and the flush will be tried again.
-var errPostponed = errors.New("something is lacking")
+var errPostponed = errors.New("out of resources")
 
 // postpone gives back the work of a flush that could not be written, since something is lacking, and has it done a
 // little later. No sync has failed: what was appended is as safe, or unsafe, as before.
@@ -295,7 +295,7 @@ func (l *Log) saveSealed(pending pendingState) error {
 	if pending.producers.Snapshot != nil {
 		key := l.keys.at(producerKind, pending.producers.Offset)
 		if err := l.env.store.Set(key, pending.producers.append(nil)); err != nil {
-			return storageError(fmt.Sprintf("save the producers of %s", l.topicPartition), err)
+			return storageError(fmt.Sprintf("save the producer state of %s", l.topicPartition), err)
 		}
 	}
 	l.mu.Lock()

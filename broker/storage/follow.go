@@ -65,7 +65,7 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 		sound = sound[n:]
 	}
 	if err = errors.Join(err, refused); err != nil {
-		err = fmt.Errorf("append to %s what its leader has sent: %w", l.topicPartition, err)
+		err = fmt.Errorf("append records from the leader to %s: %w", l.topicPartition, err)
 	}
 	return flushNow, err
 }
@@ -94,7 +94,7 @@ func checkFetched(
 			err = checkFetchedBatch(batch, end, latest, leader)
 		}
 		if err != nil {
-			return sound, fmt.Errorf("the batch for offset %d: %w", end, err)
+			return sound, fmt.Errorf("batch at offset %d: %w", end, err)
 		}
 		end, latest, rest = batch.NextOffset(), batch.LeaderEpoch(), next
 		sound = records[:len(records)-len(rest)]
@@ -105,17 +105,18 @@ func checkFetched(
 func checkFetchedBatch(batch record.Batch, end int64, latest, leader kafka.LeaderEpoch) error {
 	switch epoch := batch.LeaderEpoch(); {
 	case batch.BaseOffset() < end || batch.LastOffsetDelta() < 0:
-		return fmt.Errorf("it has the offsets [%d, %d): %w", batch.BaseOffset(), batch.NextOffset(), kafka.CorruptMessage)
+		return fmt.Errorf("unexpected offsets [%d, %d): %w", batch.BaseOffset(), batch.NextOffset(), kafka.CorruptMessage)
 	case epoch < latest:
-		return fmt.Errorf("it has leader epoch %d after %d: %w", epoch, latest, kafka.CorruptMessage)
+		return fmt.Errorf("leader epoch %d after epoch %d: %w", epoch, latest, kafka.CorruptMessage)
 	case epoch > leader: // who has sent it follows another leader by now
-		return fmt.Errorf("it has leader epoch %d, and epoch %d is followed: %w", epoch, leader, kafka.UnknownLeaderEpoch)
+		return fmt.Errorf("leader epoch %d is newer than the current leader epoch %d: %w",
+			epoch, leader, kafka.UnknownLeaderEpoch)
 	}
 	if err := batch.VerifyCRC(); err != nil || !batch.IsControl() {
 		return err
 	}
 	if len(batch) > maxControlBatch {
-		return fmt.Errorf("it is a control batch of %d bytes: %w", len(batch), kafka.CorruptMessage)
+		return fmt.Errorf("invalid control batch of %d bytes: %w", len(batch), kafka.CorruptMessage)
 	}
 	_, err := endMarkerOf(batch)
 	return err

@@ -57,7 +57,7 @@ func TestAFollowerTakesWholeSoundBatchesThatContinueItsLog(t *testing.T) {
 		"a damaged batch":       {joined(good, damaged), 5, kafka.CorruptMessage, "offset 5"},
 		"another format":        {joined(good, slices.Concat(good[:16], []byte{1}, good[17:])), 5, kafka.CorruptMessage, "offset 5"},
 		"offsets that go back":  {sent(batchOf(2, 1000), 2, 2), 3, kafka.CorruptMessage, "offset 3"},
-		"an epoch that is over": {joined(good, sent(batchOf(1, 1000), 5, 1)), 5, kafka.CorruptMessage, "epoch 1 after 2"},
+		"an epoch that is over": {joined(good, sent(batchOf(1, 1000), 5, 1)), 5, kafka.CorruptMessage, "epoch 1 after epoch 2"},
 		"an epoch to come":      {joined(good, sent(batchOf(1, 1000), 5, 6)), 5, kafka.UnknownLeaderEpoch, "epoch 6"},
 		"a gap":                 {joined(good, sent(batchOf(2, 1000), 50, 4)), 52, kafka.None, ""},
 		"a large gap":           {joined(good, sent(batchOf(2, 1000), 1<<40, 4)), 1<<40 + 2, kafka.None, ""},

@@ -83,7 +83,7 @@ func (s *segment) mapIndex(suffix string, size int) (*vfs.Mapping, error) {
 	switch {
 	case err != nil:
 	case length != int64(size):
-		err = fmt.Errorf("%s has %d bytes instead of %d", name, length, size)
+		err = fmt.Errorf("%s has %d bytes, expected %d", name, length, size)
 	default:
 		mapping, err = vfs.Map(file, length)
 	}
@@ -105,7 +105,7 @@ func (s *segment) checkMaps(maps *indexMaps) (err error) {
 		return fmt.Errorf("%s: %w", s.path(timeIndexSuffix), err)
 	}
 	if n := len(times) / timeEntrySize; n > 0 && timeEntryAt(times, n-1).timestamp != s.state.MaxTimestamp {
-		return fmt.Errorf("%s: its last timestamp is not the segment's largest", s.path(timeIndexSuffix))
+		return fmt.Errorf("%s: the last timestamp is not the segment's maximum timestamp", s.path(timeIndexSuffix))
 	}
 	if err := checkTransactionIndex(maps.aborted.Bytes(), s.baseOffset, s.state.EndOffset); err != nil {
 		return fmt.Errorf("%s: %w", s.path(txnIndexSuffix), err)
@@ -181,7 +181,7 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 	}
 	if rebuilt.state.EndOffset != s.state.EndOffset {
 		return nil, &CorruptError{File: s.path(logSuffix), Position: s.state.Size, Err: fmt.Errorf(
-			"its batches end at offset %d instead of %d", rebuilt.state.EndOffset, s.state.EndOffset)}
+			"its batches end at offset %d, expected %d", rebuilt.state.EndOffset, s.state.EndOffset)}
 	}
 	return rebuilt, nil
 }
@@ -190,7 +190,9 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 type faultError struct{ cause any }
 
 // Error prints the fault.
-func (e *faultError) Error() string { return fmt.Sprintf("reading a mapped index failed: %v", e.cause) }
+func (e *faultError) Error() string {
+	return fmt.Sprintf("failed to read a memory-mapped index: %v", e.cause)
+}
 
 // isBadIndex reports whether a lookup failed because of an index file, which a rebuild replaces. If the cause of a
 // fault is the disk, the rebuild fails, too.

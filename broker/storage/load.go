@@ -149,17 +149,18 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 			m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder), err))
 			return "", nil
 		}
-		return m.putAside(dir, folder, tp, id, "a log of an unknown topic") // a crash has interrupted Create
+		return m.putAside(dir, folder, tp, id, "the log of an unknown topic") // a crash has interrupted Create
 	}
 	config, found := m.known(tp, id)
 	if !found && m.deleted != nil && m.deleted(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
 		return "", m.deleteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path})
 	}
 	if !found {
-		return m.putAside(dir, folder, tp, id, "a log of an unknown topic, or of a partition of other brokers,")
+		return m.putAside(dir, folder, tp, id, "the log of an unknown topic, or of a partition that is not assigned to "+
+			"this broker,")
 	}
 	if m.beganAnew(dir, tp, id) && !m.Unsettled(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
-		return m.putAside(dir, folder, tp, id, "what was given up of a partition that has begun anew in another directory")
+		return m.putAside(dir, folder, tp, id, "the discarded log of a partition that was recreated in another directory")
 	}
 	l := m.newLog(dir, tp, id, config)
 	saved := m.saved[[logKeySize]byte(l.keys.prefix)]
@@ -172,7 +173,7 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		if dirErr := dir.err(); dirErr != nil {
 			err = dirErr
 		}
-		m.env.logger.Error("a log cannot be opened", "partition", tp.String(), "error", err)
+		m.env.logger.Error("failed to open log", "partition", tp.String(), "err", err)
 		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder), err))
 		return "", nil
 	}
@@ -187,7 +188,7 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 	m.mu.Unlock()
 	if other != nil { // which of them is the right one a person must say
 		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder),
-			fmt.Errorf("the partition lies in %s, too", other.dir().path)))
+			fmt.Errorf("the partition also exists in %s", other.dir().path)))
 		other.retire()
 		l.retire()
 	}
@@ -244,8 +245,8 @@ func (m *Manager) putAside(
 	if err := m.env.fs.Rename(folder, stray); err != nil {
 		return "", err
 	}
-	m.env.logger.Warn(what+" was put aside; remove it if nobody misses it", "folder", stray,
-		"topic id", id.String())
+	m.env.logger.Warn(what+" was renamed and is no longer served; delete it if you do not need it", "folder", stray,
+		"topic_id", id.String())
 	return stray, m.env.fs.SyncDir(dir.path)
 }
 

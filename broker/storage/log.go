@@ -158,7 +158,7 @@ func (l *Log) Err() error {
 func (l *Log) fail(err error) error {
 	err = storageError(fmt.Sprintf("log %s is offline", l.topicPartition), err)
 	if l.offline.CompareAndSwap(nil, &offlineError{err: err}) {
-		l.env.logger.Error("a log has gone offline", "partition", l.topicPartition.String(), "error", err)
+		l.env.logger.Error("log went offline", "partition", l.topicPartition.String(), "err", err)
 		l.env.metrics.offlineLogs.Inc()
 		if l.env.events.LogOffline != nil {
 			l.env.events.LogOffline(l.topicPartition, err)

@@ -51,7 +51,7 @@ func (l *Log) viewForTimestamp(offset, timestamp int64) (segmentView, bool, erro
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return segmentView{}, false, fmt.Errorf("read %s, which is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+		return segmentView{}, false, fmt.Errorf("read %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
 	for i := max(l.segmentIndex(offset), 0); i < len(l.segments); i++ {
 		if s := l.segments[i]; s.state.Size > 0 && s.state.MaxTimestamp >= timestamp {

@@ -169,7 +169,7 @@ func (m *Manager) someDirectory() error {
 		}
 		errs = append(errs, dir.err())
 	}
-	return fmt.Errorf("no log directory can be used: %w", errors.Join(errs...))
+	return fmt.Errorf("no usable log directory: %w", errors.Join(errs...))
 }
 
 func newEnvironment(opts ManagerOptions) (*environment, error) {
@@ -244,7 +244,7 @@ func (m *Manager) Log(tp kafka.TopicPartition) (*Log, error) {
 	if offline, found := m.offline[tp]; found {
 		return nil, offline.Err
 	}
-	return nil, fmt.Errorf("this broker has no log of %s: %w", tp, kafka.UnknownTopicOrPartition)
+	return nil, fmt.Errorf("this broker has no log for %s: %w", tp, kafka.UnknownTopicOrPartition)
 }
 
 // SetBrokerEpoch says under which epoch the broker is registered. The next start learns it if this one ends in order.
@@ -334,7 +334,7 @@ func (m *Manager) checkpoint() error {
 		return nil
 	}
 	if err := m.env.syncStore(); err != nil {
-		return fmt.Errorf("make the checkpoints durable: %w", err)
+		return fmt.Errorf("sync the log checkpoints: %w", err)
 	}
 	return nil
 }
@@ -372,8 +372,8 @@ func (m *Manager) removeDue(now time.Time) (next time.Time, found bool) {
 	m.mu.Unlock()
 	for _, r := range due {
 		if err := m.env.fs.RemoveAll(r.folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.env.logger.Error("a deleted log's folder could not be removed; the next start tries again",
-				"folder", r.folder, "error", err)
+			m.env.logger.Error("failed to remove the directory of a deleted log; retrying at the next start",
+				"folder", r.folder, "err", err)
 		}
 	}
 	return next, found

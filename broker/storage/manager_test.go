@@ -24,7 +24,7 @@ func TestDirectoryOfAnotherOwnerIsRefused(t *testing.T) {
 		"the same owner":    {owner: owner},
 		"another cluster":   {owner: Owner{ClusterID: kafka.UUID{2}, NodeID: 1}, want: "belongs to cluster"},
 		"another node":      {owner: Owner{ClusterID: kafka.UUID{1}, NodeID: 2}, want: "set node.id=1"},
-		"another directory": {id: kafka.UUID{9}, owner: owner, want: "should be"},
+		"another directory": {id: kafka.UUID{9}, owner: owner, want: "were swapped"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()

@@ -48,7 +48,7 @@ func parseMetaProperties(data []byte) (MetaProperties, error) {
 		return MetaProperties{}, err
 	}
 	if version := values.GetString("version", ""); version != metaPropertiesVersion {
-		return MetaProperties{}, fmt.Errorf("version is %q and should be %s", version, metaPropertiesVersion)
+		return MetaProperties{}, fmt.Errorf("version is %q, expected %s", version, metaPropertiesVersion)
 	}
 	var meta MetaProperties
 	if meta.ClusterID, err = kafka.ParseUUID(values.GetString("cluster.id", "")); err != nil {
@@ -87,13 +87,14 @@ func ClaimDirectory(fsys vfs.FS, dir Directory, owner Owner) (kafka.UUID, error)
 	name := path.Join(dir.Path, metaPropertiesName)
 	switch {
 	case meta.ClusterID != owner.ClusterID:
-		return kafka.UUID{}, fmt.Errorf("%s belongs to cluster %s and this is cluster %s: is it the right directory?",
+		return kafka.UUID{}, fmt.Errorf("%s belongs to cluster %s, but this is cluster %s: check that it is the right "+
+			"directory",
 			name, meta.ClusterID, owner.ClusterID)
 	case meta.NodeID != owner.NodeID:
-		return kafka.UUID{}, fmt.Errorf("%s belongs to node %d and this is node %d: set node.id=%d or another directory",
+		return kafka.UUID{}, fmt.Errorf("%s belongs to node %d, but this is node %d: set node.id=%d or use another directory",
 			name, meta.NodeID, owner.NodeID, meta.NodeID)
 	case !dir.ID.IsZero() && meta.DirectoryID != dir.ID:
-		return kafka.UUID{}, fmt.Errorf("%s is directory %s and should be %s: are the directories mixed up?",
+		return kafka.UUID{}, fmt.Errorf("%s has directory id %s, expected %s: check whether the directories were swapped",
 			name, meta.DirectoryID, dir.ID)
 	}
 	return meta.DirectoryID, nil

@@ -38,15 +38,15 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		flushSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "firn_storage_flush_seconds",
-			Help:    "How long a flush of one log took.",
+			Help:    "Duration of the flush of one log.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16), // 0.1 ms to 3 s
 		}),
-		rolls:              counter("firn_storage_segment_rolls_total", "Segments begun."),
-		recoveryCutBytes:   counter("firn_storage_recovery_cut_bytes_total", "Bytes cut off by recovery."),
-		indexRebuilds:      counter("firn_storage_index_rebuilds_total", "Indexes made anew."),
-		offlineLogs:        gauge("firn_storage_offline_logs", "Logs that do not serve because of damage."),
-		offlineDirectories: gauge("firn_storage_offline_directories", "Log directories that have failed."),
-		reserveRefusals:    counter("firn_storage_reserve_refusals_total", "Appends refused because the disk is full."),
+		rolls:              counter("firn_storage_segment_rolls_total", "Log segments created."),
+		recoveryCutBytes:   counter("firn_storage_recovery_cut_bytes_total", "Bytes truncated by recovery."),
+		indexRebuilds:      counter("firn_storage_index_rebuilds_total", "Indexes rebuilt."),
+		offlineLogs:        gauge("firn_storage_offline_logs", "Logs that are offline because they are corrupt."),
+		offlineDirectories: gauge("firn_storage_offline_directories", "Failed log directories."),
+		reserveRefusals:    counter("firn_storage_reserve_refusals_total", "Appends rejected because the disk is full."),
 	}
 	if registry == nil {
 		return m, nil
@@ -76,7 +76,7 @@ func (m *Manager) registerSpace(registry prometheus.Registerer, metadataDir stri
 	}, func() float64 { return float64(m.env.reserve) })}
 	for _, dir := range watched {
 		gauges = append(gauges, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "firn_storage_free_bytes", Help: "Bytes that are free in a log directory, or in that of the metadata.",
+			Name: "firn_storage_free_bytes", Help: "Free bytes in a log directory or the metadata directory.",
 			ConstLabels: prometheus.Labels{"directory": dir},
 		}, func() float64 {
 			space, err := m.env.fs.Space(dir)

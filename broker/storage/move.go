@@ -59,7 +59,7 @@ func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
 	}
 	if to != l.dir() {
 		if err := to.room(l.Size()); err != nil {
-			m.env.logger.Warn("a log is not moved", "partition", tp.String(), "err", err)
+			m.env.logger.Warn("cannot move log to another directory", "partition", tp.String(), "err", err)
 			return err
 		}
 	}
@@ -67,7 +67,7 @@ func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
 		err = m.env.syncStore()
 	}
 	if err != nil {
-		return storageError(fmt.Sprintf("note the move of %s", tp), err)
+		return storageError(fmt.Sprintf("record the move of %s", tp), err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,7 +92,7 @@ func (m *Manager) planMove(tp kafka.TopicPartition, directory kafka.UUID) (*Log,
 			clear(m.preferred)
 		}
 		m.preferred[tp] = to
-		return nil, nil, fmt.Errorf("this broker has no log of %s: %w", tp, kafka.UnknownTopicOrPartition)
+		return nil, nil, fmt.Errorf("this broker has no log for %s: %w", tp, kafka.UnknownTopicOrPartition)
 	}
 	bound := l.dir()
 	if mv := m.moves[l.partition()]; mv != nil && mv.to != nil {
@@ -108,7 +108,7 @@ func (m *Manager) planMove(tp kafka.TopicPartition, directory kafka.UUID) (*Log,
 func (d *directory) room(size int64) error {
 	space, err := d.env.fs.Space(d.path)
 	if err != nil {
-		return storageError(fmt.Sprintf("ask for the free space of %s", d.path), err)
+		return storageError(fmt.Sprintf("get the free space of %s", d.path), err)
 	}
 	if space.FreeBytes-size < d.env.reserve {
 		return fmt.Errorf("%s has %d bytes free, of which %d are reserved, and %d are needed: %w",
@@ -147,7 +147,7 @@ func (m *Manager) takeUpWish(l *Log, saved *savedLog) {
 	}
 	to := m.directoryOf(saved.wish)
 	if to == nil {
-		m.env.logger.Warn("a log stays where it is: the directory to which it was to move is not among log.dirs",
+		m.env.logger.Warn("not moving log: its destination directory is not in log.dirs",
 			"partition", l.topicPartition.String())
 	}
 	m.moveOf(l.partition(), l.topicPartition).to = to
@@ -259,7 +259,7 @@ func (m *Manager) endTurn(turn context.Context, mv *move, err error) {
 		return
 	}
 	if err != nil {
-		m.env.logger.Error("a move to another log directory is given up: the log stays where it is",
+		m.env.logger.Error("failed to move log to another log directory; it stays in its current one",
 			"partition", mv.topicPartition.String(), "directory", mv.to.path, "err", err)
 	}
 	mv.to = nil
@@ -267,7 +267,7 @@ func (m *Manager) endTurn(turn context.Context, mv *move, err error) {
 
 func (m *Manager) forgetKey(mv *move, kind byte) {
 	if err := m.env.store.Delete(keysOf(mv.id.ID, mv.id.Partition).kind(kind)); err != nil {
-		m.env.logger.Warn("the end of a move is not noted; the next start looks at it again",
+		m.env.logger.Warn("failed to record the end of a log move; it is checked again at the next start",
 			"partition", mv.topicPartition.String(), "err", err)
 	}
 	m.env.unsynced.Store(true)
@@ -291,14 +291,14 @@ func (m *Manager) carry(ctx context.Context, mv *move, f *future, name Naming) e
 			return err
 		}
 	}
-	m.env.logger.Info("a log has moved to another directory", "partition", mv.topicPartition.String(),
+	m.env.logger.Info("moved log to another directory", "partition", mv.topicPartition.String(),
 		"from", from.path, "to", f.dir.path, "bytes", f.log.Size(), "took", time.Since(begun))
 	_, _ = m.moveRate.Spend(ctx, f.unpaid) // the next move waits for it; an error only says that ctx has ended
 	return nil
 }
 
 // errNotNow says that a move goes on after a rest.
-var errNotNow = errors.New("the move has to wait")
+var errNotNow = errors.New("the move must wait")
 
 // attempt goes through the steps of a move. It may be repeated, and leaves out what is done.
 func (m *Manager) attempt(ctx context.Context, mv *move, f *future, name Naming) error {

@@ -34,7 +34,7 @@ func (n *moveNote) append(dst []byte) []byte {
 
 func parseMoveNote(data []byte) (*moveNote, error) {
 	if len(data) <= moveNoteHeader || data[0] != storeVersion {
-		return nil, fmt.Errorf("the note of a move, of %d bytes and version % x, is not known",
+		return nil, fmt.Errorf("unsupported log move record (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	return &moveNote{
@@ -67,7 +67,7 @@ func (m *Manager) takeNote(id kafka.TopicIDPartition, note moveNote) error {
 		err = errors.Join(m.env.setHome(keys, note.in), m.env.syncStore())
 	}
 	if err != nil {
-		return storageError(fmt.Sprintf("note the move of %s", tp), err)
+		return storageError(fmt.Sprintf("record the move of %s", tp), err)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (m *Manager) announce(mv *move, f *future) error {
 		return err
 	}
 	if taken := path.Join(f.dir.path, l.topicPartition.String()); !m.isGone(taken) {
-		return fmt.Errorf("%s is in the way: move or remove it", taken)
+		return fmt.Errorf("%s already exists: move or remove it", taken)
 	}
 	return m.takeNote(mv.id, moveNote{topic: l.topicPartition.Topic, in: l.dir().id, other: f.dir.id, leaving: true})
 }
@@ -104,7 +104,7 @@ func (m *Manager) settle(ctx context.Context, mv *move, name Naming) error {
 			return nil
 		}
 		if !said && ctx.Err() == nil {
-			m.env.logger.Warn("the metadata does not know in which directory a log has stayed; it is told again",
+			m.env.logger.Warn("failed to record the directory of a log in the metadata, retrying",
 				"partition", mv.topicPartition.String(), "err", err)
 		}
 		if err := retry.Sleep(ctx, moveRest); err != nil {
@@ -162,7 +162,7 @@ func (m *Manager) takeUpNotes(saved map[[logKeySize]byte]*savedLog) error {
 		if left := newFolder(other.path, tp.String()); m.holding(note.in, tp, id.ID) != nil {
 			err = m.moveToDeleted(other.path, left, tp, 0)
 		} else {
-			_, err = m.putAside(other, left.path(), tp, id.ID, "what a log has left behind, whose new directory is lost,")
+			_, err = m.putAside(other, left.path(), tp, id.ID, "the old copy of a moved log whose new directory is lost")
 		}
 		if err != nil {
 			_ = other.fail(err) // remembered there

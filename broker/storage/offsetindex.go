@@ -59,18 +59,18 @@ func findPosition(index []byte, position int64) (entry offsetEntry, ok bool) {
 // checkOffsetIndex tells why an index cannot belong to a segment of that many bytes and offsets.
 func checkOffsetIndex(index []byte, relativeEnd, size int64) error {
 	if len(index)%offsetEntrySize != 0 {
-		return fmt.Errorf("%d bytes are no whole number of entries", len(index))
+		return fmt.Errorf("%d bytes is not a multiple of the entry size", len(index))
 	}
 	last := offsetEntry{relative: -1, position: 0}
 	for i := range len(index) / offsetEntrySize {
 		entry := offsetEntryAt(index, i)
 		if entry.relative <= last.relative || entry.position <= last.position {
-			return fmt.Errorf("entry %d (%d at %d) is not above the one before it", i, entry.relative, entry.position)
+			return fmt.Errorf("entry %d (%d at %d) is not greater than the previous entry", i, entry.relative, entry.position)
 		}
 		last = entry
 	}
 	if int64(last.relative) >= relativeEnd && last.relative >= 0 || int64(last.position) >= size && last.position > 0 {
-		return fmt.Errorf("the last entry (%d at %d) is past the segment's end", last.relative, last.position)
+		return fmt.Errorf("the last entry (%d at %d) is past the end of the segment", last.relative, last.position)
 	}
 	return nil
 }

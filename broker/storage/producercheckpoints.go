@@ -27,7 +27,7 @@ func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) 
 func (l *Log) ProducerSnapshotAt(offset int64) ([]byte, error) {
 	snapshot, err := l.producerSnapshotAt(offset)
 	if err != nil {
-		return nil, fmt.Errorf("producers of %s at %d: %w", l.topicPartition, offset, err)
+		return nil, fmt.Errorf("producer state of %s at offset %d: %w", l.topicPartition, offset, err)
 	}
 	return snapshot, nil
 }
@@ -46,7 +46,7 @@ func (l *Log) producerSnapshotAt(offset int64) ([]byte, error) {
 	}
 	isBase := slices.ContainsFunc(l.reaches(), func(r reach) bool { return r.segment.baseOffset == offset })
 	if !isBase {
-		return nil, fmt.Errorf("no local segment begins or ends there: %w", kafka.OffsetOutOfRange)
+		return nil, fmt.Errorf("no local segment starts or ends at that offset: %w", kafka.OffsetOutOfRange)
 	}
 	// It was never saved, so it is made from the one before.
 	state, err := l.producersAt(offset)
@@ -105,7 +105,7 @@ func (l *Log) restoreFrom(saved []savedProducers, endOffset, now int64) *produce
 			state.restore(entries, checkpoint.offset, now)
 			break
 		}
-		l.env.logger.Warn("a producer checkpoint cannot be used", "partition", l.topicPartition.String(),
+		l.env.logger.Warn("ignoring unusable producer state checkpoint", "partition", l.topicPartition.String(),
 			"offset", checkpoint.offset, "reason", err)
 	}
 	return state
@@ -247,7 +247,7 @@ func (r reach) walk(offset int64, visit func(*batchScan, record.Batch, *record.E
 			header, marker, err = scan.endMarker(header, position)
 		}
 		if err != nil {
-			return fmt.Errorf("walk %s: %w", r.segment.path(logSuffix), err)
+			return fmt.Errorf("scan %s: %w", r.segment.path(logSuffix), err)
 		}
 		visit(scan, header, marker)
 	}

@@ -31,7 +31,7 @@ const (
 	noSnapshotSequence = int32(-1)
 )
 
-var errSnapshotShort = errors.New("a producer snapshot ends too early")
+var errSnapshotShort = errors.New("producer snapshot is truncated")
 
 // SnapshotEntry is one entry of a producer snapshot.
 type SnapshotEntry struct {
@@ -72,16 +72,16 @@ func ParseProducerSnapshot(data []byte) ([]SnapshotEntry, error) {
 		return nil, errSnapshotShort
 	}
 	if version := binary.BigEndian.Uint16(data); version != snapshotVersion {
-		return nil, fmt.Errorf("version %d of a producer snapshot is not known", version)
+		return nil, fmt.Errorf("unsupported producer snapshot version %d", version)
 	}
 	want := binary.BigEndian.Uint32(data[snapshotCRCAt:])
 	if sum := crc32.Checksum(data[snapshotCoveredAt:], castagnoli); sum != want {
-		return nil, fmt.Errorf("a producer snapshot has checksum %08x instead of %08x", sum, want)
+		return nil, fmt.Errorf("producer snapshot has checksum %08x, expected %08x", sum, want)
 	}
 	count := int32(binary.BigEndian.Uint32(data[snapshotCoveredAt:]))
 	data = data[snapshotEntriesAt:]
 	if count < 0 || int64(count)*snapshotEntrySize != int64(len(data)) {
-		return nil, fmt.Errorf("a producer snapshot announces %d entries and has %d bytes of them", count, len(data))
+		return nil, fmt.Errorf("producer snapshot declares %d entries but has %d bytes of entries", count, len(data))
 	}
 	entries := make([]SnapshotEntry, count)
 	for i := range entries {
@@ -109,7 +109,7 @@ func parseSnapshotEntry(data []byte) SnapshotEntry {
 func (e SnapshotEntry) check() error {
 	if e.ProducerID < 0 || e.LastOffset < noSnapshotOffset || e.LastSequence < noSnapshotSequence || e.OffsetDelta < 0 ||
 		e.LastOffset >= 0 && int64(e.OffsetDelta) > e.LastOffset {
-		return fmt.Errorf("a producer snapshot has an impossible entry for producer %d", e.ProducerID)
+		return fmt.Errorf("producer snapshot has an invalid entry for producer %d", e.ProducerID)
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (s *producerState) check(batch record.Batch, opts AppendOptions) (known pro
 	// Before anything else: a producer whose transaction was ended over its head is told of its epoch, which it can
 	// recover from, and not that its records are part of no transaction.
 	if p != nil && batch.ProducerEpoch() < p.epoch {
-		return known, false, fmt.Errorf("producer %d has epoch %d and sent epoch %d: %w",
+		return known, false, fmt.Errorf("producer %d has epoch %d but sent epoch %d: %w",
 			batch.ProducerID(), p.epoch, batch.ProducerEpoch(), kafka.InvalidProducerEpoch)
 	}
 	if err := s.checkVerified(p, batch, opts.Guard); err != nil {
@@ -137,7 +137,7 @@ func (s *producerState) check(batch record.Batch, opts AppendOptions) (known pro
 	case opts.Origin == FromCoordinator:
 	case epoch > p.epoch:
 		if batch.BaseSequence() != 0 {
-			return known, false, fmt.Errorf("producer %d began epoch %d with sequence %d: %w",
+			return known, false, fmt.Errorf("producer %d started epoch %d with sequence %d: %w",
 				batch.ProducerID(), epoch, batch.BaseSequence(), kafka.OutOfOrderSequenceNumber)
 		}
 	case batch.BaseSequence() != nextSequence(p.lastSequence()):
@@ -145,7 +145,7 @@ func (s *producerState) check(batch record.Batch, opts AppendOptions) (known pro
 			batch.ProducerID(), batch.BaseSequence(), p.lastSequence(), kafka.OutOfOrderSequenceNumber)
 	}
 	if p.txnFirstOffset >= 0 && !batch.IsTransactional() {
-		return known, false, fmt.Errorf("producer %d has an open transaction and sent records outside of it: %w",
+		return known, false, fmt.Errorf("producer %d has an open transaction but sent non-transactional records: %w",
 			batch.ProducerID(), kafka.InvalidTxnState)
 	}
 	return known, false, nil

@@ -109,7 +109,7 @@ func (l *Log) viewAt(offset int64) (segmentView, error) {
 		return segmentView{}, &RangeError{Partition: l.topicPartition, Offset: offset, Start: start, EndOffset: end}
 	}
 	if l.closed {
-		return segmentView{}, fmt.Errorf("read %s, which is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+		return segmentView{}, fmt.Errorf("read %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
 	at := l.segmentIndex(offset)
 	if at < 0 {
@@ -128,7 +128,7 @@ type RangeError struct {
 
 // Error prints the offset and the log's range.
 func (e *RangeError) Error() string {
-	return fmt.Sprintf("offset %d of %s is not within [%d, %d]", e.Offset, e.Partition, e.Start, e.EndOffset)
+	return fmt.Sprintf("offset %d of %s is out of range [%d, %d]", e.Offset, e.Partition, e.Start, e.EndOffset)
 }
 
 // Unwrap gives the error the code for clients.
@@ -390,11 +390,11 @@ func (l *Log) readError(segment *segment, err error) error {
 	case isBadIndex(err):
 		segment.dropMaps(segment.maps.Load()) // for the caller's retry
 	case errors.As(err, &corrupt) && segment.damage.CompareAndSwap(nil, corrupt):
-		l.env.logger.Error("a segment is corrupt; its records are not served",
-			"partition", l.topicPartition.String(), "error", err)
+		l.env.logger.Error("found corrupt segment; its records are not served",
+			"partition", l.topicPartition.String(), "err", err)
 		l.reportDamage()
 	case errors.Is(err, fs.ErrNotExist) && segment.missing.CompareAndSwap(false, true):
-		l.env.logger.Error("a segment is missing", "partition", l.topicPartition.String(), "error", err)
+		l.env.logger.Error("segment file is missing", "partition", l.topicPartition.String(), "err", err)
 		l.reportDamage()
 	case errors.As(err, &rebuild):
 		err = l.dir().judge(err)

@@ -45,7 +45,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	}
 	entries, err := ParseProducerSnapshot(producers)
 	if err != nil {
-		return fmt.Errorf("producers of %s at %d: %w", l.topicPartition, start, err)
+		return fmt.Errorf("producer state of %s at offset %d: %w", l.topicPartition, start, err)
 	}
 	epochs := leaderEpochs{entries: slices.Clone(restored.Epochs)}
 	epochs.cutEnd(start)
@@ -183,7 +183,7 @@ func (l *Log) recallNothing(start int64) error {
 }
 
 // errBegunAgain says that what the bucket has told is of no use any more.
-var errBegunAgain = errors.New("the log has begun elsewhere meanwhile")
+var errBegunAgain = errors.New("the log start has changed in the meantime")
 
 func (l *Log) stillForgetful() error {
 	if !l.forgetful.Load() {

@@ -166,7 +166,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 			return err
 		} else if gap {
 			r.log.dir().markTruncated()
-			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not begin here")
+			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not start here")
 			break
 		}
 		bad, err := r.openSegment(file, i == len(files)-1)
@@ -222,7 +222,7 @@ func (r *recovery) checkBorder(file segmentFile) (gap bool, err error) {
 		return false, &MissingError{Folder: r.log.folder().path(), Start: r.end, EndOffset: file.baseOffset}
 	}
 	return false, &CorruptError{File: before.path(logSuffix), Position: before.state.Size, Err: fmt.Errorf(
-		"its batches end at offset %d and the next segment begins at %d", r.end, file.baseOffset)}
+		"its batches end at offset %d but the next segment starts at %d", r.end, file.baseOffset)}
 }
 
 // giveUp drops what was opened so far: there is a hole behind it, and the bucket has everything before the hole.
@@ -355,7 +355,7 @@ func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *Corrup
 			r.log.dir().markTruncated()
 		}
 		if err := file.Truncate(bad.Position); err != nil {
-			return nil, fmt.Errorf("cut %s: %w", file.Name(), err)
+			return nil, fmt.Errorf("truncate %s: %w", file.Name(), err)
 		}
 	default:
 		return nil, err
@@ -378,10 +378,10 @@ func (s *segment) writeAgain(file vfs.File) error {
 		part := buffer[:min(int64(len(buffer)), s.doubtfulTo-s.doubtfulFrom)]
 		n, err := file.ReadAt(part, s.doubtfulFrom)
 		if n < len(part) {
-			return fmt.Errorf("read %s again: %w", file.Name(), cmp.Or(err, io.ErrUnexpectedEOF))
+			return fmt.Errorf("reread %s: %w", file.Name(), cmp.Or(err, io.ErrUnexpectedEOF))
 		}
 		if _, err := file.WriteAt(part, s.doubtfulFrom); err != nil {
-			return fmt.Errorf("write %s again: %w", file.Name(), err)
+			return fmt.Errorf("rewrite %s: %w", file.Name(), err)
 		}
 		s.doubtfulFrom += int64(len(part))
 	}
@@ -399,7 +399,7 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
 	case header.BaseOffset() < r.end || header.BaseOffset() < s.baseOffset:
 		return scan.corrupt(position, fmt.Errorf("offset %d after %d", header.BaseOffset(), r.end))
 	case !s.fits(nextOffset - 1):
-		return scan.corrupt(position, fmt.Errorf("offset %d is too far from the segment's base", nextOffset-1))
+		return scan.corrupt(position, fmt.Errorf("offset %d is too far from the segment's base offset", nextOffset-1))
 	case epoch < r.lastEpoch:
 		return scan.corrupt(position, fmt.Errorf("leader epoch %d after %d", epoch, r.lastEpoch))
 	}
@@ -475,8 +475,8 @@ func (r *recovery) report() {
 	}
 	l := r.log
 	l.env.metrics.recoveryCutBytes.Add(float64(r.cut.Bytes))
-	l.env.logger.Warn("recovery after an unclean stop has cut a log", "partition", l.topicPartition.String(),
-		"end offset", r.cut.Offset, "flushed offset", r.saved.FlushedOffset, "file", r.cut.File,
+	l.env.logger.Warn("truncated log during recovery from an unclean shutdown", "partition", l.topicPartition.String(),
+		"end_offset", r.cut.Offset, "flushed_offset", r.saved.FlushedOffset, "file", r.cut.File,
 		"position", r.cut.Position, "bytes", r.cut.Bytes, "segments", r.cut.SegmentsRemoved, "reason", r.cut.Reason)
 	if l.env.events.RecoveryCut != nil {
 		l.env.events.RecoveryCut(*r.cut)

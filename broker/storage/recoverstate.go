@@ -213,7 +213,7 @@ func (r *recovery) rebuildEpochs(reason error) ([]EpochEntry, error) {
 		}
 	}
 	if len(epochs.entries) > 0 {
-		r.log.env.logger.Warn("the leader epochs of a log were made anew",
+		r.log.env.logger.Warn("rebuilt leader epoch cache",
 			"partition", r.log.topicPartition.String(), "reason", reason)
 	}
 	return epochs.entries, nil

@@ -22,8 +22,8 @@ func TestADamagedLogBeginsAnewWhereOtherReplicasHaveItsRecords(t *testing.T) {
 			_, err = file.WriteAt([]byte{1, 2, 3}, 100)
 			return errors.Join(err, file.Truncate(900), file.Close())
 		}, 0},
-		"a segment is missing": {func(fsys vfs.FS) error { return fsys.Remove(first) }, 0},
-		"the folder has gone":  {func(fsys vfs.FS) error { return fsys.RemoveAll(scenarioFolder) }, 0},
+		"segment file is missing": {func(fsys vfs.FS) error { return fsys.Remove(first) }, 0},
+		"the folder has gone":     {func(fsys vfs.FS) error { return fsys.RemoveAll(scenarioFolder) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := verified(t)

@@ -13,7 +13,7 @@ import (
 
 // ErrSegmentsChanged says that a rewrite has been overtaken: some of the segments it is to replace are not part of the
 // log any more, since it was truncated, or they have expired. Nothing has changed.
-var ErrSegmentsChanged = errors.New("the segments are not those of the log any more")
+var ErrSegmentsChanged = errors.New("the log's segments have changed")
 
 // Rewrite is a segment in the making that will take the place of neighbouring sealed ones. Nobody sees it until Commit.
 // It is for one goroutine, which calls Abort when it is done, whatever Commit has returned.
@@ -77,7 +77,7 @@ func (l *Log) rewritable(firstBase, endBase int64) ([]*segment, error) {
 		}
 	}
 	if to > l.unflushedFrom || slices.ContainsFunc(replaced, l.unsettled) {
-		return nil, fmt.Errorf("they are not flushed yet: %w", ErrSegmentsChanged)
+		return nil, fmt.Errorf("the segments are not flushed yet: %w", ErrSegmentsChanged)
 	}
 	return replaced, nil
 }
@@ -108,7 +108,7 @@ func (w *Rewrite) Append(batches []byte) error {
 			return fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 		}
 		if batch.BaseOffset() < w.into.state.EndOffset || batch.NextOffset() > w.endBase || !w.into.fits(batch.LastOffset()) {
-			return fmt.Errorf("rewrite %s: a batch [%d, %d) does not fit behind %d and before %d",
+			return fmt.Errorf("rewrite %s: batch [%d, %d) is not between offsets %d and %d",
 				l.topicPartition, batch.BaseOffset(), batch.NextOffset(), w.into.state.EndOffset, w.endBase)
 		}
 		w.into.note(newNote(batch))
@@ -133,8 +133,8 @@ func (w *Rewrite) Abort() {
 	_ = w.file.Close() // its content is given up
 	for _, suffix := range rewrittenSuffixes {
 		if err := w.log.env.fs.Remove(w.path(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			w.log.env.logger.Warn("a file of an unfinished cleaning could not be removed; the next start does",
-				"file", w.path(suffix), "error", err)
+			w.log.env.logger.Warn("failed to remove a file of an interrupted compaction; retrying at the next start",
+				"file", w.path(suffix), "err", err)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (w *Rewrite) Commit() error {
 		err = l.env.syncStore()
 	}
 	if err != nil { // nobody knows whether the note is there: the files stay for the next start to tell
-		return l.fail(errors.Join(fmt.Errorf("note a rewrite of %s: %w", l.topicPartition, err), w.file.Close()))
+		return l.fail(errors.Join(fmt.Errorf("record a rewrite of %s: %w", l.topicPartition, err), w.file.Close()))
 	}
 	if err := w.swap(); err != nil {
 		return l.fail(err)
@@ -216,7 +216,7 @@ func (w *Rewrite) check() error {
 		err = ErrSegmentsChanged
 	}
 	if err != nil {
-		return fmt.Errorf("put rewritten segments of %s in place: %w", l.topicPartition, err)
+		return fmt.Errorf("swap in the rewritten segments of %s: %w", l.topicPartition, err)
 	}
 	return nil
 }
@@ -282,7 +282,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("put a rewritten segment of %s in place: %w", l.topicPartition, err)
+			return fmt.Errorf("swap in a rewritten segment of %s: %w", l.topicPartition, err)
 		}
 	}
 	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
@@ -302,14 +302,14 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("note that %s was rewritten: %w", l.topicPartition, err)
+		return fmt.Errorf("record that %s was rewritten: %w", l.topicPartition, err)
 	}
 	// Without the note a start would take files that a power cut brings back for segments of the log.
 	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
 		return l.dir().fail(err)
 	}
 	if err := l.env.store.Delete(l.keys.at(rewriteKind, baseOffset)); err != nil {
-		return fmt.Errorf("note that %s was rewritten: %w", l.topicPartition, err)
+		return fmt.Errorf("record that %s was rewritten: %w", l.topicPartition, err)
 	}
 	l.env.unsynced.Store(true)
 	return nil

@@ -43,7 +43,7 @@ func loadSavedLogs(store Store) (map[[logKeySize]byte]*savedLog, error) {
 	logs := map[[logKeySize]byte]*savedLog{}
 	err := store.Scan(nil, func(key, value []byte) error {
 		if len(key) <= logKeySize {
-			return fmt.Errorf("a key of %d bytes in the state database belongs to no log", len(key))
+			return fmt.Errorf("a key of %d bytes in the state database does not belong to any log", len(key))
 		}
 		log := logs[[logKeySize]byte(key)]
 		if log == nil {
@@ -54,7 +54,7 @@ func loadSavedLogs(store Store) (map[[logKeySize]byte]*savedLog, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read where the logs stand: %w", err)
+		return nil, fmt.Errorf("read the log checkpoints: %w", err)
 	}
 	return logs, nil
 }

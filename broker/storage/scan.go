@@ -47,7 +47,7 @@ func (s *batchScan) next() (header record.Batch, position int64, err error) {
 	}
 	if s.end-position < record.HeaderSize {
 		return nil, position, s.corrupt(position,
-			fmt.Errorf("%d bytes are too few for a batch: %w", s.end-position, record.ErrShort))
+			fmt.Errorf("%d bytes is too short for a batch: %w", s.end-position, record.ErrShort))
 	}
 	data, err := s.window(position, record.HeaderSize)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *batchScan) next() (header record.Batch, position int64, err error) {
 		return nil, position, s.corrupt(position, err)
 	}
 	if int64(size) > s.end-position {
-		return nil, position, s.corrupt(position, fmt.Errorf("a batch of %d bytes: %w", size, record.ErrShort))
+		return nil, position, s.corrupt(position, fmt.Errorf("batch of %d bytes: %w", size, record.ErrShort))
 	}
 	header = record.Batch(data)
 	if header.BaseOffset() < 0 || header.LastOffsetDelta() < 0 {
@@ -117,7 +117,7 @@ func (s *batchScan) verify(header record.Batch, position int64) error {
 		at += int64(n)
 	}
 	if sum != want {
-		return s.corrupt(position, fmt.Errorf("checksum %08x instead of %08x", sum, want))
+		return s.corrupt(position, fmt.Errorf("checksum %08x, expected %08x", sum, want))
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (s *batchScan) endMarker(header record.Batch, position int64) (record.Batch
 		return header, nil, nil
 	}
 	if header.Size() > maxControlBatch {
-		return header, nil, s.corrupt(position, fmt.Errorf("a control batch of %d bytes", header.Size()))
+		return header, nil, s.corrupt(position, fmt.Errorf("invalid control batch of %d bytes", header.Size()))
 	}
 	batch, err := s.window(position, header.Size())
 	if err != nil {

@@ -55,7 +55,7 @@ func (l *Log) removeFiles(baseOffset int64) {
 	for _, suffix := range segmentSuffixes {
 		name := segmentPath(l.folder().path(), baseOffset, suffix)
 		if err := l.env.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			l.env.logger.Error("a segment's file could not be removed", "file", name, "error", err)
+			l.env.logger.Error("failed to remove segment file", "file", name, "err", err)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 	}
 	if err := view.acquire(); err != nil {
 		if err == errSegmentRemoved {
-			return nil, fmt.Errorf("the segment %d of %s has gone: %w", baseOffset, l.topicPartition, kafka.OffsetOutOfRange)
+			return nil, fmt.Errorf("segment %d of %s no longer exists: %w", baseOffset, l.topicPartition, kafka.OffsetOutOfRange)
 		}
 		return nil, l.readError(view.segment, err)
 	}
@@ -88,7 +88,7 @@ func (r *SegmentReader) peek(size int) ([]byte, error) {
 	}
 	left := r.view.size - r.position
 	if int64(size) > left {
-		return nil, r.corrupt(fmt.Errorf("a batch of %d bytes where %d are left: %w", size, left, record.ErrShort))
+		return nil, r.corrupt(fmt.Errorf("batch of %d bytes with only %d bytes left: %w", size, left, record.ErrShort))
 	}
 	if want := int(min(left, max(int64(size), segmentReadSize))); want > cap(r.buffer) {
 		r.buffer = make([]byte, want)

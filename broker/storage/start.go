@@ -57,7 +57,7 @@ func (l *Log) saveBorder() error {
 		return err
 	}
 	if err := l.env.syncStore(); err != nil {
-		return fmt.Errorf("save where %s begins: %w", l.topicPartition, err)
+		return fmt.Errorf("save the log start offset of %s: %w", l.topicPartition, err)
 	}
 	return nil
 }
@@ -82,8 +82,8 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 			return 0, err
 		}
 	}
-	l.env.logger.Info("local segments were dropped", "partition", l.topicPartition.String(), "segments", len(dropped),
-		"local start", l.LocalLogStartOffset(), "reason", reason)
+	l.env.logger.Info("deleted local segments", "partition", l.topicPartition.String(), "segments", len(dropped),
+		"local_start", l.LocalLogStartOffset(), "reason", reason)
 	return len(dropped), nil
 }
 

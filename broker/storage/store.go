@@ -76,7 +76,7 @@ func (c savedState) append(dst []byte) []byte {
 
 func parseSavedState(data []byte) (savedState, error) {
 	if len(data) != savedStateSize || data[0] != storeVersion {
-		return savedState{}, fmt.Errorf("a log checkpoint of %d bytes and version % x is not known",
+		return savedState{}, fmt.Errorf("unsupported log checkpoint (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	return savedState{
@@ -116,7 +116,7 @@ func parseSegmentState(data []byte) (segmentState, error) {
 		size = segmentStateSizeV1
 	}
 	if len(data) != size || data[0] != storeVersion && data[0] != segmentStateVersion {
-		return segmentState{}, fmt.Errorf("a segment's state of %d bytes and version % x is not known",
+		return segmentState{}, fmt.Errorf("unsupported segment state (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	s := segmentState{Sealed: data[1] == 1}
@@ -151,7 +151,7 @@ func (n rewriteNote) append(dst []byte) []byte {
 
 func parseRewriteNote(data []byte) (rewriteNote, error) {
 	if len(data) < 1+segmentStateSize || data[0] != storeVersion || (len(data)-1-segmentStateSize)%8 != 0 {
-		return rewriteNote{}, fmt.Errorf("the note of a rewrite of %d bytes and version % x is not known",
+		return rewriteNote{}, fmt.Errorf("unsupported rewrite record (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	state, err := parseSegmentState(data[1 : 1+segmentStateSize])
@@ -168,7 +168,7 @@ func parseRewriteNote(data []byte) (rewriteNote, error) {
 // parseSavedEpochs reads the leader epochs: the version and what an epoch file holds.
 func parseSavedEpochs(data []byte) ([]EpochEntry, error) {
 	if len(data) == 0 || data[0] != storeVersion {
-		return nil, fmt.Errorf("leader epochs of %d bytes and version % x are not known", len(data), data[:min(1, len(data))])
+		return nil, fmt.Errorf("unsupported leader epoch record (%d bytes, version % x)", len(data), data[:min(1, len(data))])
 	}
 	return parseEpochFile(data[1:])
 }
@@ -192,7 +192,7 @@ func (c producerCheckpoint) append(dst []byte) []byte {
 // producerCheckpointEpoch looks at the header only.
 func producerCheckpointEpoch(data []byte) (kafka.LeaderEpoch, error) {
 	if len(data) < producerCheckpointHeader || data[0] != storeVersion {
-		return kafka.NoLeaderEpoch, fmt.Errorf("a producer checkpoint of %d bytes and version % x is not known",
+		return kafka.NoLeaderEpoch, fmt.Errorf("unsupported producer state checkpoint (%d bytes, version % x)",
 			len(data), data[:min(1, len(data))])
 	}
 	return kafka.LeaderEpoch(binary.BigEndian.Uint32(data[1:])), nil

@@ -40,7 +40,7 @@ func (m *Manager) goOver(mv *move, f *future) error {
 		return err
 	}
 	if err := l.env.fs.SyncDir(f.dir.path); err != nil {
-		return f.dir.fail(fmt.Errorf("move %s here: %w", l.topicPartition, err))
+		return f.dir.fail(fmt.Errorf("move %s to this directory: %w", l.topicPartition, err))
 	}
 	if err := m.takeNote(mv.id, moveNote{topic: l.topicPartition.Topic, in: f.dir.id, other: from.id}); err != nil {
 		return l.fail(err) // the next start finds out where it is

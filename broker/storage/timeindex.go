@@ -63,18 +63,18 @@ func findTime(index []byte, timestamp int64) (entry timeEntry, ok bool) {
 // checkTimeIndex tells why an index cannot belong to a segment with that many offsets.
 func checkTimeIndex(index []byte, relativeEnd int64) error {
 	if len(index)%timeEntrySize != 0 {
-		return fmt.Errorf("%d bytes are no whole number of entries", len(index))
+		return fmt.Errorf("%d bytes is not a multiple of the entry size", len(index))
 	}
 	last := timeEntry{timestamp: record.NoTimestamp, relative: -1}
 	for i := range len(index) / timeEntrySize {
 		entry := timeEntryAt(index, i)
 		if entry.timestamp <= last.timestamp || entry.relative <= last.relative {
-			return fmt.Errorf("entry %d (%d at %d) is not above the one before it", i, entry.timestamp, entry.relative)
+			return fmt.Errorf("entry %d (%d at %d) is not greater than the previous entry", i, entry.timestamp, entry.relative)
 		}
 		last = entry
 	}
 	if int64(last.relative) >= relativeEnd && last.relative >= 0 {
-		return fmt.Errorf("the last entry (%d at %d) is past the segment's end", last.timestamp, last.relative)
+		return fmt.Errorf("the last entry (%d at %d) is past the end of the segment", last.timestamp, last.relative)
 	}
 	return nil
 }

@@ -288,7 +288,7 @@ func (l *Log) forget(baseOffset int64) error {
 	l.removeFiles(baseOffset)
 	for _, kind := range []byte{segmentKind, producerKind} {
 		if err := l.env.store.Delete(l.keys.at(kind, baseOffset)); err != nil {
-			return fmt.Errorf("forget a segment of %s: %w", l.topicPartition, err)
+			return fmt.Errorf("delete the saved state of a segment of %s: %w", l.topicPartition, err)
 		}
 	}
 	return nil

@@ -87,13 +87,13 @@ func checkTransactionIndex(data []byte, baseOffset, endOffset int64) error {
 // ParseTransactionIndex decodes a transaction index file.
 func ParseTransactionIndex(data []byte) ([]AbortedTransaction, error) {
 	if len(data)%txnEntrySize != 0 {
-		return nil, fmt.Errorf("%d bytes are no whole number of entries", len(data))
+		return nil, fmt.Errorf("%d bytes is not a multiple of the entry size", len(data))
 	}
 	entries := make([]AbortedTransaction, 0, len(data)/txnEntrySize)
 	lastOffset := int64(-1)
 	for ; len(data) > 0; data = data[txnEntrySize:] {
 		if version := binary.BigEndian.Uint16(data); version != txnEntryVersion {
-			return nil, fmt.Errorf("version %d of a transaction index entry is not known", version)
+			return nil, fmt.Errorf("unsupported transaction index entry version %d", version)
 		}
 		entry := txnEntryAt(data, 0)
 		if entry.LastOffset <= lastOffset || entry.FirstOffset < 0 || entry.FirstOffset > entry.LastOffset {

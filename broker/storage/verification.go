@@ -112,7 +112,7 @@ func (s *producerState) checkVerified(p *producer, batch record.Batch, guard Ver
 	if known := s.verifications[producerEpochOf(batch)]; guard != NoGuard && known != nil && known.guard == guard {
 		return nil
 	}
-	return fmt.Errorf("a batch of producer %d, epoch %d, is not part of an ongoing transaction: %w",
+	return fmt.Errorf("a batch of producer %d with epoch %d is not part of an ongoing transaction: %w",
 		batch.ProducerID(), batch.ProducerEpoch(), kafka.InvalidTxnState)
 }
 
@@ -128,7 +128,7 @@ func (s *producerState) checkFirstSequence(batch record.Batch) error {
 		expected = 0
 	}
 	if sequence := batch.BaseSequence(); sequence > expected {
-		return fmt.Errorf("producer %d begins a transaction with sequence %d instead of %d: %w",
+		return fmt.Errorf("producer %d started a transaction with sequence %d, expected %d: %w",
 			batch.ProducerID(), sequence, expected, kafka.OutOfOrderSequenceNumber)
 	}
 	return nil
@@ -164,11 +164,11 @@ func (s *producerState) checkMarker(batch record.Batch, marker record.EndMarker,
 		late = p.txnFirstOffset >= 0 && epoch != math.MaxInt16 // the largest epoch has none above it
 	}
 	if late {
-		return fmt.Errorf("a marker for producer %d has epoch %d after epoch %d: %w",
+		return fmt.Errorf("marker for producer %d has epoch %d, but the current epoch is %d: %w",
 			batch.ProducerID(), epoch, p.epoch, kafka.InvalidProducerEpoch)
 	}
 	if marker.CoordinatorEpoch < p.coordinatorEpoch {
-		return fmt.Errorf("a marker for producer %d is from coordinator epoch %d after one from %d: %w",
+		return fmt.Errorf("marker for producer %d has coordinator epoch %d, but the current one is %d: %w",
 			batch.ProducerID(), marker.CoordinatorEpoch, p.coordinatorEpoch, kafka.TransactionCoordinatorFenced)
 	}
 	return nil

@@ -126,7 +126,7 @@ func (v *verifier) verifyBatches(name string) error {
 		return err
 	}
 	if v.nextOffset != anyOffset && baseOffset < v.nextOffset {
-		v.problem(name, 0, "the segment before it ends at offset %d", v.nextOffset)
+		v.problem(name, 0, "the previous segment ends at offset %d", v.nextOffset)
 	}
 	v.nextOffset = baseOffset
 	return eachBatch(v.fs, name, func(position int64, batch record.Batch) error {
@@ -160,7 +160,7 @@ func (v *verifier) verifyBatch(name string, position int64, batch record.Batch) 
 	case errors.As(err, &corrupt):
 		v.problem(name, position, "%v", corrupt.Err)
 	case largest != batch.MaxTimestamp() && batch.Count() > 0 && !batch.IsControl():
-		v.problem(name, position, "its largest timestamp is %d and its header says %d", largest, batch.MaxTimestamp())
+		v.problem(name, position, "the maximum timestamp is %d but the header says %d", largest, batch.MaxTimestamp())
 	}
 }
 
@@ -174,16 +174,16 @@ func (v *verifier) verifyOffsetIndex(name string) error {
 	for i := range len(data) / offsetEntrySize {
 		entry, at := offsetEntryAt(data, i), int64(i*offsetEntrySize)
 		if entry.relative <= last.relative || entry.position <= last.position {
-			v.problem(name, at, "the entry is not above the one before it")
+			v.problem(name, at, "the entry is not greater than the previous entry")
 			return nil
 		}
 		last = entry
 		n, found := slices.BinarySearchFunc(batches.places, int64(entry.position),
 			func(place batchPlace, position int64) int { return cmp.Compare(place.position, position) })
 		if !found {
-			v.problem(name, at, "no batch begins at position %d", entry.position)
+			v.problem(name, at, "no batch starts at position %d", entry.position)
 		} else if got := batches.places[n].nextOffset - 1; got != batches.base+int64(entry.relative) {
-			v.problem(name, at, "the batch at %d ends at offset %d instead of %d",
+			v.problem(name, at, "the batch at position %d ends at offset %d, expected %d",
 				entry.position, got, batches.base+int64(entry.relative))
 		}
 	}
@@ -200,7 +200,7 @@ func (v *verifier) verifyTimeIndex(name string) error {
 	for i := range len(data) / timeEntrySize {
 		entry, at := timeEntryAt(data, i), int64(i*timeEntrySize)
 		if entry.timestamp <= last.timestamp || entry.relative <= last.relative {
-			v.problem(name, at, "the entry is not above the one before it")
+			v.problem(name, at, "the entry is not greater than the previous entry")
 			return nil
 		}
 		last = entry
@@ -210,7 +210,7 @@ func (v *verifier) verifyTimeIndex(name string) error {
 		if !found {
 			v.problem(name, at, "no batch ends at offset %d", offset)
 		} else if got := batches.places[n].maxTimestamp; got != entry.timestamp {
-			v.problem(name, at, "the batch that ends at offset %d has the largest timestamp %d instead of %d",
+			v.problem(name, at, "the batch that ends at offset %d has maximum timestamp %d, expected %d",
 				offset, got, entry.timestamp)
 		}
 	}

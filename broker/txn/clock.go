@@ -106,11 +106,11 @@ func (r *registry) abortOverdue(now time.Time) {
 		producer := e.Producer
 		r.write(id, e, d.Next, func(err error) {
 			if err != nil {
-				r.options.Logger.Warn("a transaction past its time could not be aborted yet", "transactional_id", id, "err", err)
+				r.options.Logger.Warn("failed to abort timed-out transaction, retrying", "transactional_id", id, "err", err)
 				return
 			}
 			r.metrics.timedOut.Inc()
-			r.options.Logger.Info("a transaction past its time is aborted", "transactional_id", id,
+			r.options.Logger.Info("aborting timed-out transaction", "transactional_id", id,
 				"producer_id", producer.ID, "epoch", producer.Epoch)
 		})
 	}
@@ -132,7 +132,7 @@ func (c *Coordinator) expire(ctx context.Context, now time.Time) {
 		for {
 			more, err := c.expireSome(ctx, shard, now)
 			if err != nil {
-				c.options.Logger.Warn("expired transactional ids could not be removed yet",
+				c.options.Logger.Warn("failed to remove expired transactional ids, retrying",
 					"partition", shard.Partition(), "err", err)
 			}
 			if err != nil || !more {
@@ -245,7 +245,7 @@ func (u *unusedID) fill(ctx context.Context, ids *ProducerIDs, logger *slog.Logg
 		id, err := ids.Next(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
-				logger.Error("no producer id", "err", err) // who wants it asks again
+				logger.Error("failed to allocate producer id", "err", err) // who wants it asks again
 			}
 			continue
 		}

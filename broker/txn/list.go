@@ -21,7 +21,7 @@ type Listed struct {
 func (c *Coordinator) List(ctx context.Context, wanted func(Listed) bool) ([]Listed, error) {
 	shards, loading := c.runtime.Shards()
 	if loading {
-		return nil, fmt.Errorf("transactional ids are being loaded: %w", kafka.CoordinatorLoadInProgress)
+		return nil, fmt.Errorf("transactional ids are loading: %w", kafka.CoordinatorLoadInProgress)
 	}
 	var all []Listed
 	for _, shard := range shards {

@@ -99,7 +99,7 @@ func (c *Coordinator) end(ctx context.Context, j job, write func([]Marker) []err
 			case markerRetried:
 				missing, cause = append(missing, tp), errs[i]
 			case markerFenced:
-				c.options.Logger.Info("another coordinator ends a transaction", "transactional_id", j.id, "err", errs[i])
+				c.options.Logger.Info("another coordinator is completing the transaction", "transactional_id", j.id, "err", errs[i])
 				return
 			}
 		}
@@ -111,7 +111,7 @@ func (c *Coordinator) end(ctx context.Context, j job, write func([]Marker) []err
 		pause := backoff.Next()
 		if pause >= retryMarkersMax && len(left) > 0 && !reported {
 			reported = true
-			c.options.Logger.Warn("a transaction does not end: its markers are written again until they are there",
+			c.options.Logger.Warn("failed to write transaction markers; retrying until they are written",
 				"transactional_id", j.id, "partitions", len(left), "partition", left[len(left)-1].String(), "err", cause)
 		}
 		if retry.Sleep(ctx, pause) != nil {

@@ -14,14 +14,14 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) *metrics {
 	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "firn_transactions_ended_total",
-		Help: "Transactions that this broker has coordinated and whose partitions all have their marker, by outcome.",
+		Help: "Transactions completed by this coordinator, by outcome.",
 	}, []string{"outcome"})
 	m := &metrics{
 		committed: ended.WithLabelValues("committed"),
 		aborted:   ended.WithLabelValues("aborted"),
 		timedOut: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_transactions_timed_out_total",
-			Help: "Transactions that were aborted because their time was over.",
+			Help: "Transactions aborted because they timed out.",
 		}),
 	}
 	if registerer != nil {

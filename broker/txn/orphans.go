@@ -25,7 +25,8 @@ func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers 
 		return !asked || epoch != shard.Epoch()
 	})
 	if len(shards) < len(journals) {
-		return nil, fmt.Errorf("%d of %d journals are served here: %w", len(shards), len(journals), kafka.NotCoordinator)
+		return nil, fmt.Errorf("only %d of %d transaction state partitions are loaded on this broker: %w",
+			len(shards), len(journals), kafka.NotCoordinator)
 	}
 	producers = slices.Sorted(slices.Values(producers))
 	var records [][]byte

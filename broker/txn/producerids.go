@@ -35,7 +35,7 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	if p.next == p.end {
 		first, end, err := p.source(ctx)
 		if err != nil {
-			return 0, fmt.Errorf("get a block of producer ids: %w", err)
+			return 0, fmt.Errorf("allocate a block of producer ids: %w", err)
 		}
 		p.next, p.end = first, end
 	}

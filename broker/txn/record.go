@@ -26,14 +26,14 @@ func encodeKey(transactionalID string) []byte {
 // decodeKey reads the transactional id. False is a kind of record that a later Kafka may have written: none of ours.
 func decodeKey(data []byte) (transactionalID string, known bool, err error) {
 	if len(data) < 2 {
-		return "", false, fmt.Errorf("the key of a transaction's record has %d bytes", len(data))
+		return "", false, fmt.Errorf("the key of a transaction state record has only %d bytes", len(data))
 	}
 	if int16(binary.BigEndian.Uint16(data)) != keyVersion {
 		return "", false, nil
 	}
 	key := kmsg.NewTxnMetadataKey()
 	if err := key.ReadFrom(data); err != nil {
-		return "", false, fmt.Errorf("read the key of a transaction's record: %w", err)
+		return "", false, fmt.Errorf("read the key of a transaction state record: %w", err)
 	}
 	return key.TransactionalID, true, nil
 }
@@ -73,18 +73,18 @@ func topicsOf(partitions []kafka.TopicPartition) []kmsg.TxnMetadataValueTopic {
 func decodeValue(data []byte) (Transaction, error) {
 	t := unknown()
 	if len(data) < 2 {
-		return t, fmt.Errorf("the value of a transaction's record has %d bytes", len(data))
+		return t, fmt.Errorf("the value of a transaction state record has only %d bytes", len(data))
 	}
 	if version := int16(binary.BigEndian.Uint16(data)); version < 0 || version > valueVersion {
-		return t, fmt.Errorf("a transaction's record has version %d, and %d is the highest that is known",
+		return t, fmt.Errorf("a transaction state record has version %d, but the highest supported version is %d",
 			version, valueVersion)
 	}
 	value := kmsg.NewTxnMetadataValue()
 	if err := value.ReadFrom(data); err != nil {
-		return t, fmt.Errorf("read the value of a transaction's record: %w", err)
+		return t, fmt.Errorf("read the value of a transaction state record: %w", err)
 	}
 	if state := State(value.State); state != Ongoing && !state.prepared() && !state.idle() {
-		return t, fmt.Errorf("a transaction's record is in %s, which is never written", state)
+		return t, fmt.Errorf("a transaction state record has state %s, which is never written", state)
 	}
 	t.Producer = Producer{ID: value.ProducerID, Epoch: value.ProducerEpoch}
 	t.PreviousID, t.NextID = value.PreviousProducerID, value.NextProducerID

@@ -36,7 +36,8 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 	return shard.Scan(nil, func(key []byte, found coordinator.Entry) error {
 		id, t, err := decode(key, found.Value)
 		if err != nil {
-			c.options.Logger.Error("a transactional id is left as it is", "partition", shard.Partition(), "err", err)
+			c.options.Logger.Error("skipping a transactional id whose state cannot be read",
+				"partition", shard.Partition(), "err", err)
 			return nil
 		}
 		switch {
@@ -59,7 +60,7 @@ func lost(shard *coordinator.Shard) {
 	for _, e := range shard.State.(*registry).ids {
 		for _, cl := range e.parked {
 			cl.parked.Stop()
-			cl.fail(fmt.Errorf("the coordinator of %q is not here any more: %w", cl.id, kafka.NotCoordinator))
+			cl.fail(fmt.Errorf("this broker is no longer the coordinator of %q: %w", cl.id, kafka.NotCoordinator))
 		}
 		e.parked = nil
 	}
@@ -69,7 +70,7 @@ func lost(shard *coordinator.Shard) {
 func decode(key, value []byte) (string, Transaction, error) {
 	id, known, err := decodeKey(key)
 	if err == nil && !known {
-		err = errors.New("its record is of an unknown kind")
+		err = errors.New("unknown record type")
 	}
 	if err != nil {
 		return "", unknown(), err
@@ -193,7 +194,7 @@ func (r *registry) marked(j job, done []kafka.TopicPartition) (goesOn bool) {
 	state := e.State
 	r.write(j.id, e, e.completed(r.nowMs()), func(err error) {
 		if err != nil {
-			r.options.Logger.Warn("the end of a transaction could not be written and is written again",
+			r.options.Logger.Warn("failed to write the completion of a transaction, retrying",
 				"transactional_id", j.id, "err", err)
 		}
 	})

@@ -16,7 +16,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 ) (Producer, error) {
 	timeout := time.Duration(timeoutMs) * time.Millisecond
 	if id != "" && (timeout <= 0 || timeout > c.options.Config.MaxTimeout) {
-		return NoProducer, fmt.Errorf("a transaction timeout of %d ms is not above 0 and at most %s "+
+		return NoProducer, fmt.Errorf("transaction timeout %d ms must be greater than 0 and at most %s "+
 			"(transaction.max.timeout.ms): %w", timeoutMs, c.options.Config.MaxTimeout, kafka.InvalidTransactionTimeout)
 	}
 	unused, waited := NoProducer.ID, false

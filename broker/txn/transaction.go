@@ -66,7 +66,7 @@ type Decision struct {
 }
 
 // errNeedsProducerID refuses an event for which no unused producer id was at hand. Clients ask again.
-var errNeedsProducerID = fmt.Errorf("no producer id is at hand: %w", kafka.CoordinatorLoadInProgress)
+var errNeedsProducerID = fmt.Errorf("no producer id is available yet: %w", kafka.CoordinatorLoadInProgress)
 
 func refuse(code kafka.Errno) Decision { return Decision{Err: code, Answer: NoProducer} }
 

@@ -27,7 +27,7 @@ func (c *cursor) fail(what string) {
 // take returns the next n bytes, or nil if there are fewer.
 func (c *cursor) take(n int) []byte {
 	if n < 0 || n > c.remaining() {
-		c.fail("data ends early")
+		c.fail("data is truncated")
 		return nil
 	}
 	start := c.position
@@ -103,7 +103,7 @@ func (c *cursor) checkLength(length int, null nullability) int {
 		c.fail("negative length")
 		return 0
 	case length > c.remaining():
-		c.fail("length goes past the end of the request")
+		c.fail("length exceeds the request")
 		return 0
 	}
 	return length
@@ -185,7 +185,7 @@ func (c *cursor) skipTags() int {
 		c.uvarint()
 		size := c.uvarint()
 		if int64(size) > int64(c.remaining()) {
-			c.fail("tagged field goes past the end of the request")
+			c.fail("tagged field exceeds the request")
 		}
 		c.take(int(size))
 		if !c.ok() {

@@ -21,9 +21,9 @@ type UnsupportedVersionError struct{ Key, Version int16 }
 func (e *UnsupportedVersionError) Error() string {
 	api, ok := LookupAPI(e.Key)
 	if !ok {
-		return fmt.Sprintf("request of unknown API key %d (version %d)", e.Key, e.Version)
+		return fmt.Sprintf("request with unknown API key %d (version %d)", e.Key, e.Version)
 	}
-	return fmt.Sprintf("%s request of version %d: versions %d to %d are served",
+	return fmt.Sprintf("%s request with unsupported version %d: versions %d to %d are supported",
 		api.Name, e.Version, api.ServedFrom, api.Max)
 }
 
@@ -40,7 +40,7 @@ func CheckPrefix(prefix []byte, frameSize int32) error {
 		return &UnsupportedVersionError{Key: key, Version: version}
 	}
 	if api.MaxRequestBytes > 0 && frameSize > api.MaxRequestBytes {
-		what := fmt.Sprintf("%d bytes are more than the %d this API may have", frameSize, api.MaxRequestBytes)
+		what := fmt.Sprintf("%d bytes exceeds this API's limit of %d", frameSize, api.MaxRequestBytes)
 		return &MalformedError{Key: key, Version: version, What: what}
 	}
 	return nil

@@ -57,10 +57,10 @@ func ParseProduce(version int16, body []byte) (ProduceView, error) {
 		c.skipTags()
 	}
 	if c.ok() && c.remaining() > 0 {
-		c.fail("bytes are left over at the end")
+		c.fail("unexpected bytes at the end")
 	}
 	if view.TopicCount+view.PartitionCount > produceEmptyEntries+2*len(body)/produceBytesPerPartition {
-		c.fail("more partitions than there can be record batches")
+		c.fail("more partitions than the request can hold record batches for")
 	}
 	if !c.ok() {
 		return ProduceView{}, &MalformedError{Key: KeyProduce, Version: version, What: c.failure}

@@ -36,7 +36,7 @@ func walkBody(key, version int16, body []byte, limit int64) bodyWalker {
 	}
 	layout, ok := layouts[key]
 	if !ok {
-		w.fail("no layout of this request is known")
+		w.fail("the request's layout is unknown")
 	}
 	w.walkStructure(layout)
 	return w
@@ -92,7 +92,7 @@ func (w *bodyWalker) walkNullableStructure(f *field) {
 		w.charge(int64(f.elementMemory) + allocationUnit)
 		w.walkStructure(f.elements)
 	default:
-		w.fail(fmt.Sprintf("a structure is neither there (1) nor null (-1) but %d", present))
+		w.fail(fmt.Sprintf("a nullable structure must start with 1 or -1, not %d", present))
 	}
 }
 

@@ -74,7 +74,7 @@ func (c *Client) takeStart() []*connection {
 	return start
 }
 
-var errStopped = errors.New("the node stops")
+var errStopped = errors.New("the node is shutting down")
 
 // stop has the requests fail that wait for a connection, and those that come.
 func (c *Client) stop() {
@@ -138,10 +138,10 @@ func (c *Client) target(id kafka.BrokerID) (target, error) {
 		}
 		if endpoint.Host == "" {
 			return target{}, fmt.Errorf(
-				"it does not tell the host of its listener %s: add that to its advertised.listeners", endpoint.Name)
+				"it does not advertise a host for its listener %s: add one to its advertised.listeners", endpoint.Name)
 		}
 		return target{id, broker.Incarnation, net.JoinHostPort(endpoint.Host, strconv.Itoa(int(endpoint.Port)))}, nil
 	}
-	return target{}, fmt.Errorf("it has no listener %s, by which brokers reach each other (inter.broker.listener.name)",
+	return target{}, fmt.Errorf("it has no inter-broker listener %s (inter.broker.listener.name)",
 		c.options.Listener)
 }

@@ -178,7 +178,7 @@ func TestAnAnswerIsWaitedForNoLongerThanIsWorthWhile(t *testing.T) {
 		}
 		begun := time.Now()
 		err := h.ask(t.Context(), "b")
-		if took := time.Since(begun); err == nil || !strings.Contains(err.Error(), "no answer") || took > answerTimeout {
+		if took := time.Since(begun); err == nil || !strings.Contains(err.Error(), "no response") || took > answerTimeout {
 			t.Errorf("after %v: %v", took, err)
 		}
 		silent = false

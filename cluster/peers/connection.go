@@ -114,7 +114,7 @@ func (c *connection) read(socket net.Conn) error {
 		frame, err := readFrame(from)
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
-				return fmt.Errorf("there was no answer for %s", answerTimeout)
+				return fmt.Errorf("no response for %s", answerTimeout)
 			}
 			return err
 		}
@@ -131,7 +131,7 @@ func readFrame(from io.Reader) ([]byte, error) {
 	}
 	size := int32(binary.BigEndian.Uint32(header[:]))
 	if size < 4 || size > maxAnswerBytes {
-		return nil, fmt.Errorf("an answer of %d bytes: that is no broker, or it is of another kind", size)
+		return nil, fmt.Errorf("invalid response size %d: the peer is not a broker, or uses another protocol", size)
 	}
 	var frame bytes.Buffer // grows with what comes, whatever the header promises
 	_, err := io.CopyN(&frame, from, int64(size))
@@ -144,7 +144,7 @@ func (c *connection) answer(frame []byte) error {
 	defer c.mu.Unlock()
 	correlation := int32(binary.BigEndian.Uint32(frame))
 	if len(c.pending) == 0 || c.pending[0].correlation != correlation {
-		return fmt.Errorf("an answer to request %d, which does not wait for one", correlation)
+		return fmt.Errorf("unexpected response to request %d", correlation)
 	}
 	call := c.pending[0]
 	c.pending[0], c.pending = nil, c.pending[1:]
@@ -260,12 +260,12 @@ func decode(request kmsg.Request, body []byte) (kmsg.Response, error) {
 	if response.IsFlexible() {
 		reader := bytes.NewReader(body)
 		if err := skipTags(reader); err != nil {
-			return nil, fmt.Errorf("the header of the answer: %w", err)
+			return nil, fmt.Errorf("parse the response header: %w", err)
 		}
 		body = body[len(body)-reader.Len():]
 	}
 	if err := response.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("the answer cannot be read: %w", err)
+		return nil, fmt.Errorf("parse the response: %w", err)
 	}
 	return response, nil
 }

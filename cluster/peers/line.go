@@ -125,7 +125,7 @@ func (l *Line) readHeader(correlation int32) (int64, error) {
 	}
 	size := int64(int32(binary.BigEndian.Uint32(header[:4]))) - 4
 	if got := int32(binary.BigEndian.Uint32(header[4:])); size < 0 || size > l.maxAnswerBytes || got != correlation {
-		return 0, fmt.Errorf("an answer of %d bytes to request %d, not %d", size, got, correlation)
+		return 0, fmt.Errorf("received a response of %d bytes to request %d, expected request %d", size, got, correlation)
 	}
 	return size, nil
 }

@@ -88,14 +88,14 @@ func (q *Questions) Stop() {
 func (q *Questions) Serve(kind byte, duty ask.Duty) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	invariant.Check(q.duties[kind] == nil, "questions of kind %q are served twice", kind)
+	invariant.Check(q.duties[kind] == nil, "RPC kind %q has two handlers", kind)
 	q.duties[kind] = duty
 }
 
 // Answer implements api.Questions.
 func (q *Questions) Answer(ctx context.Context, listener string, question wire.Question) ([]byte, error) {
 	if own := q.client.options.Listener; listener != own {
-		return nil, fmt.Errorf("it takes questions on its listener %s only: give all nodes the same "+
+		return nil, fmt.Errorf("it accepts RPCs only on its listener %s: give all nodes the same "+
 			"inter.broker.listener.name: %w", own, kafka.InvalidRequest)
 	}
 	ctx, cancel := q.within(ctx, question.Patience)
@@ -145,7 +145,7 @@ func (q *Questions) ask(
 	ctx context.Context, broker kafka.BrokerID, kind byte, question []byte, once bool,
 ) ([]byte, error) {
 	if len(question) > ask.MaxQuestionBytes {
-		return nil, fmt.Errorf("the question: %w", ask.ErrTooLarge)
+		return nil, fmt.Errorf("the request: %w", ask.ErrTooLarge)
 	}
 	ctx, cancel := q.within(ctx, patienceOf(ctx))
 	defer cancel()
@@ -155,7 +155,7 @@ func (q *Questions) ask(
 	}
 	places := q.placesOf(lane{broker, kind})
 	if err := places.Enter(ctx); err != nil {
-		return nil, fmt.Errorf("broker %d has not answered %d earlier questions: %w", broker, maxAsked, err)
+		return nil, fmt.Errorf("broker %d has not responded to %d earlier requests: %w", broker, maxAsked, err)
 	}
 	defer places.Leave()
 	return q.exchange(ctx, broker, asked, once)
@@ -223,7 +223,7 @@ func (q *Questions) exchange(
 		}
 		line.Close()
 		if fresh || once || ctx.Err() != nil {
-			return nil, fmt.Errorf("broker %d does not answer: %w", broker, errors.Unwrap(err)) // not the request's name
+			return nil, fmt.Errorf("broker %d is not responding: %w", broker, errors.Unwrap(err)) // not the request's name
 		}
 	}
 }

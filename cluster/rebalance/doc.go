@@ -1,8 +1,8 @@
-// Package rebalance is firn.rebalance: on the controller it replaces a broker that stays away, and keeps the load of
-// the brokers even, within a throttle and only while all is well. It also takes away the throttle that a killed command
-// has left behind. Only node uses it.
+// Package rebalance implements firn.rebalance. On the controller it replaces a broker that stays down and balances the
+// load of the brokers, with a throttle and only while the cluster is healthy. It also removes a throttle that a killed
+// command left behind. Only node uses it.
 //
-// policy.go says when, as a pure function of images and times; package balance says what. Nothing is stored but the
-// note of the throttle, so a new controller begins its waits anew. While it is off, or the node is alone, it never
-// wakes.
+// policy.go decides when to act, as a pure function of images and times, and package balance plans the reassignments.
+// Only the throttle's note is stored, so a new controller restarts its delays. While the feature is disabled or the
+// cluster has one node, it never wakes.
 package rebalance

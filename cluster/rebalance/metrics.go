@@ -11,12 +11,13 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		state: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firn_rebalance_state", Help: "1 on the controller, for what firn.rebalance does or why it waits.",
+			Name: "firn_rebalance_state", Help: "1 on the controller for the current state of firn.rebalance: what it is " +
+				"doing, or why it is waiting.",
 		}, []string{"state"}),
 		left: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_rebalance_moves_left", Help: "Moves of firn.rebalance that are planned or under way."}),
+			Name: "firn_rebalance_moves_left", Help: "Reassignments by firn.rebalance that are planned or in progress."}),
 		moves: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_rebalance_moves_total", Help: "Moves that firn.rebalance has begun."}),
+			Name: "firn_rebalance_moves_total", Help: "Reassignments started by firn.rebalance."}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.state, m.left, m.moves)

@@ -49,7 +49,7 @@ func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, 
 	decision := controller.Placement{}.Move(r.options.Metadata.Image(), asked)
 	for i, move := range next {
 		if refusal := decision.Refusals[i]; refusal != nil {
-			r.options.Logger.Warn("firn.rebalance leaves a partition where it is", "partition", move.Partition, "err", refusal)
+			r.options.Logger.Warn("firn.rebalance failed to reassign a partition", "partition", move.Partition, "err", refusal)
 			r.waiting[i].From = nil
 		}
 	}
@@ -71,7 +71,7 @@ func (r *Rebalancer) count(asked []command.Move, behindChanges, outdated []int) 
 		switch {
 		case slices.Contains(outdated, change):
 		case asked[number].Replicas == nil:
-			r.options.Logger.Info("firn.rebalance has cancelled a move, since a broker stays away",
+			r.options.Logger.Info("firn.rebalance cancelled a reassignment because a broker stays down",
 				"partition", asked[number].Partition)
 		default:
 			r.metrics.moves.Inc()
@@ -134,6 +134,6 @@ func (r *Rebalancer) bury(ctx context.Context, img *image.Image, active int) err
 	if time.Since(r.leftSince) < orphanPatience {
 		return nil
 	}
-	r.options.Logger.Info("the moves of an interrupted command have ended, and their throttle is taken away")
+	r.options.Logger.Info("removed the throttle of an interrupted command whose reassignments have finished")
 	return r.conclude(ctx, img, throttle.Wish{})
 }

@@ -92,22 +92,22 @@ func (w *watch) judge(img *image.Image, cfg Config, note throttle.Note, now time
 	})
 	trouble := found.trouble
 	if len(lost) > 1 {
-		trouble = new(because(severalAway, "brokers %v are away at once, which may be a fault of the network: start them, "+
-			"or replace them with firn broker drain", lost))
+		trouble = new(because(severalAway, "brokers %v are down at the same time, which may be a network failure: start "+
+			"them, or replace them with firn broker drain", lost))
 	}
 	if trouble != nil {
 		w.calm = now
 		return trouble
 	}
 	if len(lost) == 1 && !w.givenUp(lost[0], cfg, now) {
-		return new(because(brokerAway, "broker %d is away, and has firn.rebalance.replace.after.ms to come back", lost[0]))
+		return new(because(brokerAway, "broker %d is down, and has firn.rebalance.replace.after.ms to return", lost[0]))
 	}
 	quiet := cfg.Quiet
 	if len(found.absent) > 0 {
 		quiet = min(quiet, cfg.ReplaceAfter) // its own going must not make a broker's time longer
 	}
 	if now.Sub(w.calm) < quiet {
-		return new(because(settling, "the cluster has not been quiet for firn.rebalance.quiet.ms"))
+		return new(because(settling, "the cluster has not been stable for firn.rebalance.quiet.ms"))
 	}
 	w.urgent = len(found.absent) > 0
 	return nil
@@ -148,10 +148,10 @@ func examine(img *image.Image, note throttle.Note) (found findings) {
 	}
 	found.absent = slices.Sorted(maps.Keys(absent))
 	if note.Owner != "" && note.Owner != throttle.Controller {
-		found.trouble = new(because(otherMoves, "a command is moving partitions"))
+		found.trouble = new(because(otherMoves, "a command is reassigning partitions"))
 	}
 	if at := slices.IndexFunc(img.Brokers, func(b *image.Broker) bool { return b.Stopping && !b.Fenced }); at >= 0 {
-		found.trouble = new(because(settling, "broker %d is stopping", img.Brokers[at].ID))
+		found.trouble = new(because(settling, "broker %d is shutting down", img.Brokers[at].ID))
 	}
 	return found
 }
@@ -159,7 +159,7 @@ func examine(img *image.Image, note throttle.Note) (found findings) {
 func troubleOf(id kafka.TopicPartition, p *image.Partition, note throttle.Note, serves func(kafka.BrokerID) bool,
 ) *status {
 	if p.Moving() && (note.Owner != throttle.Controller || !note.Has(id)) {
-		return new(because(otherMoves, "somebody else is moving %s", id))
+		return new(because(otherMoves, "another client is reassigning %s", id))
 	}
 	if p.Leader == kafka.NoBroker {
 		if slices.ContainsFunc(p.Replicas, func(b kafka.BrokerID) bool { return !serves(b) }) {
@@ -201,19 +201,19 @@ func plan(cluster balance.Cluster) ([]balance.Move, status) {
 	goal := balance.Goal{Tolerance: balance.DefaultTolerance, SlackBytes: slackBytes}
 	switch needed := balance.Make(cluster, goal); {
 	case len(needed.Moves) > 0:
-		return needed.Moves, because(replacing, "a broker has stayed away, or is being drained")
+		return needed.Moves, because(replacing, "a broker has stayed down, or is being drained")
 	case len(needed.Stuck) > 0 && needed.Stuck[0].Offline:
-		return nil, because(stuck, "%s is only on a broker that is away", needed.Stuck[0].Partition)
+		return nil, because(stuck, "%s exists only on a broker that is down", needed.Stuck[0].Partition)
 	case len(needed.Stuck) > 0:
 		first := needed.Stuck[0]
-		return nil, because(stuck, "%s needs %d brokers, and %d are left: add one", first.Partition, first.Wanted,
+		return nil, because(stuck, "%s needs %d brokers, but only %d remain: add a broker", first.Partition, first.Wanted,
 			first.Possible)
 	}
 	goal.Even = true
 	lenient := goal
 	lenient.Tolerance, lenient.SlackBytes = 2*goal.Tolerance, 2*goal.SlackBytes
 	if len(balance.Make(cluster, lenient).Moves) == 0 {
-		return nil, because(idle, "the load is even")
+		return nil, because(idle, "the load is balanced")
 	}
-	return balance.Make(cluster, goal).Moves, because(evening, "the load is uneven")
+	return balance.Make(cluster, goal).Moves, because(evening, "the load is unbalanced")
 }

@@ -59,7 +59,7 @@ func New(options Options) *Rebalancer {
 
 // inherited is the status before the first plan, which only moves under way can put off.
 func inherited() status {
-	return because(settling, "the moves of an earlier controller have not ended")
+	return because(settling, "the reassignments of a previous controller are still in progress")
 }
 
 // Apply wakes Run for what may give it something to do.
@@ -132,7 +132,7 @@ func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg Config) tim
 		active = nil
 	}
 	if err != nil && ctx.Err() == nil {
-		r.options.Logger.Warn("firn.rebalance could not change the metadata, and will try again", "err", err)
+		r.options.Logger.Warn("firn.rebalance failed to change the metadata, retrying", "err", err)
 	}
 	busy := len(active)+len(r.waiting) > 0
 	if obstacle == nil && !busy && !now.Before(r.due) {
@@ -161,13 +161,13 @@ func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg Config) {
 	before := r.planned.state
 	r.waiting, r.planned = plan(balance.Cluster{Brokers: r.watch.roles(img), Partitions: partitions})
 	if len(r.waiting) > 0 && r.planned.state == before && !r.due.IsZero() {
-		r.waiting, r.planned = nil, because(settling, "the last plan has left something to do after firn.rebalance.quiet.ms")
+		r.waiting, r.planned = nil, because(settling, "the last plan left work to do after firn.rebalance.quiet.ms")
 	}
 	if r.due = time.Now(); len(r.waiting) == 0 {
 		r.due = r.due.Add(cfg.Quiet)
 		return
 	}
-	r.options.Logger.Info("firn.rebalance moves partitions", "why", r.planned.why, "partitions", len(r.waiting),
+	r.options.Logger.Info("firn.rebalance is reassigning partitions", "why", r.planned.why, "partitions", len(r.waiting),
 		"bytes", balance.Bytes(r.waiting...), "throttle", cfg.BytesPerSecond)
 }
 
@@ -187,7 +187,7 @@ func (r *Rebalancer) tell(now status) {
 	case stuck, severalAway:
 		r.options.Logger.Warn("firn.rebalance needs an operator", "why", now.why)
 	default:
-		r.options.Logger.Info("firn.rebalance waits", "why", now.why)
+		r.options.Logger.Info("firn.rebalance is waiting", "why", now.why)
 	}
 	r.metrics.state.WithLabelValues(string(now.state)).Set(1)
 }

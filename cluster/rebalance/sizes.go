@@ -39,7 +39,7 @@ func measure(ctx context.Context, brokers ask.Brokers, img *image.Image) ([]bala
 	for _, answer := range brokers.AskEach(ctx, askSizes, questions) {
 		sizes, err := ask.Decode[LogSizes](answer)
 		if err != nil {
-			return nil, fmt.Errorf("broker %d does not tell the sizes of its partitions: %w", answer.Broker, err)
+			return nil, fmt.Errorf("failed to get partition sizes from broker %d: %w", answer.Broker, err)
 		}
 		told[answer.Broker] = sizes
 	}

@@ -1,8 +1,8 @@
-// Package registration keeps brokers known to their cluster: Member is the broker's side, which registers and reports,
-// and Registrar the controller's, which admits brokers, fences those that fall silent and finds leaders for their
-// partitions.
+// Package registration tracks the brokers of a cluster. Member is the broker's side, which registers and sends
+// heartbeats. Registrar is the controller's side, which admits brokers, fences those that miss their heartbeats, and
+// elects leaders for their partitions.
 //
-// Each node has both; the Registrar acts while the node leads the metadata quorum. What is decided comes from
-// metastore/controller, and takes effect by commands. A node alone needs no reports: its broker ends with its
-// controller.
+// Each node has both. The Registrar is active while the node leads the metadata quorum. Its decisions come from
+// metastore/controller and take effect through commands. A single node needs no heartbeats, since its broker stops with
+// its controller.
 package registration

@@ -29,10 +29,10 @@ func (l Link) ChangeISR(
 		results[i] = metastore.ReadError(&c)
 	}
 	if err := c.Finish(); err != nil {
-		return nil, fmt.Errorf("the controller's answer about in-sync replicas: %w", err)
+		return nil, fmt.Errorf("parse the controller's ISR change response: %w", err)
 	}
 	if len(results) != len(wishes) {
-		return nil, fmt.Errorf("the controller has answered %d of %d wishes for in-sync replicas", len(results), len(wishes))
+		return nil, fmt.Errorf("the controller responded to %d of %d ISR changes", len(results), len(wishes))
 	}
 	return results, nil
 }

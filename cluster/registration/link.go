@@ -100,12 +100,12 @@ func (r *Registrar) answerBeat(ctx context.Context, _ kafka.BrokerID, question [
 func parseQuestion[T any](data []byte, read func(c *command.Cursor) T) (T, error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != questionVersion {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	question := read(&c)
 	if err := c.Finish(); err != nil {
 		var none T
-		return none, fmt.Errorf("a broker's question to the controller: %w", err)
+		return none, fmt.Errorf("parse a broker's request to the controller: %w", err)
 	}
 	return question, nil
 }

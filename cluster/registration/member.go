@@ -148,7 +148,7 @@ func (m *Member) Join(ctx context.Context) error {
 			return err
 		}
 		if text := err.Error(); text != said {
-			m.options.Logger.Info("the broker is not registered yet", "reason", text)
+			m.options.Logger.Info("broker is not registered yet", "reason", text)
 			said = text
 		}
 		if retry.Sleep(ctx, retryPause) != nil {
@@ -240,8 +240,8 @@ func (m *Member) Run(ctx context.Context) error {
 	}
 }
 
-var errReplaced = errors.New("another process with the same node.id and a copy of its directories has taken this " +
-	"broker's place: only one of them can run")
+var errReplaced = errors.New("another process with the same node.id and a copy of its directories has replaced this " +
+	"broker: only one of them can run")
 
 // stay keeps the broker registered as it is, and serving.
 func (m *Member) stay(ctx context.Context) error {
@@ -282,9 +282,9 @@ func (m *Member) leave(ctx context.Context, phase controller.Phase) error {
 		case err == nil:
 			return nil
 		case !passes(err), ctx.Err() != nil:
-			return fmt.Errorf("tell the controller that the broker stops: %w", err)
+			return fmt.Errorf("notify the controller of the shutdown: %w", err)
 		case !m.options.MayBeLed(ctx):
-			m.options.Logger.Info("the broker stops without notifying the controller: it reaches none", "err", err)
+			m.options.Logger.Info("shutting down without notifying the controller, which is unreachable", "err", err)
 			return nil
 		}
 		select {

@@ -180,7 +180,7 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 	if len(changes) == 0 {
 		return nil
 	}
-	r.options.Logger.Info("leadership goes back to preferred replicas", "partitions", len(changes))
+	r.options.Logger.Info("moving leadership back to preferred replicas", "partitions", len(changes))
 	return []command.Command{command.ChangePartitions{Changes: changes}}
 }
 
@@ -211,7 +211,8 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	r.updateSessions()
 	if expired := r.sessions.Expired(img, r.now()); len(expired) > 0 {
 		broker, _ := img.Broker(expired[0]) // what follows from the next one is decided with this one gone
-		r.options.Logger.Warn("a broker is silent and leads nothing until it is back", "broker", broker.ID)
+		r.options.Logger.Warn("fenced broker that is not sending heartbeats; it leads no partitions until it returns",
+			"broker", broker.ID)
 		return []command.Command{controller.ChangeState(img, r.sessions, broker, command.BrokerState{Fenced: true})}
 	}
 	if cmd := r.statuses.Reachability(img, r.sessions, r.now()); cmd != nil {
@@ -296,7 +297,8 @@ func (r *Registrar) settle() []command.Command {
 		allowed := func(topic image.Heading) bool { return r.options.Unclean(img, topic) }
 		changes = controller.FollowUnclean(img, r.sessions, allowed, only...)
 		if len(changes) > 0 {
-			r.options.Logger.Warn("partitions are led again whose records are lost, as unclean.leader.election.enable allows",
+			r.options.Logger.Warn("elected leaders for partitions whose records are lost, as unclean.leader.election.enable "+
+				"allows",
 				"partitions", len(changes))
 		}
 	}
@@ -311,7 +313,7 @@ func (r *Registrar) settle() []command.Command {
 func (r *Registrar) decide(ctx context.Context, asked request) (any, error) {
 	img := r.options.Metadata.Image()
 	if img.Controller != r.options.NodeID || r.sessions == nil {
-		return nil, fmt.Errorf("node %d does not lead the metadata quorum: %w", r.options.NodeID, kafka.NotController)
+		return nil, fmt.Errorf("node %d is not the leader of the metadata quorum: %w", r.options.NodeID, kafka.NotController)
 	}
 	r.updateSessions()
 	cmd, err := asked.decide(img)

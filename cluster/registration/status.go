@@ -91,9 +91,9 @@ func (r *Registrar) logSickness(cmd command.Command) {
 	switch set, ok := cmd.(command.SetSickness); {
 	case !ok:
 	case image.Sickness(set.Sickness) == image.Healthy:
-		r.options.Logger.Info("a broker is healthy again and may rejoin ISRs", "broker", set.ID)
+		r.options.Logger.Info("broker is healthy again and may rejoin ISRs", "broker", set.ID)
 	default:
-		r.options.Logger.Warn("a broker is sick: healthy in-sync replicas take over its partitions", "broker", set.ID,
+		r.options.Logger.Warn("broker is unhealthy; moving its leaderships to healthy in-sync replicas", "broker", set.ID,
 			"cause", image.Sickness(set.Sickness).String())
 	}
 }

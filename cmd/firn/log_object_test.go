@@ -161,7 +161,7 @@ func TestObjectsAreDumpedFromTheirBucket(t *testing.T) {
 		at("folder/x.seg"):                       "begins with the id of a cluster",
 		"file://" + bucket + "/missing/":         "no such file",
 		"s3://b/x?endpoint=http://127.0.0.1:1/x": "the endpoint",
-		"gs://b/" + objectKey:                    "is not the URL of an object store",
+		"gs://b/" + objectKey:                    "is not an object store URL",
 	} {
 		for _, verb := range []string{"dump", "verify"} {
 			got := firn(t, "", "log", verb, place)
@@ -187,7 +187,7 @@ func TestDamagedObjectsOfABucketAreTold(t *testing.T) {
 	flipByte(t, object, 70)
 	got := firn(t, "", "log", "verify", location)
 	for _, want := range []string{
-		".leaf at 0: the checksum of the items", ".seg at 0: corrupt record batch", ": the tail belongs to ",
+		".leaf at 0: the items' stored checksum", ".seg at 0: corrupt record batch", ": the tail belongs to ",
 		"verified 3 files",
 	} {
 		if !strings.Contains(got.out, want) {

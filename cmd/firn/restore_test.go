@@ -21,15 +21,15 @@ func TestARestoreSaysWhatIsWrong(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"restore --store " + store + " --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "there is no cluster in this store"},
+		{"restore --store " + store + " --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "no cluster found in this store"},
 		{"restore --store " + store + " --data-dir " + used, cli.ExitFailed, "holds data"},
 		{"restore --store " + store + " --cluster 00112233445566778899aabbccddeeff --data-dir " + filepath.Join(dir, "new"),
-			cli.ExitFailed, "there is no checkpoint"},
+			cli.ExitFailed, "no readable checkpoint"},
 		{"restore --cluster x", cli.ExitUsage, "--cluster"},
 		{"restore --take-over x", cli.ExitUsage, "--take-over"},
 		{"restore --rewind-groups yesterday", cli.ExitUsage, "--rewind-groups"},
 		{"restore topic", cli.ExitUsage, "firn restore"},
-		{"restore --store ftp://x --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "not the URL of an object store"},
+		{"restore --store ftp://x --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "not an object store URL"},
 	} {
 		got := firn(t, "", strings.Fields(test.args)...)
 		if got.status != test.status || !strings.Contains(got.err, test.want) {

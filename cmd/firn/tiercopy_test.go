@@ -121,7 +121,7 @@ func TestTierCopySaysWhatIsWrong(t *testing.T) {
 		want   string
 	}{
 		{nil, cli.ExitUsage, "--to is missing"},
-		{[]string{"--to", "ftp://x"}, cli.ExitFailed, "--to: \"ftp://x\" is not the URL of an object store"},
+		{[]string{"--to", "ftp://x"}, cli.ExitFailed, "--to: \"ftp://x\" is not an object store URL"},
 		{[]string{"--to", "file:///proc/firn"}, cli.ExitFailed, "/proc/firn"},
 		{[]string{"--to", "file://" + filepath.Join(n.dir, "bucket")}, cli.ExitFailed, "is the object store of this node already"},
 		{[]string{"--to", "file://" + t.TempDir(), "--data-dir", t.TempDir()}, cli.ExitFailed, "there is no node in"},

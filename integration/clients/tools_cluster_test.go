@@ -34,7 +34,7 @@ func TestKafkasToolsManageACluster(t *testing.T) {
 	run([]toolCommand{
 		{tool: "kafka-metadata-quorum", command: "remove-controller", more: "--controller-id 4 --controller-directory-id " +
 			fields[1], wants: `^Removed KRaft controller 4 with directory id ` + fields[1] + `\n$`},
-		{tool: "kafka-cluster", command: "unregister --id 4", more: toOneBroker, wants: `broker 4 is alive: stop it first`,
+		{tool: "kafka-cluster", command: "unregister --id 4", more: toOneBroker, wants: `broker 4 is running: stop it first`,
 			lacks: "(a broker that runs is not forgotten)"},
 	})
 	fourth.Stop()
@@ -101,10 +101,10 @@ func clusterToolCommands() []toolCommand {
 			`Dynamic configs for broker 4 are:\nDefault configs for brokers in the cluster are:\n$`},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version .* FinalizedVersionLevel: 2 .*\n`},
 		{tool: features, command: "upgrade --feature firn.version=2", wants: `^firn\.version was upgraded to 2\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=3", wants: `this release knows the levels 0 to 2`,
+		{tool: features, command: "upgrade --feature firn.version=3", wants: `this release supports levels 0 to 2`,
 			lacks: "(no release has that level)"},
 		{tool: features, command: "downgrade --feature firn.version=0", more: "--unsafe",
-			wants: `what is stored since level 2 could not be read any more`, lacks: "(a level never goes down)"},
+			wants: `data stored since level 2 would become unreadable`, lacks: "(a level never goes down)"},
 		{tool: quorum, command: "--command-config", more: "FILE add-controller",
 			wants: `^Added controller 4 with directory id [\w-]{22} and endpoints: CONTROLLER://127\.0\.0\.1:\d+\n$`},
 		{tool: quorum, command: "describe", more: "--status", wants: `CurrentObservers: +\[\]\n$`},

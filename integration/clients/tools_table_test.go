@@ -210,7 +210,7 @@ func otherConfigCommands() []toolCommand {
 	return []toolCommand{
 		{tool: tool, command: "--describe --entity-type client-metrics", wants: `^$`},
 		{tool: tool, command: "--alter --entity-type client-metrics", more: "--entity-name m --add-config interval.ms=1000",
-			wants: `InvalidRequestException: resource type 16 has no settings here`, lacks: noMetrics},
+			wants: `InvalidRequestException: unsupported resource type 16`, lacks: noMetrics},
 		{tool: tool, command: "--describe --entity-type broker-loggers", more: "--entity-name 1",
 			wants: `\n  root=INFO sensitive=false `},
 		{tool: tool, command: "--alter --entity-type broker-loggers", more: "--entity-name 1 --add-config root=INFO",
@@ -236,7 +236,7 @@ func otherConfigCommands() []toolCommand {
 		{tool: "kafka-client-metrics", command: "--list", wants: `^\n$`},
 		{tool: "kafka-client-metrics", command: "--describe", wants: `^$`},
 		{tool: "kafka-client-metrics", command: "--alter", more: "--name m --interval 1000 --metrics x",
-			wants: `resource type 16 has no settings here`, lacks: noMetrics},
+			wants: `unsupported resource type 16`, lacks: noMetrics},
 	}
 }
 
@@ -250,7 +250,7 @@ func clusterCommands() []toolCommand {
 		{tool: cluster, command: "cluster-id", more: broker, wants: `^Cluster ID: [\w-]{22}\n$`},
 		{tool: cluster, command: "list-endpoints", more: broker + "--include-fenced-brokers",
 			wants: `^ID +HOST .*\n1 +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n$`},
-		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is alive`,
+		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is running`,
 			lacks: "(the only broker is never forgotten)"},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 2\s+` +
 			`FinalizedVersionLevel: 2\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
@@ -263,8 +263,8 @@ func clusterCommands() []toolCommand {
 		{tool: features, command: "upgrade --feature firn.version=2", more: "--dry-run",
 			wants: `^firn\.version can be upgraded to 2\.\n$`},
 		{tool: features, command: "upgrade --feature group.version=1", wants: `^group\.version was upgraded to 1\.\n$`},
-		{tool: features, command: "downgrade --feature group.version=0", wants: `comes with the release`, lacks: fixedLevels},
-		{tool: features, command: "disable --feature group.version", wants: `comes with the release`, lacks: fixedLevels},
+		{tool: features, command: "downgrade --feature group.version=0", wants: `is fixed by the release`, lacks: fixedLevels},
+		{tool: features, command: "disable --feature group.version", wants: `is fixed by the release`, lacks: fixedLevels},
 	}
 }
 
@@ -277,7 +277,7 @@ func quorumCommands() []toolCommand {
 		{tool: tool, command: "describe --replication --human-readable", wants: ` ms ago +\tLeader\t\n$`},
 		{tool: tool, command: "remove-controller", lacks: "(the metadata quorum is this node)",
 			more:  "--controller-id 2 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAQ",
-			wants: `UnsupportedVersionException: this node is alone`},
+			wants: `UnsupportedVersionException: this node is standalone`},
 	}
 }
 
@@ -395,7 +395,7 @@ func shareCommands() []toolCommand {
 
 func securityCommands() []toolCommand {
 	const config = "--command-config FILES/admin.properties"
-	const noAuthorizer = `SecurityDisabledException: there is no authorizer`
+	const noAuthorizer = `SecurityDisabledException: no authorizer is configured`
 	const noToken = `Delegation Token requests are not allowed on PLAINTEXT`
 	return []toolCommand{
 		{tool: "kafka-acls", command: "--list", wants: noAuthorizer, lacks: noACLs},

@@ -223,7 +223,7 @@ func TestAStoreThatIsNotAsItShouldBe(t *testing.T) {
 
 			proxy.Set(Some(1, 1<<30, Every, Fault{stale: true}))
 			_, err = openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), io.Discard)
-			if err == nil || !strings.Contains(err.Error(), "is not listed after it was put") {
+			if err == nil || !strings.Contains(err.Error(), "is not listed after it was written") {
 				t.Errorf("with listings that are stale: %v", err)
 			}
 			var log bytes.Buffer

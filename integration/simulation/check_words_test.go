@@ -17,21 +17,21 @@ type alarm struct {
 func alarms() []alarm {
 	return []alarm{
 		{"committed records are lost", lossAllowed},
-		{"a local log without the newest records of the object store is given up", lossAllowed},
-		{"a request's handler panicked", nil},
-		{"a log takes no records, as it ends before the remote end", diskHarmed},
-		{"a partition takes no records", diskHarmed},
-		{"a segment is corrupt", diskHarmed},
-		{"a segment is missing", diskHarmed},
-		{"a segment's indexes do not fit it", diskHarmed},
-		{"a log has gone offline", diskHarmed},
-		{"a log cannot be opened", diskHarmed},
-		{"a log cannot be compacted", diskHarmed},
-		{"pebble found damaged data", nil},
-		{"topic settings do not fit any more", nil},
-		{"a checkpoint in the bucket cannot be read", nil},
-		{"an object is damaged or missing", nil},
-		{"the bucket is not as it should be", func(a *actor, _ *node, record slog.Record) bool {
+		{"discarding local log that lacks the newest records in tiered storage", lossAllowed},
+		{"request handler panicked", nil},
+		{"log rejects appends because it ends before the remote end offset", diskHarmed},
+		{"partition rejects appends", diskHarmed},
+		{"found corrupt segment", diskHarmed},
+		{"segment file is missing", diskHarmed},
+		{"segment indexes do not match the segment", diskHarmed},
+		{"log went offline", diskHarmed},
+		{"failed to open log", diskHarmed},
+		{"failed to compact log", diskHarmed},
+		{"pebble found corrupt data", nil},
+		{"topic settings are no longer valid", nil},
+		{"failed to read a checkpoint in the bucket", nil},
+		{"remote segment is corrupt or missing", nil},
+		{"bucket verification found a problem", func(a *actor, _ *node, record slog.Record) bool {
 			return attribute(record, "finding") == "unknown" && a.observer.wasReset()
 		}},
 	}

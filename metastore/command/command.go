@@ -145,7 +145,8 @@ type UnknownError struct {
 
 // Error says what to do about it.
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("command %s version %d is not known to this program: run the version that wrote it, or a newer one",
+	return fmt.Sprintf("command %s version %d is not supported by this release: run the release that wrote it, or a "+
+		"newer one",
 		e.Type, e.Version)
 }
 

@@ -170,16 +170,16 @@ func TestAValueThatIsOutOfBoundsIsNamed(t *testing.T) {
 		return append(append([]byte{byte(TypeOpenTier), version1}, make([]byte, 16)...), rest...)
 	}
 	for reason, data := range map[string][]byte{
-		"settings are not in order": topic(0, 2, 1, 'b', 0, 1, 'a', 0, 0),
-		"neither true nor false":    topic(2, 0, 0),
-		"an origin has one byte": {
+		"settings are not sorted": topic(0, 2, 1, 'b', 0, 1, 'a', 0, 0),
+		"invalid boolean":         topic(2, 0, 0),
+		"an origin must fit in one byte": {
 			byte(TypeReplaceRange), version1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, // topic
 			0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x80, 2, 0, 0, 0, 0, 0, 0, 0,
 		},
-		"does not fit 32 bits":          tier(0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0),
-		"not a varint":                  tier(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0),
-		"a list of 9 does not fit":      topic(0, 9, 1, 'a', 1, 'b', 0, 0),
-		"16 bytes expected, 3 are left": tier()[:5],
+		"does not fit in 32 bits":              tier(0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0),
+		"invalid varint":                       tier(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0),
+		"a list of 9 items exceeds":            topic(0, 9, 1, 'a', 1, 'b', 0, 0),
+		"expected 16 bytes, but only 3 remain": tier()[:5],
 	} {
 		if _, err := Decode(data); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("%q is expected, not %v", reason, err)

@@ -95,7 +95,7 @@ func NewCursor(data []byte) Cursor { return Cursor{data: data} }
 // Finish reports the first error, or that bytes are left over.
 func (c *Cursor) Finish() error {
 	if c.err == nil && c.position != len(c.data) {
-		c.Fail(fmt.Sprintf("%d bytes too many", len(c.data)-c.position))
+		c.Fail(fmt.Sprintf("%d unexpected trailing bytes", len(c.data)-c.position))
 	}
 	if c.err != nil {
 		return c.err
@@ -118,7 +118,7 @@ func (c *Cursor) take(count int) []byte {
 		return nil
 	}
 	if count > c.Remaining() {
-		c.Fail(fmt.Sprintf("%d bytes expected, %d are left", count, c.Remaining()))
+		c.Fail(fmt.Sprintf("expected %d bytes, but only %d remain", count, c.Remaining()))
 		return nil
 	}
 	taken := c.data[c.position : c.position+count]
@@ -138,7 +138,7 @@ func (c *Cursor) Uint8() uint8 {
 func (c *Cursor) Bool() bool {
 	b := c.Uint8()
 	if b > 1 {
-		c.Fail("neither true nor false")
+		c.Fail("invalid boolean")
 	}
 	return b == 1
 }
@@ -150,7 +150,7 @@ func (c *Cursor) Uvarint() uint64 {
 	}
 	value, size := binary.Uvarint(c.data[c.position:])
 	if size <= 0 {
-		c.Fail("not a varint")
+		c.Fail("invalid varint")
 		return 0
 	}
 	c.position += size
@@ -164,7 +164,7 @@ func (c *Cursor) Int64() int64 {
 	}
 	value, size := binary.Varint(c.data[c.position:])
 	if size <= 0 {
-		c.Fail("not a varint")
+		c.Fail("invalid varint")
 		return 0
 	}
 	c.position += size
@@ -175,7 +175,7 @@ func (c *Cursor) Int64() int64 {
 func (c *Cursor) Int32() int32 {
 	value := c.Int64()
 	if int64(int32(value)) != value {
-		c.Fail(fmt.Sprintf("%d does not fit 32 bits", value))
+		c.Fail(fmt.Sprintf("%d does not fit in 32 bits", value))
 		return 0
 	}
 	return int32(value)
@@ -185,7 +185,7 @@ func (c *Cursor) Int32() int32 {
 func (c *Cursor) Int16() int16 {
 	value := c.Int64()
 	if int64(int16(value)) != value {
-		c.Fail(fmt.Sprintf("%d does not fit 16 bits", value))
+		c.Fail(fmt.Sprintf("%d does not fit in 16 bits", value))
 		return 0
 	}
 	return int16(value)
@@ -196,7 +196,7 @@ func (c *Cursor) Int16() int16 {
 func (c *Cursor) Count(minBytes int) int {
 	count := c.Uvarint()
 	if c.err == nil && count > uint64(c.Remaining()/minBytes) {
-		c.Fail(fmt.Sprintf("a list of %d does not fit the %d bytes left", count, c.Remaining()))
+		c.Fail(fmt.Sprintf("a list of %d items exceeds the remaining %d bytes", count, c.Remaining()))
 		return 0
 	}
 	return int(count)
@@ -212,7 +212,7 @@ func (c *Cursor) NullableString() *string {
 		return nil
 	}
 	if length-1 > uint64(c.Remaining()) {
-		c.Fail(fmt.Sprintf("a string of %d does not fit the %d bytes left", length-1, c.Remaining()))
+		c.Fail(fmt.Sprintf("a string of %d bytes exceeds the remaining %d bytes", length-1, c.Remaining()))
 		return nil
 	}
 	text := string(c.take(int(length - 1)))
@@ -258,7 +258,7 @@ func (c *Cursor) Configs() map[string]string {
 	for i := range count {
 		name := c.String()
 		if i > 0 && name <= previous {
-			c.Fail("settings are not in order")
+			c.Fail("settings are not sorted")
 		}
 		if c.err != nil {
 			return nil

@@ -96,7 +96,7 @@ func (c *Cursor) Garbage() Garbage {
 func (c *Cursor) origin() int {
 	origin := c.Uvarint()
 	if origin >= MaxOrigins {
-		c.Fail("an origin has one byte")
+		c.Fail("an origin must fit in one byte")
 		return 0
 	}
 	return int(origin)

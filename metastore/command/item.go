@@ -172,16 +172,17 @@ func (r Reference) AppendTo(dst []byte) []byte {
 func (r Reference) Validate() error {
 	switch {
 	case r.Level != LevelLeaf && r.Level != LevelNode:
-		return fmt.Errorf("a reference of level %d is none: %w", r.Level, kafka.InvalidRequest)
+		return fmt.Errorf("invalid reference level %d: %w", r.Level, kafka.InvalidRequest)
 	case r.BaseOffset < 0 || r.EndOffset <= r.BaseOffset:
-		return fmt.Errorf("the offsets [%d, %d) are no range: %w", r.BaseOffset, r.EndOffset, kafka.InvalidRequest)
+		return fmt.Errorf("invalid offset range [%d, %d): %w", r.BaseOffset, r.EndOffset, kafka.InvalidRequest)
 	case r.DataBytes < 0 || r.ObjectBytes < r.DataBytes || r.Segments < 1 || r.SealedBytes < 1:
-		return fmt.Errorf("%d bytes of data in %d segment objects with %d bytes, listed in %d bytes, make no sense: %w",
+		return fmt.Errorf("inconsistent reference: %d bytes of data in %d segment objects of %d bytes, listed in %d bytes: "+
+			"%w",
 			r.DataBytes, r.Segments, r.ObjectBytes, r.SealedBytes, kafka.InvalidRequest)
 	case r.UploadID.IsZero():
-		return fmt.Errorf("a reference needs an upload id: %w", kafka.InvalidRequest)
+		return fmt.Errorf("a reference requires an upload id: %w", kafka.InvalidRequest)
 	case r.LeaderEpoch < 0:
-		return fmt.Errorf("leader epoch %d is none: %w", r.LeaderEpoch, kafka.InvalidRequest)
+		return fmt.Errorf("invalid leader epoch %d: %w", r.LeaderEpoch, kafka.InvalidRequest)
 	}
 	return nil
 }
@@ -222,7 +223,7 @@ func (c *Cursor) reference() Reference {
 	}
 	level := int(data[1]) - kindSegment
 	if data[0] != entryVersion || level < LevelLeaf || level > LevelNode {
-		c.Fail(fmt.Sprintf("manifest item of version %d and kind %d is not known to this program", data[0], data[1]))
+		c.Fail(fmt.Sprintf("manifest item of version %d and kind %d is not supported by this release", data[0], data[1]))
 		return Reference{}
 	}
 	same := readEntry(data)

@@ -29,7 +29,7 @@ func NeedLevel(what string, needed, level int16) error {
 	if level >= needed {
 		return nil
 	}
-	return fmt.Errorf("%s needs feature level %d, and the cluster is at level %d: upgrade all nodes, then run `%s`: %w",
+	return fmt.Errorf("%s requires feature level %d, but the cluster is at level %d: upgrade all nodes, then run `%s`: %w",
 		what, needed, level, RaiseCommand(needed), kafka.UnsupportedVersion)
 }
 

@@ -115,7 +115,7 @@ func (c *Cursor) segmentEntry() SegmentEntry {
 		return SegmentEntry{}
 	}
 	if data[0] != entryVersion || data[1] != kindSegment {
-		c.Fail(fmt.Sprintf("manifest entry of version %d and kind %d is not known to this program", data[0], data[1]))
+		c.Fail(fmt.Sprintf("manifest entry of version %d and kind %d is not supported by this release", data[0], data[1]))
 		return SegmentEntry{}
 	}
 	return readEntry(data)
@@ -145,13 +145,14 @@ func readEntry(data []byte) SegmentEntry {
 func (e SegmentEntry) Validate() error {
 	switch {
 	case e.BaseOffset < 0 || e.EndOffset <= e.BaseOffset:
-		return fmt.Errorf("the offsets [%d, %d) are no range: %w", e.BaseOffset, e.EndOffset, kafka.InvalidRequest)
+		return fmt.Errorf("invalid offset range [%d, %d): %w", e.BaseOffset, e.EndOffset, kafka.InvalidRequest)
 	case e.DataBytes < 0 || e.TailBytes < 0 || e.ObjectBytes < e.DataBytes:
-		return fmt.Errorf("%d bytes of data do not fit an object of %d: %w", e.DataBytes, e.ObjectBytes, kafka.InvalidRequest)
+		return fmt.Errorf("%d bytes of data do not fit in an object of %d bytes: %w",
+			e.DataBytes, e.ObjectBytes, kafka.InvalidRequest)
 	case e.UploadID.IsZero():
-		return fmt.Errorf("an entry needs an upload id: %w", kafka.InvalidRequest)
+		return fmt.Errorf("an entry requires an upload id: %w", kafka.InvalidRequest)
 	case e.LeaderEpoch < 0:
-		return fmt.Errorf("leader epoch %d is none: %w", e.LeaderEpoch, kafka.InvalidRequest)
+		return fmt.Errorf("invalid leader epoch %d: %w", e.LeaderEpoch, kafka.InvalidRequest)
 	}
 	return nil
 }

@@ -12,13 +12,13 @@ import (
 var (
 	// ErrTierMoved: the tier state is not the one the proposer saw. Read it again; after an unknown outcome, look for
 	// the own upload id among the items of the manifest.
-	ErrTierMoved = fmt.Errorf("the tier state has moved on: %w", kafka.OperationNotAttempted)
+	ErrTierMoved = fmt.Errorf("the partition's tiered storage state has changed: %w", kafka.OperationNotAttempted)
 	// ErrUploadNotReserved: the upload id was never reserved for this partition, is committed already, or has lapsed.
 	ErrUploadNotReserved = fmt.Errorf("the upload id is not reserved: %w", kafka.OperationNotAttempted)
 	// ErrTierNotOpen: tiering has not begun for this partition.
 	ErrTierNotOpen = fmt.Errorf("the partition is not tiered: %w", kafka.OperationNotAttempted)
 	// ErrNoPin: the pin has lapsed, or was ended, or never was.
-	ErrNoPin = fmt.Errorf("there is no such pin: %w", kafka.OperationNotAttempted)
+	ErrNoPin = fmt.Errorf("the pin does not exist: %w", kafka.OperationNotAttempted)
 )
 
 // OpenTier begins tiering of a partition: its remote range is empty, [Start, Start). Start is its log start offset.

@@ -80,11 +80,12 @@ func CheckFeatures(img *image.Image, broker kafka.BrokerID, features []command.F
 		level := img.FeatureLevel(name)
 		at := slices.IndexFunc(features, func(f command.FeatureRange) bool { return f.Name == name })
 		if at < 0 {
-			return fmt.Errorf("the cluster uses level %d of %s, which node %d does not know: start a newer release there: %w",
+			return fmt.Errorf("the cluster uses level %d of %s, which node %d does not support: upgrade that node: %w",
 				level, name, broker, kafka.UnsupportedVersion)
 		}
 		if known := features[at]; level < known.Min || level > known.Max {
-			return fmt.Errorf("the cluster uses level %d of %s, and node %d knows %d to %d: start another release there: %w",
+			return fmt.Errorf("the cluster uses level %d of %s, but node %d supports %d to %d: run another release on that "+
+				"node: %w",
 				level, name, broker, known.Min, known.Max, kafka.UnsupportedVersion)
 		}
 	}
@@ -120,10 +121,10 @@ func Beat(img *image.Image, sessions *Sessions, h Heartbeat) (command.Command, e
 	case !known:
 		return nil, fmt.Errorf("broker %d: %w", h.ID, kafka.BrokerIDNotRegistered)
 	case broker.Incarnation != h.Incarnation:
-		return nil, fmt.Errorf("another process with node.id=%d has taken the place of this one: %w", h.ID,
+		return nil, fmt.Errorf("another process with node.id=%d has replaced this one: %w", h.ID,
 			kafka.DuplicateBrokerRegistration)
 	case broker.Epoch != h.Epoch:
-		return nil, fmt.Errorf("broker %d has been registered again with epoch %d, after %d: %w",
+		return nil, fmt.Errorf("broker %d has re-registered with epoch %d, after epoch %d: %w",
 			h.ID, broker.Epoch, h.Epoch, kafka.StaleBrokerEpoch)
 	}
 	sessions.Hear(h.ID, sessions.now)

@@ -59,7 +59,7 @@ func grant(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) (comm
 // any more when they were to take effect.
 func (d *ISRDecision) Results(outdated []int) []error {
 	for _, number := range outdated {
-		d.refusals[d.wishes[number]] = fmt.Errorf("the partition has changed meanwhile: %w", kafka.InvalidUpdateVersion)
+		d.refusals[d.wishes[number]] = fmt.Errorf("the partition has changed in the meantime: %w", kafka.InvalidUpdateVersion)
 	}
 	return d.refusals
 }
@@ -76,21 +76,21 @@ func checkWish(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) e
 	case !found:
 		return fmt.Errorf("partition %s: %w", name, kafka.UnknownTopicOrPartition)
 	case wish.LeaderEpoch > p.Epoch || wish.PartitionEpoch > p.PartitionEpoch:
-		return fmt.Errorf("broker %d knows something newer of %s than this controller: %w", broker, name, kafka.NotController)
+		return fmt.Errorf("broker %d has newer state for %s than this controller: %w", broker, name, kafka.NotController)
 	case wish.LeaderEpoch < p.Epoch:
 		return fmt.Errorf("%s has leader epoch %d, not %d: %w", name, p.Epoch, wish.LeaderEpoch, kafka.FencedLeaderEpoch)
 	case broker != p.Leader:
-		return fmt.Errorf("broker %d does not lead %s: %w", broker, name, kafka.InvalidRequest)
+		return fmt.Errorf("broker %d is not the leader of %s: %w", broker, name, kafka.InvalidRequest)
 	case wish.PartitionEpoch < p.PartitionEpoch:
 		return fmt.Errorf("%s has partition epoch %d, not %d: %w",
 			name, p.PartitionEpoch, wish.PartitionEpoch, kafka.InvalidUpdateVersion)
 	}
 	if err := checkMembers(p, wish.ISR); err != nil {
-		return fmt.Errorf("in-sync replicas of %s: %w", name, err)
+		return fmt.Errorf("ISR of %s: %w", name, err)
 	}
 	for _, member := range wish.ISR {
 		if err := checkEntry(img, p, member); err != nil {
-			return fmt.Errorf("in-sync replicas of %s: %w", name, err)
+			return fmt.Errorf("ISR of %s: %w", name, err)
 		}
 	}
 	return nil
@@ -125,13 +125,13 @@ func checkEntry(img *image.Image, p *image.Partition, member command.ISRMember) 
 	case !known:
 		return fmt.Errorf("broker %d is not registered: %w", member.ID, kafka.IneligibleReplica)
 	case broker.Fenced:
-		return fmt.Errorf("broker %d is away: %w", member.ID, kafka.IneligibleReplica)
+		return fmt.Errorf("broker %d is fenced: %w", member.ID, kafka.IneligibleReplica)
 	case broker.Stopping:
-		return fmt.Errorf("broker %d is about to stop: %w", member.ID, kafka.IneligibleReplica)
+		return fmt.Errorf("broker %d is shutting down: %w", member.ID, kafka.IneligibleReplica)
 	case broker.Sick() && p.BarsSick():
-		return fmt.Errorf("broker %d is sick (%s): %w", member.ID, broker.Sickness, kafka.IneligibleReplica)
+		return fmt.Errorf("broker %d is unhealthy (%s): %w", member.ID, broker.Sickness, kafka.IneligibleReplica)
 	case broker.Epoch != member.Epoch && !breakage.StaleISR:
-		return fmt.Errorf("broker %d has been registered again with epoch %d, after %d: %w",
+		return fmt.Errorf("broker %d has re-registered with epoch %d, after epoch %d: %w",
 			member.ID, broker.Epoch, member.Epoch, kafka.IneligibleReplica)
 	case !broker.Serves(p.Directory(member.ID)):
 		return fmt.Errorf("broker %d has lost its log directory: %w", member.ID, kafka.IneligibleReplica)

@@ -54,7 +54,7 @@ func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) 
 		return change, nil
 	}
 	if !found || !p.CanSpare(broker) {
-		return command.PartitionChange{}, fmt.Errorf("broker %d is not one of several that have all of %s: %w",
+		return command.PartitionChange{}, fmt.Errorf("broker %d is not one of several in-sync or eligible replicas of %s: %w",
 			broker, tp, kafka.InvalidRequest)
 	}
 	left := without(p, broker)

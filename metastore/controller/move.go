@@ -35,7 +35,7 @@ func (m *mover) move(number int, move *command.Move) error {
 	topic, _ := m.Heading(move.Partition.Topic)
 	p, found := m.Partition(move.Partition)
 	if !found {
-		return fmt.Errorf("there is no partition %s: %w", move.Partition, kafka.UnknownTopicOrPartition)
+		return fmt.Errorf("partition %s does not exist: %w", move.Partition, kafka.UnknownTopicOrPartition)
 	}
 	decide := m.aim
 	if move.Replicas == nil {
@@ -82,8 +82,8 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 		return nil, fmt.Errorf("%s would have %d replicas instead of %d, which the request does not allow: %w",
 			move.Partition, len(move.Replicas), len(target), kafka.InvalidReplicationFactor)
 	case m.FeatureLevel(command.Feature) == 0:
-		return nil, fmt.Errorf("%s cannot move before the cluster is at level 1 of %s, which it reaches when a second node "+
-			"has joined, or with `%s`: %w", move.Partition, command.Feature, command.RaiseCommand(command.Level1),
+		return nil, fmt.Errorf("%s cannot be reassigned until the cluster is at level 1 of %s, which happens when a second "+
+			"node joins, or with `%s`: %w", move.Partition, command.Feature, command.RaiseCommand(command.Level1),
 			kafka.InvalidReplicaAssignment)
 	}
 	next := m.towards(p, move.Replicas)
@@ -125,8 +125,8 @@ func (m *mover) cancel(p *image.Partition, move *command.Move) (*image.Partition
 	}
 	next := m.rest(p, p.Adding)
 	if next.Leader == kafka.NoBroker && slices.ContainsFunc(p.Adding, p.Needs) {
-		return nil, fmt.Errorf("the move of %s cannot be cancelled without a loss of records: none of the brokers %v is "+
-			"in sync and can lead. Let the move end, or cancel it when one of them is back: %w",
+		return nil, fmt.Errorf("cancelling the reassignment of %s would lose records: none of the brokers %v is in sync "+
+			"and able to lead. Let the reassignment finish, or cancel it when one of them is back: %w",
 			move.Partition, next.Replicas, kafka.InvalidReplicaAssignment)
 	}
 	return next, nil

@@ -45,7 +45,7 @@ func (Placement) Place(
 		return nil, fmt.Errorf("replication factor %d is not possible: only %d brokers have a log directory that is not in "+
 			"cordoned.log.dirs: %w", replicationFactor, len(candidates), kafka.InvalidReplicationFactor)
 	case len(serving) == 0:
-		return nil, fmt.Errorf("all brokers are away or about to stop: %w", kafka.InvalidReplicationFactor)
+		return nil, fmt.Errorf("all brokers are fenced or shutting down: %w", kafka.InvalidReplicationFactor)
 	}
 	serving = alternateRacks(serving)
 	directories := newDirectories(img)
@@ -79,9 +79,10 @@ func (Placement) Assign(img *image.Image, brokers [][]kafka.BrokerID) ([]command
 func checkCount(partitions int) error {
 	switch {
 	case partitions < 1:
-		return fmt.Errorf("%d new partitions, at least one is needed: %w", partitions, kafka.InvalidPartitions)
+		return fmt.Errorf("invalid number of new partitions %d: at least one is required: %w",
+			partitions, kafka.InvalidPartitions)
 	case partitions > MaxPartitionsPerRequest:
-		return fmt.Errorf("%d new partitions are more than the %d that one request may add: %w",
+		return fmt.Errorf("%d new partitions exceed the limit of %d for one request: %w",
 			partitions, MaxPartitionsPerRequest, kafka.PolicyViolation)
 	}
 	return nil
@@ -92,14 +93,14 @@ func checkAssignment(img *image.Image, replicas []kafka.BrokerID, replicationFac
 		return err
 	}
 	if len(replicas) != replicationFactor {
-		return fmt.Errorf("%d replicas, the first partition has %d: %w",
+		return fmt.Errorf("%d replicas, but the first partition has %d: %w",
 			len(replicas), replicationFactor, kafka.InvalidReplicaAssignment)
 	}
 	if !slices.ContainsFunc(replicas, func(id kafka.BrokerID) bool {
 		broker, _ := img.Broker(id)
 		return leads(broker)
 	}) {
-		return fmt.Errorf("the brokers %v are all away or about to stop: %w", replicas, kafka.InvalidReplicaAssignment)
+		return fmt.Errorf("the brokers %v are all fenced or shutting down: %w", replicas, kafka.InvalidReplicaAssignment)
 	}
 	return checkOpen(img, replicas)
 }
@@ -107,7 +108,7 @@ func checkAssignment(img *image.Image, replicas []kafka.BrokerID, replicationFac
 // checkReplicas refuses a list that no partition can have. Brokers that are away are expected back.
 func checkReplicas(img *image.Image, replicas []kafka.BrokerID) error {
 	if len(replicas) == 0 {
-		return fmt.Errorf("no broker is listed, at least one is needed: %w", kafka.InvalidReplicaAssignment)
+		return fmt.Errorf("no broker is listed, but at least one is required: %w", kafka.InvalidReplicaAssignment)
 	}
 	for i, replica := range replicas {
 		if _, known := img.Broker(replica); !known {

@@ -139,7 +139,7 @@ func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *
 		return nil, fmt.Errorf("broker %d has no registration with epoch %d: %w", status.ID, status.Epoch,
 			kafka.StaleBrokerEpoch)
 	case status.Sickness > image.FullDisk:
-		return nil, fmt.Errorf("a broker cannot report sickness %d: %w", status.Sickness, kafka.InvalidRequest)
+		return nil, fmt.Errorf("invalid broker health status %d: %w", status.Sickness, kafka.InvalidRequest)
 	}
 	heard := heardStatus{at: now, unreachable: map[Peer]int64{}}
 	for _, peer := range status.Unreachable {

@@ -1,7 +1,7 @@
-// Package image has the cluster's metadata as values: brokers, topics, partitions, settings, and the state of their
-// tier.
+// Package image represents the cluster's metadata as values: brokers, topics, partitions, settings and tiered storage
+// state.
 //
-// An Image never changes. The state machine of metastore derives the next one with the With… methods, which share
-// everything that stays the same. So a user of an image (api, replica, tiering) can read it without a lock and keep it
-// for ever. The package does no I/O. It knows neither raft nor Pebble, nor how an image is stored.
+// An Image is immutable. The metastore's state machine derives the next one with the With… methods, which share
+// everything that is unchanged. So callers (api, replica, tiering) can read an image without a lock and keep it
+// indefinitely. The package does no I/O, and knows nothing of raft, Pebble or how an image is stored.
 package image

@@ -17,12 +17,12 @@ func CheckTopicName(name string) error {
 	case name == "." || name == "..":
 		return fmt.Errorf("a topic must not be named %q: %w", name, kafka.InvalidTopic)
 	case len(name) > MaxTopicNameLength:
-		return fmt.Errorf("a topic name has at most %d characters, this one has %d: %w",
+		return fmt.Errorf("a topic name can have at most %d characters, but this one has %d: %w",
 			MaxTopicNameLength, len(name), kafka.InvalidTopic)
 	}
 	for i := range len(name) {
 		if !legalInName(name[i]) {
-			return fmt.Errorf("topic name %q has a character besides ASCII letters, digits, '.', '_' and '-': %w",
+			return fmt.Errorf("topic name %q contains a character other than ASCII letters, digits, '.', '_' and '-': %w",
 				name, kafka.InvalidTopic)
 		}
 	}

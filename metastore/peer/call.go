@@ -47,7 +47,7 @@ const (
 )
 
 // ErrNotSent says that the other node has not got the call, and so has done nothing.
-var ErrNotSent = errors.New("the call was not sent")
+var ErrNotSent = errors.New("the request was not sent")
 
 // target is what a connection for calls leads to.
 type target struct {
@@ -98,7 +98,7 @@ func (n *Node) connection(ctx context.Context, to target) (*callConn, Identity, 
 	}
 	if to.node != kafka.NoBroker && by.Node != to.node {
 		_ = conn.Close()
-		return nil, by, fmt.Errorf("%s leads to node %d, not to node %d", to.address, by.Node, to.node)
+		return nil, by, fmt.Errorf("%s reaches node %d, not node %d", to.address, by.Node, to.node)
 	}
 	c := &callConn{
 		conn: conn, from: self, by: by, writing: make(chan struct{}, 1), broken: make(chan struct{}),
@@ -197,13 +197,13 @@ func (c *callConn) call(ctx context.Context, kind byte, request []byte, pings bo
 			case got := <-done: // it came just before the end
 				return got.data, got.err
 			default:
-				return nil, fmt.Errorf("the connection to %s is lost: %w", c.by, io.ErrUnexpectedEOF)
+				return nil, fmt.Errorf("lost the connection to %s: %w", c.by, io.ErrUnexpectedEOF)
 			}
 		case <-ping:
 			c.pingIfSilent(ctx)
 		case <-ctx.Done():
 			c.giveUp(begun)
-			return nil, fmt.Errorf("%s has not answered: %w", c.by, ctx.Err())
+			return nil, fmt.Errorf("no response from %s: %w", c.by, ctx.Err())
 		}
 	}
 }
@@ -270,7 +270,7 @@ func (c *callConn) read() {
 		}
 		got := answer{data: body}
 		if head[4] != answerGood {
-			got = answer{err: fmt.Errorf("%s answers: %s", c.by, body)}
+			got = answer{err: fmt.Errorf("%s responded: %s", c.by, body)}
 		}
 		number := binary.BigEndian.Uint32(head)
 		c.mu.Lock()
@@ -292,7 +292,7 @@ func readMessage(source io.Reader, headSize int) (head, body []byte, err error) 
 	}
 	size := int64(binary.BigEndian.Uint32(length[:]))
 	if size < int64(headSize) || size > maxMessage {
-		return nil, nil, fmt.Errorf("a message of %d bytes makes no sense", size)
+		return nil, nil, fmt.Errorf("invalid message size %d", size)
 	}
 	head = make([]byte, headSize)
 	if _, err := io.ReadFull(source, head); err != nil {
@@ -318,7 +318,7 @@ func (n *Node) serveCalls(conn net.Conn, from Identity) {
 		head, body, err := readMessage(reader, callHeadSize)
 		if err != nil {
 			if !errors.Is(err, io.EOF) && n.ctx.Err() == nil {
-				n.options.Logger.Debug("the calls of another node break off", "node", from.Node, "error", err)
+				n.options.Logger.Debug("RPC connection from another node closed", "node", from.Node, "err", err)
 			}
 			return
 		}
@@ -338,7 +338,7 @@ func (n *Node) serveCalls(conn net.Conn, from Identity) {
 			status := byte(answerGood)
 			answer, err := n.options.Handle(ctx, from, head[4], body)
 			if err == nil && len(answer) > maxMessage-answerHeadSize {
-				err = fmt.Errorf("the answer has %d bytes, the limit is %d", len(answer), maxMessage-answerHeadSize)
+				err = fmt.Errorf("the response has %d bytes, the limit is %d", len(answer), maxMessage-answerHeadSize)
 			}
 			if err != nil {
 				status, answer = answerFailed, []byte(err.Error())

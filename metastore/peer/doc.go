@@ -1,8 +1,7 @@
-// Package peer connects the nodes that share one metadata log: raft's own traffic, calls between two nodes, and
+// Package peer connects the nodes of the metadata quorum: raft's own traffic, RPCs between two nodes, and reverse
 // connections that a node without a controller listener opens for others to use.
 //
-// metastore.Store owns a Node and runs it. Each connection begins with a preamble in which both ends say who they are;
-// a node refuses what is meant for another cluster or for another metadata directory before raft sees it. The package
-// sees listeners, connections and a network only, so that TLS can be laid around them, and it decides nothing about the
-// quorum.
+// metastore.Store owns and runs a Node. Each connection starts with a preamble that identifies both ends, and a node
+// rejects a connection that is meant for another cluster or metadata directory before raft sees it. The package uses
+// only listeners, connections and a network, so TLS can wrap them. It makes no decisions about the quorum.
 package peer

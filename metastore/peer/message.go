@@ -56,7 +56,7 @@ func encodeMessage(dst []byte, kind byte, message any) ([]byte, error) {
 	}
 	size := len(f.data) - raftHeadSize
 	if f.failed || size > maxRaftMessage {
-		return nil, fmt.Errorf("a message of raft, %T with %d bytes, cannot be sent", message, size)
+		return nil, fmt.Errorf("cannot send raft message %T of %d bytes", message, size)
 	}
 	binary.BigEndian.PutUint32(f.data[1:], uint32(size))
 	return f.data, nil
@@ -67,7 +67,7 @@ func decodeMessage(data []byte, message any) error {
 	f := form{data: data}
 	f.message(message)
 	if f.failed || len(f.data) != 0 {
-		return errors.New("a message of raft is damaged")
+		return errors.New("corrupt raft message")
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (n *Node) Run() {
 			<-n.ctx.Done()
 			return
 		default: // out of descriptors, for example
-			n.options.Logger.Warn("a connection of another node could not be accepted", "error", err)
+			n.options.Logger.Warn("failed to accept connection from another node", "err", err)
 			select {
 			case <-time.After(time.Second):
 			case <-n.ctx.Done():

@@ -31,15 +31,15 @@ func newNotices(logger *slog.Logger) notices {
 // dropped tells of a connection that did not begin as one between nodes does.
 func (n *notices) dropped(from net.Addr, err error) {
 	if errors.Is(err, io.EOF) { // somebody has looked whether the port is open
-		n.logger.Debug("a connection to the metadata quorum ends at once", "from", from)
+		n.logger.Debug("controller connection closed before its handshake", "from", from)
 		return
 	}
-	n.log("a connection to the metadata quorum is dropped", from, err.Error(), "error", err)
+	n.log("dropped controller connection", from, err.Error(), "err", err)
 }
 
 // refused tells of a node that is not taken.
 func (n *notices) refused(from net.Addr, by Identity, reason string) {
-	n.log("a connection to the metadata quorum is refused", from, reason, "node", by.Node, "reason", reason)
+	n.log("rejected controller connection", from, reason, "node", by.Node, "reason", reason)
 }
 
 func (n *notices) log(message string, from net.Addr, reason string, args ...any) {

@@ -20,7 +20,7 @@ func TestWhoeverIsNotTakenIsNamedOnceAMinute(t *testing.T) {
 		for port := range 20 {
 			n.refused(from(1, port), Identity{Node: 7}, "another cluster")
 			n.refused(from(2, port), Identity{Node: 7}, "another cluster")
-			n.dropped(from(1, port), errors.New("no beginning"))
+			n.dropped(from(1, port), errors.New("not the start"))
 			n.dropped(from(1, port), fmt.Errorf("it ends: %w", io.EOF))
 			time.Sleep(time.Second)
 		}
@@ -37,8 +37,8 @@ func TestWhoeverIsNotTakenIsNamedOnceAMinute(t *testing.T) {
 
 func TestAClientOfKafkaLearnsWhomToAsk(t *testing.T) {
 	for name, test := range map[string]struct{ begins, want string }{
-		"a request of Kafka": {"\x00\x00\x00\x36\x00\x12\x00\x04", "--bootstrap-server"},
-		"something else":     {"GET / HTTP/1.1\r\n", `"GET " is no beginning`},
+		"a Kafka request": {"\x00\x00\x00\x36\x00\x12\x00\x04", "--bootstrap-server"},
+		"something else":  {"GET / HTTP/1.1\r\n", `"GET " is not the start`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := readPreamble(strings.NewReader(test.begins)); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -87,7 +87,8 @@ func (o *offers) take(ctx context.Context, node *Node, directory kafka.UUID) (ne
 			case <-added:
 				continue
 			case <-ctx.Done():
-				return nil, fmt.Errorf("the node with directory %s does not listen and has offered no connection: %w",
+				return nil, fmt.Errorf("the node with directory %s has no controller listener and has opened no reverse "+
+					"connection: %w",
 					directory, ctx.Err())
 			}
 		}

@@ -187,9 +187,9 @@ func TestRaftIsKeptFromOtherDirectoriesAndClusters(t *testing.T) {
 			self   Identity
 			reason Reason
 		}{
-			"wiped":           {Identity{Cluster: id("c"), Node: 2, Directory: id("new")}, AnotherDirectory},
-			"another cluster": {Identity{Cluster: id("x"), Node: 2, Directory: id("d2")}, AnotherCluster},
-			"no cluster yet":  {Identity{Node: 2, Directory: id("d2")}, AnotherCluster},
+			"wiped":                            {Identity{Cluster: id("c"), Node: 2, Directory: id("new")}, AnotherDirectory},
+			"another cluster":                  {Identity{Cluster: id("x"), Node: 2, Directory: id("d2")}, AnotherCluster},
+			"does not belong to a cluster yet": {Identity{Node: 2, Directory: id("d2")}, AnotherCluster},
 		} {
 			b.self = other.self
 			conn, err := a.Raft().Dial(DirectoryAddress(id("d2")), time.Second)

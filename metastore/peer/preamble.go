@@ -83,7 +83,7 @@ func (p preamble) encode() []byte {
 }
 
 // errVersion is what a node says to another release that it does not understand.
-var errVersion = errors.New("the other node speaks another version of the protocol: run the same release on all nodes")
+var errVersion = errors.New("the other node uses a different protocol version: run the same release on all nodes")
 
 func readPreamble(source io.Reader) (preamble, error) {
 	data := make([]byte, preambleSize)
@@ -100,20 +100,20 @@ func readPreamble(source io.Reader) (preamble, error) {
 func readHead(source io.Reader, data []byte) error {
 	head := len(Magic) + 1
 	if _, err := io.ReadFull(source, data[:head]); err != nil {
-		return fmt.Errorf("the connection ends before it has begun: %w", err)
+		return fmt.Errorf("the connection closed during the handshake: %w", err)
 	}
 	if data[0] == 0 { // the length of a request, which is never that of a gigabyte
-		return errors.New("it begins like a request of Kafka: clients and tools ask the brokers (--bootstrap-server, with " +
-			"the address of a listener for clients)")
+		return errors.New("received a Kafka request: clients and tools must connect to a broker (--bootstrap-server, with " +
+			"the address of a client listener)")
 	}
 	if string(data[:len(Magic)]) != Magic {
-		return fmt.Errorf("%q is no beginning of a connection between nodes", data[:len(Magic)])
+		return fmt.Errorf("%q is not the start of a connection between nodes", data[:len(Magic)])
 	}
 	if data[len(Magic)] != version {
 		return fmt.Errorf("version %d: %w", data[len(Magic)], errVersion)
 	}
 	if _, err := io.ReadFull(source, data[head:]); err != nil {
-		return fmt.Errorf("the connection ends before it has begun: %w", err)
+		return fmt.Errorf("the connection closed during the handshake: %w", err)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ type Refusal struct {
 }
 
 // Error says who refuses and why.
-func (r *Refusal) Error() string { return fmt.Sprintf("%s refuses the connection: %s", r.By, r.Text) }
+func (r *Refusal) Error() string { return fmt.Sprintf("%s rejected the connection: %s", r.By, r.Text) }
 
 func encodeAnswer(self Identity, reason Reason, text string) []byte {
 	text = text[:min(len(text), maxRefusalText)]
@@ -161,11 +161,11 @@ func readAnswer(source io.Reader) (Identity, error) {
 	by := parseIdentity(data[len(Magic)+2:])
 	length := binary.BigEndian.Uint16(data[answerSize-2:])
 	if length > maxRefusalText {
-		return by, fmt.Errorf("%s answers with a text of %d bytes, the limit is %d", by, length, maxRefusalText)
+		return by, fmt.Errorf("%s responded with a text of %d bytes, the limit is %d", by, length, maxRefusalText)
 	}
 	text := make([]byte, length)
 	if _, err := io.ReadFull(source, text); err != nil {
-		return by, fmt.Errorf("%s breaks off its answer: %w", by, err)
+		return by, fmt.Errorf("incomplete response from %s: %w", by, err)
 	}
 	if reason := Reason(data[len(Magic)+1]); reason != accepted {
 		return by, &Refusal{Reason: reason, By: by, Text: string(text)}
@@ -177,17 +177,17 @@ func readAnswer(source io.Reader) (Identity, error) {
 func judge(self Identity, p preamble) (Reason, string) {
 	switch {
 	case p.purpose != purposeRaft && p.purpose != purposeCall && p.purpose != purposeOffer:
-		return NotUnderstood, fmt.Sprintf("it knows no connections for %q", byte(p.purpose))
+		return NotUnderstood, fmt.Sprintf("it does not support connection type %q", byte(p.purpose))
 	case !p.to.IsZero() && p.to != self.Directory:
-		return AnotherDirectory, fmt.Sprintf("directory %s is meant", p.to)
+		return AnotherDirectory, fmt.Sprintf("the connection is meant for directory %s", p.to)
 	case !p.from.Cluster.IsZero() && !self.Cluster.IsZero() && p.from.Cluster != self.Cluster:
 		return AnotherCluster, fmt.Sprintf("it belongs to cluster %s, not to %s", self.Cluster, p.from.Cluster)
 	case p.purpose == purposeCall:
 		return accepted, ""
 	case p.from.Cluster.IsZero() || self.Cluster.IsZero():
-		return AnotherCluster, "one of the two nodes belongs to no cluster yet"
+		return AnotherCluster, "one of the two nodes does not belong to a cluster yet"
 	case p.purpose == purposeRaft && p.to.IsZero():
-		return AnotherDirectory, "a connection of raft must say which directory it is meant for"
+		return AnotherDirectory, "a raft connection must name its destination directory"
 	}
 	return accepted, ""
 }

@@ -65,7 +65,7 @@ func (t *Transport) serve(conn net.Conn) {
 }
 
 // errBusy says that raft has not taken a message, whose sender has given up by now.
-var errBusy = errors.New("raft is not taking messages: it may be waiting for its disk")
+var errBusy = errors.New("raft is not accepting messages: it may be waiting for its disk")
 
 // hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they start a new
 // term. Raft handles one heartbeat and one other message at a time, so no more than two wait without a deadline.

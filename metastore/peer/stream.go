@@ -74,7 +74,7 @@ func (a directoryAddr) String() string { return kafka.UUID(a).String() }
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	directory, err := kafka.ParseUUID(string(address))
 	if err != nil {
-		return nil, fmt.Errorf("the address of a server is no directory: %w", err)
+		return nil, fmt.Errorf("the address of a raft server is not a directory id: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(s.node.ctx, timeout)
 	defer cancel()

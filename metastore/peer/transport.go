@@ -49,7 +49,7 @@ type Transport struct {
 }
 
 // errUnreachable says that there is no connection to a node.
-var errUnreachable = errors.New("not reached")
+var errUnreachable = errors.New("unreachable")
 
 var (
 	_ raft.Transport   = (*Transport)(nil)

@@ -1,6 +1,6 @@
-// Package quorum decides who belongs to the quorum of the metadata: Form says whether a node without metadata begins a
-// cluster, joins one or waits, and Next which change of raft's configuration a leader makes next.
+// Package quorum decides the membership of the metadata quorum. Form decides whether a node without metadata creates a
+// cluster, joins one or waits. Next decides the leader's next change to raft's configuration.
 //
-// metastore.Store gathers what the functions are given and carries out what they say. They are pure: no clock, no
-// network, no state. Their tests are texts in testdata.
+// metastore.Store gathers their input and executes their decisions. They are pure: no clock, network or state. Their
+// tests are text files in testdata.
 package quorum

@@ -71,15 +71,15 @@ func Form(self Status, answers []Answer) Decision {
 		return decision
 	}
 	if missing := unreached(answers); missing != "" {
-		return wait("waits for %s", missing)
+		return wait("waiting for %s", missing)
 	}
 	if twice, found := duplicate(self.Listed); found {
-		return wait("two addresses of the settings lead to node %d", twice)
+		return wait("two configured addresses reach node %d", twice)
 	}
 	for _, status := range append([]Status{self}, statuses(answers)...) {
 		if !status.Owner.IsZero() {
-			return wait("the log directories of node %d belong to cluster %s, whose metadata no voter has: "+
-				"start a node that has it, or move the directories away to begin a new cluster", status.ID, status.Owner)
+			return wait("the log directories of node %d belong to cluster %s, whose metadata no voter has: start a node that "+
+				"has it, or move the directories away to create a new cluster", status.ID, status.Owner)
 		}
 	}
 	if !slices.Contains(self.Listed, self.ID) {
@@ -87,12 +87,12 @@ func Form(self Status, answers []Answer) Decision {
 	}
 	for _, status := range statuses(answers) {
 		if !sameIDs(self.Listed, status.Listed) {
-			return wait("node %d has the voters %s in its settings, node %d has %s: give all nodes the same list",
+			return wait("node %d is configured with the voters %s, but node %d with %s: give all nodes the same list",
 				self.ID, idList(self.Listed), status.ID, idList(status.Listed))
 		}
 	}
 	if founder := slices.Min(self.Listed); founder != self.ID {
-		return wait("node %d is about to begin the cluster", founder)
+		return wait("node %d is about to create the cluster", founder)
 	}
 	return Decision{Action: Found}
 }
@@ -106,8 +106,8 @@ func join(self Status, answers []Answer) (Decision, bool) {
 		case member == nil:
 			member = &status
 		case member.Cluster != status.Cluster:
-			return wait("node %d belongs to cluster %s and node %d to %s: one of the addresses is wrong, or one of the nodes "+
-				"is to begin with an empty disk", member.ID, member.Cluster, status.ID, status.Cluster), true
+			return wait("node %d belongs to cluster %s but node %d to %s: one of the addresses is wrong, or one of the nodes "+
+				"must start with an empty disk", member.ID, member.Cluster, status.ID, status.Cluster), true
 		case len(member.Wanted) == 0:
 			member = &status // has heard more
 		}
@@ -116,15 +116,15 @@ func join(self Status, answers []Answer) (Decision, bool) {
 	case member == nil:
 		return Decision{}, false
 	case !self.Owner.IsZero() && self.Owner != member.Cluster:
-		return wait("the log directories of node %d belong to cluster %s, but node %d to %s",
+		return wait("the log directories of node %d belong to cluster %s, but node %d belongs to %s",
 			self.ID, self.Owner, member.ID, member.Cluster), true
 	case !slices.Contains(self.Listed, self.ID), slices.Contains(member.Wanted, self.ID),
 		self.AutoJoin && len(member.Wanted) > 0:
 		return Decision{Action: Join, Cluster: member.Cluster}, true
 	case len(member.Wanted) == 0:
-		return wait("node %d has not heard yet who is to vote in cluster %s", member.ID, member.Cluster), true
+		return wait("node %d does not know the voters of cluster %s yet", member.ID, member.Cluster), true
 	}
-	return wait("cluster %s has the voters %s, and node %d is none of them: see firn cluster add-voter",
+	return wait("cluster %s has the voters %s, and node %d is not one of them: see firn cluster add-voter",
 		member.Cluster, idList(member.Wanted), self.ID), true
 }
 
@@ -148,7 +148,7 @@ func unreached(answers []Answer) string {
 		case answer.Err != nil:
 			missing = append(missing, fmt.Sprintf("node %d at %s (%v)", answer.Voter.ID, answer.Voter.Address, answer.Err))
 		case answer.Status.ID != answer.Voter.ID:
-			missing = append(missing, fmt.Sprintf("node %d at %s, where node %d has answered",
+			missing = append(missing, fmt.Sprintf("node %d at %s, where node %d responded",
 				answer.Voter.ID, answer.Voter.Address, answer.Status.ID))
 		}
 	}

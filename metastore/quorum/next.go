@@ -91,7 +91,7 @@ func replaceWiped(s State) Change {
 		if peer.Elsewhere {
 			continue // learn says so
 		}
-		return Change{Kind: Remove, ID: server.ID, Directory: server.Directory, Reason: "its metadata directory is a new one"}
+		return Change{Kind: Remove, ID: server.ID, Directory: server.Directory, Reason: "it has a new metadata directory"}
 	}
 	return Change{}
 }
@@ -104,15 +104,15 @@ func learn(s State) Change {
 		switch {
 		case id == s.Leader:
 		case present && server.Directory != peer.Directory:
-			refused.Reason = fmt.Sprintf("node %d runs twice: directory %s answers at its address, and %s wants to join",
+			refused.Reason = fmt.Sprintf("node %d is running twice: directory %s responds at its address, and %s wants to join",
 				id, server.Directory, peer.Directory)
 		case present:
 		case s.leaderWithoutDirectory():
 			return Change{
-				Kind: Readdress, ID: s.Leader, Directory: s.Directory, Reason: "another node joins the one that was alone",
+				Kind: Readdress, ID: s.Leader, Directory: s.Directory, Reason: "another node is joining a standalone node",
 			}
 		default:
-			return Change{Kind: Learn, ID: id, Directory: peer.Directory, Reason: "it has asked to follow"}
+			return Change{Kind: Learn, ID: id, Directory: peer.Directory, Reason: "it has requested to join as an observer"}
 		}
 	}
 	return refused
@@ -133,7 +133,7 @@ func promote(s State) Change {
 		return Change{}
 	}
 	return Change{
-		Kind: Promote, ID: ready[0].ID, Directory: ready[0].Directory, Reason: "it is a wanted voter and has caught up",
+		Kind: Promote, ID: ready[0].ID, Directory: ready[0].Directory, Reason: "it is a configured voter and has caught up",
 	}
 }
 
@@ -144,7 +144,7 @@ func demote(s State) Change {
 		if !server.Votes || len(s.Wanted) == 0 || slices.Contains(s.Wanted, server.ID) || s.votes() == 1 {
 			continue
 		}
-		change := Change{Kind: Demote, ID: server.ID, Directory: server.Directory, Reason: "it is no wanted voter"}
+		change := Change{Kind: Demote, ID: server.ID, Directory: server.Directory, Reason: "it is not a configured voter"}
 		if server.ID != s.Leader {
 			return change
 		}
@@ -159,7 +159,7 @@ func forget(s State) Change {
 		_, known := s.Peers[server.ID]
 		if !known && !server.Votes && server.ID != s.Leader &&
 			!slices.Contains(s.Wanted, server.ID) && !slices.Contains(s.Registered, server.ID) {
-			return Change{Kind: Remove, ID: server.ID, Directory: server.Directory, Reason: "it has gone, and is not registered"}
+			return Change{Kind: Remove, ID: server.ID, Directory: server.Directory, Reason: "it is down and not registered"}
 		}
 	}
 	return Change{}
@@ -176,7 +176,7 @@ func await(s State) Change {
 	if len(missing) == 0 {
 		return Change{}
 	}
-	return Change{Reason: fmt.Sprintf("the wanted voters %s have not joined", idList(missing))}
+	return Change{Reason: fmt.Sprintf("the configured voters %s have not joined", idList(missing))}
 }
 
 func (s State) server(id kafka.BrokerID) (Server, bool) {

@@ -88,9 +88,9 @@ func parseDescription(number uint64, value []byte) (description, error) {
 	d.configuration = c.bytes()
 	switch {
 	case c.failed || len(c.data) != 0:
-		return description{}, fmt.Errorf("the description of snapshot %d is damaged", number)
+		return description{}, fmt.Errorf("the description of snapshot %d is corrupt", number)
 	case version != descriptionVersion:
-		return description{}, fmt.Errorf("snapshot %d has version %d, which this program does not know", number, version)
+		return description{}, fmt.Errorf("snapshot %d has version %d, which this release does not support", number, version)
 	}
 	return d, nil
 }

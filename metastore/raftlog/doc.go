@@ -1,6 +1,6 @@
-// Package raftlog stores the data that hashicorp/raft must not forget: its log, its term and vote, and its snapshots.
-// They are in one Pebble database (state.DB) in a directory of its own.
+// Package raftlog stores the durable state of hashicorp/raft: its log, term, vote and snapshots. They are in one Pebble
+// database (state.DB) in a separate directory.
 //
-// metastore.Store opens it and passes the three stores to raft. It never interprets a command or the content of a
+// metastore.Store opens it and passes the three stores to raft. It never interprets a command or the contents of a
 // snapshot.
 package raftlog

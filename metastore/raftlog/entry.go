@@ -51,9 +51,9 @@ func parseEntry(index uint64, value []byte, entry *raft.Log) error {
 	parsed.Extensions = c.bytes()
 	switch {
 	case c.failed || len(c.data) != 0:
-		return fmt.Errorf("entry %d of the metadata log is damaged", index)
+		return fmt.Errorf("entry %d of the metadata log is corrupt", index)
 	case version != entryVersion:
-		return fmt.Errorf("entry %d of the metadata log has version %d, which this program does not know", index, version)
+		return fmt.Errorf("entry %d of the metadata log has version %d, which this release does not support", index, version)
 	}
 	*entry = parsed
 	return nil

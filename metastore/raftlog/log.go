@@ -38,7 +38,7 @@ func NewLog(db *state.DB) (*Log, error) {
 	}{{l.entries.First, &l.first}, {l.entries.Last, &l.last}} {
 		key, _, err := end.find()
 		if err != nil {
-			return nil, fmt.Errorf("find the ends of the metadata log: %w", err)
+			return nil, fmt.Errorf("find the first and last entries of the metadata log: %w", err)
 		}
 		if len(key) == 8 {
 			*end.index = binary.BigEndian.Uint64(key)
@@ -124,7 +124,7 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	defer batch.Close()
 	batch.DeleteRange(state.SpaceRaftLog, state.Range{Start: entryKey(min), End: entryKey(max + 1)})
 	if err := batch.Commit(state.Synced); err != nil {
-		return fmt.Errorf("cut the metadata log: %w", err)
+		return fmt.Errorf("truncate the metadata log: %w", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

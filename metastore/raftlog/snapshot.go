@@ -67,7 +67,7 @@ func (s *Snapshots) removeUnfinished(finished []uint64) error {
 		start = chunkKey(number+1, 0)
 		used, err := s.keys.Any(gap)
 		if err != nil {
-			return fmt.Errorf("look for unfinished snapshots: %w", err)
+			return fmt.Errorf("find unfinished snapshots: %w", err)
 		}
 		if used {
 			batch.DeleteRange(state.SpaceRaftSnapshot, gap)
@@ -76,7 +76,7 @@ func (s *Snapshots) removeUnfinished(finished []uint64) error {
 	if batch.Empty() {
 		return nil
 	}
-	s.logger.Info("removed what an unfinished snapshot of the metadata had left")
+	s.logger.Info("removed an unfinished metadata snapshot")
 	if err := batch.Commit(state.Unsynced); err != nil {
 		return fmt.Errorf("remove unfinished snapshots: %w", err)
 	}
@@ -164,7 +164,7 @@ func (s *Snapshots) describe(from getter, number uint64) (description, error) {
 		return description{}, fmt.Errorf("read snapshot %d: %w", number, err)
 	}
 	if value == nil {
-		return description{}, fmt.Errorf("snapshot %d is gone", number)
+		return description{}, fmt.Errorf("snapshot %d no longer exists", number)
 	}
 	return parseDescription(number, value)
 }
@@ -174,7 +174,7 @@ func (s *Snapshots) describe(from getter, number uint64) (description, error) {
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	number, err := strconv.ParseUint(id, 10, 64)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%q is not the id of a snapshot", id)
+		return nil, nil, fmt.Errorf("%q is not a snapshot id", id)
 	}
 	frozen := s.db.Snapshot()
 	r := &reader{frozen: frozen, number: number}
@@ -300,7 +300,7 @@ func (r *reader) Read(dst []byte) (int, error) {
 	for len(r.pending) == 0 {
 		if r.chunk == r.description.chunks {
 			if r.checksum != r.description.checksum {
-				return 0, fmt.Errorf("snapshot %d is damaged: its checksum is wrong", r.number)
+				return 0, fmt.Errorf("snapshot %d is corrupt: checksum mismatch", r.number)
 			}
 			return 0, io.EOF
 		}
@@ -309,7 +309,7 @@ func (r *reader) Read(dst []byte) (int, error) {
 			return 0, fmt.Errorf("read snapshot %d: %w", r.number, err)
 		}
 		if len(chunk) == 0 {
-			return 0, fmt.Errorf("snapshot %d is damaged: chunk %d is missing", r.number, r.chunk)
+			return 0, fmt.Errorf("snapshot %d is corrupt: chunk %d is missing", r.number, r.chunk)
 		}
 		r.chunk++
 		r.pending = chunk

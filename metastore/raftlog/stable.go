@@ -87,7 +87,7 @@ func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	case value == nil:
 		return 0, nil
 	case len(value) != 8:
-		return 0, fmt.Errorf("raft's %s is damaged: %d bytes instead of 8", key, len(value))
+		return 0, fmt.Errorf("raft's %s is corrupt: %d bytes, expected 8", key, len(value))
 	}
 	return binary.BigEndian.Uint64(value), nil
 }

@@ -59,7 +59,7 @@ func (b *Ballast) release() {
 	b.full.Store(true)
 	err := b.inner.Remove(b.path)
 	if err == nil || !errors.Is(err, fs.ErrNotExist) {
-		b.logger.Error("the disk of the metadata is full: the ballast file is given up", "path", b.path, "error", err)
+		b.logger.Error("metadata disk is full; releasing the ballast file", "path", b.path, "err", err)
 	}
 	if b.onFull != nil {
 		b.onFull()
@@ -78,7 +78,7 @@ func (b *Ballast) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		if err := b.Refill(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) {
-			b.logger.Warn("the databases have no ballast for a full disk; it will be tried again", "error", err)
+			b.logger.Warn("failed to create the ballast file that reserves space on the metadata disk, retrying", "err", err)
 		}
 		timer.Reset(refillInterval)
 	}
@@ -94,14 +94,14 @@ func (b *Ballast) Refill(ctx context.Context) error {
 	// Where the size of the disk is known, as much must be left as is taken: or the next write would find it full again.
 	usage, err := b.inner.GetDiskUsage(b.inner.PathDir(b.path))
 	if err == nil && usage.AvailBytes < 2*uint64(b.bytes) {
-		return fmt.Errorf("make the ballast file %s: %d bytes are free: %w", b.path, usage.AvailBytes, syscall.ENOSPC)
+		return fmt.Errorf("create the ballast file %s: only %d bytes are free: %w", b.path, usage.AvailBytes, syscall.ENOSPC)
 	}
 	if err := b.write(ctx); err != nil {
 		// A part of the ballast is no use, and the room it takes may be wanted.
-		return errors.Join(fmt.Errorf("make the ballast file %s: %w", b.path, err), b.inner.Remove(b.path))
+		return errors.Join(fmt.Errorf("create the ballast file %s: %w", b.path, err), b.inner.Remove(b.path))
 	}
 	if b.full.Swap(false) {
-		b.logger.Info("the disk of the metadata has room again", "path", b.path)
+		b.logger.Info("metadata disk has free space again", "path", b.path)
 	}
 	return nil
 }

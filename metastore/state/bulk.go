@@ -105,7 +105,7 @@ func (b *Bulk) Set(space Space, key, value []byte) error {
 func (b *Bulk) checkRoom() error {
 	usage, err := b.db.fs.GetDiskUsage(b.dir)
 	if err == nil && usage.AvailBytes < BallastBytes {
-		return fmt.Errorf("%d bytes are free: %w", usage.AvailBytes, syscall.ENOSPC)
+		return fmt.Errorf("only %d bytes are free: %w", usage.AvailBytes, syscall.ENOSPC)
 	}
 	return nil // where the size of the disk is not known, a write will tell
 }

@@ -17,7 +17,7 @@ const newSuffix = ".new"
 // Create, since most of the time of it is waiting for the disk.
 func Create(options Options) error {
 	if err := createMissing(options); err != nil {
-		return fmt.Errorf("make the database in %s: %w", options.Dir, err)
+		return fmt.Errorf("create the database in %s: %w", options.Dir, err)
 	}
 	return nil
 }

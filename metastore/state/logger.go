@@ -46,11 +46,11 @@ func listener(log *slog.Logger, fatal *fatalError, trouble *trouble) *pebble.Eve
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			log.Error("pebble found damaged data", "path", info.Path, "error", info.Details)
+			log.Error("pebble found corrupt data", "path", info.Path, "err", info.Details)
 			fatal.set(info.Details)
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			log.Warn("writes to the database wait for a flush", "reason", info.Reason)
+			log.Warn("database writes are stalled waiting for a flush", "reason", info.Reason)
 		},
 	}
 }

@@ -49,8 +49,8 @@ func (t *trouble) failed(err error) {
 	lasts := now.Sub(t.since)
 	t.mu.Unlock()
 	if tell {
-		t.logger.Error("a database cannot write out what is in memory; it tries again, and what would change the metadata "+
-			"waits before long", "directory", t.dir, "error", err, "lasts", lasts.Round(time.Second))
+		t.logger.Error("failed to flush database, retrying; metadata changes will soon block",
+			"directory", t.dir, "err", err, "lasts", lasts.Round(time.Second))
 	}
 	if errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
 		t.fatal.set(err)
@@ -62,7 +62,7 @@ func (t *trouble) passed() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.err != nil && !t.told.Before(t.since) {
-		t.logger.Info("the database writes again", "directory", t.dir)
+		t.logger.Info("database flushes succeed again", "directory", t.dir)
 	}
 	t.err, t.retry = nil, 0
 }
@@ -84,7 +84,7 @@ func (t *trouble) lasting() error {
 	if t.err == nil || time.Since(t.since) < troubleShown {
 		return nil
 	}
-	return fmt.Errorf("the database in %s cannot write out what is in memory, since %s: %w",
+	return fmt.Errorf("the database in %s has failed to flush since %s: %w",
 		t.dir, t.since.Format(time.RFC3339), t.err)
 }
 

@@ -89,7 +89,7 @@ func TestF33AFlushThatCannotBeDone(t *testing.T) {
 				if tries := d.tries.Load(); tries < 60 || tries > minutes*60+20 {
 					t.Errorf("%d attempts in %d minutes", tries, minutes)
 				}
-				if lines := bytes.Count(d.log.Bytes(), []byte("cannot write out")); lines != minutes {
+				if lines := bytes.Count(d.log.Bytes(), []byte("failed to flush")); lines != minutes {
 					t.Errorf("%d lines in %d minutes:\n%s", lines, minutes, d.log.Bytes())
 				}
 				d.on.Store(false)

@@ -49,7 +49,7 @@ func checkLogs(fs vfs.FS, dir string) error {
 			return fmt.Errorf("read %s: %w", path, err)
 		}
 		if position, damaged := findDamage(data, number); damaged {
-			return fmt.Errorf("%s is damaged at byte %d, below what had been made durable", path, position)
+			return fmt.Errorf("%s is corrupt at byte %d, within data that had been synced", path, position)
 		}
 	}
 	return nil

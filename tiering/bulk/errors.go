@@ -23,7 +23,7 @@ type GoneError struct {
 
 // Error names the object and where to go on.
 func (e *GoneError) Error() string {
-	return fmt.Sprintf("partition %d from offset %d on: object %s is gone", e.Partition, e.Next, e.Key)
+	return fmt.Sprintf("partition %d from offset %d: object %s is missing", e.Partition, e.Next, e.Key)
 }
 
 // Unwrap gives the store's answer.
@@ -40,7 +40,7 @@ type DamagedError struct {
 
 // Error names the object, the place and the reason.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("partition %d from offset %d on: object %s is damaged: %s", e.Partition, e.Next, e.Key, e.Err)
+	return fmt.Sprintf("partition %d from offset %d: object %s is corrupt: %s", e.Partition, e.Next, e.Key, e.Err)
 }
 
 // Unwrap gives the reason.
@@ -62,5 +62,5 @@ func judge(at place, err error) error {
 	case segment.IsCorrupt(err), manifest.IsCorrupt(err), errors.As(err, &batch), errors.Is(err, io.ErrUnexpectedEOF):
 		return &DamagedError{Partition: at.partition, Next: at.next, Key: at.key, Err: err}
 	}
-	return fmt.Errorf("partition %d from offset %d on: %w", at.partition, at.next, err)
+	return fmt.Errorf("partition %d from offset %d: %w", at.partition, at.next, err)
 }

@@ -109,7 +109,7 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	}
 	end := split.Position + split.Size
 	if split.Position < 0 || split.Size < 0 || end > tail.DataBytes {
-		return nil, fmt.Errorf("[%d, %d) is no part of %d bytes of data", split.Position, end, tail.DataBytes)
+		return nil, fmt.Errorf("range [%d, %d) is outside the %d bytes of data", split.Position, end, tail.DataBytes)
 	}
 	begin, edge := split.Position/tail.ChunkBytes*tail.ChunkBytes, end/tail.ChunkBytes*tail.ChunkBytes
 	verified := min((end+tail.ChunkBytes-1)/tail.ChunkBytes*tail.ChunkBytes, tail.DataBytes)

@@ -73,7 +73,7 @@ var (
 	// ErrNoTopic says that a checkpoint has no topic of the name.
 	ErrNoTopic = restore.ErrNoTopic
 	// ErrNotTiered says that nothing of a topic is in the bucket.
-	ErrNotTiered = errors.New("remote.storage.enable is not set, so that nothing of the topic is in the bucket")
+	ErrNotTiered = errors.New("remote.storage.enable is not set, so the topic has no data in the bucket")
 )
 
 // FromBucket makes the snapshot of a topic from the newest checkpoint of a cluster and the segments that were uploaded

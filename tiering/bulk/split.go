@@ -87,7 +87,7 @@ func (r *Reader) objectsOf(ctx context.Context, wanted Range) iter.Seq2[object, 
 }
 
 func gap(tree *manifest.Tree, from, to int64) error {
-	return fmt.Errorf("the manifest lists [%d, %d) but no object for [%d, %d)", tree.Start, tree.End, from, to)
+	return fmt.Errorf("the manifest covers [%d, %d) but has no object for [%d, %d)", tree.Start, tree.End, from, to)
 }
 
 // small tells whether an object is read with one request, tail and all.

@@ -18,12 +18,12 @@ import (
 func (r *Reader) OffsetForTimestamp(ctx context.Context, partition int32, timestamp int64) (int64, error) {
 	tree, err := r.manifests.Get(ctx, kafka.TopicIDPartition{ID: r.snapshot.TopicID, Partition: partition})
 	if err != nil {
-		return 0, fmt.Errorf("look up time %d in partition %d: %w", timestamp, partition, err)
+		return 0, fmt.Errorf("look up timestamp %d in partition %d: %w", timestamp, partition, err)
 	}
 	for from := tree.Start; from < tree.End; {
 		entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
 		if err != nil {
-			return 0, fmt.Errorf("look up time %d in partition %d: %w", timestamp, partition, err)
+			return 0, fmt.Errorf("look up timestamp %d in partition %d: %w", timestamp, partition, err)
 		}
 		if !may {
 			break
@@ -45,7 +45,7 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, partition int32, timest
 }
 
 // errNotThere says that a segment has no such record.
-var errNotThere = errors.New("no record is that young")
+var errNotThere = errors.New("no record at or after the timestamp")
 
 // timestampIn looks in one segment, a chunk at a time.
 func (r *Reader) timestampIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, wanted Range,

@@ -131,7 +131,7 @@ func (c *Cache) tryLoad() bool {
 		return false
 	}
 	if err := c.load(); err != nil {
-		c.failed("read the list", err)
+		c.failed("read the list of cached files", err)
 		return false
 	}
 	return true
@@ -188,7 +188,7 @@ func (h *Handle) Release() {
 	c := h.cache
 	c.mu.Lock()
 	h.entry.refs--
-	invariant.Check(h.entry.refs >= 0, "file %d of the cache is released more often than acquired", h.entry.number)
+	invariant.Check(h.entry.refs >= 0, "cache file %d is released more often than acquired", h.entry.number)
 	gone := h.entry.dropped && h.entry.refs == 0
 	c.mu.Unlock()
 	if gone {
@@ -225,7 +225,7 @@ func (c *Cache) remove(e *entry) {
 		err = errors.Join(c.options.Store.Delete(keyOf(e.id)), c.options.Store.Delete(originKeyOf(e.id)))
 	}
 	if err != nil { // the next start tries again
-		c.failed("remove a file of the cache", err)
+		c.failed("remove a cache file", err)
 		return
 	}
 	c.numbers.give(e.number)
@@ -240,7 +240,7 @@ func (c *Cache) failed(doing string, err error) {
 	if !c.fail() {
 		return
 	}
-	c.options.Logger.Warn("the cache of the object store has failed; reads go on without it",
+	c.options.Logger.Warn("tiered storage disk cache failed; reading without it",
 		"directory", c.options.Dir, "doing", doing, "err", err)
 }
 

@@ -49,7 +49,7 @@ func (c *Cache) note(id ID) (before int64, again bool) {
 func (c *Cache) roomOnDisk(size int64) bool {
 	space, err := c.options.FS.Space(c.options.Dir)
 	if err != nil {
-		c.failed("ask for free space", err)
+		c.failed("get the free space", err)
 		return false
 	}
 	return space.FreeBytes-size >= c.options.LeaveBytes
@@ -109,7 +109,7 @@ func (r *Reservation) Fill(data []byte, origin Origin) bool {
 	number, err := c.numbers.take()
 	if err != nil {
 		r.Cancel()
-		c.failed("number a file", err)
+		c.failed("allocate a file number", err)
 		return false
 	}
 	next := &entry{id: r.id, origin: origin, number: number, size: int64(len(data)), verified: true}
@@ -174,7 +174,7 @@ func (c *Cache) relieve() {
 	}
 	space, err := c.options.FS.Space(c.options.Dir)
 	if err != nil {
-		c.failed("ask for free space", err)
+		c.failed("get the free space", err)
 		return
 	}
 	for _, e := range c.oldest(c.options.LeaveBytes - space.FreeBytes) {

@@ -44,7 +44,7 @@ func (e *entry) encode() []byte {
 
 func decode(key, value []byte) (*entry, error) {
 	if len(key) != keyBytes || len(value) != valueBytes {
-		return nil, fmt.Errorf("an entry of %d and %d bytes", len(key), len(value))
+		return nil, fmt.Errorf("invalid entry with a key of %d bytes and a value of %d bytes", len(key), len(value))
 	}
 	e := &entry{
 		id:     ID{Index: int64(binary.BigEndian.Uint64(key[17:]))},

@@ -22,7 +22,7 @@ func (h *Handle) Open() error {
 	if err != nil {
 		c.metrics.corrupt.Inc()
 		c.drop(h.entry)
-		return fmt.Errorf("file %d of the cache: %w", h.entry.number, err)
+		return fmt.Errorf("cache file %d: %w", h.entry.number, err)
 	}
 	return nil
 }
@@ -43,14 +43,14 @@ func (h *Handle) verify() error {
 		return err
 	}
 	if size != h.entry.size {
-		return fmt.Errorf("it has %d bytes instead of %d", size, h.entry.size)
+		return fmt.Errorf("it has %d bytes, expected %d", size, h.entry.size)
 	}
 	sum := crc32.New(castagnoli)
 	if _, err := io.Copy(sum, io.NewSectionReader(h.file, 0, size)); err != nil {
 		return err
 	}
 	if sum.Sum32() != h.entry.sum {
-		return fmt.Errorf("it has checksum %08x instead of %08x", sum.Sum32(), h.entry.sum)
+		return fmt.Errorf("it has checksum %08x, expected %08x", sum.Sum32(), h.entry.sum)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

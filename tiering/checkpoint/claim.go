@@ -31,7 +31,7 @@ const (
 
 // ErrSuperseded says that another cluster has taken over what this one has in the bucket. Nothing may be written there
 // or collected any more.
-var ErrSuperseded = errors.New("another cluster has taken over this cluster's part of the bucket")
+var ErrSuperseded = errors.New("another cluster has taken over this cluster's prefix in the bucket")
 
 // TakenError says who has taken over a cluster.
 type TakenError struct {
@@ -57,7 +57,7 @@ func successor(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 	case errors.Is(err, objectstore.ErrNotFound):
 		return nil, nil
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, fmt.Errorf("read who owns cluster %s: %w", cluster.Hex(), err)
+		return nil, fmt.Errorf("read the owner of cluster %s: %w", cluster.Hex(), err)
 	}
 	var claim claimObject
 	err = json.Unmarshal(data[:n], &claim)
@@ -66,7 +66,7 @@ func successor(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 		id, err = parseHex(claim.Successor)
 	}
 	if err == nil && claim.Cluster != cluster.Hex() {
-		err = fmt.Errorf("it is the claim of %q", claim.Cluster)
+		err = fmt.Errorf("the claim is for cluster %q", claim.Cluster)
 	}
 	if err != nil {
 		return nil, &CorruptError{Key: key, Err: err}
@@ -84,7 +84,8 @@ func Owner(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
 		}
 		owner = taken.Successor
 	}
-	return owner, fmt.Errorf("the claims on cluster %s go on and on: one of them was made by hand", cluster.Hex())
+	return owner, fmt.Errorf("the chain of claims on cluster %s does not end: one of them was created manually",
+		cluster.Hex())
 }
 
 // Take makes a new cluster the owner of what another has in the bucket. Of several that try, one succeeds; the others
@@ -124,7 +125,7 @@ func confirm(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.U
 	case err != nil:
 		return err
 	case taken == nil:
-		return fmt.Errorf("take over cluster %s: the claim that was just written is not there", cluster.Hex())
+		return fmt.Errorf("take over cluster %s: the claim that was just written is missing", cluster.Hex())
 	case taken.Successor != by:
 		return taken
 	}
@@ -168,7 +169,7 @@ func (c *Claim) Check(ctx context.Context) error {
 			return err
 		}
 		if owner != c.cluster {
-			return fmt.Errorf("%w: cluster %s owns what cluster %s has in the bucket", ErrSuperseded, owner.Hex(),
+			return fmt.Errorf("%w: cluster %s owns the data of cluster %s in the bucket", ErrSuperseded, owner.Hex(),
 				cluster.Hex())
 		}
 	}

@@ -26,7 +26,7 @@ func (w *Writer) load(ctx context.Context) error {
 		var corrupt *CorruptError
 		switch {
 		case errors.As(err, &corrupt):
-			w.options.Logger.Error("a checkpoint in the bucket cannot be read; others take its place", "err", err)
+			w.options.Logger.Error("failed to read a checkpoint in the bucket; using other checkpoints", "err", err)
 			w.orphans = append(w.orphans, object.Key)
 			continue
 		case err != nil:
@@ -64,7 +64,7 @@ func (w *Writer) sweep(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("list the parts of checkpoints: %w", err)
+		return fmt.Errorf("list the checkpoint shards: %w", err)
 	}
 	w.orphans, w.strays, w.sweptAt = orphans, strays, time.Now()
 	return nil

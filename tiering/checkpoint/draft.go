@@ -73,7 +73,7 @@ func (w *Writer) storeShard(
 	ctx context.Context, id shardID, version int, contents []byte, digest [digestSize]byte,
 ) (shardRef, error) {
 	if len(contents) > segment.MaxTailBytes {
-		return shardRef{}, fmt.Errorf("shard %d of %s would have %d bytes, more than the %d that a reader accepts", id.number,
+		return shardRef{}, fmt.Errorf("shard %d of %s would have %d bytes, more than the limit of %d", id.number,
 			id.kind, len(contents), segment.MaxTailBytes)
 	}
 	object := seal(segment.KindShard, version, contents)
@@ -82,7 +82,7 @@ func (w *Writer) storeShard(
 		digest: digest,
 	}
 	if err := putObject(ctx, w.options.Bucket, ref.key(w.options.ClusterID), object); err != nil {
-		return ref, fmt.Errorf("write a part of a checkpoint: %w", err)
+		return ref, fmt.Errorf("write a checkpoint shard: %w", err)
 	}
 	w.metrics.bytes.Add(float64(len(object)))
 	return ref, nil

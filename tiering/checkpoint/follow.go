@@ -55,7 +55,7 @@ func (w *Writer) ask(ctx context.Context, index uint64, reports []report) error 
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if _, err := w.options.Quorum.Ask(ctx, Question, encodeQuestion(index, reports)); err != nil {
-		return fmt.Errorf("ask the controller for a checkpoint: %w", err)
+		return fmt.Errorf("request a checkpoint from the controller: %w", err)
 	}
 	return nil
 }
@@ -67,11 +67,11 @@ func (w *Writer) found(ctx context.Context, newest command.CheckpointID) error {
 		root := Root{ClusterID: w.options.ClusterID, Index: newest.Index, ID: newest.ID}
 		object, err := w.options.Bucket.Stat(ctx, root.Key())
 		if errors.Is(err, objectstore.ErrNotFound) {
-			return fmt.Errorf("%s, which the controller has written, is not in the object store of this broker: is "+
-				"firn.object.store the same on all of them? %w", root.Key(), err)
+			return fmt.Errorf("%s, which the controller wrote, is not in this broker's object store; check that "+
+				"firn.object.store is the same on all nodes: %w", root.Key(), err)
 		}
 		if err != nil {
-			return fmt.Errorf("look for the newest checkpoint: %w", err)
+			return fmt.Errorf("find the latest checkpoint: %w", err)
 		}
 		w.followed, w.followedObject = newest, object
 	}
@@ -84,11 +84,11 @@ func (w *Writer) found(ctx context.Context, newest command.CheckpointID) error {
 func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte) ([]byte, error) {
 	c := command.NewCursor(question)
 	if version := c.Uint8(); version != questionVersion {
-		c.Fail(fmt.Sprintf("version %d is not known to this program", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	index, reports := c.Uvarint(), list(&c, 1+minRefBytes, readReport)
 	if err := c.Finish(); err != nil {
-		return nil, fmt.Errorf("what broker %d asks the writer of checkpoints: %w: %w", from, kafka.InvalidRequest, err)
+		return nil, fmt.Errorf("invalid checkpoint request from broker %d: %w: %w", from, kafka.InvalidRequest, err)
 	}
 	// A broker that becomes the controller receives its own questions until its image says so. An order would wake the
 	// writer that has just asked, and a report would replace the newer offsets that it writes from now on.

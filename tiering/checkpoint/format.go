@@ -148,7 +148,7 @@ type CorruptError struct {
 }
 
 // Error prints place and reason.
-func (e *CorruptError) Error() string { return fmt.Sprintf("%s is damaged: %s", e.Key, e.Err.Error()) }
+func (e *CorruptError) Error() string { return fmt.Sprintf("%s is corrupt: %s", e.Key, e.Err.Error()) }
 
 // Unwrap gives the reason.
 func (e *CorruptError) Unwrap() error { return e.Err }
@@ -160,17 +160,17 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 		return nil, 0, err
 	}
 	if trailer.Kind != kind || trailer.ObjectBytes() != int64(len(object)) || trailer.DataBytes != 0 {
-		return nil, 0, fmt.Errorf("an object of kind %d and %d bytes cannot be an object of kind %d and %d bytes",
+		return nil, 0, fmt.Errorf("found an object of kind %d and %d bytes, expected kind %d and %d bytes",
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
 	if version < oldestVersion || version > formatVersion {
-		return nil, 0, fmt.Errorf("format version %d is not known to this program, which reads versions %d to %d",
+		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d",
 			version, oldestVersion, formatVersion)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {
-		return nil, 0, fmt.Errorf("the checksum is %08x but the bytes have %08x", trailer.TailChecksum, got)
+		return nil, 0, fmt.Errorf("stored checksum is %08x but the computed checksum is %08x", trailer.TailChecksum, got)
 	}
 	return contents, version, nil
 }

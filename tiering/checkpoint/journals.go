@@ -89,7 +89,7 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 			return w.putShard(ctx, d, shardOfJournal(journal, journals))
 		})
 		if err != nil {
-			return fmt.Errorf("write the offsets of groups: %w", err)
+			return fmt.Errorf("write committed offsets: %w", err)
 		}
 	}
 	for number := range uint32(journals) {
@@ -115,12 +115,13 @@ func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image, report 
 	_, err := w.options.Bucket.Stat(ctx, key)
 	switch {
 	case errors.Is(err, objectstore.ErrNotFound):
-		w.options.Logger.Warn("offsets of groups that a broker has written are not in the object store", "broker",
+		w.options.Logger.Warn("committed offsets that a broker reported as written are missing from the object store",
+			"broker",
 			report.from, "journal", ref.number, "key", key)
 		w.tracker.forget(*report)
 		return nil
 	case err != nil:
-		return fmt.Errorf("look for the offsets of groups that broker %d has written: %w", report.from, err)
+		return fmt.Errorf("find the committed offsets that broker %d wrote: %w", report.from, err)
 	}
 	d.take(*ref)
 	return nil
@@ -135,7 +136,7 @@ func (w *Writer) reportOffsets(ctx context.Context) error {
 	if begun := time.Now(); w.offsetsDue() {
 		reports, err := w.writeJournals(ctx)
 		if err != nil {
-			return fmt.Errorf("write the offsets of groups: %w", err)
+			return fmt.Errorf("write committed offsets: %w", err)
 		}
 		w.unheard, w.offsetsAt = reports, begun
 	}
@@ -185,11 +186,11 @@ func (w *Writer) listed(ctx context.Context) (map[shardID]shardRef, error) {
 	root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, w.followedObject)
 	var corrupt *CorruptError
 	if errors.As(err, &corrupt) {
-		w.options.Logger.Error("the newest checkpoint in the bucket cannot be read", "err", err)
+		w.options.Logger.Error("failed to read the latest checkpoint in the bucket", "err", err)
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the newest checkpoint: %w", err)
+		return nil, fmt.Errorf("read the latest checkpoint: %w", err)
 	}
 	return root.refs(), nil
 }

@@ -65,7 +65,8 @@ func ParseClusterID(text string) (kafka.UUID, error) {
 	}
 	id, err := kafka.ParseUUID(text)
 	if err != nil {
-		return id, fmt.Errorf("%q is not a cluster id: it has 32 hexadecimal digits, or 22 of URL-safe base64", text)
+		return id, fmt.Errorf("%q is not a cluster id: expected 32 hexadecimal digits or 22 characters of URL-safe base64",
+			text)
 	}
 	return id, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrNone says that a cluster has no checkpoint that can be read.
-var ErrNone = errors.New("there is no checkpoint that can be read")
+var ErrNone = errors.New("no readable checkpoint")
 
 // maxRootBytes bounds what a key may make a reader allocate: a root names a hundred shards.
 const maxRootBytes = 16 << 20
@@ -131,7 +131,7 @@ func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID
 	*Root, error,
 ) {
 	if object.Size > maxRootBytes {
-		return nil, &CorruptError{Key: object.Key, Err: fmt.Errorf("%d bytes are too many", object.Size)}
+		return nil, &CorruptError{Key: object.Key, Err: fmt.Errorf("the object is too large: %d bytes", object.Size)}
 	}
 	data, err := get(ctx, bucket, object.Key, object.Size)
 	if err != nil {
@@ -139,7 +139,7 @@ func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID
 	}
 	root, err := parseRoot(data)
 	if err == nil && (root.ClusterID != cluster || root.Key() != object.Key) {
-		err = fmt.Errorf("it is %s", root.Key())
+		err = fmt.Errorf("the object contains checkpoint %s", root.Key())
 	}
 	if err != nil {
 		return nil, &CorruptError{Key: object.Key, Err: err}
@@ -154,7 +154,7 @@ func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 		return nil, err
 	}
 	if got := crc32.Checksum(data, castagnoli); got != ref.checksum {
-		return nil, &CorruptError{Key: key, Err: fmt.Errorf("the root says checksum %08x, the bytes have %08x",
+		return nil, &CorruptError{Key: key, Err: fmt.Errorf("the root lists checksum %08x but the computed checksum is %08x",
 			ref.checksum, got)}
 	}
 	read, err := parseShard(data, cluster, ref.shardID)
@@ -196,7 +196,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 		for _, record := range s.partitions {
 			topic := byID[record.tp.ID]
 			if topic == nil || record.tp.Partition < 0 || int(record.tp.Partition) >= len(topic.Partitions) {
-				return fmt.Errorf("partition %s belongs to no topic", record.tp)
+				return fmt.Errorf("partition %s does not belong to any topic", record.tp)
 			}
 			if err := record.partition.check(); err != nil {
 				return fmt.Errorf("partition %d of topic %s: %w", record.tp.Partition, topic.Name, err)
@@ -234,7 +234,7 @@ func (p *Partition) check() error {
 		end = s.EndOffset
 	}
 	if end >= 0 && end != p.End || p.Start < 0 || p.Start > p.End {
-		return fmt.Errorf("the manifest ends at offset %d, the log is remote in [%d, %d)", end, p.Start, p.End)
+		return fmt.Errorf("the manifest ends at offset %d, but the remote range is [%d, %d)", end, p.Start, p.End)
 	}
 	return nil
 }

@@ -192,7 +192,7 @@ func TestADamagedCheckpointIsPassedOver(t *testing.T) {
 		for _, key := range w.keys(rootPrefix(ours)) {
 			put(t, w.bucket, key, []byte("damage"))
 		}
-		if _, err := Read(t.Context(), w.bucket, ours); !errors.Is(err, ErrNone) || !strings.Contains(err.Error(), "damaged") {
+		if _, err := Read(t.Context(), w.bucket, ours); !errors.Is(err, ErrNone) || !strings.Contains(err.Error(), "is corrupt") {
 			t.Errorf("all damaged: %v", err)
 		}
 	})

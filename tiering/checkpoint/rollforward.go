@@ -82,7 +82,7 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list what is newer than offset %d of %s: %w", edge.End, edge.Partition, err)
+		return nil, fmt.Errorf("list the segments after offset %d of %s: %w", edge.End, edge.Partition, err)
 	}
 	slices.SortFunc(objects, func(a, b found) int {
 		return cmp.Or(cmp.Compare(a.key.BaseOffset, b.key.BaseOffset),

@@ -111,7 +111,7 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 	c := command.NewCursor(contents)
 	s := &shard{shardID: readShardID(&c)}
 	if owner := c.UUID(); s.shardID != wanted || owner != cluster {
-		return nil, fmt.Errorf("it is shard %d of kind %d of cluster %s, not shard %d of kind %d of cluster %s",
+		return nil, fmt.Errorf("found shard %d of kind %d of cluster %s, expected shard %d of kind %d of cluster %s",
 			s.number, s.kind, owner.Hex(), wanted.number, wanted.kind, cluster.Hex())
 	}
 	switch s.kind {
@@ -126,7 +126,7 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 	case shardOfAccess:
 		s.access = readAccess(&c)
 	default:
-		return nil, fmt.Errorf("shards of kind %d are not known to this program", s.kind)
+		return nil, fmt.Errorf("shard kind %d is not supported by this release", s.kind)
 	}
 	return s, c.Finish()
 }
@@ -166,7 +166,7 @@ func readPartition(c *command.Cursor) partitionRecord {
 func readJournals(c *command.Cursor, number uint32) int32 {
 	journals := c.Uvarint()
 	if journals > maxPartitions || uint64(number) >= journals {
-		c.Fail(fmt.Sprintf("journal %d of %d", number, journals))
+		c.Fail(fmt.Sprintf("__consumer_offsets partition %d of %d", number, journals))
 		return 0
 	}
 	return int32(journals)

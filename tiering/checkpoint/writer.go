@@ -104,7 +104,7 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 			w.supersede(err)
 		case err != nil:
 			w.metrics.errors.Inc()
-			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "a checkpoint has failed and will be tried again", "err", err)
+			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to write checkpoint, retrying", "err", err)
 			wait, wake = backoff.Next(), nil
 		default:
 			w.metrics.superseded.Set(0)
@@ -129,8 +129,8 @@ func (w *Writer) pause() time.Duration {
 // them there may take them away.
 func (w *Writer) supersede(err error) {
 	w.metrics.superseded.Set(1)
-	w.options.Logger.Error("nothing is copied to the object store any more: stop this cluster, or restore the other one "+
-		"again", "err", err)
+	w.options.Logger.Error("stopped uploading to tiered storage because another cluster has taken over; stop this "+
+		"cluster, or restore the other one again", "err", err)
 	w.tracker.stop(err)
 }
 

@@ -71,11 +71,11 @@ func (o *object) answer(
 // connection after half a minute; until then a client that asks once more is better off than one that hangs.
 const answersWait = 10 * time.Second
 
-var errTooMuchHeld = fmt.Errorf("answers that clients do not take fill the memory for reads of the object store "+
+var errTooMuchHeld = fmt.Errorf("responses that clients are not reading have used up the memory for remote reads "+
 	"(firn.tier.fetch.memory.bytes): %w", kafka.KafkaStorageError)
 
 // errNotAdmitted: there is no memory for one more answer.
-var errNotAdmitted = errors.New("answers fill the memory for reads of the object store")
+var errNotAdmitted = errors.New("responses have used up the memory for remote reads")
 
 // admit waits until there is memory for one more answer. Chunks that answers lie in cannot be evicted in truth, and
 // clients decide how long that is: so answers may hold as much again as the cache, and no more. Until it is known what

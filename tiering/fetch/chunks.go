@@ -229,7 +229,7 @@ func (c *chunks) load(o *object, index int64, urgent bool) *chunk {
 func (c *chunks) open(o *object, next *chunk, file *cache.Handle) {
 	if err := file.Open(); err != nil {
 		file.Release()
-		c.reader.options.Logger.Warn("a file of the cache is dropped", "err", err)
+		c.reader.options.Logger.Warn("dropping cache file", "err", err)
 		ticket := c.reader.slots.enter(true)
 		c.mu.Lock()
 		next.ticket = ticket

@@ -31,19 +31,19 @@ func newMetrics(registerer prometheus.Registerer, maxTopics int) metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
 	m := metrics{
-		bytes:    perTopic("remotefetchbytes_total", "Bytes of records answered from the object store or its cache."),
-		requests: perTopic("remotefetchrequests_total", "Reads of what is only in the object store."),
-		errors:   perTopic("remotefetcherrors_total", "Reads of what is only in the object store that failed."),
+		bytes:    perTopic("remotefetchbytes_total", "Bytes of records served from the object store or its cache."),
+		requests: perTopic("remotefetchrequests_total", "Remote reads."),
+		errors:   perTopic("remotefetcherrors_total", "Failed remote reads."),
 		gets: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firn_tier_fetch_gets_total", Help: "Requests to the object store for the sake of reads."}, []string{"part"}),
+			Name: "firn_tier_fetch_gets_total", Help: "Requests to the object store for remote reads."}, []string{"part"}),
 		queued: gauge("kafka_log_remote_remotestoragethreadpool_remotelogreadertaskqueuesize",
-			"Reads of what is only in the object store that are under way or wait."),
-		hits:    counter("fetch_chunk_hits_total", "Chunks that were in memory, or on their way, when they were asked for."),
-		wasted:  counter("fetch_chunks_wasted_total", "Chunks that were read ahead and evicted before anybody wanted them."),
+			"Remote reads that are in progress or queued."),
+		hits:    counter("fetch_chunk_hits_total", "Chunks that were already in memory or being downloaded when requested."),
+		wasted:  counter("fetch_chunks_wasted_total", "Chunks that were read ahead and evicted unused."),
 		cached:  gauge("firn_tier_fetch_cache_bytes", "Memory reserved for chunks."),
-		held:    gauge("firn_tier_fetch_held_bytes", "Bytes that answers under way keep in memory."),
-		missing: counter("missing_objects_total", "Reads that missed an object which the manifest has."),
-		corrupt: counter("corrupt_objects_total", "Reads that found an object damaged."),
+		held:    gauge("firn_tier_fetch_held_bytes", "Bytes held in memory by responses in progress."),
+		missing: counter("missing_objects_total", "Reads that did not find an object which the manifest lists."),
+		corrupt: counter("corrupt_objects_total", "Reads that found a corrupt object."),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.bytes, m.requests, m.errors, m.gets, m.queued, m.hits, m.wasted, m.cached, m.held,

@@ -78,7 +78,7 @@ func (o *object) has(position, size int64) bool {
 // load waits until a range of the data is in memory.
 func (o *object) load(ctx context.Context, position, size int64) error {
 	if position < 0 || position+size > o.tail.DataBytes {
-		return &segment.CorruptError{Position: position, Err: fmt.Errorf("%d bytes run past the data", size)}
+		return &segment.CorruptError{Position: position, Err: fmt.Errorf("%d bytes extend past the end of the data", size)}
 	}
 	first, last := o.index(position), o.index(position+size-1)
 	for index := first; index <= last; index++ { // ask for all of them before waiting for one
@@ -178,7 +178,7 @@ func (o *object) header(ctx context.Context, position int64) (batchAt, error) {
 	}
 	size, err := record.SizeOf(data)
 	if err == nil && position+int64(size) > o.tail.DataBytes {
-		err = fmt.Errorf("a batch of %d bytes runs past the data", size)
+		err = fmt.Errorf("a batch of %d bytes extends past the end of the data", size)
 	}
 	if err != nil {
 		return batchAt{}, &segment.CorruptError{Position: position, Err: err}

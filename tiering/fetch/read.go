@@ -55,7 +55,7 @@ var (
 	// errHole: the segment answers for the offset but has no batch at or after it.
 	errHole = errors.New("no batch at or after the offset")
 	// errPastEnd: the offset is not remote.
-	errPastEnd = errors.New("the offset is past the remote end")
+	errPastEnd = errors.New("the offset is past the remote end offset")
 )
 
 // segmentAt is a segment in its manifest.

@@ -120,8 +120,8 @@ func (r *Reader) Run(ctx context.Context) {
 }
 
 var (
-	errStopped = fmt.Errorf("the broker stops, and no longer reads the object store: %w", kafka.KafkaStorageError)
-	errTooMany = fmt.Errorf("too many reads wait for the object store: %w", kafka.KafkaStorageError)
+	errStopped = fmt.Errorf("the broker is shutting down and no longer serves remote reads: %w", kafka.KafkaStorageError)
+	errTooMany = fmt.Errorf("too many remote reads are queued: %w", kafka.KafkaStorageError)
 )
 
 // enter lets a request in, or says why not. Who was let in leaves.
@@ -253,7 +253,7 @@ const warnEvery = 10 * time.Second
 
 func (r *Reader) warn(err error) {
 	if allowed, _ := r.warnings.Allow(); allowed {
-		r.options.Logger.Warn("reading from the object store has failed", "err", err)
+		r.options.Logger.Warn("failed to read from the object store", "err", err)
 	}
 }
 

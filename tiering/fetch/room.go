@@ -18,7 +18,7 @@ const (
 	aheadFor = 2 * time.Second
 )
 
-var errNoRoom = errors.New("there is no memory for reading ahead")
+var errNoRoom = errors.New("no memory is available for read-ahead")
 
 // reserve makes room for a download that begins. What is only read ahead does not wait for it.
 func (c *chunks) reserve(ctx context.Context, next *chunk) error {

@@ -82,7 +82,7 @@ func (t *tails) download(key string, entry command.SegmentEntry) (*segment.Tail,
 	t.reader.metrics.gets.WithLabelValues("tail").Inc()
 	tail, err := segment.ReadTail(ctx, t.reader.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
 	if err == nil && (tail.BaseOffset != entry.BaseOffset || tail.EndOffset != entry.EndOffset) {
-		err = fmt.Errorf("%s has the range [%d, %d), the manifest says [%d, %d)",
+		err = fmt.Errorf("%s has the range [%d, %d), but the manifest lists [%d, %d)",
 			key, tail.BaseOffset, tail.EndOffset, entry.BaseOffset, entry.EndOffset)
 	}
 	if segment.IsCorrupt(err) || errors.Is(err, io.ErrUnexpectedEOF) { // the object is shorter than it was

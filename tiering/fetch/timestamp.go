@@ -57,7 +57,7 @@ func (r *Reader) lookUp(
 	}
 	err := r.withTree(within, tp, func(tree *manifest.Tree) error { return use(within, tree) })
 	if err != nil {
-		return r.judge(ctx, r.topicName(tp), fmt.Errorf("look up a time in %s: %w", tp, err))
+		return r.judge(ctx, r.topicName(tp), fmt.Errorf("look up a timestamp in %s: %w", tp, err))
 	}
 	return nil
 }

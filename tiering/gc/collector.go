@@ -220,10 +220,10 @@ func (c *Collector) reign() (term uint64, err error) {
 func (c *Collector) checkReign() error {
 	term, err := c.reign()
 	if err != nil {
-		return fmt.Errorf("nothing is deleted: %w", err)
+		return fmt.Errorf("skipped deletion: %w", err)
 	}
 	if term != c.term {
-		return fmt.Errorf("nothing is deleted: another node has led the metadata since this round began: %w",
+		return fmt.Errorf("skipped deletion: the controller has changed since this round started: %w",
 			kafka.NotController)
 	}
 	return nil
@@ -235,7 +235,7 @@ func (c *Collector) checkClaim(ctx context.Context) error {
 		return nil
 	}
 	if err := c.options.Claim.Check(ctx); err != nil {
-		return fmt.Errorf("nothing is deleted: %w", err)
+		return fmt.Errorf("skipped deletion: %w", err)
 	}
 	c.claimed = true
 	return nil

@@ -15,7 +15,7 @@ func (s skipped) err() error {
 	if s.count <= 1 {
 		return s.first
 	}
-	return fmt.Errorf("%d items failed, the first with: %w", s.count, s.first)
+	return fmt.Errorf("%d items failed; the first error: %w", s.count, s.first)
 }
 
 // skip records the failure of one item, so that the round continues with the others. It returns the error if they would

@@ -150,7 +150,7 @@ func (c *Collector) deleteRange(ctx context.Context, folder string, piece comman
 		above, err = c.notOfTheLog(ctx, piece.Partition, above)
 	}
 	if err != nil {
-		return fmt.Errorf("look for what has expired of %s: %w", piece.Partition, err)
+		return fmt.Errorf("find the expired segments of %s: %w", piece.Partition, err)
 	}
 	for _, key := range above {
 		keys = append(keys, key.String())
@@ -249,7 +249,7 @@ func (c *Collector) find(ctx context.Context, tp kafka.TopicIDPartition, lapsed 
 				return nil
 			})
 		if err != nil {
-			return nil, fmt.Errorf("look for lapsed uploads of %s: %w", tp, err)
+			return nil, fmt.Errorf("find the expired uploads of %s: %w", tp, err)
 		}
 	}
 	return keys, nil
@@ -296,7 +296,7 @@ func (c *Collector) delete(ctx context.Context, keys []string) error {
 	}
 	c.metrics.deleted.Add(float64(len(keys)))
 	for _, key := range keys {
-		c.options.Logger.Debug("an object was deleted", "key", key)
+		c.options.Logger.Debug("deleted object", "key", key)
 		if c.options.ObjectDeleted != nil {
 			c.options.ObjectDeleted(key)
 		}

@@ -15,15 +15,15 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 		deleted: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_gc_deleted_objects_total", Help: "Objects deleted because no log refers to them."}),
 		pending: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_tier_gc_pending", Help: "Objects, and uploads that may have left one, that wait to be deleted."}),
+			Name: "firn_tier_gc_pending", Help: "Objects, and failed uploads that may have left one, waiting to be deleted."}),
 		pins: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_tier_gc_pins", Help: "Bulk reads that keep objects from being deleted, at the controller."}),
+			Name: "firn_tier_gc_pins", Help: "Bulk reads that are pinning objects, reported by the controller."}),
 		requests: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "kafka_server_brokertopicmetrics_remotedeleterequests_total",
-			Help: "Requests to delete objects; one may delete many."}),
+			Help: "Delete requests. One request may delete many objects."}),
 		errors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "kafka_server_brokertopicmetrics_remotedeleteerrors_total",
-			Help: "Collections that failed and will be tried again."}),
+			Help: "Garbage collection rounds that failed and will be retried."}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.deleted, m.pending, m.pins, m.requests, m.errors)

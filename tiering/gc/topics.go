@@ -44,7 +44,7 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 		if err := c.propose(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
 			return 0, err
 		}
-		c.options.Logger.Info("a deleted topic has nothing in the bucket any more",
+		c.options.Logger.Info("deleted all objects of a deleted topic",
 			"topic", topic.Name, "id", topic.ID.String())
 	}
 	return nextMs, nil
@@ -58,7 +58,7 @@ func (c *Collector) deleteTopic(ctx context.Context, topic command.DeletedTopic)
 	}
 	for _, cluster := range clusters {
 		if err := c.deleteFolder(ctx, segment.TopicPrefix(cluster, topic.ID)); err != nil {
-			return fmt.Errorf("delete what is left of topic %s: %w", topic.Name, err)
+			return fmt.Errorf("delete the remaining objects of topic %s: %w", topic.Name, err)
 		}
 	}
 	return nil

@@ -78,11 +78,11 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	img := m.options.Source.Image()
 	topic, found := img.HeadingByID(tp.ID)
 	if !found {
-		return nil, fmt.Errorf("topic %s is not known here: %w", tp.ID, kafka.NotLeaderOrFollower)
+		return nil, fmt.Errorf("topic %s is not known on this broker: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
 	partition, found := img.PartitionByID(tp)
 	if !found {
-		return nil, fmt.Errorf("partition %s is not known here: %w", tp, kafka.NotLeaderOrFollower)
+		return nil, fmt.Errorf("partition %s is not known on this broker: %w", tp, kafka.NotLeaderOrFollower)
 	}
 	if known := m.lookup(tp); known != nil && partition.Tier != nil && known.tree.Version >= partition.Tier.Version {
 		return known.tree, nil
@@ -92,10 +92,10 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	case err != nil:
 		return nil, err
 	case tier == nil:
-		return nil, fmt.Errorf("it is not known yet what is remote of %s: %w", tp, kafka.KafkaStorageError)
+		return nil, fmt.Errorf("the remote segments of %s are not known yet: %w", tp, kafka.KafkaStorageError)
 	}
 	if err := check(items); err != nil {
-		return nil, fmt.Errorf("the manifest of %s makes no sense: %w", tp, errors.Join(err, kafka.KafkaStorageError))
+		return nil, fmt.Errorf("the manifest of %s is inconsistent: %w", tp, errors.Join(err, kafka.KafkaStorageError))
 	}
 	tree := &Tree{
 		Start: tier.Start, End: tier.End, Version: tier.Version, Bytes: tier.Bytes, Count: tier.Segments,
@@ -110,7 +110,7 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 func check(items []command.Item) error {
 	for i := 1; i < len(items); i++ {
 		if before, s := items[i-1].Summary(), items[i].Summary(); s.BaseOffset != before.EndOffset {
-			return fmt.Errorf("item %d begins at offset %d, the one before it ends at %d", i, s.BaseOffset, before.EndOffset)
+			return fmt.Errorf("item %d starts at offset %d, but the previous one ends at %d", i, s.BaseOffset, before.EndOffset)
 		}
 	}
 	return nil
@@ -159,7 +159,7 @@ func (m *Manifests) Open(ctx context.Context, tp kafka.TopicIDPartition, referen
 ) {
 	topic, found := m.options.Source.Image().HeadingByID(tp.ID)
 	if !found {
-		return nil, fmt.Errorf("topic %s is not known here: %w", tp.ID, kafka.NotLeaderOrFollower)
+		return nil, fmt.Errorf("topic %s is not known on this broker: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
 	return m.load(ctx, m.keyOf(topic, tp, reference), reference)
 }
@@ -238,15 +238,15 @@ func (m *Manifests) fetch(ctx context.Context, under *loading, key segment.Key, 
 
 func (m *Manifests) read(ctx context.Context, key segment.Key, reference command.Reference) ([]command.Item, error) {
 	if reference.SealedBytes > maxSealedBytes {
-		return nil, m.corrupt(key, fmt.Errorf("%d bytes are too many", reference.SealedBytes))
+		return nil, m.corrupt(key, fmt.Errorf("the object is too large: %d bytes", reference.SealedBytes))
 	}
 	m.metrics.loads.Inc()
 	data := make([]byte, reference.SealedBytes)
 	if n, err := m.options.Bucket.Get(ctx, key.String(), 0, data); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, m.corrupt(key, fmt.Errorf("the object has %d bytes instead of %d", n, len(data)))
+			return nil, m.corrupt(key, fmt.Errorf("the object has %d bytes, expected %d", n, len(data)))
 		}
-		return nil, fmt.Errorf("load a part of the manifest: %w", err)
+		return nil, fmt.Errorf("load a manifest object: %w", err)
 	}
 	items, err := open(data, key, reference)
 	if err != nil {

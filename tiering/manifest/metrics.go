@@ -11,11 +11,11 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		loads: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_manifest_loads_total", Help: "Sealed parts of manifests that were loaded from the object store."}),
+			Name: "firn_tier_manifest_loads_total", Help: "Sealed manifest objects loaded from the object store."}),
 		corrupt: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_manifest_corrupt_total", Help: "Sealed parts of manifests that were found damaged."}),
+			Name: "firn_tier_manifest_corrupt_total", Help: "Sealed manifest objects that were corrupt."}),
 		cached: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_tier_manifest_cache_bytes", Help: "Memory for manifests and sealed parts of them."}),
+			Name: "firn_tier_manifest_cache_bytes", Help: "Memory used by manifests and their sealed objects."}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.loads, m.corrupt, m.cached)

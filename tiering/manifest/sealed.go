@@ -107,14 +107,15 @@ func Parse(data []byte) (*Sealed, error) {
 	case trailer.Kind != segment.KindLeaf && trailer.Kind != segment.KindNode:
 		return nil, fmt.Errorf("the object is of kind %d, not a leaf or a node", trailer.Kind)
 	case trailer.Version != sealedVersion:
-		return nil, fmt.Errorf("the object has format version %d; this program reads version %d", trailer.Version,
+		return nil, fmt.Errorf("the object has format version %d, but this release reads version %d", trailer.Version,
 			sealedVersion)
 	case trailer.ObjectBytes() != int64(len(data)) || trailer.TailBytes < tailName:
-		return nil, fmt.Errorf("the trailer describes an object of %d bytes, not of %d", trailer.ObjectBytes(), len(data))
+		return nil, fmt.Errorf("the trailer describes an object of %d bytes, but it has %d", trailer.ObjectBytes(), len(data))
 	}
 	tail := data[trailer.DataBytes : trailer.DataBytes+int64(trailer.TailBytes)]
 	if got := crc32.Checksum(tail, castagnoli); got != trailer.TailChecksum {
-		return nil, fmt.Errorf("the tail's checksum is %08x but its bytes have %08x", trailer.TailChecksum, got)
+		return nil, fmt.Errorf("the tail's stored checksum is %08x but the computed checksum is %08x",
+			trailer.TailChecksum, got)
 	}
 	number := func(position int) uint64 { return binary.BigEndian.Uint64(tail[position:]) }
 	sealed := &Sealed{
@@ -131,7 +132,7 @@ func Parse(data []byte) (*Sealed, error) {
 	}
 	items := data[:trailer.DataBytes]
 	if want, got := binary.BigEndian.Uint32(tail[tailChecksum:]), crc32.Checksum(items, castagnoli); want != got {
-		return nil, fmt.Errorf("the checksum of the items is %08x but their bytes have %08x", want, got)
+		return nil, fmt.Errorf("the items' stored checksum is %08x but the computed checksum is %08x", want, got)
 	}
 	err = sealed.parseItems(items, int(binary.BigEndian.Uint32(tail[tailCount:])))
 	return sealed, err
@@ -145,7 +146,7 @@ func (s *Sealed) parseItems(data []byte, count int) error {
 		size = command.ReferenceSize
 	}
 	if count < 1 || count > command.MaxSealed || len(data) != count*size {
-		return fmt.Errorf("%d bytes are not %d items of level %d", len(data), count, level)
+		return fmt.Errorf("%d bytes do not hold %d items of level %d", len(data), count, level)
 	}
 	end := s.Key.BaseOffset
 	for ; len(data) > 0; data = data[size:] {
@@ -155,12 +156,13 @@ func (s *Sealed) parseItems(data []byte, count int) error {
 		}
 		is := item.Summary()
 		if is.Level != level || is.BaseOffset != end {
-			return fmt.Errorf("an item of level %d and [%d, %d) follows offset %d", is.Level, is.BaseOffset, is.EndOffset, end)
+			return fmt.Errorf("an item of level %d with range [%d, %d) follows offset %d",
+				is.Level, is.BaseOffset, is.EndOffset, end)
 		}
 		s.Items, end = append(s.Items, item), is.EndOffset
 	}
 	if end != s.Key.EndOffset {
-		return fmt.Errorf("the items end at offset %d, the object at %d", end, s.Key.EndOffset)
+		return fmt.Errorf("the items end at offset %d, but the object ends at %d", end, s.Key.EndOffset)
 	}
 	return nil
 }
@@ -168,7 +170,7 @@ func (s *Sealed) parseItems(data []byte, count int) error {
 // open reads a sealed object that a reference leads to, and holds it against the reference.
 func open(data []byte, key segment.Key, reference command.Reference) ([]command.Item, error) {
 	if got := crc32.Checksum(data, castagnoli); got != reference.Checksum {
-		return nil, fmt.Errorf("the reference has checksum %08x but the object's bytes have %08x", reference.Checksum, got)
+		return nil, fmt.Errorf("the reference has checksum %08x but the computed checksum is %08x", reference.Checksum, got)
 	}
 	sealed, err := Parse(data)
 	switch {
@@ -177,7 +179,7 @@ func open(data []byte, key segment.Key, reference command.Reference) ([]command.
 	case sealed.Key != key:
 		return nil, fmt.Errorf("the object belongs to %s", sealed.Key)
 	case !reference.Covers(sealed.Items):
-		return nil, errors.New("the object does not list what the reference says")
+		return nil, errors.New("the object's items do not match its reference")
 	}
 	return sealed.Items, nil
 }
@@ -190,7 +192,7 @@ type CorruptError struct {
 
 // Error names the object and what is wrong with it.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("corrupt part of a manifest %s: %s", e.Key, e.Err.Error())
+	return fmt.Sprintf("corrupt manifest object %s: %s", e.Key, e.Err.Error())
 }
 
 // Unwrap gives the reason, and that whoever needs the object may ask again once it is repaired.

@@ -130,7 +130,7 @@ func (t *Tree) findTimestamp(ctx context.Context, items []command.Item, timestam
 		}
 		inner, err := t.Open(ctx, reference)
 		if err != nil {
-			return command.SegmentEntry{}, false, fmt.Errorf("look up time %d: %w", timestamp, err)
+			return command.SegmentEntry{}, false, fmt.Errorf("look up timestamp %d: %w", timestamp, err)
 		}
 		if entry, found, err := t.findTimestamp(ctx, inner, timestamp, from); found || err != nil {
 			return entry, found, err
@@ -169,7 +169,7 @@ func (t *Tree) maxTimestamp(ctx context.Context, items []command.Item, from int6
 	case sealed:
 		inner, err := t.Open(ctx, reference)
 		if err != nil {
-			return best, fmt.Errorf("look up the largest time: %w", err)
+			return best, fmt.Errorf("look up the maximum timestamp: %w", err)
 		}
 		rest, err := t.maxTimestamp(ctx, inner, from)
 		if err != nil {
@@ -206,7 +206,7 @@ func (t *Tree) live(ctx context.Context, items []command.Item, start int64) ([]c
 	}
 	inner, err := t.Open(ctx, reference)
 	if err != nil {
-		return nil, fmt.Errorf("list what of the log is remote: %w", err)
+		return nil, fmt.Errorf("list the remote segments: %w", err)
 	}
 	if inner, err = t.live(ctx, inner, start); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package marker proves that the nodes of a cluster see the same bucket. The controller puts one small object there,
-// the marker; a node that joins the cluster, or gets another object store, must find it in its own. Package node asks
-// for the proof before it registers the broker. A restart needs neither the controller nor the bucket for it, and a
-// node alone needs no proof: what it has is the object store of those that join it.
+// Package marker verifies that all nodes of a cluster use the same bucket. The controller writes one small object, the
+// marker. A node that joins the cluster, or whose object store changes, must find it in its own store. Package node
+// runs the check before it registers the broker. A restart needs neither the controller nor the bucket for it. A single
+// node needs no check: its store becomes the cluster's.
 package marker

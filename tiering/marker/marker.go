@@ -28,7 +28,7 @@ const maxBytes = 4096
 func keyOf(cluster kafka.UUID) string { return cluster.Hex() + "/marker" }
 
 // errNone says that a bucket has no marker of the cluster.
-var errNone = errors.New("it has no marker of this cluster")
+var errNone = errors.New("it has no marker for this cluster")
 
 // put returns the id of the marker in a bucket, which gets one if it has none. Of several that do so at once, one puts
 // it, and all return the same.
@@ -44,7 +44,7 @@ func put(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (st
 		_, err = bucket.PutIfAbsent(ctx, keyOf(cluster), append(data, '\n'))
 	}
 	if err != nil {
-		return "", fmt.Errorf("put the marker of this cluster: %w", err)
+		return "", fmt.Errorf("write the cluster's marker: %w", err)
 	}
 	return find(ctx, bucket, cluster)
 }
@@ -57,7 +57,7 @@ func find(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (s
 	case errors.Is(err, objectstore.ErrNotFound):
 		return "", errNone
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
-		return "", fmt.Errorf("read the marker of this cluster: %w", err)
+		return "", fmt.Errorf("read the cluster's marker: %w", err)
 	}
 	var marker object
 	err = json.Unmarshal(data[:n], &marker)
@@ -65,7 +65,7 @@ func find(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (s
 		err = fmt.Errorf("it names cluster %q and id %q", marker.Cluster, marker.ID)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s is damaged: %w", keyOf(cluster), err)
+		return "", fmt.Errorf("%s is corrupt: %w", keyOf(cluster), err)
 	}
 	return marker.ID, nil
 }

@@ -88,8 +88,8 @@ func TestANodeJoinsWithTheObjectStoreOfTheClusterOnly(t *testing.T) {
 	}{
 		"the same":           {"s3://ours", s.ours, ""},
 		"by another name":    {"https://host/ours", s.ours, ""},
-		"another":            {"s3://theirs", s.theirs, "marker, which the controller has, is not there"},
-		"a copy":             {"s3://copied", s.copied, "one is a copy of the other"},
+		"another":            {"s3://theirs", s.theirs, "marker, which the controller sees, is missing"},
+		"a copy":             {"s3://copied", s.copied, "one store is a copy of the other"},
 		"none, but a folder": {"", s.theirs, "it has none"},
 	} {
 		err := w.joins(test.url, test.bucket).Give(t.Context())
@@ -237,7 +237,7 @@ func TestTheMarkerIsWrittenOnce(t *testing.T) {
 	if _, err := s.ours.PutIfAbsent(t.Context(), keyOf(cluster), []byte(`{"cluster":"no"}`)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := put(t.Context(), s.ours, cluster); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if _, err := put(t.Context(), s.ours, cluster); err == nil || !strings.Contains(err.Error(), "is corrupt") {
 		t.Errorf("a marker that somebody else has written: %v", err)
 	}
 }

@@ -20,11 +20,11 @@ import (
 const Question byte = 'M'
 
 // ErrOtherStore says that the object store of this node is not that of the cluster.
-var ErrOtherStore = errors.New("this node does not share the object store of the cluster")
+var ErrOtherStore = errors.New("this node does not use the cluster's object store")
 
 // errNoProof says that the controller cannot tell which object store is the cluster's: it has joined no more than the
 // node that asks.
-var errNoProof = errors.New("the controller has not proved its own object store yet")
+var errNoProof = errors.New("the controller has not verified its own object store yet")
 
 // Quorum reaches the controller; metastore.Store does.
 type Quorum interface {
@@ -78,14 +78,14 @@ func (p *Proof) Give(ctx context.Context) error {
 		case err == nil, errors.Is(err, ErrOtherStore):
 			return err
 		case errors.Is(err, errNoProof) && p.Image().Controller == p.NodeID && time.Since(begun) >= controllerPatience:
-			return fmt.Errorf("%w: %s, which the other nodes have, is not there; %s", ErrOtherStore, keyOf(p.ClusterID), advice)
+			return fmt.Errorf("%w: %s, which the other nodes see, is missing; %s", ErrOtherStore, keyOf(p.ClusterID), advice)
 		case ctx.Err() != nil: // err says no more than that
 		case reason == nil || err.Error() != reason.Error():
-			p.Logger.Info("the node does not join yet: it must prove that it shares the object store", "reason", err)
+			p.Logger.Info("waiting to join until this node has verified that it uses the cluster's object store", "reason", err)
 			reason = err
 		}
 		if retry.Sleep(ctx, retryPause) != nil {
-			return fmt.Errorf("prove that the node shares the object store of the cluster: %w", errors.Join(ctx.Err(), reason))
+			return fmt.Errorf("verify that the node uses the cluster's object store: %w", errors.Join(ctx.Err(), reason))
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (p *Proof) giveOnce(ctx context.Context) error {
 	case errors.Is(err, kafka.PolicyViolation):
 		return fmt.Errorf("%w: %w", ErrOtherStore, err)
 	case err != nil:
-		return fmt.Errorf("ask the controller for the marker of the object store: %w", err)
+		return fmt.Errorf("request the object store marker from the controller: %w", err)
 	}
 	if settled, err := p.compare(ctx, string(answer)); err != nil || !settled {
 		return err
@@ -118,14 +118,14 @@ func (p *Proof) giveOnce(ctx context.Context) error {
 func (p *Proof) proved() ([]byte, error) {
 	proved, err := p.Store.Get(provedKey)
 	if err != nil {
-		return nil, fmt.Errorf("read which object store was proved: %w", err)
+		return nil, fmt.Errorf("read which object store was verified: %w", err)
 	}
 	return proved, nil
 }
 
 func (p *Proof) note() error {
 	if err := p.Store.Set(provedKey, digestOf(p.URL)); err != nil {
-		return fmt.Errorf("note which object store was proved: %w", err)
+		return fmt.Errorf("record which object store was verified: %w", err)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (p *Proof) first(img *image.Image) bool {
 	return !slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return broker.ID != p.NodeID })
 }
 
-const advice = "set firn.object.store to the URL that the other nodes have"
+const advice = "set firn.object.store to the URL that the other nodes use"
 
 // compare holds what the controller has in its bucket against what this node has. Where the controller has no object
 // store yet, nodes are being given one in turn: then there is nothing to compare, and the next start asks again.
@@ -159,12 +159,13 @@ func (p *Proof) compare(ctx context.Context, wanted string) (settled bool, err e
 	found, err := find(ctx, p.Bucket, p.ClusterID)
 	switch {
 	case errors.Is(err, errNone):
-		return false, fmt.Errorf("%w: %s, which the controller has, is not there; %s", ErrOtherStore, keyOf(p.ClusterID),
+		return false, fmt.Errorf("%w: %s, which the controller sees, is missing; %s", ErrOtherStore, keyOf(p.ClusterID),
 			advice)
 	case err != nil:
 		return false, err
 	case found != wanted:
-		return false, fmt.Errorf("%w: %s has id %s there and %s at the controller, so one is a copy of the other; %s",
+		return false, fmt.Errorf("%w: %s has id %s in this store and %s in the controller's, so one store is a copy of the "+
+			"other; %s",
 			ErrOtherStore, keyOf(p.ClusterID), found, wanted, advice)
 	}
 	return true, nil
@@ -200,9 +201,9 @@ func (p *Proof) refuseLocal(img *image.Image) error {
 		if !slices.ContainsFunc(topic.Partitions, func(partition *image.Partition) bool { return partition.Tier != nil }) {
 			continue
 		}
-		return fmt.Errorf("node %d keeps the history of tiered topics (such as %s) in a folder of its own: copy it with "+
-			"`firn tier copy --to URL` to an object store that all nodes reach, and set firn.object.store to that URL on each "+
-			"of them: %w", p.NodeID, topic.Name, kafka.PolicyViolation)
+		return fmt.Errorf("node %d keeps the remote segments of tiered topics (such as %s) in a local directory: copy them "+
+			"with `firn tier copy --to URL` to an object store that all nodes can reach, and set firn.object.store to that "+
+			"URL on every node: %w", p.NodeID, topic.Name, kafka.PolicyViolation)
 	}
 	return nil
 }

@@ -202,7 +202,7 @@ func (m *Merger) merge(ctx context.Context, t *task, run []command.Summary) erro
 	m.metrics.merges.Inc()
 	m.metrics.objects.Add(float64(len(run)))
 	m.metrics.bytes.Add(float64(bytes))
-	m.options.Logger.Info("small objects are merged", "partition", t.partition.TopicPartition().String(),
+	m.options.Logger.Info("merged small remote segments", "partition", t.partition.TopicPartition().String(),
 		"base", base, "end", end, "objects", len(run), "bytes", bytes)
 	return nil
 }
@@ -217,10 +217,10 @@ func (m *Merger) failed(t *task, err error) {
 	var damaged *rewrite.DamagedError
 	if errors.As(err, &damaged) {
 		t.damaged[damaged.BaseOffset] = true
-		logger.Warn("an object is damaged or missing; its neighbours are merged without it")
+		logger.Warn("remote segment is corrupt or missing; merging the adjacent segments without it")
 		return
 	}
 	t.backoff.Min, t.backoff.Max = m.options.Interval, maxRest
 	t.again = time.Now().Add(t.backoff.Next())
-	logger.Warn("a merge of small objects has failed and will be tried again")
+	logger.Warn("failed to merge small remote segments, retrying")
 }

@@ -12,13 +12,13 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		merges: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_merges_total", Help: "Objects that were made of small neighbours."}),
+			Name: "firn_tier_merges_total", Help: "Objects created by merging small adjacent objects."}),
 		objects: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_merged_objects_total", Help: "Small objects that merges have replaced."}),
+			Name: "firn_tier_merged_objects_total", Help: "Small objects replaced by merges."}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_merged_bytes_total", Help: "Bytes of batches that merges have written again."}),
+			Name: "firn_tier_merged_bytes_total", Help: "Bytes of batches rewritten by merges."}),
 		errors: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_merge_errors_total", Help: "Merges that failed and will be tried again."}),
+			Name: "firn_tier_merge_errors_total", Help: "Merges that failed and will be retried."}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.merges, m.objects, m.bytes, m.errors)

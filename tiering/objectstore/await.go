@@ -11,7 +11,7 @@ import (
 const StalledAfter = 15 * time.Second
 
 var errUnanswered = &Error{Operation: OpGet, Status: "unanswered", Kind: ErrUnavailable,
-	Err: errors.New("the object store has not answered for " + StalledAfter.String())}
+	Err: errors.New("the object store has not responded for " + StalledAfter.String())}
 
 // Await waits until done is closed, which whoever has asked the store does. Its error is that of ctx, or
 // ErrUnavailable once the store was asked longer than StalledAfter ago, however short the time that one reader waits:

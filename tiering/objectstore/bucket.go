@@ -91,7 +91,7 @@ func forEachBlock(ctx context.Context, body io.ReaderAt, offset, size int64, vis
 		block := buffer[:min(size, int64(len(buffer)))]
 		if n, err := body.ReadAt(block, offset); n < len(block) {
 			if err == nil || err == io.EOF {
-				err = fmt.Errorf("the body ends at byte %d, %d short of its size", offset+int64(n), size-int64(n))
+				err = fmt.Errorf("the body ends at byte %d, %d bytes short of its size", offset+int64(n), size-int64(n))
 			}
 			return err
 		}

@@ -80,7 +80,7 @@ func (d *Directory) open() error {
 		d.scratch, d.lock = scratch, lock
 		return nil
 	}
-	return fmt.Errorf("%d others use it already", maxOpeners)
+	return fmt.Errorf("it is already open %d times", maxOpeners)
 }
 
 // removeLeftovers empties the scratch folders whose lock nobody holds: their owners are dead.

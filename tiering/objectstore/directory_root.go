@@ -32,7 +32,7 @@ func (d *Directory) checkRoot() error {
 	names, err := d.fs.List(d.dir)
 	readOnly := d.writers == nil
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0 && !readOnly {
-		return fmt.Errorf("the directory %s is missing or empty: mount or restore it; if its objects are lost for good, "+
+		return fmt.Errorf("the directory %s is missing or empty: mount or restore it; if its objects are permanently lost, "+
 			"create %s and restart the node", d.dir, scratch)
 	}
 	return nil

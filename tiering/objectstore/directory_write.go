@@ -17,7 +17,7 @@ import (
 
 var (
 	errBody   = errors.New("reading the body") // the caller's side failed, not the store
-	errFolder = errors.New("the key is the folder of another one, or below an object")
+	errFolder = errors.New("the key is a prefix of another object, or is below an object")
 )
 
 // conditionalWriter is claimed by every PutIfAbsent, and is the name of the lock that keeps other processes out.
@@ -155,7 +155,7 @@ func (d *Directory) place(temp, key string) error {
 	case errors.Is(err, fs.ErrExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EISDIR):
 		err = errFolder
 	case errors.Is(err, fs.ErrNotExist):
-		err = fmt.Errorf("its folder was removed by another process, twice: %s", err.Error())
+		err = fmt.Errorf("its directory was removed twice by another process: %s", err.Error())
 	}
 	if !renamed {
 		_, pruneErr := d.prune(parentOf(key))

@@ -1,7 +1,7 @@
-// Package objectstore is the bucket behind the tier: Bucket with its implementations (Memory, Directory, and S3 over
-// either of two libraries) and wrappers that add one concern each (Prefixed, Retrying, Instrumented, Faulty). Open
-// makes one from a URL; OpenForReading makes one that only reads.
+// Package objectstore provides access to the bucket of tiered storage: the Bucket interface, its implementations
+// (Memory, Directory, and S3 over either of two libraries) and wrappers that each add one concern (Prefixed, Retrying,
+// Instrumented, Faulty). Open creates one from a URL, and OpenForReading creates a read-only one.
 //
-// Tiering and the node use it. It knows keys and bytes, never topics or segments, and never decides what to overwrite
-// or delete. Package objectstoretest is the test that every implementation passes.
+// Tiering and the node use it. It knows keys and bytes, not topics or segments, and never decides what to overwrite or
+// delete. Every implementation passes the tests of package objectstoretest.
 package objectstore

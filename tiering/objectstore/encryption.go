@@ -50,9 +50,9 @@ func parseEncryption(parameters url.Values) (encryption, error) {
 	unfit := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {
 	case parameters.Has("sse") && e.mode != sseS3 && e.mode != sseKMS && e.mode != sseC:
-		err = errors.New("sse in the object store's URL is s3, kms or c") // the value is not shown: it may be a key
+		err = errors.New("sse in the object store's URL must be s3, kms or c") // the value is not shown: it may be a key
 	case e.mode != sseKMS && e.kmsKey+e.bucketKey != "":
-		err = errors.New("sse_kms_key and sse_bucket_key in the object store's URL need sse=kms")
+		err = errors.New("sse_kms_key and sse_bucket_key in the object store's URL require sse=kms")
 	case parameters.Has("sse_kms_key") && (e.kmsKey == "" || strings.ContainsFunc(e.kmsKey, unfit)):
 		err = errors.New("sse_kms_key in the object store's URL must be the id, the alias or the ARN of a key")
 	}
@@ -144,10 +144,11 @@ func (s *S3) explainEncryption(result *Error, said storeAnswer) {
 	}
 	switch {
 	case s.config.encryption.keys != nil:
-		result.Err = fmt.Errorf("%w (is the key that it was written with in the file that %s names?)", result.Err,
+		result.Err = fmt.Errorf("%w (check that the file named by %s contains the key that the object was written with)",
+			result.Err,
 			keyFileVariable)
 	case said.status == http.StatusBadRequest && (said.code == "" || strings.Contains(said.message, "Encryption")):
-		result.Err = fmt.Errorf("%w (an object that was written with sse=c needs sse=c in the store's URL)", result.Err)
+		result.Err = fmt.Errorf("%w (an object that was written with sse=c requires sse=c in the store's URL)", result.Err)
 	}
 }
 
@@ -162,6 +163,6 @@ func (s *S3) probeEncryption(ctx context.Context, key string) error {
 	if err != nil || head.encrypted == asked {
 		return err
 	}
-	return fmt.Errorf("%s was put with sse=%s, but its encryption is %s; set the store up for it, or take sse out of "+
-		"the URL: %w", key, asked, cmp.Or(head.encrypted, "none"), errMisbehaves)
+	return fmt.Errorf("%s was written with sse=%s, but its encryption is %s; configure the store for it, or remove sse "+
+		"from the URL: %w", key, asked, cmp.Or(head.encrypted, "none"), errMisbehaves)
 }

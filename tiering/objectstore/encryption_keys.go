@@ -35,14 +35,14 @@ type customerKeys struct {
 func loadCustomerKeys() (*customerKeys, error) {
 	name := os.Getenv(keyFileVariable)
 	if name == "" {
-		return nil, fmt.Errorf("sse=c needs a key: set %s to the name of a file that has it", keyFileVariable)
+		return nil, fmt.Errorf("sse=c requires a key: set %s to the path of a key file", keyFileVariable)
 	}
 	keys, err := readCustomerKeys(name)
 	if named := (*fs.PathError)(nil); errors.As(err, &named) {
 		err = named.Err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the file that %s names: %w", keyFileVariable, err)
+		return nil, fmt.Errorf("the file named by %s: %w", keyFileVariable, err)
 	}
 	return keys, nil
 }
@@ -58,7 +58,7 @@ func readCustomerKeys(name string) (*customerKeys, error) {
 		return nil, err
 	}
 	if len(text) > maxKeyFileBytes {
-		return nil, fmt.Errorf("it has more than %d bytes", maxKeyFileBytes)
+		return nil, fmt.Errorf("it is larger than %d bytes", maxKeyFileBytes)
 	}
 	return parseCustomerKeys(string(text))
 }
@@ -71,7 +71,7 @@ func parseCustomerKeys(text string) (*customerKeys, error) {
 		}
 		key, err := base64.StdEncoding.Strict().DecodeString(line)
 		if err != nil || len(key) != customerKeyBytes {
-			return nil, fmt.Errorf("line %d is not a key as `openssl rand -base64 %d` prints it", i+1, customerKeyBytes)
+			return nil, fmt.Errorf("line %d is not a key in the format of `openssl rand -base64 %d`", i+1, customerKeyBytes)
 		}
 		digest := md5.Sum(key)
 		choices = append(choices, sseHeaders{
@@ -81,7 +81,7 @@ func parseCustomerKeys(text string) (*customerKeys, error) {
 		})
 	}
 	if len(choices) == 0 || len(choices) > maxCustomerKeys {
-		return nil, fmt.Errorf("it has %d keys and must have 1 to %d", len(choices), maxCustomerKeys)
+		return nil, fmt.Errorf("it has %d keys, but must have 1 to %d", len(choices), maxCustomerKeys)
 	}
 	return &customerKeys{choices: append(choices, nil)}, nil
 }

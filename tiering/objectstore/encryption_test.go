@@ -182,7 +182,7 @@ func TestObjectsAreReadWithTheKeyThatTheyWereWrittenWith(t *testing.T) {
 				strings.Contains(err.Error(), customerKey(1)) {
 				t.Errorf("with another key: %v", err)
 			}
-			if _, err := without.Get(t.Context(), "new", 0, make([]byte, 1)); !strings.Contains(fmt.Sprint(err), "needs sse=c") {
+			if _, err := without.Get(t.Context(), "new", 0, make([]byte, 1)); !strings.Contains(fmt.Sprint(err), "requires sse=c") {
 				t.Errorf("without a key: %v", err)
 			}
 			if err := readName(t, both, "missing"); !errors.Is(err, ErrNotFound) {
@@ -221,10 +221,10 @@ func TestAMissingKeyOfEncryptionIsNotAMissingObject(t *testing.T) {
 func TestMistakesAboutEncryptionAreToldWithoutTheKey(t *testing.T) {
 	key := customerKey(1)
 	for name, test := range map[string]struct{ parameters, file, variable, want string }{
-		"a key as the way":       {parameters: "sse=" + key, want: "is s3, kms or c"},
-		"no way":                 {parameters: "sse=", want: "is s3, kms or c"},
+		"a key as the way":       {parameters: "sse=" + key, want: "must be s3, kms or c"},
+		"no way":                 {parameters: "sse=", want: "must be s3, kms or c"},
 		"a key in the URL":       {parameters: "sse=c&sse_key=" + key, want: "unknown parameter"},
-		"a KMS key without KMS":  {parameters: "sse=s3&sse_kms_key=k", want: "need sse=kms"},
+		"a KMS key without KMS":  {parameters: "sse=s3&sse_kms_key=k", want: "require sse=kms"},
 		"an empty KMS key":       {parameters: "sse=kms&sse_kms_key=", want: "the ARN of a key"},
 		"a KMS key of two lines": {parameters: "sse=kms&sse_kms_key=a%0Ab", want: "the ARN of a key"},
 		"a switch that is none":  {parameters: "sse=kms&sse_bucket_key=on", want: "true or false"},
@@ -235,7 +235,7 @@ func TestMistakesAboutEncryptionAreToldWithoutTheKey(t *testing.T) {
 		"an empty file":          {parameters: "sse=c", want: "it has 0 keys"},
 		"a short key":            {parameters: "sse=c", file: key + "\n" + key[:40], want: "line 2 is not a key"},
 		"too many keys":          {parameters: "sse=c", file: strings.Repeat(key+"\n", 9), want: "must have 1 to 8"},
-		"a large file":           {parameters: "sse=c", file: strings.Repeat("#", 17<<10), want: "more than 16384 bytes"},
+		"a large file":           {parameters: "sse=c", file: strings.Repeat("#", 17<<10), want: "larger than 16384 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			setCredentials(t)

@@ -70,7 +70,7 @@ func (f Fault) String() string {
 	case faultRefuse:
 		return "refused"
 	case faultLoseAnswer:
-		return "answer lost"
+		return "response lost"
 	case faultCut:
 		return fmt.Sprintf("cut after %d bytes", f.bytes)
 	case faultStall:

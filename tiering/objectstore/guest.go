@@ -13,7 +13,7 @@ func OpenAsGuest(ctx context.Context, text, own string, deps Dependencies) (*Sto
 	if err != nil {
 		return nil, err
 	}
-	store.rights = "list the bucket and read, write and delete in it"
+	store.rights = "list the bucket and read, write and delete its objects"
 	if store.s3 == nil {
 		store.probed.Store(true)
 		return store, nil

@@ -17,17 +17,17 @@ const (
 // must never be the folder of another one ("a" and "a/b"); Memory and Directory refuse the second of the two.
 func CheckKey(key string) error {
 	if key == "" || len(key) > maxKeyBytes {
-		return fmt.Errorf("%w: %d bytes, 1 to %d are allowed", ErrInvalidKey, len(key), maxKeyBytes)
+		return fmt.Errorf("%w: %d bytes, but 1 to %d are allowed", ErrInvalidKey, len(key), maxKeyBytes)
 	}
 	for component := range strings.SplitSeq(key, "/") {
 		if component == "" {
-			return fmt.Errorf("%w: %q begins or ends with a slash or has two in a row", ErrInvalidKey, key)
+			return fmt.Errorf("%w: %q starts or ends with a slash, or has two consecutive slashes", ErrInvalidKey, key)
 		}
 		if component[0] == '.' {
-			return fmt.Errorf("%w: in %q a component begins with a dot", ErrInvalidKey, key)
+			return fmt.Errorf("%w: a component of %q starts with a dot", ErrInvalidKey, key)
 		}
 		if len(component) > maxComponentBytes {
-			return fmt.Errorf("%w: in %q a component is longer than %d bytes", ErrInvalidKey, key, maxComponentBytes)
+			return fmt.Errorf("%w: a component of %q is longer than %d bytes", ErrInvalidKey, key, maxComponentBytes)
 		}
 	}
 	return checkPrintable(key)
@@ -58,7 +58,8 @@ func checkPut(operation Operation, bucket, key string, size int64) error {
 	err := CheckKey(key)
 	kind := ErrInvalidKey
 	if err == nil && size <= 0 {
-		err, kind = fmt.Errorf("an object of %d bytes: stores disagree about empty ones, so there are none", size), nil
+		err, kind = fmt.Errorf("invalid object size %d: empty objects are not supported, because stores handle them "+
+			"differently", size), nil
 	}
 	if err == nil {
 		return nil

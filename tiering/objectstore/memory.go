@@ -107,7 +107,7 @@ func (m *Memory) store(operation Operation, key string, object []byte, allowed f
 // checkFolders refuses a key that is the folder of another one, or the other way round.
 func (m *Memory) checkFolders(key string) error {
 	if m.folders[key] > 0 {
-		return errors.New("it is already a folder of other keys")
+		return errors.New("it is already a prefix of other keys")
 	}
 	for _, folder := range parents(key) {
 		if _, exists := m.objects[folder]; exists {
@@ -234,11 +234,11 @@ func localFailure(operation Operation, bucket, key string, kind, cause error) er
 // pastEnd is the failure of a Get whose range ends at wanted while the object ends at size.
 func pastEnd(bucket, key string, wanted, size int64) error {
 	return &Error{Operation: OpGet, Bucket: bucket, Key: key, Status: "past the end",
-		Err: fmt.Errorf("the range ends at byte %d, the object at %d: %w", wanted, size, io.ErrUnexpectedEOF)}
+		Err: fmt.Errorf("the range ends at byte %d, but the object ends at %d: %w", wanted, size, io.ErrUnexpectedEOF)}
 }
 
 func checksumMismatch(declared, found uint32) error {
-	return fmt.Errorf("declared as %08x, the bytes have %08x", declared, found)
+	return fmt.Errorf("declared as %08x, but computed as %08x", declared, found)
 }
 
 func ignoreSkipAll(err error) error {

@@ -38,19 +38,19 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 			append([]string{"bucket"}, labels...))
 	}
 	m := &Metrics{
-		requests: counter("requests_total", "Operations asked of the object store, each attempt counted.", "operation"),
-		bytes:    counter("bytes_total", "Bytes put or read.", "operation"),
-		errors:   counter("errors_total", "Attempts that failed, by what the store answered.", "operation", "status"),
-		retries:  counter("retries_total", "Attempts after the first.", "operation"),
+		requests: counter("requests_total", "Object store operations, counting each attempt.", "operation"),
+		bytes:    counter("bytes_total", "Bytes written or read.", "operation"),
+		errors:   counter("errors_total", "Failed attempts, by the store's response.", "operation", "status"),
+		retries:  counter("retries_total", "Retries.", "operation"),
 		http:     counter("http_requests_total", "Requests sent, as a store bills them.", "request"),
 		credentialsFailures: counter("credentials_failures_total",
-			"Attempts to get credentials that failed; what there is is used as long as it is good."),
+			"Failed attempts to get credentials. The current credentials are used until they expire."),
 		credentialsExpire: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firn_objectstore_credentials_expire_seconds",
-			Help: "When the credentials end, in Unix time; 0: never. They are renewed before."}, []string{"bucket"}),
+			Help: "Unix time at which the credentials expire, or 0 for never. They are renewed earlier."}, []string{"bucket"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "firn_objectstore_duration_seconds",
-			Help:    "How long an attempt took.",
+			Help:    "Duration of an attempt.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9), // 1 ms to 65 s
 		}, []string{"bucket", "operation"}),
 	}
@@ -81,13 +81,13 @@ func register[C prometheus.Collector](registerer prometheus.Registerer, collecto
 	if errors.As(err, &already) {
 		existing, ok := already.ExistingCollector.(C)
 		if !ok {
-			return fmt.Errorf("register metrics of the object store: %w", err)
+			return fmt.Errorf("register the object store metrics: %w", err)
 		}
 		*collector = existing
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("register metrics of the object store: %w", err)
+		return fmt.Errorf("register the object store metrics: %w", err)
 	}
 	return nil
 }

@@ -22,9 +22,7 @@ import (
 )
 
 // Accepted says which URLs Open takes.
-const Accepted = "s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=NAME&path_style=true|false&checksum=on|off" +
-	"&sse=s3|kms|c, minio://BUCKET/FOLDER?endpoint=https://HOST:PORT with the same parameters, file:///FOLDER, " +
-	"or mem: (for tests)"
+const Accepted = "s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME&path_style=true|false&checksum=on|off&sse=s3|kms|c, minio://BUCKET/PREFIX?endpoint=https://HOST:PORT with the same parameters, file:///DIRECTORY, or mem: (for tests)"
 
 // The schemes of stores that speak Amazon's protocol: they differ in the library that makes the requests, and with it
 // in where credentials are taken from.
@@ -61,14 +59,14 @@ func Open(ctx context.Context, text string, deps Dependencies) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	store.rights = "list the bucket and read, write and delete in it"
+	store.rights = "list the bucket and read, write and delete its objects"
 	err = store.Probe(ctx)
 	var failure *Error
 	switch {
 	case err == nil:
 		return store, nil
 	case errors.Is(err, ErrUnavailable) && errors.As(err, &failure) && failure.Status != statusCredentials:
-		deps.Logger.Error("the object store cannot be reached; trying on", "error", err)
+		deps.Logger.Error("failed to reach the object store, retrying", "err", err)
 		return store, nil
 	}
 	return nil, errors.Join(err, store.Close())
@@ -81,13 +79,13 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 	location, err := url.Parse(text)
 	if err != nil {
 		if strings.Contains(text, "@") { // the error would quote a password up to its first slash
-			err = errors.New("it must not hold credentials")
+			err = errors.New("it must not contain credentials")
 		}
-		return nil, fmt.Errorf("the object store's URL cannot be read (%w); it is one of %s", withoutURL(err), Accepted)
+		return nil, fmt.Errorf("invalid object store URL (%w); use one of %s", withoutURL(err), Accepted)
 	}
 	if location.User != nil {
-		return nil, errors.New("the object store's URL must not hold credentials: they would end up in logs. They are " +
-			"taken from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, AWS_PROFILE, or the machine's role")
+		return nil, errors.New("the object store's URL must not contain credentials, because they would appear in logs. " +
+			"Use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, AWS_PROFILE, or the machine's role")
 	}
 	if deps.Policy == (RetryPolicy{}) {
 		deps.Policy = DefaultRetryPolicy()
@@ -106,7 +104,7 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 	case "mem":
 		bucket, store.place, store.label = NewMemory(), "mem:", "mem:"
 	default:
-		err = fmt.Errorf("%q is not the URL of an object store; it is one of %s", location.Redacted(), Accepted)
+		err = fmt.Errorf("%q is not an object store URL; use one of %s", location.Redacted(), Accepted)
 	}
 	if err != nil {
 		return nil, err
@@ -136,7 +134,7 @@ func (s *Store) openDirectory(location *url.URL, fsys vfs.FS, open func(vfs.FS, 
 	Bucket, error,
 ) {
 	if location.Host != "" || location.Path == "" || location.RawQuery != "" {
-		return nil, fmt.Errorf("%q does not name a folder: file:///PATH has three slashes and nothing after the path",
+		return nil, fmt.Errorf("%q does not name a directory: file:///PATH has three slashes and nothing after the path",
 			location.Redacted())
 	}
 	directory, err := open(fsys, location.Path)
@@ -158,7 +156,7 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies
 	s.folder = strings.Trim(location.Path, "/")
 	if s.folder != "" {
 		if err := CheckKey(s.folder); err != nil {
-			return nil, fmt.Errorf("the folder in the object store's URL: %w", err)
+			return nil, fmt.Errorf("the prefix in the object store's URL: %w", err)
 		}
 	}
 	transport := deps.Transport
@@ -180,7 +178,7 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies
 	s.s3 = newS3(library, credentials, cfg, s.retrier)
 	endpoint := cfg.Endpoint
 	if endpoint == "" {
-		endpoint = "of Amazon"
+		endpoint = "AWS default"
 	}
 	s.place = fmt.Sprintf("%s (endpoint %s, region %s)", strings.TrimSuffix(s.label+"/"+s.folder, "/"), endpoint,
 		cfg.Region)
@@ -234,8 +232,8 @@ func parseS3URL(location *url.URL) (S3Config, error) {
 	}
 	for name, values := range parameters {
 		if !slices.Contains(s3Parameters, name) {
-			return S3Config{}, fmt.Errorf("the object store's URL has an unknown parameter %q; known are %s (credentials come "+
-				"from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, AWS_PROFILE, or the machine's role)", name,
+			return S3Config{}, fmt.Errorf("the object store's URL has an unknown parameter %q; the parameters are %s "+
+				"(credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, AWS_PROFILE, or the machine's role)", name,
 				strings.Join(s3Parameters, ", "))
 		}
 		if len(values) > 1 {
@@ -246,14 +244,14 @@ func parseS3URL(location *url.URL) (S3Config, error) {
 		Endpoint: strings.TrimSuffix(parameters.Get("endpoint"), "/"),
 		Region:   parameters.Get("region"), IdleTimeout: 15 * time.Second}
 	if s3Config.Bucket == "" || location.Port() != "" || location.Opaque != "" {
-		return S3Config{}, fmt.Errorf("the object store's URL names no bucket: %s", Accepted)
+		return S3Config{}, fmt.Errorf("the object store's URL has no bucket: %s", Accepted)
 	}
 	if strings.HasSuffix(s3Config.Bucket, "--x-s3") || strings.HasSuffix(s3Config.Bucket, "--xa-s3") {
-		return S3Config{}, fmt.Errorf("%s is a directory bucket (S3 Express One Zone), which lists objects in no order and "+
-			"keeps them in one zone only: use a general purpose bucket", s3Config.Bucket)
+		return S3Config{}, fmt.Errorf("%s is a directory bucket (S3 Express One Zone), which lists objects in no "+
+			"particular order and stores them in only one zone: use a general purpose bucket", s3Config.Bucket)
 	}
 	if s3Config.Endpoint == "" && s3Config.Scheme == schemeMinio {
-		return S3Config{}, fmt.Errorf("a minio:// URL needs endpoint=https://HOST:PORT: %s", Accepted)
+		return S3Config{}, fmt.Errorf("a minio:// URL requires endpoint=https://HOST:PORT: %s", Accepted)
 	}
 	if s3Config.Endpoint != "" && !isEndpoint(s3Config.Endpoint) {
 		return S3Config{}, errors.New("the endpoint in the object store's URL must be http://HOST[:PORT] or " +
@@ -292,8 +290,8 @@ func (c *S3Config) settle(found surroundings) error {
 	}
 	c.Endpoint = strings.TrimSuffix(found.endpoint, "/")
 	if !isEndpoint(c.Endpoint) {
-		return errors.New("the endpoint that AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or endpoint_url of the AWS profile " +
-			"names must be http://HOST[:PORT] or https://HOST[:PORT]")
+		return errors.New("the endpoint in AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the AWS profile's endpoint_url must be " +
+			"http://HOST[:PORT] or https://HOST[:PORT]")
 	}
 	c.PathStyle = c.PathStyle || !c.Styled
 	return nil
@@ -309,6 +307,6 @@ func switchOf(parameters url.Values, name, yes, no string, otherwise bool) (bool
 	case no:
 		return false, nil
 	default:
-		return false, fmt.Errorf("%s=%s in the object store's URL: it is %s or %s", name, value, yes, no)
+		return false, fmt.Errorf("invalid %s=%s in the object store's URL: use %s or %s", name, value, yes, no)
 	}
 }

@@ -52,32 +52,32 @@ func setCredentials(t *testing.T) {
 func TestURLsThatNameNoStoreAreRefusedWithWhatWouldDo(t *testing.T) {
 	setCredentials(t)
 	for location, want := range map[string]string{
-		"":                                       "it is one of s3://",
-		"bucket":                                 "it is one of s3://",
-		"http://bucket":                          "it is one of s3://",
-		"s3://":                                  "names no bucket",
-		"s3:bucket":                              "names no bucket",
-		"s3://bucket:80":                         "names no bucket",
-		"s3://id:topsecret@bucket":               "must not hold credentials",
+		"":                                       "use one of s3://",
+		"bucket":                                 "use one of s3://",
+		"http://bucket":                          "use one of s3://",
+		"s3://":                                  "has no bucket",
+		"s3:bucket":                              "has no bucket",
+		"s3://bucket:80":                         "has no bucket",
+		"s3://id:topsecret@bucket":               "must not contain credentials",
 		"s3://bucket?access_key=id":              "AWS_ACCESS_KEY_ID",
 		"s3://bucket?secret_key=topsecret":       "AWS_ACCESS_KEY_ID",
 		"s3://bucket?endpoint=store:9000":        "must be http://HOST",
 		"s3://bucket?endpoint=http://store/path": "must be http://HOST",
 		"s3://bucket?endpoint=http://id:topsecret@store":       "must be http://HOST",
-		"s3://bucket?path_style=maybe":                         "path_style=maybe in the object store's URL: it is true or false",
-		"s3://bucket?checksum=yes":                             "it is on or off",
+		"s3://bucket?path_style=maybe":                         "invalid path_style=maybe in the object store's URL: use true or false",
+		"s3://bucket?checksum=yes":                             "use on or off",
 		"s3://bucket?region=a&region=b":                        "twice",
 		"s3://bucket?region=%zz":                               "invalid URL escape",
-		"s3://bucket/a//b":                                     "the folder in the object store's URL",
+		"s3://bucket/a//b":                                     "the prefix in the object store's URL",
 		"s3://bucket/a":                                        "set region= in the URL or AWS_REGION",
-		"s3://id:topsecret/x@bucket":                           "must not hold credentials",
+		"s3://id:topsecret/x@bucket":                           "must not contain credentials",
 		"s3://id:topsecret%zz@bucket":                          "cannot be read",
 		"file://data/bucket":                                   "three slashes",
 		"file:///data?x=y":                                     "three slashes",
-		"minio://bucket/folder":                                "needs endpoint=",
+		"minio://bucket/folder":                                "requires endpoint=",
 		"minio://ab?endpoint=http://store":                     "cannot be shorter",
-		"minio://id:topsecret@bucket":                          "must not hold credentials",
-		"gs://bucket":                                          "it is one of s3://",
+		"minio://id:topsecret@bucket":                          "must not contain credentials",
+		"gs://bucket":                                          "use one of s3://",
 		"s3://events--use1-az5--x-s3?region=us-east-1":         "a directory bucket",
 		"minio://events--use1-az5--x-s3?endpoint=http://store": "a directory bucket",
 		"s3://events--use1-az5--xa-s3/folder?region=us-east-1": "a directory bucket",
@@ -155,7 +155,7 @@ func TestAProbeUsesAllItIsGoingToUseAndLeavesNothing(t *testing.T) {
 			if got := strings.Join(methods, " "); got != want {
 				t.Errorf("asked\n%s, not\n%s", got, want)
 			}
-			if len(network.objects) != 0 || !strings.Contains(logged.String(), "made the bucket") {
+			if len(network.objects) != 0 || !strings.Contains(logged.String(), "created bucket") {
 				t.Errorf("left %d objects; logged:\n%s", len(network.objects), logged)
 			}
 			if got := store.String(); got != scheme+"://bucket/a/folder (endpoint http://store:9000, region us-east-1)" {
@@ -192,7 +192,7 @@ func TestAStoreThatCannotBeUsedIsRefusedAtTheStart(t *testing.T) {
 			t.Errorf("%s: no error", name)
 			continue
 		}
-		for _, want := range append(test.want, "s3://events/x (endpoint of Amazon, region eu-west-1)") {
+		for _, want := range append(test.want, "s3://events/x (endpoint AWS default, region eu-west-1)") {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %q is not in: %v", name, want, err)
 			}
@@ -228,8 +228,8 @@ func TestAStoreThatRefusesChecksumsIsUsedWithoutThem(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if told := strings.Contains(logged.String(), "refuses CRC32C"); told != (parameter == "") ||
-					strings.Contains(logged.String(), "in parts") {
+				if told := strings.Contains(logged.String(), "rejects CRC32C"); told != (parameter == "") ||
+					strings.Contains(logged.String(), "multipart uploads") {
 					t.Errorf("%q logged:\n%s", parameter, logged)
 				}
 				for _, key := range []string{"a", "b"} {
@@ -258,7 +258,7 @@ func TestF31AProbeTellsThatAStoreTakesNoUploadsInParts(t *testing.T) {
 		}
 		_, logged, err := openWith(t, scheme+"://bucket?endpoint=http://store:9000", network)
 		if err != nil || !strings.Contains(logged.String(), "level=ERROR") ||
-			!strings.Contains(logged.String(), "refuses uploads in parts") || strings.Contains(logged.String(), "CRC32C") {
+			!strings.Contains(logged.String(), "rejects multipart uploads") || strings.Contains(logged.String(), "CRC32C") {
 			t.Errorf("%s: %v, logged:\n%s", scheme, err, logged)
 		}
 	}
@@ -277,7 +277,7 @@ func TestF36ARefusedSignatureNamesTheOtherLibrary(t *testing.T) {
 			return refusal(403, "SignatureDoesNotMatch", "Access denied.")
 		}
 		_, _, err := openWith(t, location, network)
-		if err == nil || strings.Contains(err.Error(), "needs minio:// in place of s3://") != want ||
+		if err == nil || strings.Contains(err.Error(), "need minio:// instead of s3://") != want ||
 			!strings.Contains(err.Error(), "check the credentials") {
 			t.Errorf("%s: %v", location, err)
 		}
@@ -315,7 +315,7 @@ func TestAStoreThatIsAwayIsProbedAgainUntilItIsBack(t *testing.T) {
 			return nil
 		}
 		store, logged, err := openWith(t, "s3://bucket/x?endpoint=http://store:9000", network)
-		if err != nil || !strings.Contains(logged.String(), "cannot be reached") {
+		if err != nil || !strings.Contains(logged.String(), "failed to reach") {
 			t.Fatalf("%v, logged:\n%s", err, logged)
 		}
 		network.begin("x/old", 7*time.Hour)

@@ -36,7 +36,7 @@ func TestAProbeTellsWhatTheBucketDoesByItself(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []string{"keeps old versions", "aborts multipart uploads", "rule=tidy", "HISTORY WILL BE LOST",
+			for _, want := range []string{"versioning is enabled", "aborts multipart uploads", "rule=tidy", "DATA WILL BE LOST",
 				"rule=forget", "another storage class", "rule=freeze", "rule=small"} {
 				if !strings.Contains(logged.String(), want) {
 					t.Errorf("%q was not logged", want)
@@ -79,7 +79,7 @@ func TestAProbeTellsOfClocksThatDiffer(t *testing.T) {
 		{time.Minute, false, ""},
 		{7 * time.Minute, false, "clock is 7m0s behind the store's"},
 		{-8 * time.Minute, false, "clock is 8m0s ahead of the store's"},
-		{time.Hour, true, "behind the store's); set the clocks (NTP)"},
+		{time.Hour, true, "behind the store's); synchronize the clocks (NTP)"},
 	} {
 		t.Run(test.ahead.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ func OpenForReading(ctx context.Context, text string, deps Dependencies) (*Store
 	if err != nil {
 		return nil, err
 	}
-	store.rights = "list the bucket and read in it"
+	store.rights = "list the bucket and read its objects"
 	store.Bucket = readOnly{store.Bucket, store.place}
 	err = store.noteSkew(store.List(ctx, "", "", func(ObjectInfo) error { return fs.SkipAll }))
 	if err != nil {
@@ -58,4 +58,4 @@ func (r readOnly) refuse(operation Operation, key string) error {
 }
 
 // errReadOnly is why a store that was opened for reading changes nothing.
-var errReadOnly = errors.New("the store was opened for reading only")
+var errReadOnly = errors.New("the store is open read-only")

@@ -60,7 +60,7 @@ func refuseWrites(t *testing.T, store *Store) {
 	for _, err := range []error{
 		putString(t.Context(), store, "other", "x"), absent, store.Delete(t.Context(), "key"),
 	} {
-		if !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "for reading only") {
+		if !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "read-only") {
 			t.Errorf("a write through a reader: %v", err)
 		}
 	}
@@ -72,8 +72,8 @@ func refuseWrites(t *testing.T, store *Store) {
 func TestAReaderIsToldWhatIsWrong(t *testing.T) {
 	setCredentials(t)
 	for want, response := range map[string]*http.Response{
-		"404 NoSuchBucket":                                   refusal(404, "NoSuchBucket", "The specified bucket does not exist"),
-		"may list the bucket and read in it":                 refusal(403, "AccessDenied", "Access Denied"),
+		"404 NoSuchBucket": refusal(404, "NoSuchBucket", "The specified bucket does not exist"),
+		"allowed to list the bucket and read its objects":    refusal(403, "AccessDenied", "Access Denied"),
 		"set region=us-west-2 in the store's URL (firn.obje": refusal(400, "AuthorizationHeaderMalformed", "expecting 'us-west-2'"),
 	} {
 		network, requests := newStandIn(t), 0

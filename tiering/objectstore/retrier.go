@@ -74,11 +74,11 @@ func (r *Retrier) do(ctx context.Context, what attemptOf, attempt func(ctx conte
 			return failure
 		}
 		wait := r.backoff(n)
-		r.logger.Warn("object store request failed, trying again", "operation", failure.Operation, "bucket", failure.Bucket,
-			"key", failure.Key, "status", failure.Status, "attempt", n, "wait", wait, "error", failure.Err)
+		r.logger.Warn("object store request failed, retrying", "operation", failure.Operation, "bucket", failure.Bucket,
+			"key", failure.Key, "status", failure.Status, "attempt", n, "wait", wait, "err", failure.Err)
 		if retry.Sleep(ctx, wait) != nil {
 			return &Error{Operation: failure.Operation, Bucket: failure.Bucket, Key: failure.Key, Status: "cancelled",
-				Attempts: n, Err: fmt.Errorf("%w while waiting after: %s", ctx.Err(), failure.Error())}
+				Attempts: n, Err: fmt.Errorf("%w while waiting to retry after: %s", ctx.Err(), failure.Error())}
 		}
 		r.retry(what.operation)
 	}
@@ -98,7 +98,7 @@ func (r *Retrier) try(ctx context.Context, what attemptOf, attempt func(ctx cont
 		return err
 	}
 	return &Error{Operation: failure.Operation, Bucket: failure.Bucket, Key: failure.Key, Status: "timeout",
-		Kind: ErrUnavailable, Err: fmt.Errorf("not done within %s", timeout)}
+		Kind: ErrUnavailable, Err: fmt.Errorf("timed out after %s", timeout)}
 }
 
 // random draws a number for whoever needs one and shares the retrier.

@@ -142,7 +142,7 @@ func (s *S3) get(ctx context.Context, watch *progress, key string, offset int64,
 // errCut describes a body that ended before its announced length. It does not wrap io.ErrUnexpectedEOF, which would
 // mean that the object ends here.
 func errCut(got, announced int64) error {
-	return fmt.Errorf("the body was cut after %d of %d bytes", got, announced)
+	return fmt.Errorf("the body was truncated after %d of %d bytes", got, announced)
 }
 
 // Stat implements Bucket.
@@ -174,7 +174,7 @@ func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(Obj
 		}
 		for _, object := range page.objects {
 			if object.Key <= previous && previous != "" {
-				return s.misbehaves(OpList, prefix, "it lists %s after %s, which is not the order of keys", object.Key,
+				return s.misbehaves(OpList, prefix, "it lists %s after %s, which is not in key order", object.Key,
 					previous)
 			}
 			previous = object.Key
@@ -189,7 +189,7 @@ func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(Obj
 			return nil
 		}
 		if page.cursor == "" {
-			return s.misbehaves(OpList, prefix, "it says that the listing goes on, but not where")
+			return s.misbehaves(OpList, prefix, "it returns a truncated listing without a continuation token")
 		}
 		cursor = page.cursor
 	}
@@ -242,8 +242,8 @@ func (s *S3) deleteOneByOne(ctx context.Context, keys []string, refusal error) e
 		}
 	}
 	if s.oneByOne.CompareAndSwap(false, true) {
-		s.retrier.logger.Warn("the object store refuses to delete several objects with one request: each gets its own",
-			"bucket", s.name(), "error", refusal)
+		s.retrier.logger.Warn("object store rejects multi-object deletes; deleting objects one by one",
+			"bucket", s.name(), "err", refusal)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // errStalled is why a transfer on which no byte moved was ended.
-var errStalled = errors.New("no byte has moved for too long")
+var errStalled = errors.New("the transfer has stalled")
 
 // progress ends a context when nothing has happened for a while.
 type progress struct {
@@ -57,7 +57,7 @@ func (r *bodyReader) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
-		return 0, errors.New("the request is over")
+		return 0, errors.New("the request has ended")
 	}
 	n, err := r.section.Read(p)
 	if err != nil && err != io.EOF {

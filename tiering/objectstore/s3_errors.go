@@ -49,7 +49,7 @@ func kindOfCode(code string) error {
 
 // errUploadGone: somebody (a lifecycle rule) has aborted a multipart upload under way. There is no use in sending its
 // parts again, but in beginning another one.
-var errUploadGone = errors.New("the upload is gone")
+var errUploadGone = errors.New("the multipart upload no longer exists")
 
 // isExpired tells whether fresh credentials may help.
 func isExpired(code string) bool {

@@ -37,7 +37,7 @@ func (s *S3) ensureBucket(ctx context.Context, folder string, patience time.Dura
 		return nil
 	})
 	if err == nil {
-		logger.Info("made the bucket", "bucket", s.config.Bucket, "endpoint", s.config.Endpoint)
+		logger.Info("created bucket", "bucket", s.config.Bucket, "endpoint", s.config.Endpoint)
 	}
 	return err
 }
@@ -65,8 +65,8 @@ func (s *S3) noteRules(ctx context.Context, folder string, logger *slog.Logger) 
 	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
 	defer cancel()
 	if versioned, err := s.sdk.versioned(ctx); err == nil && versioned {
-		logger.Warn("the bucket keeps old versions: what firn removes goes on to cost, unless a lifecycle rule removes "+
-			"noncurrent versions", "bucket", s.name())
+		logger.Warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule "+
+			"removes noncurrent versions", "bucket", s.name())
 	}
 	rules, err := s.sdk.lifecycle(ctx)
 	if err != nil {
@@ -85,16 +85,14 @@ func (s *S3) noteRules(ctx context.Context, folder string, logger *slog.Logger) 
 // effects are what an operator should know of a rule.
 func (r lifecycleRule) effects() (effects []string) {
 	if r.expires {
-		effects = append(effects, "a lifecycle rule of the bucket removes objects: HISTORY WILL BE LOST; retention is set "+
-			"on topics")
+		effects = append(effects, "bucket lifecycle rule deletes objects: DATA WILL BE LOST; set retention on topics instead")
 	}
 	if r.archives {
-		effects = append(effects, "a lifecycle rule of the bucket moves objects to another storage class: from an archive "+
-			"they cannot be read")
+		effects = append(effects, "bucket lifecycle rule moves objects to another storage class: firn cannot read objects "+
+			"in archive classes")
 	}
 	if r.aborts {
-		effects = append(effects, "a lifecycle rule of the bucket aborts multipart uploads: one that lasts as long is "+
-			"begun anew")
+		effects = append(effects, "bucket lifecycle rule aborts multipart uploads: an upload that takes longer is restarted")
 	}
 	return effects
 }
@@ -134,7 +132,8 @@ func (s *Store) noteSkew(err error) error {
 	case refused && skew.Abs() > skewNoted:
 		return &skewError{err, skew}
 	case skew.Abs() > skewNoted:
-		s.logger.Warn("clocks differ: requests are refused from a quarter of an hour on; set the clocks (NTP)",
+		s.logger.Warn("clock skew with the object store: requests are rejected once it reaches 15 minutes; synchronize the "+
+			"clocks (NTP)",
 			"bucket", s.place, "difference", describeSkew(skew))
 	}
 	return err
@@ -151,20 +150,20 @@ func (s *Store) advice(err error) string {
 	case errors.As(err, &region):
 		return fmt.Sprintf("; set region=%s in the store's URL (firn.object.store)", region.expected)
 	case errors.As(err, &skew):
-		return "; set the clocks (NTP): they must not differ by a quarter of an hour"
+		return "; synchronize the clocks (NTP): they must differ by less than 15 minutes"
 	case styled && errors.As(err, &missingHost) && missingHost.IsNotFound:
 		return "; set path_style=true in the store's URL (firn.object.store), or give the bucket's host a DNS entry"
 	case errors.Is(err, ErrDenied) && strings.Contains(strings.ToLower(StatusOf(err)), "kms"):
 		return "; check sse_kms_key in the store's URL (firn.object.store), and that the key is enabled"
 	case errors.Is(err, ErrDenied):
-		text := "; check the credentials (" + s.credentialSources() + ") and that they may " + s.rights
+		text := "; check the credentials (" + s.credentialSources() + ") and that they are allowed to " + s.rights
 		if styled {
-			text += "; a store of one's own may also need path_style=true"
+			text += "; a self-hosted store may also need path_style=true"
 		}
 		if s.s3 != nil && s.s3.config.Scheme == schemeS3 && s.s3.config.Endpoint != "" && errors.As(err, &failure) &&
 			strings.Contains(failure.Status, "SignatureDoesNotMatch") {
-			text += "; Google's store, and whatever else changes headers before it looks at the signature, needs minio:// " +
-				"in place of s3://"
+			text += "; Google Cloud Storage, and other stores that change headers before they verify the signature, need " +
+				"minio:// instead of s3://"
 		}
 		return text
 	case StatusOf(err) == statusCredentials:
@@ -178,8 +177,8 @@ func (s *Store) advice(err error) string {
 // credentialSources is where credentials are looked for.
 func (s *Store) credentialSources() string {
 	if s.s3 != nil && s.s3.config.Scheme == schemeMinio {
-		return "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, MINIO_ACCESS_KEY and MINIO_SECRET_KEY, those of AWS, the files " +
-			".mc/config.json (MINIO_ALIAS) and .aws/credentials, or give the machine a role"
+		return "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, MINIO_ACCESS_KEY and MINIO_SECRET_KEY, the AWS variables, the " +
+			"files .mc/config.json (MINIO_ALIAS) and .aws/credentials, or give the machine a role"
 	}
 	return "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give the machine a role"
 }

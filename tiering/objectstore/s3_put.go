@@ -179,7 +179,7 @@ func (u *upload) abort(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	if err := u.s.abortUpload(ctx, u.key, u.id); err != nil {
-		u.s.retrier.logger.Warn("cannot abort a failed upload; it is aborted as stale later", "error", err)
+		u.s.retrier.logger.Warn("failed to abort a failed multipart upload; it will be aborted later as stale", "err", err)
 	}
 }
 

@@ -484,7 +484,7 @@ func TestAStoreThatBreaksTheProtocolIsNotTrusted(t *testing.T) {
 			"a listing without an end": {answer(200, "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"),
 				func(ctx context.Context, bucket Bucket) error {
 					return bucket.List(ctx, "", "", func(ObjectInfo) error { return nil })
-				}, "not where"},
+				}, "without a continuation token"},
 			"the whole object instead of a range": {wholeObject("0123456789"),
 				func(ctx context.Context, bucket Bucket) error {
 					_, err := bucket.Get(ctx, "key", 2, make([]byte, 3))

@@ -92,7 +92,7 @@ func loadAWS(ctx context.Context, region string, client *awshttp.BuildableClient
 	}
 	loaded, err := config.LoadDefaultConfig(ctx, options...)
 	if err != nil {
-		return surroundings{}, fmt.Errorf("read the configuration of AWS tools: %w", err)
+		return surroundings{}, fmt.Errorf("read the AWS configuration: %w", err)
 	}
 	// The library knows best which of several settings counts for this service.
 	service := s3.NewFromConfig(loaded).Options()

@@ -98,7 +98,7 @@ func (r renewing) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // errNoCredentials: nothing has any.
 var errNoCredentials = errors.New(
-	"there are no credentials in the environment, in MinIO's or Amazon's files, nor a role")
+	"no credentials found in the environment, in the MinIO or AWS configuration files, or from a role")
 
 // placeholderKey stands in the file that mc writes when it is first run, until somebody puts a key in its place.
 const placeholderKey = "YOUR-ACCESS-KEY-HERE"

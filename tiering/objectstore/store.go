@@ -59,7 +59,7 @@ func (s *Store) Run(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		s.logger.Error("the object store is not usable", "error", err)
+		s.logger.Error("object store is not usable", "err", err)
 		if wait = probeInterval; s.s3 != nil && errors.Is(err, ErrUnavailable) {
 			wait = askInterval // it has been waited for
 		}
@@ -67,10 +67,10 @@ func (s *Store) Run(ctx context.Context) error {
 	for {
 		aborted, err := s.AbortStaleUploads(ctx, staleAge)
 		if err != nil && ctx.Err() == nil {
-			s.logger.Warn("cannot abort stale uploads", "error", err)
+			s.logger.Warn("failed to abort stale multipart uploads", "err", err)
 		}
 		if aborted > 0 {
-			s.logger.Info("aborted stale uploads", "bucket", s.place, "uploads", aborted)
+			s.logger.Info("aborted stale multipart uploads", "bucket", s.place, "uploads", aborted)
 		}
 		if retry.Sleep(ctx, staleInterval) != nil {
 			return nil
@@ -141,7 +141,7 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	}
 	if created && s.s3 != nil {
 		s.s3.conditional.Store(false)
-		s.logger.Warn("the object store ignores If-None-Match: claims are not safe against writers at the same instant",
+		s.logger.Warn("object store ignores If-None-Match: claims are not safe against concurrent writers",
 			"bucket", s.place)
 	}
 	if err := s.Bucket.Delete(ctx, key, inParts); err != nil {
@@ -149,14 +149,14 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	}
 	for _, deleted := range []string{key, inParts} {
 		if _, err := s.Bucket.Stat(ctx, deleted); !errors.Is(err, ErrNotFound) {
-			return fmt.Errorf("%s is still there after its deletion: %w", deleted, errors.Join(errMisbehaves, err))
+			return fmt.Errorf("%s still exists after its deletion: %w", deleted, errors.Join(errMisbehaves, err))
 		}
 	}
 	return nil
 }
 
 // errMisbehaves is the reason to refuse a store that answers, but not as a store should.
-var errMisbehaves = errors.New("the store does not do what it says")
+var errMisbehaves = errors.New("the store does not behave like S3")
 
 // probePut puts an object with one request.
 func (s *Store) probePut(ctx context.Context, key string, content []byte) error {
@@ -180,8 +180,8 @@ func (s *Store) probeParts(ctx context.Context, key string, content []byte) erro
 	if !isRefusal(ctx, err) {
 		return err
 	}
-	s.logger.Error("the object store refuses uploads in parts: SEGMENTS LARGER THAN 64 MIB CANNOT BE COPIED; set a "+
-		"smaller segment.bytes on tiered topics, or use another store", "bucket", s.place, "error", err)
+	s.logger.Error("object store rejects multipart uploads: SEGMENTS LARGER THAN 64 MIB CANNOT BE UPLOADED; set a "+
+		"smaller segment.bytes on tiered topics, or use another store", "bucket", s.place, "err", err)
 	return nil
 }
 
@@ -202,7 +202,8 @@ func (s *Store) withoutChecksumsIfNeeded(ctx context.Context, put func() error) 
 		s.s3.checksums.Store(true)
 		return err // the first error is the one to look into
 	}
-	s.logger.Warn("the object store refuses CRC32C checksums, so they are not sent; checksum=off in the URL says so too",
+	s.logger.Warn("object store rejects CRC32C checksums, so they are not sent; set checksum=off in the URL to make "+
+		"this explicit",
 		"bucket", s.place, "status", StatusOf(err))
 	return nil
 }
@@ -213,7 +214,7 @@ func (s *Store) probeRead(ctx context.Context, key string, content []byte) error
 		return err
 	}
 	if string(part) != string(content[5:9]) {
-		return fmt.Errorf("a range of %s reads %q instead of %q: %w", key, part, content[5:9], errMisbehaves)
+		return fmt.Errorf("a ranged read of %s returned %q instead of %q: %w", key, part, content[5:9], errMisbehaves)
 	}
 	found := false
 	err := s.Bucket.List(ctx, "probe/", "", func(info ObjectInfo) error {
@@ -221,7 +222,7 @@ func (s *Store) probeRead(ctx context.Context, key string, content []byte) error
 		return nil
 	})
 	if err == nil && !found {
-		err = fmt.Errorf("%s is not listed after it was put: %w", key, errMisbehaves)
+		err = fmt.Errorf("%s is not listed after it was written: %w", key, errMisbehaves)
 	}
 	return err
 }

@@ -171,7 +171,7 @@ func chooseCluster(ctx context.Context, bucket objectstore.Bucket) (kafka.UUID, 
 	case len(own) == 1:
 		return own[0], nil
 	case len(own) == 0:
-		return kafka.UUID{}, errors.New("there is no cluster in this store: is it the right one, with the right folder?")
+		return kafka.UUID{}, errors.New("no cluster found in this store: check the bucket and the prefix")
 	}
 	names := make([]string, len(own))
 	for i, cluster := range own {
@@ -180,12 +180,12 @@ func chooseCluster(ctx context.Context, bucket objectstore.Bucket) (kafka.UUID, 
 			names[i] += " (" + time.UnixMilli(read.Root.WrittenAt).UTC().Format(time.RFC3339) + ")"
 		}
 	}
-	return kafka.UUID{}, fmt.Errorf("there are %d clusters in this store, with the times of their last checkpoints: %s; "+
-		"say which one with --cluster", len(own), strings.Join(names, ", "))
+	return kafka.UUID{}, fmt.Errorf("found %d clusters in this store, with the times of their last checkpoints: %s; "+
+		"choose one with --cluster", len(own), strings.Join(names, ", "))
 }
 
 // ErrNoTopic says that a checkpoint does not have a topic.
-var ErrNoTopic = errors.New("it is not in the newest checkpoint; `firn restore --dry-run` lists the topics that are")
+var ErrNoTopic = errors.New("it is not in the latest checkpoint; `firn restore --dry-run` lists the available topics")
 
 func selectTopics(all []checkpoint.Topic, names []string) ([]checkpoint.Topic, error) {
 	if len(names) == 0 {

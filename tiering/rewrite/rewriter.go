@@ -66,7 +66,7 @@ func (r *Rewriter) Prepare() error {
 		return fmt.Errorf("remove unfinished segments: %w", err)
 	}
 	if err := r.options.FS.MkdirAll(r.options.Dir); err != nil {
-		return fmt.Errorf("make a folder for segments on their way: %w", err)
+		return fmt.Errorf("create a directory for temporary segments: %w", err)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 		return nil, fmt.Errorf("compact %s: %w", tp, command.ErrTierNotOpen)
 	}
 	if partition.Leader != r.options.BrokerID {
-		return nil, fmt.Errorf("compact %s, which broker %d leads: %w", tp, partition.Leader, kafka.NotLeaderOrFollower)
+		return nil, fmt.Errorf("compact %s, whose leader is broker %d: %w", tp, partition.Leader, kafka.NotLeaderOrFollower)
 	}
 	return &Log{Rewriter: r, tp: tp, topic: topic, epoch: partition.Epoch, start: partition.Tier.Start}, nil
 }
@@ -119,7 +119,7 @@ func (l *Log) segments() ([]command.SegmentEntry, error) {
 	var all []command.SegmentEntry
 	for entry, err := range tree.Segments(ctx, tree.Start, tree.End) {
 		if err != nil {
-			return nil, fmt.Errorf("list what is remote of %s-%d: %w", l.topic.Name, l.tp.Partition, err)
+			return nil, fmt.Errorf("list the remote segments of %s-%d: %w", l.topic.Name, l.tp.Partition, err)
 		}
 		all = append(all, entry)
 	}
@@ -215,7 +215,7 @@ func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64)
 	}
 	s.path = path.Join(l.options.Dir, kafka.NewUUID().Hex())
 	if s.file, err = l.options.FS.Create(s.path); err != nil {
-		return nil, told(fmt.Errorf("begin a segment: %w", err))
+		return nil, told(fmt.Errorf("create a segment: %w", err))
 	}
 	return s, nil
 }

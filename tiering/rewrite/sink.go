@@ -69,7 +69,7 @@ func (s *Sink) Abort() {
 	}
 	_ = s.file.Close() // its content has been read, or is given up
 	if err := s.log.options.FS.Remove(s.path); err != nil {
-		s.log.options.Logger.Warn("a segment on its way could not be removed; the next start does", "file",
+		s.log.options.Logger.Warn("failed to remove temporary segment; retrying at the next start", "file",
 			path.Base(s.path), "err", err)
 	}
 	s.file = nil

@@ -53,7 +53,7 @@ func (c *Contents) VerifyChunksWithin(budget *heavy.Budget, position int64, data
 			got = crc32.Update(got, castagnoli, step)
 		}
 		if want != got {
-			return corrupt(position, "the checksum of the chunk is %08x but its bytes have %08x", want, got)
+			return corrupt(position, "the chunk's stored checksum is %08x but the computed checksum is %08x", want, got)
 		}
 		data, position = data[len(chunk):], position+int64(len(chunk))
 	}
@@ -176,7 +176,8 @@ func (s *scanner) fill(size int) error {
 	}
 	remaining := s.contents.DataBytes - s.position
 	if remaining < int64(size) {
-		return corrupt(s.position, "a batch of %d bytes or more runs past the end of the data, %d bytes on", size, remaining)
+		return corrupt(s.position, "a batch of at least %d bytes extends past the remaining %d bytes of data",
+			size, remaining)
 	}
 	if err := s.ctx.Err(); err != nil {
 		return err

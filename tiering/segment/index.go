@@ -96,7 +96,7 @@ func (t *Tail) checkIndexes() error {
 		entry := t.offsetEntry(i)
 		if entry.offset <= last.offset || entry.position <= last.position || entry.position >= t.DataBytes ||
 			entry.offset >= t.EndOffset {
-			return corrupt(t.DataBytes, "entry %d of the offset index (%d at %d) does not fit", i, entry.offset, entry.position)
+			return corrupt(t.DataBytes, "invalid entry %d of the offset index (%d at %d)", i, entry.offset, entry.position)
 		}
 		last = entry
 	}
@@ -104,7 +104,7 @@ func (t *Tail) checkIndexes() error {
 	for i := range t.timeEntries() {
 		entry := t.timeEntry(i)
 		if entry.timestamp <= lastTime.timestamp || entry.offset <= lastTime.offset || entry.offset >= t.EndOffset {
-			return corrupt(t.DataBytes, "entry %d of the time index (%d at %d) does not fit", i, entry.timestamp, entry.offset)
+			return corrupt(t.DataBytes, "invalid entry %d of the time index (%d at %d)", i, entry.timestamp, entry.offset)
 		}
 		lastTime = entry
 	}

@@ -88,7 +88,7 @@ func StartAfterIn(folder string, offset int64) string { return fmt.Sprintf("%s%0
 func ParseKey(text string) (Key, error) {
 	key, ok := parseKey(text)
 	if !ok || key.String() != text {
-		return Key{}, fmt.Errorf("%q is not the key of an object of a partition", text)
+		return Key{}, fmt.Errorf("%q is not the key of a partition's object", text)
 	}
 	return key, nil
 }

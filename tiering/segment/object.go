@@ -31,7 +31,7 @@ func New(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 		return nil, err
 	}
 	if size := tail.EncodedBytes(); size > MaxTailBytes {
-		return nil, fmt.Errorf("the tail would have %d bytes, more than the %d that a reader accepts", size, MaxTailBytes)
+		return nil, fmt.Errorf("the tail would have %d bytes, more than the limit of %d", size, MaxTailBytes)
 	}
 	o := &Object{data: data, encoded: tail.AppendTo(make([]byte, 0, tail.EncodedBytes()))}
 	o.checksum = crc32.Update(tail.dataChecksum, castagnoli, o.encoded)
@@ -86,7 +86,8 @@ func examine(ctx context.Context, data io.ReaderAt, chunkBytes int64, tail *Tail
 		end = batch.NextOffset()
 		if indexed < tail.offsetEntries() && tail.offsetEntry(indexed).position == position {
 			if entry := tail.offsetEntry(indexed); entry.offset < batch.BaseOffset() {
-				return corrupt(position, "the offset index has offset %d here, which is before %s", entry.offset, batch.String())
+				return corrupt(position, "the offset index has offset %d at this position, which is before %s",
+					entry.offset, batch.String())
 			}
 			indexed++
 		}
@@ -97,11 +98,11 @@ func examine(ctx context.Context, data io.ReaderAt, chunkBytes int64, tail *Tail
 		return err
 	case indexed < tail.offsetEntries():
 		position := tail.offsetEntry(indexed).position
-		return corrupt(position, "the offset index points to byte %d, where no batch begins", position)
+		return corrupt(position, "the offset index points to byte %d, where no batch starts", position)
 	case first >= 0 && first <= tail.BaseOffset:
-		return corrupt(0, "the first batch ends before offset %d, where the range begins", tail.BaseOffset)
+		return corrupt(0, "the first batch ends before offset %d, where the range starts", tail.BaseOffset)
 	case end > tail.EndOffset:
-		return corrupt(tail.DataBytes, "the last batch ends at offset %d, the range at %d", end, tail.EndOffset)
+		return corrupt(tail.DataBytes, "the last batch ends at offset %d, but the range ends at %d", end, tail.EndOffset)
 	}
 	return nil
 }

@@ -103,15 +103,15 @@ func TestOnlyDataThatFitsBecomesAnObject(t *testing.T) {
 			"batch [101, 104) of 3 records"},
 		{"the same batch twice", 100, 104, []batchSpec{sound[0], sound[0]}, nil, "follows offset 101"},
 		{"half a batch at the end", 100, 104, sound, func(b *built, tail *segment.Tail) { tail.DataBytes -= 5 },
-			"runs past the end of the data"},
+			"extends past the remaining"},
 		{"a byte changed", 100, 104, sound, func(b *built, _ *segment.Tail) { b.data[80]++ }, "checksum"},
 		{"no batch at all", 100, 104, nil, nil, ""},
 		{"no topic name", 100, 104, sound, func(_ *built, tail *segment.Tail) { tail.Topic = "" }, "not named"},
 		{"an index that points into a batch", 100, 104, sound,
-			func(b *built, tail *segment.Tail) { tail.OffsetIndex[7]++ }, "where no batch begins"},
+			func(b *built, tail *segment.Tail) { tail.OffsetIndex[7]++ }, "where no batch starts"},
 		{"an index that is out of order", 100, 104, sound, func(b *built, tail *segment.Tail) {
 			tail.OffsetIndex = append(tail.OffsetIndex, tail.OffsetIndex...)
-		}, "where no batch begins"},
+		}, "where no batch starts"},
 		{"a time index past the range", 100, 104, sound,
 			func(b *built, tail *segment.Tail) { tail.TimeIndex[11] = 99 }, "time index"},
 		{"epochs out of order", 100, 104, sound, func(_ *built, tail *segment.Tail) {

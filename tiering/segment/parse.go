@@ -34,14 +34,15 @@ func ParseTail(data []byte) (*Tail, error) {
 		err = trailer.check()
 	}
 	if err == nil && int(trailer.TailBytes) != len(data)-TrailerSize {
-		err = fmt.Errorf("the tail has %d bytes, not the %d that were read", trailer.TailBytes, len(data)-TrailerSize)
+		err = fmt.Errorf("the tail has %d bytes, but %d were read", trailer.TailBytes, len(data)-TrailerSize)
 	}
 	if err != nil {
 		return nil, &CorruptError{Position: int64(max(0, len(data)-TrailerSize)), Err: err}
 	}
 	sections := data[:trailer.TailBytes]
 	if got := crc32.Checksum(sections, castagnoli); got != trailer.TailChecksum {
-		return nil, corrupt(trailer.DataBytes, "the tail's checksum is %08x but its bytes have %08x", trailer.TailChecksum,
+		return nil, corrupt(trailer.DataBytes, "the tail's stored checksum is %08x but the computed checksum is %08x",
+			trailer.TailChecksum,
 			got)
 	}
 	t := &Tail{parsedBytes: int32(len(data))}
@@ -63,7 +64,7 @@ func (t *Tail) parseSections(data []byte) error {
 		length := int64(binary.BigEndian.Uint32(data[4:]))
 		data = data[sectionHeaderSize:]
 		if length > int64(len(data)) {
-			return corrupt(position, "section %d of %d bytes runs past the tail's end", kind, length)
+			return corrupt(position, "section %d of %d bytes extends past the end of the tail", kind, length)
 		}
 		if kind <= previous {
 			return corrupt(position, "section %d follows section %d", kind, previous)
@@ -107,14 +108,14 @@ func (t *Tail) parseSection(kind int, flags uint16, data []byte) error {
 		return nil
 	}
 	if flags&sectionMustBeKnown != 0 {
-		return fmt.Errorf("it must be understood and this program does not know it")
+		return fmt.Errorf("the section is mandatory but not supported by this release")
 	}
 	return nil
 }
 
 func (t *Tail) parseIdentity(data []byte) error {
 	if len(data) < identityFixedSize {
-		return fmt.Errorf("%d bytes are too few", len(data))
+		return fmt.Errorf("too short: %d bytes", len(data))
 	}
 	t.ClusterID, t.Partition.ID = kafka.UUID(data[:16]), kafka.TopicID(data[16:32])
 	t.Partition.Partition = int32(binary.BigEndian.Uint32(data[32:]))
@@ -124,7 +125,7 @@ func (t *Tail) parseIdentity(data []byte) error {
 
 func (t *Tail) parseRange(data []byte) error {
 	if len(data) != rangeSize {
-		return fmt.Errorf("%d bytes instead of %d", len(data), rangeSize)
+		return fmt.Errorf("%d bytes, expected %d", len(data), rangeSize)
 	}
 	t.BaseOffset, t.EndOffset = int64At(data, 0), int64At(data, 8)
 	t.LeaderEpoch = kafka.LeaderEpoch(binary.BigEndian.Uint32(data[16:]))
@@ -135,7 +136,7 @@ func (t *Tail) parseRange(data []byte) error {
 
 func (t *Tail) parseStatistics(data []byte) error {
 	if len(data) != statisticsSize {
-		return fmt.Errorf("%d bytes instead of %d", len(data), statisticsSize)
+		return fmt.Errorf("%d bytes, expected %d", len(data), statisticsSize)
 	}
 	t.BatchCount, t.RecordCount = int64At(data, 0), int64At(data, 8)
 	t.MinTimestamp, t.MaxTimestamp, t.MaxTimestampOffset = int64At(data, 16), int64At(data, 24), int64At(data, 32)
@@ -145,12 +146,12 @@ func (t *Tail) parseStatistics(data []byte) error {
 
 func (t *Tail) parseChecksums(data []byte) error {
 	if len(data) < 4 {
-		return fmt.Errorf("%d bytes are too few", len(data))
+		return fmt.Errorf("too short: %d bytes", len(data))
 	}
 	t.ChunkBytes = int64(binary.BigEndian.Uint32(data))
 	data = data[4:]
 	if t.ChunkBytes == 0 || int64(len(data)) != 4*chunks(t.DataBytes, t.ChunkBytes) {
-		return fmt.Errorf("%d bytes of checksums do not fit %d bytes of data in chunks of %d", len(data), t.DataBytes,
+		return fmt.Errorf("%d bytes of checksums do not match %d bytes of data in chunks of %d", len(data), t.DataBytes,
 			t.ChunkBytes)
 	}
 	t.Checksums = make([]uint32, len(data)/4)
@@ -193,17 +194,18 @@ func (t *Tail) parseLeaderEpochs(data []byte) error {
 func (t *Tail) check() error {
 	switch {
 	case t.ClusterID.IsZero() || t.Partition.ID.IsZero() || t.Topic == "" || t.Partition.Partition < 0:
-		return corrupt(t.DataBytes, "cluster, topic or partition is not named")
+		return corrupt(t.DataBytes, "the cluster, topic or partition is missing")
 	case t.UploadID.IsZero():
-		return corrupt(t.DataBytes, "the upload is not named")
+		return corrupt(t.DataBytes, "the upload id is missing")
 	case t.BaseOffset < 0 || t.EndOffset <= t.BaseOffset || t.LeaderEpoch < 0:
-		return corrupt(t.DataBytes, "[%d, %d) under leader epoch %d is no range", t.BaseOffset, t.EndOffset, t.LeaderEpoch)
+		return corrupt(t.DataBytes, "invalid range [%d, %d) in leader epoch %d", t.BaseOffset, t.EndOffset, t.LeaderEpoch)
 	case t.LogStartOffset < 0 || t.LogStartOffset > t.BaseOffset:
-		return corrupt(t.DataBytes, "log start offset %d is past the range's begin %d", t.LogStartOffset, t.BaseOffset)
+		return corrupt(t.DataBytes, "log start offset %d is past the start of the range, %d", t.LogStartOffset, t.BaseOffset)
 	case t.IndexBaseOffset < 0 || t.IndexBaseOffset > t.EndOffset:
-		return corrupt(t.DataBytes, "index base %d is past the range's end %d", t.IndexBaseOffset, t.EndOffset)
+		return corrupt(t.DataBytes, "index base offset %d is past the end of the range, %d", t.IndexBaseOffset, t.EndOffset)
 	case t.BatchCount < 0 || t.RecordCount < 0 || (t.BatchCount == 0) != (t.DataBytes == 0):
-		return corrupt(t.DataBytes, "%d batches and %d records do not fit %d bytes", t.BatchCount, t.RecordCount, t.DataBytes)
+		return corrupt(t.DataBytes, "%d batches and %d records do not fit in %d bytes",
+			t.BatchCount, t.RecordCount, t.DataBytes)
 	}
 	for i, start := range t.LeaderEpochs {
 		if i > 0 && (start.Epoch <= t.LeaderEpochs[i-1].Epoch || start.StartOffset < t.LeaderEpochs[i-1].StartOffset) {
@@ -215,7 +217,7 @@ func (t *Tail) check() error {
 
 func checkMultiple(data []byte, entrySize int) error {
 	if len(data)%entrySize != 0 {
-		return fmt.Errorf("%d bytes are no whole number of entries of %d", len(data), entrySize)
+		return fmt.Errorf("%d bytes is not a multiple of the entry size %d", len(data), entrySize)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func ParseTailOf(key string, objectBytes int64, data []byte) (*Tail, error) {
 func completeTail(ctx context.Context, bucket Getter, key string, objectBytes int64, end []byte) ([]byte, error) {
 	trailer, err := ParseTrailer(end)
 	if err == nil && trailer.ObjectBytes() != objectBytes {
-		err = fmt.Errorf("the trailer describes an object of %d bytes, not of %d", trailer.ObjectBytes(), objectBytes)
+		err = fmt.Errorf("the trailer describes an object of %d bytes, but it has %d", trailer.ObjectBytes(), objectBytes)
 	}
 	if err != nil {
 		return nil, &CorruptError{Position: objectBytes - TrailerSize, Err: err}
@@ -77,7 +77,7 @@ func completeTail(ctx context.Context, bucket Getter, key string, objectBytes in
 // checkObject holds a tail against where it was found.
 func (t *Tail) checkObject(key string, objectBytes int64) error {
 	if size := t.DataBytes + int64(t.EncodedBytes()); size != objectBytes {
-		return corrupt(objectBytes-TrailerSize, "the tail describes an object of %d bytes, not of %d", size, objectBytes)
+		return corrupt(objectBytes-TrailerSize, "the tail describes an object of %d bytes, but it has %d", size, objectBytes)
 	}
 	if own := t.Key().String(); own != key {
 		return corrupt(t.DataBytes, "the tail belongs to %s", own)
@@ -95,7 +95,7 @@ func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, 
 	}
 	trailer, err := ParseTrailer(end)
 	if err == nil && trailer.ObjectBytes() != objectBytes {
-		err = fmt.Errorf("the trailer describes an object of %d bytes, not of %d", trailer.ObjectBytes(), objectBytes)
+		err = fmt.Errorf("the trailer describes an object of %d bytes, but it has %d", trailer.ObjectBytes(), objectBytes)
 	}
 	if err != nil {
 		return nil, &CorruptError{Position: objectBytes - int64(len(end)), Err: err}
@@ -114,7 +114,8 @@ func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, 
 		return nil, err // tells more than what is wrong with the batch there
 	}
 	if err == nil && !found.Contents.equal(&tail.Contents) {
-		err = corrupt(tail.DataBytes, "the tail says %+v, the data %+v", tail.Contents.summary(), found.Contents.summary())
+		err = corrupt(tail.DataBytes, "the tail describes %+v, but the data has %+v",
+			tail.Contents.summary(), found.Contents.summary())
 	}
 	return tail, err
 }
@@ -123,7 +124,8 @@ func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, 
 func (t *Tail) firstWrongChunk(found *Contents) error {
 	for i, checksum := range found.Checksums {
 		if checksum != t.Checksums[i] {
-			return corrupt(int64(i)*t.ChunkBytes, "the checksum of the chunk is %08x but its bytes have %08x", t.Checksums[i],
+			return corrupt(int64(i)*t.ChunkBytes, "the chunk's stored checksum is %08x but the computed checksum is %08x",
+				t.Checksums[i],
 				checksum)
 		}
 	}

@@ -72,15 +72,15 @@ func (t Trailer) AppendTo(dst []byte) []byte {
 // ParseTrailer reads the trailer that ends data, the last bytes of an object.
 func ParseTrailer(data []byte) (Trailer, error) {
 	if len(data) < TrailerSize {
-		return Trailer{}, fmt.Errorf("%d bytes are too few for an object's trailer", len(data))
+		return Trailer{}, fmt.Errorf("%d bytes is too short for an object's trailer", len(data))
 	}
 	data = data[len(data)-TrailerSize:]
 	if string(data[trailerMagic:]) != magic {
-		return Trailer{}, fmt.Errorf("not an object of firn: it ends with %q instead of %q", data[trailerMagic:], magic)
+		return Trailer{}, fmt.Errorf("not a firn object: it ends with %q instead of %q", data[trailerMagic:], magic)
 	}
 	want, got := binary.BigEndian.Uint32(data[trailerChecksum:]), crc32.Checksum(data[:trailerChecksum], castagnoli)
 	if want != got {
-		return Trailer{}, fmt.Errorf("the trailer's checksum is %08x but its bytes have %08x", want, got)
+		return Trailer{}, fmt.Errorf("the trailer's stored checksum is %08x but the computed checksum is %08x", want, got)
 	}
 	t := Trailer{
 		DataBytes:    int64(binary.BigEndian.Uint64(data[trailerDataBytes:])),
@@ -91,7 +91,7 @@ func ParseTrailer(data []byte) (Trailer, error) {
 	}
 	reserved := binary.BigEndian.Uint16(data[trailerReserved:])
 	if t.DataBytes < 0 || t.DataBytes > maxDataBytes || t.TailBytes < 0 || t.TailBytes > MaxTailBytes || reserved != 0 {
-		return Trailer{}, fmt.Errorf("the trailer makes no sense: %d bytes of data, %d of tail, reserved %d",
+		return Trailer{}, fmt.Errorf("invalid trailer: %d bytes of data, %d bytes of tail, reserved field %d",
 			t.DataBytes, t.TailBytes, reserved)
 	}
 	return t, nil
@@ -106,7 +106,8 @@ func (t Trailer) check() error {
 		return fmt.Errorf("the object is of kind %d, not a segment", t.Kind)
 	}
 	if t.Version != formatVersion {
-		return fmt.Errorf("the segment object has format version %d; this program reads version %d", t.Version, formatVersion)
+		return fmt.Errorf("the segment object has format version %d, but this release reads version %d",
+			t.Version, formatVersion)
 	}
 	return nil
 }

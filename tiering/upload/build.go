@@ -19,7 +19,7 @@ import (
 
 // errNotSaved: the log has been flushed to the segment's end, but what else it keeps about that place is still on its
 // way into the state database. It will be there in a moment.
-var errNotSaved = errors.New("the producers at the segment's end are not saved yet")
+var errNotSaved = errors.New("the producer state at the end of the segment is not saved yet")
 
 // notSavedWait is that moment.
 const notSavedWait = 20 * time.Millisecond
@@ -61,7 +61,7 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 	object, err := seal(ctx, files, tail)
 	if segment.IsCorrupt(err) {
 		// If the data is sound without the indexes, those are wrong. Look-ups in the object are slower, and right.
-		t.logger().Warn("a segment's indexes do not fit it", "segment", job.SegmentBase, "err", err)
+		t.logger().Warn("segment indexes do not match the segment", "segment", job.SegmentBase, "err", err)
 		object, err = seal(ctx, storage.SegmentFiles{Data: files.Data}, tail)
 	}
 	if err != nil {

@@ -22,11 +22,11 @@ const maxAhead = 4
 
 var (
 	// errMoved: the remote end is not where the upload begins.
-	errMoved = errors.New("the remote end has moved")
+	errMoved = errors.New("the remote end offset has moved")
 	// errRewritten: the log cleaner has put another segment in the place of the one that was to be copied.
-	errRewritten = errors.New("the segment was compacted together with its neighbours")
+	errRewritten = errors.New("compaction combined the segment with adjacent segments")
 	// errLapsed: the upload took so long to be committed that its id is no longer reserved.
-	errLapsed = errors.New("the upload's reservation has lapsed")
+	errLapsed = errors.New("the upload's reservation has expired")
 )
 
 // flight is one segment on its way into the bucket.
@@ -140,13 +140,13 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 			}
 			return entry, nil
 		case ctx.Err() != nil || errors.Is(err, errFenced) || isLasting(err):
-			return entry, fmt.Errorf("copy segment %d: %w", job.SegmentBase, err)
+			return entry, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err)
 		}
 		wait := delay.next()
 		if errors.Is(err, errNotSaved) {
 			wait = notSavedWait
 		} else {
-			t.failed(job.BaseOffset, fmt.Errorf("copy segment %d: %w", job.SegmentBase, err))
+			t.failed(job.BaseOffset, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err))
 		}
 		if retry.Sleep(ctx, wait) != nil {
 			return entry, ctx.Err()
@@ -260,7 +260,7 @@ func (t *Task) isCommitted(upload kafka.UUID) (bool, error) {
 func (t *Task) committed(entry command.SegmentEntry) {
 	t.uploader.metrics.bytes.WithLabelValues(t.partition.Name.Topic).Add(float64(entry.ObjectBytes))
 	t.uploader.metrics.lastCommit.SetToCurrentTime()
-	t.logger().Info("a segment is in the bucket", "base", entry.BaseOffset, "end", entry.EndOffset,
+	t.logger().Info("uploaded segment", "base", entry.BaseOffset, "end", entry.EndOffset,
 		"bytes", entry.ObjectBytes, "upload", entry.UploadID.Hex())
 	if t.options.Events.Committed != nil {
 		t.options.Events.Committed(t.partition.Name, entry)

@@ -23,24 +23,24 @@ func newMetrics(registerer prometheus.Registerer, maxTopics int) metrics {
 		return pertopic.NewCounter("kafka_server_brokertopicmetrics_"+name, help, maxTopics)
 	}
 	m := metrics{
-		bytes:    perTopic("remotecopybytes_total", "Bytes of the objects that became part of the log."),
-		requests: perTopic("remotecopyrequests_total", "Attempts to copy a segment to the object store."),
-		errors:   perTopic("remotecopyerrors_total", "What failed while copying segments, and will be tried again."),
+		bytes:    perTopic("remotecopybytes_total", "Bytes of the segments that were uploaded and committed."),
+		requests: perTopic("remotecopyrequests_total", "Attempts to upload a segment."),
+		errors:   perTopic("remotecopyerrors_total", "Failed segment uploads, which will be retried."),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "firn_tier_upload_seconds", Help: "How long it takes to copy one segment.",
+			Name: "firn_tier_upload_seconds", Help: "Duration of one segment upload.",
 			Buckets: prometheus.ExponentialBuckets(0.01, 4, 8),
 		}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_tier_uploads_in_flight", Help: "Uploads under way."}),
+			Name: "firn_tier_uploads_in_flight", Help: "Uploads in progress."}),
 		stuck: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_uploads_stuck_total", Help: "Uploads that did not end although their deadline was over."}),
+			Name: "firn_tier_uploads_stuck_total", Help: "Uploads that were still running after their deadline."}),
 		sealed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_manifest_sealed_total", Help: "Parts of manifests that were sealed into objects."}),
+			Name: "firn_tier_manifest_sealed_total", Help: "Manifest objects sealed."}),
 		lastCommit: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firn_tier_last_commit_seconds", Help: "When the last object became part of a log, in Unix time."}),
+			Name: "firn_tier_last_commit_seconds", Help: "Unix time at which the last uploaded segment was committed."}),
 		throttled: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_upload_throttled_seconds_total",
-			Help: "Seconds that uploads have waited for remote.log.manager.copy.max.bytes.per.second."}),
+			Help: "Seconds that uploads were throttled by remote.log.manager.copy.max.bytes.per.second."}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.bytes, m.requests, m.errors, m.seconds, m.inFlight, m.stuck, m.sealed, m.lastCommit,

@@ -31,7 +31,8 @@ type GapError struct {
 
 // Error prints both borders.
 func (e *GapError) Error() string {
-	return fmt.Sprintf("the remote part ends at offset %d but the local log begins at %d: the records between are missing",
+	return fmt.Sprintf("the remote segments end at offset %d but the local log starts at %d: the records in between are "+
+		"missing",
 		e.RemoteEnd, e.LocalStart)
 }
 

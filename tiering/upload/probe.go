@@ -48,7 +48,7 @@ func (u *Uploader) probe(ctx context.Context) error {
 	}
 	u.failures.Store(0)
 	if err := u.options.Bucket.Delete(ctx, key); err != nil {
-		u.options.Logger.Info("failed to delete the probe object; it does no harm", "key", key, "err", err)
+		u.options.Logger.Info("failed to delete the probe object, which is harmless", "key", key, "err", err)
 	}
 	return nil
 }

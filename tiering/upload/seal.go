@@ -50,7 +50,7 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 		case errors.Is(err, command.ErrTierMoved) && tier.Version != seen: // a merge came first, which is no failure
 			return tier, nil
 		default:
-			t.failed(-1, fmt.Errorf("seal a part of the manifest: %w", err))
+			t.failed(-1, fmt.Errorf("seal a manifest object: %w", err))
 			t.sealing.again = time.Now().Add(t.sealing.retry.next())
 			return tier, nil
 		}
@@ -92,7 +92,7 @@ func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState,
 		return next, err
 	}
 	t.uploader.metrics.sealed.Inc()
-	t.logger().Info("a part of the manifest is sealed", "base", reference.BaseOffset, "end", reference.EndOffset,
+	t.logger().Info("sealed manifest object", "base", reference.BaseOffset, "end", reference.EndOffset,
 		"level", reference.Level, "segments", reference.Segments, "upload", upload.Hex())
 	return next, nil
 }

@@ -81,7 +81,7 @@ func (t *Task) Run(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case errors.Is(err, errFenced):
-			t.logger().Info("stops copying segments", "reason", err)
+			t.logger().Info("stopped uploading segments", "reason", err)
 			return
 		case errors.Is(err, errNoLog): // the replica reports it, and another one will lead
 			t.logger().Debug("cannot upload without a log", "err", err)
@@ -105,7 +105,7 @@ func (t *Task) logger() *slog.Logger {
 // failed counts and reports what will be tried again.
 func (t *Task) failed(baseOffset int64, err error) {
 	t.uploader.metrics.errors.WithLabelValues(t.partition.Name.Topic).Inc()
-	t.logger().Log(context.Background(), kafka.RetryLevel(err), "copying segments has failed and will be tried again",
+	t.logger().Log(context.Background(), kafka.RetryLevel(err), "failed to upload segments, retrying",
 		"segment", baseOffset, "err", err)
 	if t.options.Events.Failed != nil {
 		t.options.Events.Failed(t.partition.Name, baseOffset, err)
@@ -121,7 +121,7 @@ func (t *Task) log() (*storage.Log, error) {
 		return nil, fmt.Errorf("%w: %w", errNoLog, err)
 	}
 	if log.TopicID() != t.partition.ID.ID {
-		return nil, fmt.Errorf("the log of %s is that of topic %s, not of %s: %w",
+		return nil, fmt.Errorf("the log of %s belongs to topic %s, not to %s: %w",
 			t.partition.Name, log.TopicID(), t.partition.ID.ID, kafka.InconsistentTopicID)
 	}
 	return log, nil
@@ -228,8 +228,8 @@ func (t *Task) empty(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	t.logger().Info("remote storage was switched off: what was remote is no part of the log any more",
-		"segments", tier.Segments, "log start", start)
+	t.logger().Info("tiered storage was disabled; the remote segments are no longer part of the log",
+		"segments", tier.Segments, "log_start", start)
 	return nil
 }
 

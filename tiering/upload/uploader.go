@@ -120,7 +120,7 @@ func (u *Uploader) NewTask(partition Partition, settings Settings, random *rand.
 }
 
 // errStuck: the store neither finished nor gave up.
-var errStuck = errors.New("the object store has not answered long after the deadline")
+var errStuck = errors.New("the object store has not responded long after the deadline")
 
 // stuckAfter is how long a put may take to notice that its deadline is over.
 const stuckAfter = 10 * time.Second
@@ -176,7 +176,7 @@ func (u *Uploader) discard(key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), u.options.Deadline)
 	defer cancel()
 	if err := u.options.Bucket.Delete(ctx, key); err != nil {
-		u.options.Logger.Warn("an object of an upload that was given up may be left in the bucket", "key", key, "err", err)
+		u.options.Logger.Warn("abandoned upload may have left an object in the bucket", "key", key, "err", err)
 	}
 }
 

@@ -29,9 +29,9 @@ func (w *watch) tell() {
 	sent := w.sent.Load()
 	attributes := []any{"key", w.key, "bytes", w.size, "sent", sent, "for", time.Since(w.begun).Round(time.Second)}
 	if sent == w.told {
-		w.logger.Warn("an upload does not move", attributes...)
+		w.logger.Warn("upload is making no progress", attributes...)
 	} else {
-		w.logger.Info("an upload is under way", attributes...)
+		w.logger.Info("upload is in progress", attributes...)
 	}
 	w.told = sent
 }

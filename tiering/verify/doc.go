@@ -1,7 +1,4 @@
-// Package verify compares the manifests with the bucket: it checks that each object exists and is undamaged, and finds
-// objects that belong to nothing. A node runs one Verifier, which verifies on request, and everything from time to
-// time. After a restart it continues where it was, and it keeps to a budget of bytes. It only reads: it reports what is
-// wrong and changes nothing.
-//
-// Metrics: firn_tier_verify_objects_total, firn_tier_verify_bytes_total, firn_tier_verify_findings.
+// Package verify compares the manifests with the bucket: it checks that each object exists and is intact, and finds
+// objects that nothing refers to. A node runs one Verifier, which verifies on request, and verifies everything
+// periodically. It resumes after a restart and stays within a byte rate. It only reports problems and changes nothing.
 package verify

@@ -11,11 +11,11 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		objects: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_verify_objects_total", Help: "Objects in the bucket that were held against the manifest."}),
+			Name: "firn_tier_verify_objects_total", Help: "Objects in the bucket that were checked against the manifest."}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firn_tier_verify_bytes_total", Help: "Bytes of objects that were read to check them."}),
+			Name: "firn_tier_verify_bytes_total", Help: "Bytes of objects read for verification."}),
 		findings: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firn_tier_verify_findings", Help: "What the last verification that came to its end has found, by kind."},
+			Name: "firn_tier_verify_findings", Help: "Findings of the last completed verification, by kind."},
 			[]string{"kind"}),
 	}
 	for _, kind := range Kinds() {

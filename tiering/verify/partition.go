@@ -211,7 +211,7 @@ func (p *partition) checkSize(item command.Item, object objectstore.ObjectInfo) 
 		size = int64(item.SealedBytes)
 	}
 	if size != object.Size {
-		p.find(Size, item, object.Key, fmt.Sprintf("it has %d bytes instead of %d", object.Size, size))
+		p.find(Size, item, object.Key, fmt.Sprintf("it has %d bytes, expected %d", object.Size, size))
 	}
 }
 
@@ -234,7 +234,7 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 	}
 	still, err := p.options.Manifests.Has(ctx, key)
 	if still && err == nil {
-		p.find(Missing, item, name, "the manifest has it and the bucket has not")
+		p.find(Missing, item, name, "it is listed in the manifest but missing from the bucket")
 	}
 	return err
 }
@@ -321,7 +321,7 @@ func (p *partition) examine(ctx context.Context, key string, entry command.Segme
 		return err
 	}
 	if told := tail.Entry(); !sameSegment(told, entry) || tail.Partition != p.tp {
-		p.find(Damaged, entry, key, fmt.Sprintf("its tail says %+v, the manifest %+v", told, entry))
+		p.find(Damaged, entry, key, fmt.Sprintf("its tail describes %+v, but the manifest lists %+v", told, entry))
 	}
 	return nil
 }
@@ -357,7 +357,7 @@ func (p *partition) report(finding Finding) {
 	if len(p.progress.Findings) < maxFindings {
 		p.progress.Findings = append(p.progress.Findings, finding)
 	}
-	p.options.Logger.Error("the bucket is not as it should be", "finding", string(finding.Kind), "key", finding.Key,
+	p.options.Logger.Error("bucket verification found a problem", "finding", string(finding.Kind), "key", finding.Key,
 		"detail", finding.Detail)
 }
 

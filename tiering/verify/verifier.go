@@ -124,7 +124,7 @@ type Progress struct {
 }
 
 // ErrBusy says that a verification that somebody has asked for is under way.
-var ErrBusy = errors.New("a verification is under way already: see `firn tier verify --status`")
+var ErrBusy = errors.New("a verification is already in progress: see `firn tier verify --status`")
 
 // Verifier verifies the bucket. Its methods may be called concurrently.
 type Verifier struct {
@@ -149,12 +149,12 @@ func New(options Options) *Verifier {
 // Start begins a verification. It takes the place of a scrub that is under way, and not of one that was asked for.
 func (v *Verifier) Start(request Request) error {
 	if !slices.Contains(Depths(), request.Depth) {
-		return fmt.Errorf("there is no depth %q: it is one of %v", request.Depth, Depths())
+		return fmt.Errorf("unknown depth %q: use one of %v", request.Depth, Depths())
 	}
 	img := v.options.Metadata.Image()
 	for _, name := range request.Topics {
 		if topic, found := img.Topic(name); !found || !tiered(topic) {
-			return fmt.Errorf("topic %s is not tiered here: %w", name, kafka.UnknownTopicOrPartition)
+			return fmt.Errorf("topic %s is not a tiered topic of this cluster: %w", name, kafka.UnknownTopicOrPartition)
 		}
 	}
 	v.mu.Lock()
@@ -258,13 +258,13 @@ func (v *Verifier) step(ctx context.Context) time.Duration {
 		return 0 // somebody wants something else, or this is the end
 	case err != nil:
 		v.progress.Err = err.Error()
-		v.options.Logger.Warn("verifying the bucket cannot go on and is tried again", "err", err)
+		v.options.Logger.Warn("bucket verification failed, retrying", "err", err)
 		v.save()
 		return retryAfter
 	}
 	v.progress.Running, v.progress.EndedAt, v.progress.Err = false, time.Now().UnixMilli(), ""
 	v.metrics.ended(v.progress)
-	v.options.Logger.Info("the bucket was verified", "depth", string(v.progress.Depth), "objects", v.progress.Objects,
+	v.options.Logger.Info("verified bucket", "depth", string(v.progress.Depth), "objects", v.progress.Objects,
 		"findings", len(v.progress.Findings))
 	v.save()
 	return 0
@@ -296,7 +296,7 @@ func (v *Verifier) load() {
 		err = json.Unmarshal(data, &v.progress)
 	}
 	if err != nil {
-		v.options.Logger.Warn("how far the verification of the bucket was is not known any more", "err", err)
+		v.options.Logger.Warn("failed to load verification progress", "err", err)
 		v.progress = Progress{}
 	}
 	if v.progress.Found == nil {
@@ -312,6 +312,6 @@ func (v *Verifier) save() {
 		err = v.options.Store.Set(progressKey, data)
 	}
 	if err != nil {
-		v.options.Logger.Warn("how far the verification of the bucket is cannot be noted", "err", err)
+		v.options.Logger.Warn("failed to save verification progress", "err", err)
 	}
 }

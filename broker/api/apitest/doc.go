@@ -1,3 +1,3 @@
-// Package apitest has a well-formed request of each API, for tests that ask all of them: those of rights in package
-// api, and the comparison with Apache Kafka. The product does not import it.
+// Package apitest provides a well-formed request for each API, for tests that send all of them: the authorization tests
+// of package api, and the comparison with Apache Kafka. The product does not import it.
 package apitest

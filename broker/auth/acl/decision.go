@@ -28,7 +28,7 @@ type Decision struct {
 func (d Decision) String() string {
 	switch {
 	case d.Reason == NoAuthorizer:
-		return "there is no authorizer"
+		return "no authorizer is configured"
 	case d.Reason == SuperUser:
 		return "the principal is in super.users"
 	case d.Reason == ByRule:

@@ -136,7 +136,7 @@ func CheckHost(host string) error {
 		return nil
 	}
 	if hosts, err := netip.ParsePrefix(host); err != nil || hosts.Addr().Is4In6() {
-		return fmt.Errorf("the host %.64q is no range of addresses: write it like 10.0.0.0/8 or fd00::/8: %w", host,
+		return fmt.Errorf("host %.64q is not a valid address range: use the form 10.0.0.0/8 or fd00::/8: %w", host,
 			kafka.InvalidRequest)
 	}
 	return nil

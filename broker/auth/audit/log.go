@@ -236,7 +236,7 @@ func (l *Log) flush() {
 	}
 	for k, count := range w.leftOut {
 		if count > 0 {
-			l.logger.Warn("too many events for a line each", "event", kind(k).String(), "left_out", count)
+			l.logger.Warn("suppressed audit events because there are too many", "event", kind(k).String(), "left_out", count)
 		}
 	}
 }

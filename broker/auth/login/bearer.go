@@ -48,20 +48,20 @@ func (l *Listener) verify(ctx context.Context, text string) (*identity, error) {
 	}
 	token, err := jwt.ParseSigned(text, algorithms())
 	if err != nil {
-		return nil, errors.New("the token is no JWT with a signature by RSA, ECDSA or EdDSA")
+		return nil, errors.New("the token is not a JWT signed with RSA, ECDSA or EdDSA")
 	}
 	header := token.Headers[0]
 	if !slices.ContainsFunc(l.keys.find(ctx, header.KeyID), func(key jose.JSONWebKey) bool {
 		return (key.Algorithm == "" || key.Algorithm == header.Algorithm) && token.Claims(key.Key) == nil
 	}) {
-		return nil, errors.New("no key from sasl.oauthbearer.jwks.endpoint.url has signed the token")
+		return nil, errors.New("the token is not signed by a key from sasl.oauthbearer.jwks.endpoint.url")
 	}
 	var (
 		claims jwt.Claims
 		all    map[string]any
 	)
 	if token.UnsafeClaimsWithoutVerification(&claims, &all) != nil { // verified above
-		return nil, errors.New("the claims of the token cannot be read")
+		return nil, errors.New("the token's claims cannot be parsed")
 	}
 	subject, _ := all[l.config.Tokens.SubjectClaim].(string)
 	return l.config.Tokens.judge(claims, strings.TrimSpace(subject), time.Now())
@@ -75,17 +75,17 @@ func (c *TokenConfig) judge(claims jwt.Claims, subject string, now time.Time) (*
 	}
 	switch {
 	case claims.Expiry == nil || claims.IssuedAt == nil:
-		return nil, errors.New("the token lacks exp or iat")
+		return nil, errors.New("the token has no exp or no iat claim")
 	case !expires.After(now):
 		return nil, errors.New("the token has expired")
 	case claims.IssuedAt.Time().After(latest) || claims.NotBefore.Time().After(latest):
-		return nil, errors.New("the token is not valid yet: compare the clocks")
+		return nil, errors.New("the token is not valid yet: check for clock skew")
 	case c.Issuer != "" && claims.Issuer != c.Issuer:
 		return nil, errors.New("the token's issuer is not sasl.oauthbearer.expected.issuer")
 	case len(c.Audiences) > 0 && !slices.ContainsFunc(c.Audiences, claims.Audience.Contains):
 		return nil, errors.New("the token's audience is not in sasl.oauthbearer.expected.audience")
 	case subject == "":
-		return nil, errors.New("the token lacks the claim of sasl.oauthbearer.sub.claim.name")
+		return nil, errors.New("the token lacks the claim named by sasl.oauthbearer.sub.claim.name")
 	}
 	return &identity{user: subject, expires: expires}, nil
 }

@@ -37,7 +37,7 @@ type Client struct {
 // LogIn logs in on a new connection. It reads nothing beyond the login. After an error the connection is of no use.
 func (c *Client) LogIn(ctx context.Context, conn net.Conn) error {
 	if err := bounded(ctx, conn, func(ctx context.Context) error { return c.logIn(ctx, conn) }); err != nil {
-		return fmt.Errorf("log in as %s by %s: %w", c.User, c.Mechanism, err)
+		return fmt.Errorf("authenticate as %s with %s: %w", c.User, c.Mechanism, err)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (c *Client) logIn(ctx context.Context, conn net.Conn) error {
 			return err
 		}
 		if code := kafka.Errno(answer.ErrorCode); code != kafka.None {
-			return fmt.Errorf("the other node does not take username and password of sasl.jaas.config: %w", code)
+			return fmt.Errorf("the other node rejected the username and password in sasl.jaas.config: %w", code)
 		}
 		done, message, err = session.Challenge(answer.SASLAuthBytes)
 	}
@@ -98,7 +98,7 @@ func roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) erro
 	return response.ReadFrom(frame[correlationIDSize:])
 }
 
-var errNoSASL = errors.New("the other side does not speak SASL: compare listener.security.protocol.map of the nodes")
+var errNoSASL = errors.New("the other node does not use SASL: compare listener.security.protocol.map on both nodes")
 
 func readFrame(from io.Reader) ([]byte, error) {
 	var size uint32

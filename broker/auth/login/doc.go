@@ -1,5 +1,6 @@
-// Package login finds out who a client is, by SASL: PLAIN against the users of a listener's settings, SCRAM against the
-// verifiers in the metadata, OAUTHBEARER against an issuer's keys. The server has a Session for each connection, nodes
-// log in to each other by Client and Listener.Accept, and the HTTP listener has passwords and tokens checked. It never
-// decides what a user may do, never stores a password, and puts no password, proof or token into an error or a log.
+// Package login authenticates clients with SASL: PLAIN against the users in a listener's settings, SCRAM against the
+// credentials in the metadata, and OAUTHBEARER against an issuer's keys. The server keeps a Session for each
+// connection, nodes authenticate to each other with Client and Listener.Accept, and the HTTP listener checks passwords
+// and tokens here. The package does no authorization, stores no password, and never puts a password, proof or token
+// into an error or a log.
 package login

@@ -54,12 +54,12 @@ func decodeFirstUsers(data []byte) (credentials []access.Credential, err error) 
 		return nil, err
 	}
 	if file.Version != firstUsersVersion {
-		return nil, fmt.Errorf("version %d is not known to this program", file.Version)
+		return nil, fmt.Errorf("version %d is not supported by this release", file.Version)
 	}
 	for _, one := range file.Credentials {
 		mechanism, known := scramMechanism(one.Mechanism)
 		if !known {
-			return nil, fmt.Errorf("mechanism %q is not known", one.Mechanism)
+			return nil, fmt.Errorf("unknown mechanism %q", one.Mechanism)
 		}
 		credential := access.Credential{
 			User: one.User, Mechanism: mechanism, Iterations: one.Iterations, Salt: one.Salt, StoredKey: one.StoredKey,

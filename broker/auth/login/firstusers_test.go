@@ -60,11 +60,11 @@ func TestUsersOfAListLogIn(t *testing.T) {
 
 func TestMistakesInAListOfUsersAreToldWithoutItsText(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "no line", "\nsecret": "line 2: NAME:PASSWORD", "a:": "empty", ":secret": "name of a user",
+		"": "no NAME:PASSWORD line", "\nsecret": "line 2: expected NAME:PASSWORD", "a:": "empty", ":secret": "name of a user",
 		"SCRAM-SHA-1=[name=a,password=secret]":                         "SCRAM-SHA-512",
 		"SCRAM-SHA-256=[name=a,password=my,secret]":                    "quotes",
 		"SCRAM-SHA-256=[name=a,password=secret,iterations=2000000000]": "4096 to 16384",
-		"SCRAM-SHA-256=[name=a,saltedpassword=secret]":                 "with salt",
+		"SCRAM-SHA-256=[name=a,saltedpassword=secret]":                 "requires salt",
 	} {
 		if _, err := ParseUserList(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v, want %s", text, err, want)

@@ -13,7 +13,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-var errNoUsableKey = errors.New("the key set has no usable RSA, EC or Ed25519 key for signatures")
+var errNoUsableKey = errors.New("the key set has no usable RSA, EC or Ed25519 signing key")
 
 // fetchedKeys is the content of a JSON Web Key Set (RFC 7517). Keys for encryption are in neither list.
 type fetchedKeys struct {
@@ -40,7 +40,7 @@ func readKeys(from io.Reader) (keys fetchedKeys, err error) {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.NewDecoder(io.LimitReader(from, maxKeySetBytes)).Decode(&set); err != nil {
-		return keys, fmt.Errorf("it is no key set in JSON of up to %d bytes: %w", maxKeySetBytes, err)
+		return keys, fmt.Errorf("not a JSON key set of at most %d bytes: %w", maxKeySetBytes, err)
 	}
 	if set.Keys == nil {
 		return keys, errors.New(`it has no "keys": the URL is what the issuer calls jwks_uri`)

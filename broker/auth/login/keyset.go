@@ -64,7 +64,7 @@ func newKeySet(logger *slog.Logger, via network.Network, config *TokenConfig, me
 		},
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if len(before) > maxRedirects || config.KeySet.Scheme == "https" && next.URL.Scheme != "https" {
-				return errors.New("it redirects too often, or away from https")
+				return errors.New("too many redirects, or a redirect away from https")
 			}
 			return nil
 		},
@@ -122,10 +122,10 @@ func (k *keySet) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		switch err := k.refresh(ctx); {
 		case err == nil && backoff > 0:
-			k.logger.Info("the keys for tokens have been fetched again")
+			k.logger.Info("fetched the token issuer's keys after earlier failures")
 			backoff = 0
 		case err != nil && backoff == 0 && ctx.Err() == nil:
-			k.logger.Warn("the keys for tokens cannot be fetched; those that are known stay",
+			k.logger.Warn("failed to fetch the token issuer's keys; keeping the cached keys",
 				"url", withoutCredentials(*k.config.KeySet), "err", err)
 			backoff = k.config.Backoff
 		default:
@@ -174,7 +174,7 @@ func (k *keySet) refresh(ctx context.Context) error {
 func (k *keySet) report(dropped []string) {
 	k.metrics.keysDropped.Add(float64(len(dropped)))
 	if len(dropped) > 0 && !slices.Equal(dropped, k.dropped) {
-		k.logger.Warn("keys of the token issuer cannot be used, so tokens signed with them are rejected",
+		k.logger.Warn("found unusable keys of the token issuer; tokens signed with them are rejected",
 			"count", len(dropped), "keys", dropped[:min(len(dropped), maxKeysLogged)])
 	}
 	k.dropped = dropped
@@ -203,7 +203,7 @@ func (k *keySet) fetch(ctx context.Context) (fetchedKeys, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fetchedKeys{}, fmt.Errorf("the answer has status %d", response.StatusCode)
+		return fetchedKeys{}, fmt.Errorf("unexpected HTTP status %d", response.StatusCode)
 	}
 	return readKeys(response.Body)
 }

@@ -100,13 +100,15 @@ func refuse(why reason, detail string) *refusal { return &refusal{reason: why, d
 
 func refusePassword(user string, known bool) *refusal {
 	if !known {
-		return refuse(unknownUser, "there is no such user for this mechanism")
+		return refuse(unknownUser, "the user does not exist for this mechanism")
 	}
 	return &refusal{reason: wrongPassword, detail: "the password is wrong", user: user}
 }
 
 // refuseProxy refuses a client that wants to act for somebody else (CVE-2017-12610).
-func refuseProxy() *refusal { return refuse(otherUser, "the authorization id is not the user's name") }
+func refuseProxy() *refusal {
+	return refuse(otherUser, "the authorization id differs from the user name")
+}
 
 // report counts and audits a refusal, and makes an error of it for this node's log.
 func (l *Listener) report(from netip.Addr, mechanism string, refused *refusal) error {
@@ -116,7 +118,7 @@ func (l *Listener) report(from netip.Addr, mechanism string, refused *refusal) e
 	}
 	l.metrics.reasons.WithLabelValues(string(refused.reason)).Inc()
 	l.audit.LoginFailed(who, l.name, mechanism, refused.detail)
-	return fmt.Errorf("the login has failed: %s", refused.detail)
+	return fmt.Errorf("authentication failed: %s", refused.detail)
 }
 
 // after is closed when some time has passed.

@@ -24,21 +24,23 @@ func newMetrics(registry prometheus.Registerer, listener string) *metrics {
 	}
 	m := &metrics{
 		first: outcomes{
-			counter(kafka+"successful_authentication_total", "Connections that have logged in."),
-			counter(kafka+"failed_authentication_total", "Connections whose login has failed."),
+			counter(kafka+"successful_authentication_total", "Connections that authenticated successfully."),
+			counter(kafka+"failed_authentication_total", "Connections that failed to authenticate."),
 		},
 		again: outcomes{
-			counter(kafka+"successful_reauthentication_total", "Logins that were renewed."),
-			counter(kafka+"failed_reauthentication_total", "Logins whose renewal has failed."),
+			counter(kafka+"successful_reauthentication_total", "Successful re-authentications."),
+			counter(kafka+"failed_reauthentication_total", "Failed re-authentications."),
 		},
-		expired:        counter(kafka+"expired_connections_killed_count", "Connections closed because their login was over."),
-		revoked:        counter("firn_login_revoked_total", "Connections closed because their user was deleted."),
-		repeatedNonces: counter("firn_login_repeated_nonces_total", "SCRAM logins as librdkafka before 2.6.1 makes them."),
-		keyFetches:     counter("firn_login_key_set_fetches_total", "Tries to fetch the keys of the issuer of tokens."),
-		keyFailures:    counter("firn_login_key_set_failures_total", "Those of these tries that have failed."),
-		keysDropped:    counter("firn_login_key_set_dropped_keys_total", "Unusable keys, counted at each fetch."),
+		expired: counter(kafka+"expired_connections_killed_count", "Connections closed because their session "+
+			"expired."),
+		revoked: counter("firn_login_revoked_total", "Connections closed because their user was deleted."),
+		repeatedNonces: counter("firn_login_repeated_nonces_total", "SCRAM authentications in the non-standard form of "+
+			"librdkafka before 2.6.1."),
+		keyFetches:  counter("firn_login_key_set_fetches_total", "Attempts to fetch the token issuer's keys."),
+		keyFailures: counter("firn_login_key_set_failures_total", "Failed attempts to fetch the token issuer's keys."),
+		keysDropped: counter("firn_login_key_set_dropped_keys_total", "Unusable keys, counted at each fetch."),
 		reasons: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firn_login_failures_total", Help: "Failed logins, those over HTTP included.", ConstLabels: labels,
+			Name: "firn_login_failures_total", Help: "Failed authentications, including those over HTTP.", ConstLabels: labels,
 		}, []string{"reason"}),
 	}
 	for _, why := range []reason{noLogin, wrongMechanism, malformed, unknownUser, wrongPassword, badToken, otherUser} {

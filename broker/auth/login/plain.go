@@ -11,7 +11,7 @@ import (
 func (l *Listener) plainStep(_ context.Context, message []byte) ([]byte, *identity, *refusal) {
 	parts := strings.SplitN(string(message), "\x00", 4)
 	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {
-		return nil, nil, refuse(malformed, "the message is not an authorization id, a name and a password")
+		return nil, nil, refuse(malformed, "the message must consist of an authorization id, a user name and a password")
 	}
 	actsFor, user, password := parts[0], parts[1], parts[2]
 	if actsFor != "" && actsFor != user {

@@ -35,7 +35,7 @@ func (e *scramExchange) step(_ context.Context, message []byte) ([]byte, *identi
 	case len(message) > maxScramMessage:
 		return nil, nil, refuse(malformed, "the message is too long")
 	case strings.Contains(string(message), ",m="):
-		return nil, nil, refuse(malformed, "the client demands an extension of SCRAM")
+		return nil, nil, refuse(malformed, "the client requires an unsupported SCRAM extension")
 	case e.transcript == "":
 		challenge, refused := e.first(string(message))
 		return challenge, nil, refused
@@ -48,13 +48,14 @@ func (e *scramExchange) first(message string) ([]byte, *refusal) {
 	actsFor, bare, ok := cutHeader(message)
 	fields := strings.SplitN(bare, ",", 3)
 	if !ok || len(fields) < 2 {
-		return nil, refuse(malformed, "the first message is not of SCRAM")
+		return nil, refuse(malformed, "invalid SCRAM client-first message")
 	}
 	user, named := parseName(fields[0], "n=")
 	nonce, found := strings.CutPrefix(fields[1], "r=")
 	switch {
 	case !named || !found || nonce == "":
-		return nil, refuse(malformed, "the first message lacks a nonce, or a name with , and = written as =2C and =3D")
+		return nil, refuse(malformed, "the client-first message lacks a nonce, or a user name with , and = escaped as =2C "+
+			"and =3D")
 	case actsFor != "" && actsFor != user:
 		return nil, refuseProxy()
 	}
@@ -74,12 +75,12 @@ func (e *scramExchange) last(message string) ([]byte, *identity, *refusal) {
 	fields := strings.SplitN(proved, ",", 3)
 	if err != nil || len(proof) != hashOf(e.mechanism)().Size() || len(fields) < 2 ||
 		fields[0] != e.binding && fields[0] != usualBinding {
-		return nil, nil, refuse(malformed, "the last message is not of SCRAM")
+		return nil, nil, refuse(malformed, "invalid SCRAM client-final message")
 	}
 	// librdkafka before 2.6.1 puts its own nonce in front once more. The proof covers ours all the same.
 	nonce, found := strings.CutPrefix(fields[1], "r=")
 	if !found || !strings.HasSuffix(nonce, e.nonce) {
-		return nil, nil, refuse(malformed, "the nonce is not that of this login")
+		return nil, nil, refuse(malformed, "the nonce does not match")
 	}
 	id := e.credential.ID()
 	credential, known := e.listener.credential(id) // anew: the password may have been changed since

@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	errExpired = errors.New("the login is over and was not renewed")
+	errExpired = errors.New("the session expired without re-authentication")
 	errRevoked = errors.New("the user was deleted")
 )
 
@@ -91,9 +91,9 @@ func (s *Session) Admit(key int16, size int32, now time.Time) error {
 			return errExpired
 		}
 	case !s.expects(key):
-		return s.fail(refuse(noLogin, "the client asks without a login: its security.protocol must be one with SASL"))
+		return s.fail(refuse(noLogin, "the client sent a request before authenticating: its security.protocol must use SASL"))
 	case size < 0 || size > s.listener.config.MaxFrameBytes:
-		return s.fail(refuse(malformed, "a request is larger than sasl.server.max.receive.size"))
+		return s.fail(refuse(malformed, "a request exceeds sasl.server.max.receive.size"))
 	case key == wire.KeyApiVersions:
 		s.greetings++
 	}
@@ -140,7 +140,7 @@ func (s *Session) handshake(request *kmsg.SASLHandshakeRequest) (kmsg.Response, 
 	if !slices.Contains(response.SupportedMechanisms, request.Mechanism) {
 		response.ErrorCode = int16(kafka.UnsupportedSASLMechanism)
 		return response, s.delayed(s.fail(refuse(wrongMechanism,
-			"the client's sasl.mechanism is not in sasl.enabled.mechanisms, or not that of its first login")))
+			"the client's sasl.mechanism is not in sasl.enabled.mechanisms, or differs from the one it first used")))
 	}
 	s.mechanism, s.exchange, s.bare = request.Mechanism, s.listener.begin(request.Mechanism), request.Version == 0
 	var reply wire.Reply
@@ -155,7 +155,8 @@ func (s *Session) authenticate(request *kmsg.SASLAuthenticateRequest) (kmsg.Resp
 	response := kmsg.NewPtrSASLAuthenticateResponse()
 	if s.exchange == nil {
 		response.ErrorCode = int16(kafka.IllegalSASLState)
-		response.ErrorMessage = new("the connection has logged in: a new login begins with SaslHandshake")
+		response.ErrorMessage = new("the connection is already authenticated: re-authentication must start with " +
+			"SaslHandshake")
 		return response, wire.Reply{}
 	}
 	var reply wire.Reply
@@ -205,7 +206,7 @@ func (s *Session) step(message []byte) (answer []byte, reply wire.Reply) {
 func (s *Session) accept(who *identity) *refusal {
 	l := s.listener
 	if s.who != nil && s.who.user != who.user {
-		return &refusal{reason: otherUser, detail: "the connection is that of another user", user: who.user}
+		return &refusal{reason: otherUser, detail: "the connection is authenticated as another user", user: who.user}
 	}
 	if who.stored.User != "" && !l.users.enter(who.stored, s) {
 		return refusePassword(who.user, false)

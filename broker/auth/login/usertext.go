@@ -33,7 +33,7 @@ func ParseUserList(text string) (all []access.Credential, err error) {
 		all = append(all, credentials...)
 	}
 	if users == 0 {
-		return nil, errors.New("it has no line NAME:PASSWORD")
+		return nil, errors.New("it has no NAME:PASSWORD line")
 	}
 	return all, nil
 }
@@ -45,7 +45,7 @@ func parseUserLine(line string) ([]access.Credential, error) {
 	}
 	user, password, found := strings.Cut(line, ":")
 	if !found {
-		return nil, errors.New("NAME:PASSWORD is expected")
+		return nil, errors.New("expected NAME:PASSWORD")
 	}
 	return NewCredentials(strings.TrimSpace(user), password, access.MinIterations)
 }
@@ -66,13 +66,13 @@ func ParseAddScram(text string) (credential access.Credential, err error) {
 	if text, given := fields["iterations"]; given {
 		iterations, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return credential, errors.New("iterations is no number")
+			return credential, errors.New("iterations is not a number")
 		}
 		credential.Iterations = int32(iterations)
 	}
 	if text, given := fields["salt"]; given {
 		if credential.Salt, err = base64.StdEncoding.DecodeString(text); err != nil {
-			return credential, errors.New("salt is not in base64")
+			return credential, errors.New("salt is not valid base64")
 		}
 	}
 	if fields["saltedpassword"] == "" {
@@ -80,7 +80,8 @@ func ParseAddScram(text string) (credential access.Credential, err error) {
 	}
 	salted, err := base64.StdEncoding.DecodeString(fields["saltedpassword"])
 	if err != nil || len(salted) != hashOf(mechanism)().Size() || fields["salt"] == "" || fields["password"] != "" {
-		return credential, errors.New("saltedpassword must be a hash of the mechanism in base64, with salt and no password")
+		return credential, errors.New("saltedpassword must be a base64 hash of the mechanism's size, and requires salt and " +
+			"no password")
 	}
 	credential = WithKeys(credential, salted)
 	return credential, credential.Validate()

@@ -1,5 +1,5 @@
-// Package assignor decides which member of a KIP-848 group reads which partitions. The uniform assignor is balanced and
-// sticky; the range assignor gives a member the same partition numbers of all topics. broker/group/consumer uses them.
-// Assignors are pure functions: equal input gives equal output, whatever the order of maps. They know nothing of
-// epochs, timers or clients.
+// Package assignor assigns partitions to the members of a KIP-848 consumer group. The uniform assignor is balanced and
+// sticky. The range assignor gives a member the same partition numbers in all topics. broker/group/consumer uses them.
+// Assignors are pure functions whose output does not depend on map order. They know nothing of epochs, timers or
+// clients.
 package assignor

@@ -135,7 +135,7 @@ func (g *Group) admit(now time.Time, j Join, memberID string, step *machine.Step
 	}
 	g.add(m)
 	g.expect(m, now.Add(newMemberTimeout))
-	g.rebalance(now, step, j.Why("a new member has joined", m.id))
+	g.rebalance(now, step, j.Why("a new member joined", m.id))
 }
 
 // joinAgain is for a member of the group.
@@ -149,9 +149,9 @@ func (g *Group) joinAgain(now time.Time, j Join, m *member, step *machine.Step) 
 		// member's metadata.
 		return g.joined(m)
 	}
-	why := "a member has joined again with other protocols"
+	why := "a member rejoined with different protocols"
 	if unchanged {
-		why = "the leader has joined again"
+		why = "the leader rejoined"
 	}
 	g.update(m, j, step)
 	g.rebalance(now, step, j.Why(why, m.id))

@@ -48,7 +48,7 @@ func (g *Group) Leave(now time.Time, waiter machine.Waiter, request *kmsg.LeaveG
 
 // LeftBecause says what the rebalance is for that a member's leaving leads to.
 func LeftBecause(l kmsg.LeaveGroupRequestMember) machine.Rebalance {
-	why := machine.Rebalance{Member: l.MemberID, Cause: "a member has left"}
+	why := machine.Rebalance{Member: l.MemberID, Cause: "a member left"}
 	if why.Member == "" && l.InstanceID != nil {
 		why.Member = *l.InstanceID
 	}

@@ -29,7 +29,7 @@ func (g *Group) replaceStatic(now time.Time, j Join, m *member, newID string, st
 	m.isNew = false
 	g.update(m, j, step)
 	g.expect(m, now.Add(m.sessionTimeout))
-	why := j.Why("a static member has come back", newID)
+	why := j.Why("a static member rejoined", newID)
 	switch {
 	case g.state == Stable && g.choose() == *g.protocol:
 		g.write(step, nil, func(now time.Time, err error) machine.Step { return g.replaced(now, r, err) })

@@ -27,13 +27,13 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	}
 	timeout, bounds := milliseconds(request.SessionTimeoutMillis), c.settings.Classic
 	if timeout < bounds.MinSessionTimeout || timeout > bounds.MaxSessionTimeout {
-		return c.refused(fmt.Errorf("a session timeout of %v: %w", timeout, kafka.InvalidSessionTimeout))
+		return c.refused(fmt.Errorf("invalid session timeout %v: %w", timeout, kafka.InvalidSessionTimeout))
 	}
 	if err := c.hasRoomFor(id); err != nil {
 		return c.refused(err)
 	}
 	if !c.supports(request) {
-		return c.refused(fmt.Errorf("no assignor of member %q is one of all classic members: %w", id,
+		return c.refused(fmt.Errorf("member %q has no assignor in common with all classic members: %w", id,
 			kafka.InconsistentGroupProtocol))
 	}
 	if request.MemberID == "" && request.InstanceID == nil && request.Version >= memberIDRequiredVersion {
@@ -59,7 +59,7 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 		return c.refused(err)
 	}
 	if g.epoch != epoch {
-		why := j.Why("a member has joined or subscribes to something else", id)
+		why := j.Why("a member joined or changed its subscription", id)
 		c.rebalance = &why
 	}
 	after = c.reconcile(after, c.ownedByName(subscription.OwnedPartitions), subscriptionDiffers(before, after))
@@ -95,7 +95,7 @@ func (g *Group) supports(request *kmsg.JoinGroupRequest) bool {
 func subscriptionOf(request *kmsg.JoinGroupRequest) (*kmsg.ConsumerMemberMetadata, error) {
 	var subscription kmsg.ConsumerMemberMetadata
 	if err := subscription.ReadFrom(slices.Clone(request.Protocols[0].Metadata)); err != nil {
-		return nil, fmt.Errorf("the subscription for %q cannot be read (%w): %w", request.Protocols[0].Name, err,
+		return nil, fmt.Errorf("failed to parse the subscription for %q (%w): %w", request.Protocols[0].Name, err,
 			kafka.InconsistentGroupProtocol)
 	}
 	return &subscription, nil
@@ -241,7 +241,7 @@ func (g *Group) classicMember(id string, instanceID *string, generation int32) (
 	case err != nil:
 		return nil, err
 	case !m.classic():
-		return nil, fmt.Errorf("member %q speaks the consumer protocol: %w", id, kafka.UnknownMemberID)
+		return nil, fmt.Errorf("member %q uses the consumer protocol: %w", id, kafka.UnknownMemberID)
 	case m.epoch != generation:
 		return nil, fmt.Errorf("member %q is in generation %d: %w", id, m.epoch, kafka.IllegalGeneration)
 	}

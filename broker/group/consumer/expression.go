@@ -48,7 +48,7 @@ func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error
 	}
 	compiled, err := pattern.CompileWhole(regex) // for whole names, as in Kafka
 	if err != nil {
-		return fmt.Errorf("SubscribedTopicRegex %.200q is rejected (%w): %w", regex, err, kafka.InvalidRegularExpression)
+		return fmt.Errorf("invalid SubscribedTopicRegex %.200q (%w): %w", regex, err, kafka.InvalidRegularExpression)
 	}
 	c.setExpression(regex, &expression{pattern: compiled, topics: match(compiled, topics, sight)})
 	return nil

@@ -101,7 +101,7 @@ func (g *Group) hasRoomFor(memberID string) error {
 	if _, known := g.members[memberID]; known || len(g.members) < g.settings.MaxSize {
 		return nil
 	}
-	return fmt.Errorf("group %q has its maximum of %d members: %w", g.id, g.settings.MaxSize,
+	return fmt.Errorf("group %q has reached its maximum of %d members: %w", g.id, g.settings.MaxSize,
 		kafka.GroupMaxSizeReached)
 }
 
@@ -143,7 +143,7 @@ func (c *change) joinStatic(id, instanceID string, classic bool) (*member, error
 		return before, nil
 	}
 	if !classic && !before.classic() && before.epoch != staticLeaveEpoch {
-		return nil, fmt.Errorf("instance id %q is that of member %q, which has not left: %w", instanceID, before.id,
+		return nil, fmt.Errorf("instance id %q is still in use by member %q: %w", instanceID, before.id,
 			kafka.UnreleasedInstanceID)
 	}
 	after := before.with(func(next *member) { next.id, next.epoch, next.previousEpoch = id, 0, 0 })
@@ -162,7 +162,7 @@ func (g *Group) staticOwner(id, instanceID string) (*member, error) {
 	case m == nil:
 		return nil, fmt.Errorf("instance id %q is not in group %q: %w", instanceID, g.id, kafka.UnknownMemberID)
 	case m.id != id:
-		return nil, fmt.Errorf("instance id %q is that of member %q now: %w", instanceID, m.id, kafka.FencedInstanceID)
+		return nil, fmt.Errorf("instance id %q now belongs to member %q: %w", instanceID, m.id, kafka.FencedInstanceID)
 	}
 	return m, nil
 }
@@ -178,7 +178,7 @@ func checkEpoch(m *member, request *kmsg.ConsumerGroupHeartbeatRequest) error {
 		ownedOf(request.Topics).within(m.assigned):
 		return nil
 	default:
-		return fmt.Errorf("member %q is in epoch %d, not %d; it must give up all partitions and join again: %w",
+		return fmt.Errorf("member %q is in epoch %d, not %d; it must abandon all its partitions and rejoin: %w",
 			m.id, m.epoch, epoch, kafka.FencedMemberEpoch)
 	}
 }

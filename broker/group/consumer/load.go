@@ -45,7 +45,7 @@ func (g *Group) Replay(key records.Key, value []byte) error {
 func (g *Group) replayCurrent(memberID string, value []byte) error {
 	before, ok := g.members[memberID]
 	if !ok {
-		return fmt.Errorf("member %q has partitions, but no subscription", memberID)
+		return fmt.Errorf("member %q has partitions but no subscription", memberID)
 	}
 	var v records.ConsumerCurrentMemberValue
 	if err := v.Parse(value); err != nil {

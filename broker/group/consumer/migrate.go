@@ -60,7 +60,7 @@ func (c *change) takeOver(from *classic.Group) error {
 		return fmt.Errorf("group %q has members of the classic protocol, and group.consumer.migration.policy=%s: %w",
 			c.id, settings.Migration, kafka.GroupIDNotFound)
 	case !ok:
-		return fmt.Errorf("group %q is not one of consumers: %w", c.id, kafka.GroupIDNotFound)
+		return fmt.Errorf("group %q is not a consumer group: %w", c.id, kafka.GroupIDNotFound)
 	case len(members) > settings.MaxSize:
 		return fmt.Errorf("group %q has more than group.consumer.max.size=%d members: %w", c.id, settings.MaxSize,
 			kafka.GroupIDNotFound)
@@ -84,7 +84,7 @@ func (c *change) takeOver(from *classic.Group) error {
 // fromClassic makes a member of one of a classic group.
 func fromClassic(topics Topics, consumer classic.Consumer, generation int32) (*member, error) {
 	unreadable := func(what string, err error) error {
-		return fmt.Errorf("the %s of classic member %q cannot be read (%w): %w", what, consumer.ID, err,
+		return fmt.Errorf("failed to parse the %s of classic member %q (%w): %w", what, consumer.ID, err,
 			kafka.GroupIDNotFound)
 	}
 	var subscription kmsg.ConsumerMemberMetadata

@@ -212,7 +212,7 @@ func appendVersion(dst []byte) []byte { return kbin.AppendInt16(dst, valueVersio
 func parse(encoded []byte, fields func(b *kbin.Reader)) error {
 	b := kbin.Reader{Src: encoded}
 	if version := b.Int16(); version != valueVersion {
-		return fmt.Errorf("a value in __consumer_offsets has version %d, which a newer release wrote", version)
+		return fmt.Errorf("a value in __consumer_offsets has version %d and was written by a newer release", version)
 	}
 	fields(&b)
 	return damaged("value", &b)

@@ -1,6 +1,5 @@
-// Package records has the record formats of __consumer_offsets. They are Kafka's, so that Kafka's tools can read them.
-// A key is an int16 for the kind of record, and the subject of the record. A value is an int16 version and its fields.
-// OffsetCommitValue and GroupMetadataValue are kmsg's types; the values of KIP-848 are defined here. The coordinator
-// and the state machines of the group protocols use the package. It knows nothing of journals, or of what the records
-// mean.
+// Package records defines the record formats of __consumer_offsets. They are Kafka's, so Kafka's tools can read them. A
+// key is an int16 record type followed by the record's subject. A value is an int16 version followed by its fields.
+// OffsetCommitValue and GroupMetadataValue are kmsg's types, and the values of KIP-848 are defined here. The group
+// coordinator and its state machines use the package. It does not interpret or store records.
 package records

@@ -87,7 +87,7 @@ func TopicPrefix(group, topic string) []byte {
 // damaged is the error of a reader that did not find what it looked for.
 func damaged(what string, b *kbin.Reader) error {
 	if !b.Ok() {
-		return fmt.Errorf("a %s in __consumer_offsets ends too early", what)
+		return fmt.Errorf("a %s in __consumer_offsets is truncated", what)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package insync decides, for the leader of one partition, up to where records are committed and which replicas are in
-// sync. broker/replica tells it of fetches, appends, metadata and time, and carries out what follows. The package has
-// no clock, no locks and no logs, and asks nobody for anything.
+// Package insync computes the high watermark and the ISR for the leader of one partition. broker/replica reports
+// fetches, appends, metadata and time to it, and carries out its decisions. The package has no clock, locks, logs or
+// I/O.
 package insync

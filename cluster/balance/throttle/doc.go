@@ -1,7 +1,7 @@
-// Package throttle works out which of Kafka's settings throttle some moves (KIP-73), and how to take exactly those away
-// again.
+// Package throttle computes the Kafka settings that throttle a set of reassignments (KIP-73), and the edits that remove
+// exactly those again.
 //
-// What was set is noted in the setting firn.reassign.note, before it is set. So whoever comes next can clean up after a
-// command that was killed, or a controller that was replaced, and what operators have set themselves stays. The
-// commands and the controller (cluster/rebalance) use it. It is pure: they read the settings and carry the edits out.
+// The settings are recorded in firn.reassign.note before they are applied. So a later command or controller can clean
+// up after one that was killed, and settings made by operators remain. The commands and the controller
+// (cluster/rebalance) use it. It is pure: they read the settings and apply the edits.
 package throttle

@@ -13,7 +13,7 @@ func TestRecoverSaysWhatToDoNext(t *testing.T) {
 	standing := firn.RecoverReport{
 		Node: 3, Cluster: "abc", Position: "7:1042",
 		Voters: []firn.VoterState{
-			{Node: 1, Address: "n1:9093", Reason: "connection refused"}, {Node: 2, Reason: "nothing says where node 2 listens"},
+			{Node: 1, Address: "n1:9093", Reason: "connection refused"}, {Node: 2, Reason: "the address of node 2 is unknown"},
 			{Node: 3, Address: "n3:9093", Reason: "it is this node, which is stopped"},
 		},
 	}
@@ -21,7 +21,7 @@ func TestRecoverSaysWhatToDoNext(t *testing.T) {
 
 VOTER  ADDRESS  STATE
 1      n1:9093  connection refused
-2      -        nothing says where node 2 listens
+2      -        the address of node 2 is unknown
 3      n3:9093  it is this node, which is stopped
 `
 	const unknown = `
@@ -30,7 +30,7 @@ and records that they have acknowledged without the nodes that are left, unless 
 `
 	refused, executed, unsure := standing, standing, standing
 	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{
-		{Node: 4, Source: "/mnt/four", Position: "7:1040"}, {Node: 5, Reason: "it does not respond"},
+		{Node: 4, Source: "/mnt/four", Position: "7:1040"}, {Node: 5, Reason: "it is not responding"},
 	}
 	refused.Refused = "the log of another node goes up to 8:1"
 	executed.Executed, executed.Found = true, []firn.FoundHistory{{Topic: "events", Partition: 4, Before: 900, End: 990}}
@@ -52,7 +52,7 @@ Of the metadata logs that are known, node 3 has the longest:
 NODE  SOURCE     POSITION
 3     this node  7:1042
 4     /mnt/four  7:1040
-5     -          not known: it does not respond
+5     -          not known: it is not responding
 ` + unknown + `
 Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
 If they are lost for good, name them with --lost. A node whose log is not known may have a longer one:

@@ -1,3 +1,3 @@
-// Package objectstoretest is the acceptance test of object stores: Run checks that an objectstore.Bucket keeps the
-// promises of the interface. Only the tests of the implementations call it, with memory, folders and real servers.
+// Package objectstoretest is the conformance test for object stores: Run checks that an objectstore.Bucket meets the
+// contract of the interface. Only the tests of the implementations call it, with memory, directories and real servers.
 package objectstoretest
