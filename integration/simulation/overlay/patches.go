@@ -134,6 +134,9 @@ func memoryEdits() []edit {
 	return []edit{
 		hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 3),
 		hashes("runtime_fast32.go", 4), hashes("runtime_fast64.go", 4), hashes("runtime_faststr.go", 4),
+		after("hash/maphash/maphash_runtime.go", "\thasher := (*abi.MapType)(unsafe.Pointer(mTyp)).Hasher",
+			"if hash := maps.SimPointerHash; hash != nil {\n"+
+				"hasher = func(key unsafe.Pointer, seed uintptr) uintptr { return hash(abi.TypeFor[T](), key, seed) }\n}"),
 		replace("runtime/mheap.go", "case _KindSpecialBubble:", "case _KindSpecialBubble, simSpecialKind:"),
 
 		// select handles its channels in the order of their addresses, which also decides the order of their timers.

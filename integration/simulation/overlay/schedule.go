@@ -9,7 +9,7 @@ type Patch uint
 const (
 	Turns      Patch = 1 << iota // goroutines of a bubble run one at a time, in an order that follows from the seed
 	Random                       // math/rand, crypto/rand, select, timers and map iteration draw from the seed
-	Pointers                     // a map hashes the identity of a pointer instead of its address
+	Pointers                     // maps and hash/maphash hash the identity of a pointer instead of its address
 	Channels                     // select orders channels by age instead of by address
 	Mutexes                      // a mutex uses fake time, and waiting for one is durable
 	Pools                        // sync.Pool is emptied at fixed points of fake time instead of by the collector

@@ -6,6 +6,7 @@ import (
 	cryptorand "crypto/rand"
 	"fmt"
 	"hash/fnv"
+	"hash/maphash"
 	"iter"
 	"math/rand/v2"
 	"os"
@@ -53,7 +54,7 @@ func TestOrder(t *testing.T) {
 					note(worker, rand.Uint64(), cryptorand.Text(), pool.Get())
 					pool.Put(worker)
 					runtime.Gosched()
-					note(keys(), timers(), children(), pulled())
+					note(keys(), hashes(), timers(), children(), pulled())
 					runtime.AddCleanup(new(*int), func(int) { note("cleanup") }, 0)
 					if worker == round {
 						runtime.GC()
@@ -87,6 +88,17 @@ func keys() (order []int) {
 		order = append(order, i)
 	}
 	return order
+}
+
+func hashes() [2]uint64 {
+	var hash maphash.Hash
+	pointer := new(int)
+	first := maphash.Comparable(hash.Seed(), pointer)
+	if first != maphash.Comparable(hash.Seed(), pointer) || first == maphash.Comparable(hash.Seed(), new(int)) {
+		panic("the hash does not identify the pointer")
+	}
+	maphash.WriteComparable(&hash, [2]any{"a", pointer})
+	return [2]uint64{first, hash.Sum64()}
 }
 
 func timers() int {
