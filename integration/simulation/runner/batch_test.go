@@ -30,7 +30,7 @@ func runWith(t *testing.T, arguments string, seed func(job) outcome) string {
 		if j.trace == "" {
 			return found, nil
 		}
-		return found, os.WriteFile(j.trace, []byte("start\n"+found.Hash), 0o644)
+		return found, os.WriteFile(j.trace, append([]byte("start\n"), found.output...), 0o644)
 	}}
 	if o.breakages != "" {
 		err = b.findBreakages(strings.Split(o.breakages, ","))
@@ -79,11 +79,21 @@ func TestEveryTenthSeedIsReplayed(t *testing.T) {
 	var runs atomic.Int64
 	output := runWith(t, "-seeds 25", func(j job) (found outcome) {
 		if run := runs.Add(1); j.seed == 19 || j.seed == 20 {
-			found.Hash = fmt.Sprint(run)
+			found.output = fmt.Append(nil, run)
 		}
 		return found
 	})
 	expect(t, output, "24 of 25 seeds pass, and 2 were replayed", "the traces differ in line 2", "failing seeds: 19 (replay)")
+}
+
+func TestAReplayThatDiffersAfterTheLastLineOfTheTraceFails(t *testing.T) {
+	runs := 0
+	output := runWith(t, "-replay 1", func(job) (found outcome) {
+		runs++
+		found.Hash = fmt.Sprint(runs)
+		return found
+	})
+	expect(t, output, "end with hashes 1 and 2", "failing seeds: 0 (replay)")
 }
 
 func TestAReductionKeepsThePartsThatTheSameCheckNeeds(t *testing.T) {
@@ -179,7 +189,9 @@ func TestAProcessThatEndsWithoutAReportIsClassified(t *testing.T) {
 }
 
 func TestBadFlagsAreRejected(t *testing.T) {
-	for _, arguments := range []string{"-jobs 0", "-for -1s", "-seeds 2 -trace t", "-for 1m -log l", "-seeds many"} {
+	for _, arguments := range []string{
+		"-jobs 0", "-for -1s", "-seeds 2 -trace t", "-for 1m -log l", "-seeds many", "-breakages=",
+	} {
 		if _, err := parse(strings.Fields(arguments), io.Discard); err == nil {
 			t.Errorf("%s is accepted", arguments)
 		}

@@ -43,7 +43,12 @@ func parse(arguments []string, usage io.Writer) (options, error) {
 	flags.StringVar(&o.breakage, "break", "", "a rule of replication to break")
 	flags.StringVar(&o.trace, "trace", "", "a file for the trace of a single seed")
 	flags.StringVar(&o.log, "log", "", "a file for the trace of a single seed with the logs of nodes and clients")
-	flags.StringVar(&o.breakages, "breakages", "", "break each of these rules in turn, and fail unless a seed notices")
+	flags.Func("breakages", "break each of these rules in turn, and fail unless a seed notices", func(rules string) error {
+		if o.breakages = strings.TrimSpace(rules); o.breakages == "" {
+			return errors.New("name at least one rule")
+		}
+		return nil
+	})
 	flags.BoolVar(&o.overlay, "overlay", true, "use the runtime overlay")
 	flags.BoolVar(&o.reach, "reach", false, "list the rare paths, and fail if the batch does not reach one")
 	flags.BoolVar(&o.cover, "cover", false, "report statement coverage, and fail if it is below the floor")

@@ -61,6 +61,7 @@ func (o options) execute(j job) (outcome, error) {
 		"-test.run=^TestSeed$", fmt.Sprint("-test.timeout=", o.timeout), fmt.Sprint("-seed=", j.seed), "-with=" + o.with,
 		"-without=" + j.without, "-trace=" + j.trace, "-log=" + j.log, "-result=" + result,
 		fmt.Sprint("-overlay=", o.overlay),
+		"-test.paniconexit0", // otherwise a run that os.Exit(0) cuts short would pass
 	}
 	if o.cover {
 		arguments = append(arguments, "-test.coverprofile="+profile)

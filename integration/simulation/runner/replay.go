@@ -35,6 +35,9 @@ func (b batch) runSeed(seed uint64) (outcome, error) {
 	if err != nil {
 		return found, err
 	}
+	if difference == "" && found.Hash != again.Hash { // which also covers the bytes after the last line
+		difference = fmt.Sprintf("; the traces are equal, but the runs end with hashes %s and %s", found.Hash, again.Hash)
+	}
 	if difference == "" && describe(found.Failure) == describe(again.Failure) {
 		if b.trace == "" {
 			err = os.Remove(first.trace)
