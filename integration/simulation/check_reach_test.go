@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
@@ -70,6 +71,14 @@ func rarePaths() []rarePath {
 		{name: leaksSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
+		{name: "a permitted loss was observed"},
+		{name: "a pinned topic was read from the bucket"},
+		{name: "a broker joined"},
+		{name: "the quorum was recovered"},
+		{name: "a reassignment was cancelled"},
+		{name: "the feature level was raised"},
+		{name: "a voter was added"},
+		{name: "a node exited after a disk error"},
 	}
 }
 
@@ -89,9 +98,6 @@ const (
 // countRarePaths puts the count of each rare path into the result of the run.
 func countRarePaths(a *actor) {
 	paths := rarePaths()
-	for _, path := range paths {
-		a.reach(path.name, 0)
-	}
 	a.onLog = append(a.onLog, func(_ *node, record slog.Record) {
 		for _, path := range paths {
 			if path.logs != "" && strings.HasPrefix(record.Message, path.logs) {
@@ -121,4 +127,19 @@ func countRarePaths(a *actor) {
 			first = false
 		})
 	})
+}
+
+// A path without a row would be missing from the results of the seeds that do not reach it, so no batch could miss it.
+func TestARarePathNeedsARow(t *testing.T) {
+	s := newSimulation(plan{}, newTrace(nil, nil))
+	s.reach(rejoinedISR, 2)
+	if reached := s.result(nil).Reached; len(reached) != len(rarePaths()) || reached[rejoinedISR] != 2 {
+		t.Errorf("the result has %v, want each of the %d rare paths", reached, len(rarePaths()))
+	}
+	defer func() {
+		if recover() == nil {
+			t.Error("a path without a row is accepted")
+		}
+	}()
+	s.reach("unknown", 1)
 }

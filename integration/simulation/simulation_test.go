@@ -77,6 +77,9 @@ func newSimulation(p plan, trace *trace) *simulation {
 	for i := range s.begun {
 		s.begun[i] = make(chan struct{})
 	}
+	for _, path := range rarePaths() {
+		s.reached[path.name] = 0
+	}
 	return s
 }
 
@@ -148,10 +151,13 @@ func (s *simulation) has(name string) bool {
 	return slices.ContainsFunc(s.parts, func(p part) bool { return p.name == name })
 }
 
-// reach counts how often the run has taken a named rare path. Counting 0 makes the name known.
+// reach counts how often the run has taken one of rarePaths.
 func (s *simulation) reach(path string, times int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if _, known := s.reached[path]; !known {
+		panic("add a row to rarePaths for: " + path)
+	}
 	s.reached[path] += times
 }
 
