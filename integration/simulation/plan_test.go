@@ -53,10 +53,15 @@ func (p plan) random(purpose ...any) *rand.Rand {
 
 // draw returns the parts of a run, in the order of their tables.
 func (p plan) draw(all []part) (drawn []part) {
-	has := map[string]bool{}
+	has, with := map[string]bool{}, slices.Clone(p.with)
+	for _, next := range slices.Backward(all) {
+		if slices.Contains(with, next.name) {
+			with = append(with, next.needs...)
+		}
+	}
 	for _, next := range all {
 		lucky := !p.minimal && p.random("draw", next.name).Float64() < next.chance
-		wanted := lucky || next.chance == 1 || slices.Contains(p.with, next.name)
+		wanted := lucky || next.chance == 1 || slices.Contains(with, next.name)
 		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&
 			(p.overlay || !next.overlay)
 		if wanted && possible && !slices.Contains(p.without, next.name) {
@@ -111,5 +116,12 @@ func TestLeavingAPartOutDoesNotChangeOtherDraws(t *testing.T) {
 	}
 	if len(seen) != len(reduced) {
 		t.Errorf("the seeds draw only %v", seen)
+	}
+}
+
+func TestARequestedPartIsDrawnWithThePartsThatItNeeds(t *testing.T) {
+	all := []part{{name: "a"}, {name: "b", needs: []string{"a"}}, {name: "other"}, {name: "c", needs: []string{"b"}}}
+	if drawn := (plan{with: []string{"c"}}).draw(all); len(drawn) != 3 || drawn[2].name != "c" {
+		t.Errorf("the plan draws %v, want a, b and c", drawn)
 	}
 }
