@@ -294,7 +294,7 @@ ci: ## all that CI runs besides `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
-	$(MAKE) simulate SEEDS=30 REPLAY=0
+	$(MAKE) simulate SEEDS=30
 	$(MAKE) python node java
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults
