@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 // obey is a duty that does what its question says.
-func obey(id int) ask.Duty {
+func obey(id int) rpc.Duty {
 	return func(ctx context.Context, from kafka.BrokerID, question []byte) ([]byte, error) {
 		switch string(question) {
 		case "wait":
@@ -24,7 +24,7 @@ func obey(id int) ask.Duty {
 		case "fail":
 			return nil, fmt.Errorf("ask another: %w", kafka.NotLeaderOrFollower)
 		case "flood":
-			return make([]byte, ask.MaxAnswerBytes+1), nil
+			return make([]byte, rpc.MaxAnswerBytes+1), nil
 		}
 		return fmt.Appendf(nil, "%d to %d: %s", id, from, question), nil
 	}
@@ -49,14 +49,14 @@ func TestBrokersAskEachOther(t *testing.T) {
 		}
 		for _, broker := range []kafka.BrokerID{1, 2} {
 			for question, want := range map[string]error{
-				"fail": kafka.NotLeaderOrFollower, "flood": ask.ErrTooLarge,
-				strings.Repeat("?", ask.MaxQuestionBytes): nil, strings.Repeat("?", ask.MaxQuestionBytes+1): ask.ErrTooLarge,
+				"fail": kafka.NotLeaderOrFollower, "flood": rpc.ErrTooLarge,
+				strings.Repeat("?", rpc.MaxQuestionBytes): nil, strings.Repeat("?", rpc.MaxQuestionBytes+1): rpc.ErrTooLarge,
 			} {
 				if _, err := brokers.Ask(ctx, broker, '0', []byte(question)); !errors.Is(err, want) {
 					t.Errorf("broker %d, %.10s: %v, want %v", broker, question, err, want)
 				}
 			}
-			if _, err := brokers.Ask(ctx, broker, '1', nil); !errors.Is(err, ask.ErrNotKnown) {
+			if _, err := brokers.Ask(ctx, broker, '1', nil); !errors.Is(err, rpc.ErrNotKnown) {
 				t.Errorf("a kind that broker %d does not serve: %v", broker, err)
 			}
 		}
@@ -67,7 +67,7 @@ func TestBrokersAskEachOther(t *testing.T) {
 		if told(); time.Since(begun) > 10*time.Millisecond {
 			t.Errorf("a slow question held up another for %v", time.Since(begun))
 		}
-		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != ask.Patience {
+		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != rpc.Patience {
 			t.Errorf("after %v: %v", time.Since(begun), err)
 		}
 

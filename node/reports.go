@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/firnlog/firn/internal/ask"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/report"
@@ -37,9 +37,9 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	// Before the other watchers, which may wait for a disk.
 	b.Meta.Watch((&report.ChangeLog{Logger: b.Logger, NodeID: b.Config.NodeID}).Apply)
 	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
-	p.questions.Serve(report.LogsQuestion, ask.JSONDuty(r.leaders.AnswerLogs))
-	p.questions.Serve(report.CompactionQuestion, ask.JSONDuty(r.compaction.Answer))
-	nodes.Serve(report.VerifyQuestion, ask.JSONDuty(r.tier.AnswerVerify))
-	nodes.Serve(report.HealthQuestion, ask.JSONDuty(r.watch.Report))
+	p.questions.Serve(report.LogsQuestion, rpc.JSONDuty(r.leaders.AnswerLogs))
+	p.questions.Serve(report.CompactionQuestion, rpc.JSONDuty(r.compaction.Answer))
+	nodes.Serve(report.VerifyQuestion, rpc.JSONDuty(r.tier.AnswerVerify))
+	nodes.Serve(report.HealthQuestion, rpc.JSONDuty(r.watch.Report))
 	return r
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/manifest"
 )
 
@@ -38,7 +38,7 @@ type Broker struct {
 }
 
 // NewBroker makes a Broker that answers on brokers. It knows of traffic once it runs.
-func NewBroker(options Options, brokers ask.Brokers) *Broker {
+func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 	b := &Broker{options: options, began: time.Now()}
 	brokers.Serve(askLogs, duty(b.logs))
 	brokers.Serve(askGroups, duty(b.groups))
@@ -54,7 +54,7 @@ func NewBroker(options Options, brokers ask.Brokers) *Broker {
 	return b
 }
 
-func duty[Q, A any](answer func(context.Context, Q) (A, error)) ask.Duty {
+func duty[Q, A any](answer func(context.Context, Q) (A, error)) rpc.Duty {
 	return func(ctx context.Context, _ kafka.BrokerID, text []byte) ([]byte, error) {
 		question, err := decode[Q](text, nil)
 		if err != nil {

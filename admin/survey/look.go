@@ -10,15 +10,15 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/quota"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // Cluster is the cluster as one node reaches it.
 type Cluster struct {
 	Image   func() *image.Image
-	Brokers ask.Brokers
+	Brokers rpc.Brokers
 }
 
 // Look begins the questions of one answer.
@@ -28,7 +28,7 @@ func (c Cluster) Look() *Look { return &Look{Image: c.Image(), brokers: c.Broker
 type Look struct {
 	Image *image.Image
 
-	brokers ask.Brokers
+	brokers rpc.Brokers
 	silent  []int32
 }
 
@@ -176,13 +176,13 @@ func askEach[A any](ctx context.Context, l *Look, kind byte, questions map[kafka
 	for _, broker := range l.silent {
 		delete(questions, kafka.BrokerID(broker))
 	}
-	ctx, cancel := context.WithTimeout(ctx, ask.Patience)
+	ctx, cancel := context.WithTimeout(ctx, rpc.Patience)
 	defer cancel()
 	for _, answer := range l.brokers.AskEach(ctx, kind, questions) {
 		switch document, err := decode[A](answer.Bytes, answer.Err); {
 		case err == nil:
 			answers = append(answers, document)
-		case !errors.Is(err, ask.ErrFenced) || l.Image.Counts().Leaderless > 0: // else others have taken over its part
+		case !errors.Is(err, rpc.ErrFenced) || l.Image.Counts().Leaderless > 0: // else others have taken over its part
 			l.silent = append(l.silent, int32(answer.Broker))
 		}
 	}

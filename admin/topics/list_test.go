@@ -12,22 +12,22 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // olderBrokers know no question, and count those that they get.
 type olderBrokers struct {
-	ask.Brokers
+	rpc.Brokers
 	asked int
 }
 
-func (o *olderBrokers) AskEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []ask.Answer) {
+func (o *olderBrokers) AskEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []rpc.Answer) {
 	for broker := range questions {
 		o.asked++
-		answers = append(answers, ask.Answer{Broker: broker, Err: ask.ErrNotKnown})
+		answers = append(answers, rpc.Answer{Broker: broker, Err: rpc.ErrNotKnown})
 	}
 	return answers
 }

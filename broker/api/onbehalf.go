@@ -10,8 +10,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
-	asking "github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 // ConsoleClientID is the client id of requests that callers of the JSON API make. Quotas go by it.
@@ -24,11 +24,11 @@ const onBehalfQuestion byte = 'k'
 // and audit lines that a client does.
 type OnBehalf struct {
 	handlers *Handlers
-	brokers  asking.Brokers
+	brokers  rpc.Brokers
 }
 
 // NewOnBehalf makes an OnBehalf, which also serves those of the other brokers.
-func NewOnBehalf(handlers *Handlers, brokers asking.Brokers) *OnBehalf {
+func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 	o := &OnBehalf{handlers: handlers, brokers: brokers}
 	brokers.Serve(onBehalfQuestion, func(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
 		req, err := handlers.forwarded(ctx, question)

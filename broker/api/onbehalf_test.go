@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/audit"
-	asking "github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 var errAsked, errAskedOnce = errors.New("asked"), errors.New("asked once")
 
 // tellingBrokers fail with the way in which they were asked.
-type tellingBrokers struct{ asking.Brokers }
+type tellingBrokers struct{ rpc.Brokers }
 
 func (tellingBrokers) Ask(context.Context, kafka.BrokerID, byte, []byte) ([]byte, error) {
 	return nil, errAsked

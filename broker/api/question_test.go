@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	words "github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 type echoing struct{}
@@ -26,7 +26,7 @@ func TestQuestionsAreForBrokersOnly(t *testing.T) {
 		bytes, err := wire.AnswerIn(ask[*kmsg.DescribeTransactionsResponse](n.as(user), request, 0))
 		return string(bytes), err
 	}
-	if _, err := answer("broker"); !errors.Is(err, words.ErrNotKnown) {
+	if _, err := answer("broker"); !errors.Is(err, rpc.ErrNotKnown) {
 		t.Errorf("a broker that does not look at the field: %v", err)
 	}
 	n.handlers.options.Questions = echoing{}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
-// A broker asks another one a question of package ask by a DescribeTransactions that names no transaction, with a
+// A broker asks another one a question of package rpc by a DescribeTransactions that names no transaction, with a
 // tagged field of firn's own. A release that does not know the field does nothing, and answers without it.
 // docs/reference/protocol.md has the layout.
 const (
@@ -53,7 +53,7 @@ func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bo
 // AnswerQuestion makes the response to a question.
 func AnswerQuestion(answer []byte, err error) *kmsg.DescribeTransactionsResponse {
 	response := kmsg.NewPtrDescribeTransactionsResponse()
-	if errors.Is(err, ask.ErrNotKnown) {
+	if errors.Is(err, rpc.ErrNotKnown) {
 		return response
 	}
 	if err != nil {
@@ -68,14 +68,14 @@ func AnswerQuestion(answer []byte, err error) *kmsg.DescribeTransactionsResponse
 func AnswerIn(response *kmsg.DescribeTransactionsResponse) ([]byte, error) {
 	field := inquiryField(&response.UnknownTags)
 	if len(field) < answerHeaderSize {
-		return nil, ask.ErrNotKnown
+		return nil, rpc.ErrNotKnown
 	}
 	code, rest := kafka.Errno(binary.BigEndian.Uint16(field)), field[answerHeaderSize:]
 	switch {
 	case code == kafka.None:
 		return rest, nil
-	case string(rest) == ask.ErrTooLarge.Error():
-		return nil, fmt.Errorf("the answer: %w", ask.ErrTooLarge)
+	case string(rest) == rpc.ErrTooLarge.Error():
+		return nil, fmt.Errorf("the answer: %w", rpc.ErrTooLarge)
 	}
 	return nil, &toldError{text: string(rest), code: code}
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 const (
@@ -100,5 +100,5 @@ func identifyOlder(ctx context.Context, line *Line) error {
 
 // reached returns the error of a connection that someone else has accepted.
 func (l *Line) reached(other string) error {
-	return fmt.Errorf("%w: %s (%s) is %s", ask.ErrWrongBroker, l.target.address, l.socket.RemoteAddr(), other)
+	return fmt.Errorf("%w: %s (%s) is %s", rpc.ErrWrongBroker, l.target.address, l.socket.RemoteAddr(), other)
 }

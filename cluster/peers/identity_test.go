@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 // peer is the broker that accepts the connections of a test.
@@ -63,7 +63,7 @@ func TestEveryConnectionChecksWhoAcceptedIt(t *testing.T) {
 			_, opened := h.client.Open(t.Context(), 2)
 			_, asked := q.Ask(t.Context(), 2, 'k', nil)
 			for _, err := range []error{opened, asked, h.ask(t.Context(), "a")} {
-				if !errors.Is(err, ask.ErrWrongBroker) || !strings.Contains(err.Error(), want) {
+				if !errors.Is(err, rpc.ErrWrongBroker) || !strings.Contains(err.Error(), want) {
 					t.Errorf("want %q: %v", want, err)
 				}
 			}

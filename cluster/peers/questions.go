@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 const (
@@ -40,12 +40,12 @@ type Questions struct {
 	stop    context.CancelFunc
 
 	mu     sync.Mutex // guards the fields below
-	duties map[byte]ask.Duty
+	duties map[byte]rpc.Duty
 	places map[lane]*limit.Gate
 	kept   map[kafka.BrokerID][]*keptLine
 }
 
-var _ ask.Brokers = (*Questions)(nil)
+var _ rpc.Brokers = (*Questions)(nil)
 
 // lane is the questions that wait for each other.
 type lane struct {
@@ -64,7 +64,7 @@ type keptLine struct {
 func NewQuestions(client *Client, self kafka.BrokerID) *Questions {
 	q := &Questions{
 		client: client, self: self,
-		duties: map[byte]ask.Duty{}, places: map[lane]*limit.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
+		duties: map[byte]rpc.Duty{}, places: map[lane]*limit.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
 	}
 	q.running, q.stop = context.WithCancel(context.Background())
 	return q
@@ -84,8 +84,8 @@ func (q *Questions) Stop() {
 	clear(q.kept)
 }
 
-// Serve implements ask.Brokers.
-func (q *Questions) Serve(kind byte, duty ask.Duty) {
+// Serve implements rpc.Brokers.
+func (q *Questions) Serve(kind byte, duty rpc.Duty) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	invariant.Check(q.duties[kind] == nil, "RPC kind %q has two handlers", kind)
@@ -108,18 +108,18 @@ func (q *Questions) answer(ctx context.Context, question wire.Question) ([]byte,
 	duty := q.duties[question.Kind]
 	q.mu.Unlock()
 	if duty == nil {
-		return nil, ask.ErrNotKnown
+		return nil, rpc.ErrNotKnown
 	}
 	answer, err := duty(ctx, question.From, question.Bytes)
-	if err == nil && len(answer) > ask.MaxAnswerBytes {
-		return nil, ask.ErrTooLarge
+	if err == nil && len(answer) > rpc.MaxAnswerBytes {
+		return nil, rpc.ErrTooLarge
 	}
 	return answer, err
 }
 
 // within is a context that ends after some time, or with the node.
 func (q *Questions) within(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, min(patience, ask.MaxWait))
+	ctx, cancel := context.WithTimeout(ctx, min(patience, rpc.MaxWait))
 	spare := context.AfterFunc(q.running, cancel)
 	return ctx, func() { spare(); cancel() }
 }
@@ -128,15 +128,15 @@ func patienceOf(ctx context.Context) time.Duration {
 	if deadline, has := ctx.Deadline(); has {
 		return max(time.Until(deadline), 0)
 	}
-	return ask.Patience
+	return rpc.Patience
 }
 
-// Ask implements ask.Brokers.
+// Ask implements rpc.Brokers.
 func (q *Questions) Ask(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
 	return q.ask(ctx, broker, kind, question, false)
 }
 
-// AskOnce implements ask.Brokers.
+// AskOnce implements rpc.Brokers.
 func (q *Questions) AskOnce(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
 	return q.ask(ctx, broker, kind, question, true)
 }
@@ -144,8 +144,8 @@ func (q *Questions) AskOnce(ctx context.Context, broker kafka.BrokerID, kind byt
 func (q *Questions) ask(
 	ctx context.Context, broker kafka.BrokerID, kind byte, question []byte, once bool,
 ) ([]byte, error) {
-	if len(question) > ask.MaxQuestionBytes {
-		return nil, fmt.Errorf("the request: %w", ask.ErrTooLarge)
+	if len(question) > rpc.MaxQuestionBytes {
+		return nil, fmt.Errorf("the request: %w", rpc.ErrTooLarge)
 	}
 	ctx, cancel := q.within(ctx, patienceOf(ctx))
 	defer cancel()
@@ -161,8 +161,8 @@ func (q *Questions) ask(
 	return q.exchange(ctx, broker, asked, once)
 }
 
-// AskAll implements ask.Brokers.
-func (q *Questions) AskAll(ctx context.Context, kind byte, question []byte) []ask.Answer {
+// AskAll implements rpc.Brokers.
+func (q *Questions) AskAll(ctx context.Context, kind byte, question []byte) []rpc.Answer {
 	questions := map[kafka.BrokerID][]byte{q.self: question}
 	for _, broker := range q.client.options.Image().Brokers {
 		questions[broker.ID] = question
@@ -170,15 +170,15 @@ func (q *Questions) AskAll(ctx context.Context, kind byte, question []byte) []as
 	return q.AskEach(ctx, kind, questions)
 }
 
-// AskEach implements ask.Brokers.
-func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.BrokerID][]byte) []ask.Answer {
-	img, answers := q.client.options.Image(), make([]ask.Answer, len(questions))
+// AskEach implements rpc.Brokers.
+func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.BrokerID][]byte) []rpc.Answer {
+	img, answers := q.client.options.Image(), make([]rpc.Answer, len(questions))
 	var asking sync.WaitGroup
 	for i, id := range slices.Sorted(maps.Keys(questions)) {
 		answer := &answers[i]
 		answer.Broker = id
 		if broker, known := img.Broker(id); known && broker.Fenced && id != q.self {
-			answer.Err = fmt.Errorf("broker %d: %w", id, ask.ErrFenced)
+			answer.Err = fmt.Errorf("broker %d: %w", id, rpc.ErrFenced)
 			continue
 		}
 		asking.Go(func() { answer.Bytes, answer.Err = q.Ask(ctx, id, kind, questions[id]) })
@@ -211,10 +211,10 @@ func (q *Questions) exchange(
 			if line, err = q.client.Open(ctx, broker); err != nil {
 				return nil, err
 			}
-			line.maxAnswerBytes = ask.MaxAnswerBytes + answerFraming
+			line.maxAnswerBytes = rpc.MaxAnswerBytes + answerFraming
 		}
 		question.Patience = patienceOf(ctx)
-		response, err := line.Send(ctx, context.Background(), question.Request(), ask.MaxWait+time.Second)
+		response, err := line.Send(ctx, context.Background(), question.Request(), rpc.MaxWait+time.Second)
 		if err == nil {
 			answer, err := wire.AnswerIn(response.(*kmsg.DescribeTransactionsResponse))
 			answer = bytes.Clone(answer)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/cluster/balance/throttle"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -29,7 +29,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 	NodeID     kafka.BrokerID
 	Metadata   Metadata
-	Brokers    ask.Brokers
+	Brokers    rpc.Brokers
 	Config     func() Config // as it is altered at run time
 }
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/cluster/balance"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -25,19 +25,19 @@ type LogSize struct {
 type LogSizes map[string]map[int32]LogSize
 
 // ServeSizes has a broker tell the controller the sizes of its logs.
-func ServeSizes(brokers ask.Brokers, sizes func() LogSizes) {
-	brokers.Serve(askSizes, ask.JSONDuty(func(context.Context, struct{}) (LogSizes, error) { return sizes(), nil }))
+func ServeSizes(brokers rpc.Brokers, sizes func() LogSizes) {
+	brokers.Serve(askSizes, rpc.JSONDuty(func(context.Context, struct{}) (LogSizes, error) { return sizes(), nil }))
 }
 
 // measure gives the partitions of an image with the sizes that their leaders have.
-func measure(ctx context.Context, brokers ask.Brokers, img *image.Image) ([]balance.Partition, error) {
+func measure(ctx context.Context, brokers rpc.Brokers, img *image.Image) ([]balance.Partition, error) {
 	questions := map[kafka.BrokerID][]byte{}
 	for _, b := range img.AliveBrokers() {
 		questions[b.ID] = nil
 	}
 	told := map[kafka.BrokerID]LogSizes{}
 	for _, answer := range brokers.AskEach(ctx, askSizes, questions) {
-		sizes, err := ask.Decode[LogSizes](answer)
+		sizes, err := rpc.Decode[LogSizes](answer)
 		if err != nil {
 			return nil, fmt.Errorf("failed to get partition sizes from broker %d: %w", answer.Broker, err)
 		}

@@ -11,15 +11,15 @@ import (
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/compaction"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // Compaction shows what the log cleaners of the cluster do.
 type Compaction struct {
 	Cleaner *compaction.Cleaner // of this broker
-	Brokers ask.Brokers
+	Brokers rpc.Brokers
 }
 
 var _ admin.Compaction = Compaction{}
@@ -108,7 +108,7 @@ func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) ReplicaCom
 	switch {
 	case leader == kafka.NoBroker:
 		told.silence = errors.New("it has no leader; `firn cluster health` says why")
-	case errors.Is(told.silence, ask.ErrNotKnown):
+	case errors.Is(told.silence, rpc.ErrNotKnown):
 		told.silence = fmt.Errorf("its leader, broker %d, runs an older release; ask that broker itself, with --http "+
 			"HOST:PORT and -p", leader)
 	}
@@ -132,7 +132,7 @@ func (c Compaction) ask(ctx context.Context, topic *image.Topic, wish Compaction
 	defer cancel()
 	answers := replicaAnswers{}
 	for _, answer := range c.Brokers.AskEach(ctx, CompactionQuestion, questions) {
-		told, err := ask.Decode[map[int32]ReplicaCompaction](answer)
+		told, err := rpc.Decode[map[int32]ReplicaCompaction](answer)
 		if err != nil {
 			told = map[int32]ReplicaCompaction{}
 			for _, partition := range held[answer.Broker] {

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -31,14 +31,14 @@ type Health struct {
 
 var _ admin.Health = (*Health)(nil)
 
-// Health implements admin.Health. It takes ask.Patience at most, whoever is gone.
+// Health implements admin.Health. It takes rpc.Patience at most, whoever is gone.
 func (h *Health) Health(ctx context.Context, seesTopic, seesGroup func(name string) bool) view.Health {
 	facts, _, _ := h.gathering.Do("", func() (any, error) { return h.gather(context.WithoutCancel(ctx)), nil })
 	return health.Judge(facts.(*health.Facts), health.Sight{Topic: seesTopic, Group: seesGroup})
 }
 
 func (h *Health) gather(ctx context.Context) *health.Facts {
-	ctx, cancel := context.WithTimeout(ctx, ask.Patience)
+	ctx, cancel := context.WithTimeout(ctx, rpc.Patience)
 	defer cancel()
 	meta := h.Nodes.Metadata
 	facts := &health.Facts{Node: h.Nodes.Self, BrokerListener: h.BrokerListener, Silent: map[kafka.BrokerID]string{}}
@@ -54,16 +54,16 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	facts.Now, facts.Image = time.Now(), meta.Image()
 	facts.Cordoned = h.Cordoned(facts.Image)
 	for _, answer := range answers {
-		report, err := ask.Decode[health.Report](answer)
+		report, err := rpc.Decode[health.Report](answer)
 		_, alive := facts.Image.Alive(answer.Broker)
 		switch {
 		case err == nil:
 			facts.Reports = append(facts.Reports, report)
-		case errors.Is(err, ask.ErrNotKnown):
+		case errors.Is(err, rpc.ErrNotKnown):
 			facts.Older = append(facts.Older, answer.Broker)
-		case !alive || errors.Is(err, ask.ErrFenced):
+		case !alive || errors.Is(err, rpc.ErrFenced):
 		case errors.Is(err, context.DeadlineExceeded):
-			facts.Silent[answer.Broker] = "nothing came within " + ask.Patience.String()
+			facts.Silent[answer.Broker] = "nothing came within " + rpc.Patience.String()
 		case errors.Is(err, kafka.ClusterAuthorizationFailed):
 			facts.Silent[answer.Broker], facts.Rejecting = err.Error(), append(facts.Rejecting, answer.Broker)
 		default:

@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -40,7 +40,7 @@ type Leaders struct {
 	Image  func() *image.Image
 	Peers  Peers
 	// Brokers asks those that know LogsQuestion, and Local finds the logs by which this broker answers it.
-	Brokers ask.Brokers
+	Brokers rpc.Brokers
 	Local   func(tp kafka.TopicPartition) (*storage.Log, error)
 }
 
@@ -115,7 +115,7 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
 	if detail {
-		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, ask.ErrNotKnown) {
+		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, rpc.ErrNotKnown) {
 			return logs, err
 		}
 	}
@@ -163,7 +163,7 @@ const LogsQuestion byte = 'L'
 func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
-	told, err := ask.JSON[map[string]map[int32]admin.Log](ctx, l.Brokers, leader, LogsQuestion, byTopic(partitions))
+	told, err := rpc.JSON[map[string]map[int32]admin.Log](ctx, l.Brokers, leader, LogsQuestion, byTopic(partitions))
 	logs := map[kafka.TopicPartition]admin.Log{}
 	for _, tp := range partitions {
 		if log, led := told[tp.Topic][tp.Partition]; led {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/broker/fetcher"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
 // followers sums up, by broker, the followers that hold up or have left the ISRs of the partitions led here.
@@ -70,7 +70,7 @@ func (w *Watch) fetchFailures() (list []health.FetchFailure) {
 
 func fetchCause(failure fetcher.Failure) health.FetchCause {
 	switch {
-	case errors.Is(failure.Err, ask.ErrWrongBroker):
+	case errors.Is(failure.Err, rpc.ErrWrongBroker):
 		return health.WrongBroker
 	case errors.Is(failure.Err, kafka.TopicAuthorizationFailed), errors.Is(failure.Err, kafka.ClusterAuthorizationFailed):
 		return health.Unauthorized

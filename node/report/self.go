@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// bucketPatience leaves time to answer within ask.Patience.
+	// bucketPatience leaves time to answer within rpc.Patience.
 	bucketPatience = 2 * time.Second
 	// bucketTrust is how long a store that has answered is not asked again: each request costs money.
 	bucketTrust = 30 * time.Second

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/ask"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
@@ -29,7 +29,7 @@ func (t *Tier) StopVerifying(ctx context.Context) {
 // Verification implements admin.Tier.
 func (t *Tier) Verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
 	if of != kafka.NoBroker {
-		shown, err := ask.JSON[view.Verification](ctx, t.Nodes.Brokers, of, VerifyQuestion, false)
+		shown, err := rpc.JSON[view.Verification](ctx, t.Nodes.Brokers, of, VerifyQuestion, false)
 		if err != nil {
 			return shown, fmt.Errorf("ask broker %d for its verification: %w", of, err)
 		}
@@ -37,7 +37,7 @@ func (t *Tier) Verification(ctx context.Context, of kafka.BrokerID) (view.Verifi
 	}
 	shown, unanswered := t.ownVerification(), []int32{}
 	for _, answer := range t.Nodes.askAll(ctx, VerifyQuestion, nil) {
-		told, err := ask.Decode[view.Verification](answer)
+		told, err := rpc.Decode[view.Verification](answer)
 		if err != nil {
 			unanswered = append(unanswered, int32(answer.Broker))
 		} else if urgency(&told) > urgency(&shown) || urgency(&told) == urgency(&shown) && told.StartedAt > shown.StartedAt {

@@ -1,7 +1,7 @@
-// Package ask has the words for questions that one broker asks others: what only they know of their logs, their groups
+// Package rpc has the words for questions that one broker asks others: what only they know of their logs, their groups
 // and themselves. Whoever answers for the whole cluster uses it; cluster/peers carries the questions. It knows nothing of
 // what is in them, and nothing of users: the one who asks has checked their rights.
-package ask
+package rpc
 
 import (
 	"context"
