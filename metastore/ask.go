@@ -6,23 +6,23 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
-// Duty answers a question that a node asks the controller.
-type Duty func(ctx context.Context, from kafka.BrokerID, question []byte) (answer []byte, err error)
-
-// Serve has this node answer questions of a kind whenever it leads the quorum.
-func (s *Store) Serve(kind byte, duty Duty) {
+// Serve implements rpc.Server. The handler is called only while this node leads the quorum.
+func (s *Store) Serve(kind rpc.Kind, handler rpc.Handler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.duties == nil {
-		s.duties = map[byte]Duty{}
+		s.duties = map[rpc.Kind]rpc.Handler{}
 	}
-	s.duties[kind] = duty
+	invariant.Check(s.duties[kind] == nil, "RPC %q has two handlers", kind)
+	s.duties[kind] = handler
 }
 
-func (s *Store) duty(kind byte) Duty {
+func (s *Store) duty(kind byte) rpc.Handler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.duties[kind]

@@ -46,3 +46,15 @@ func TestTheControllerAnswersQuestionsOfAllNodes(t *testing.T) {
 		}
 	})
 }
+
+func TestASecondHandlerOfAKindStopsTheProgram(t *testing.T) {
+	var store Store
+	handler := func(context.Context, kafka.BrokerID, []byte) ([]byte, error) { return nil, nil }
+	store.Serve('t', handler)
+	defer func() {
+		if recover() == nil {
+			t.Error("the second handler was accepted")
+		}
+	}()
+	store.Serve('t', handler)
+}

@@ -11,17 +11,14 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-const (
-	// askQuorum asks the leader where the quorum stands. The question is empty.
-	askQuorum byte = 'Q'
-	// quorumPatience is how long Quorum looks for a leader: an election takes two seconds.
-	quorumPatience = 5 * time.Second
-)
+// quorumPatience is how long Quorum looks for a leader: an election takes two seconds.
+const quorumPatience = 5 * time.Second
 
 // Quorum tells where the metadata quorum stands, on any node: the leader is asked. Without one the answer is what this
 // node knows by itself, and names no leader.
@@ -31,7 +28,7 @@ func (s *Store) Quorum(ctx context.Context) (image.Quorum, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumPatience)
 	defer cancel()
-	answer, err := ControllerView{s}.Ask(ctx, askQuorum, nil)
+	answer, err := ControllerView{s}.Ask(ctx, rpc.DescribeQuorum, nil)
 	if err != nil {
 		s.options.Logger.Warn("failed to get the quorum status from the leader of the metadata quorum", "err", err)
 		own, err := s.ownQuorum()

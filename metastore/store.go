@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
@@ -103,7 +104,7 @@ type Store struct {
 	waitsSince time.Time
 	logged     string // the reason that the log has last, and since when
 	loggedAt   time.Time
-	duties     map[byte]Duty // by the kind of question
+	duties     map[rpc.Kind]rpc.Handler
 }
 
 // Open opens the raft database, checks that it and the state database fit each other, and loads the image. A database
@@ -125,7 +126,7 @@ func Open(options Options) (*Store, error) {
 	}
 	s.running, s.cancel = context.WithCancel(context.Background())
 	s.members, s.locator.store = newMembers(s), s
-	s.Serve(askQuorum, s.answerQuorum)
+	s.Serve(rpc.DescribeQuorum, s.answerQuorum)
 	s.registerQuorum(options.Registerer)
 	db, err := state.Open(state.Options{
 		FS: options.FS, Dir: options.Dir, Logger: options.Logger, OnFatal: s.fail,

@@ -21,6 +21,7 @@ import (
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -59,7 +60,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	handlers := api.New(options)
-	b.Meta.Serve(askRequest, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
+	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
 			return nil, fmt.Errorf("%w: its broker lags behind the metadata: %w", metastore.ErrNotLeader, err)
 		}
@@ -161,15 +162,12 @@ func httpHosts(cfg config.Config) []string {
 	return hosts
 }
 
-// askRequest is the kind of question by which a broker passes on what a client has asked it for the controller.
-const askRequest byte = 'F'
-
 // forwarder passes requests on to the controller.
 type forwarder struct{ meta *metastore.Store }
 
 // Forward implements api.Forwarder.
 func (f forwarder) Forward(ctx context.Context, request []byte) ([]byte, error) {
-	return f.meta.Ask(ctx, askRequest, request)
+	return f.meta.Ask(ctx, rpc.Forward, request)
 }
 
 func apiOptions(b *base.Base, p *partitions) api.Options {

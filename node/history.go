@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/base"
@@ -56,8 +57,8 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Internal: kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
 		Now: b.Now,
 	})
-	b.Meta.Serve(checkpoint.Question, h.checkpoints.Answer)
-	b.Meta.Serve(marker.Question, h.proof.Answer)
+	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
+	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,

@@ -15,7 +15,7 @@ import (
 )
 
 // obey is a duty that does what its question says.
-func obey(id int) rpc.Duty {
+func obey(id int) rpc.Handler {
 	return func(ctx context.Context, from kafka.BrokerID, question []byte) ([]byte, error) {
 		switch string(question) {
 		case "wait":
@@ -24,7 +24,7 @@ func obey(id int) rpc.Duty {
 		case "fail":
 			return nil, fmt.Errorf("ask another: %w", kafka.NotLeaderOrFollower)
 		case "flood":
-			return make([]byte, rpc.MaxAnswerBytes+1), nil
+			return make([]byte, rpc.MaxResponseBytes+1), nil
 		}
 		return fmt.Appendf(nil, "%d to %d: %s", id, from, question), nil
 	}
@@ -39,8 +39,8 @@ func TestBrokersAskEachOther(t *testing.T) {
 		brokers, ctx := nodes[0].partitions.questions, t.Context()
 		told := func() string {
 			var all []string
-			for _, answer := range brokers.AskAll(ctx, '0', []byte("hi")) {
-				all = append(all, fmt.Sprintf("%s (%v)", answer.Bytes, answer.Err))
+			for _, answer := range brokers.CallAll(ctx, '0', []byte("hi")) {
+				all = append(all, fmt.Sprintf("%s (%v)", answer.Response, answer.Err))
 			}
 			return strings.Join(all, ", ")
 		}
@@ -50,24 +50,24 @@ func TestBrokersAskEachOther(t *testing.T) {
 		for _, broker := range []kafka.BrokerID{1, 2} {
 			for question, want := range map[string]error{
 				"fail": kafka.NotLeaderOrFollower, "flood": rpc.ErrTooLarge,
-				strings.Repeat("?", rpc.MaxQuestionBytes): nil, strings.Repeat("?", rpc.MaxQuestionBytes+1): rpc.ErrTooLarge,
+				strings.Repeat("?", rpc.MaxRequestBytes): nil, strings.Repeat("?", rpc.MaxRequestBytes+1): rpc.ErrTooLarge,
 			} {
-				if _, err := brokers.Ask(ctx, broker, '0', []byte(question)); !errors.Is(err, want) {
+				if _, err := brokers.Call(ctx, broker, '0', []byte(question)); !errors.Is(err, want) {
 					t.Errorf("broker %d, %.10s: %v, want %v", broker, question, err, want)
 				}
 			}
-			if _, err := brokers.Ask(ctx, broker, '1', nil); !errors.Is(err, rpc.ErrNotKnown) {
+			if _, err := brokers.Call(ctx, broker, '1', nil); !errors.Is(err, rpc.ErrUnsupported) {
 				t.Errorf("a kind that broker %d does not serve: %v", broker, err)
 			}
 		}
 
 		waited, begun := make(chan error), time.Now()
-		go func() { _, err := brokers.Ask(ctx, 2, '0', []byte("wait")); waited <- err }()
+		go func() { _, err := brokers.Call(ctx, 2, '0', []byte("wait")); waited <- err }()
 		synctest.Wait()
 		if told(); time.Since(begun) > 10*time.Millisecond {
 			t.Errorf("a slow question held up another for %v", time.Since(begun))
 		}
-		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != rpc.Patience {
+		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != rpc.DefaultTimeout {
 			t.Errorf("after %v: %v", time.Since(begun), err)
 		}
 

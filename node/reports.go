@@ -36,10 +36,10 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	}
 	// Before the other watchers, which may wait for a disk.
 	b.Meta.Watch((&report.ChangeLog{Logger: b.Logger, NodeID: b.Config.NodeID}).Apply)
-	b.Meta.Serve(report.GarbageQuestion, r.tier.AnswerGarbage)
-	p.questions.Serve(report.LogsQuestion, rpc.JSONDuty(r.leaders.AnswerLogs))
-	p.questions.Serve(report.CompactionQuestion, rpc.JSONDuty(r.compaction.Answer))
-	nodes.Serve(report.VerifyQuestion, rpc.JSONDuty(r.tier.AnswerVerify))
-	nodes.Serve(report.HealthQuestion, rpc.JSONDuty(r.watch.Report))
+	b.Meta.Serve(rpc.Garbage, r.tier.AnswerGarbage)
+	report.LogsRPC.Serve(p.questions, r.leaders.AnswerLogs)
+	report.CompactionRPC.Serve(p.questions, r.compaction.Answer)
+	report.VerifyRPC.Serve(nodes, r.tier.AnswerVerify)
+	report.HealthRPC.Serve(nodes, r.watch.Report)
 	return r
 }

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,32 +39,18 @@ type Broker struct {
 // NewBroker makes a Broker that answers on brokers. It knows of traffic once it runs.
 func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 	b := &Broker{options: options, began: time.Now()}
-	brokers.Serve(askLogs, duty(b.logs))
-	brokers.Serve(askGroups, duty(b.groups))
-	brokers.Serve(askTimes, duty(b.stamps))
-	brokers.Serve(askSeal, duty(b.seal))
-	brokers.Serve(askNode, duty(b.node))
-	brokers.Serve(askQuotas, duty(func(context.Context, bool) (quotasAnswer, error) {
+	logsRPC.Serve(brokers, b.logs)
+	groupsRPC.Serve(brokers, b.groups)
+	stampsRPC.Serve(brokers, b.stamps)
+	sealRPC.Serve(brokers, b.seal)
+	nodeRPC.Serve(brokers, b.node)
+	quotasRPC.Serve(brokers, func(context.Context, bool) (quotasAnswer, error) {
 		return quotasAnswer{Uses: b.traffic.last().uses}, nil
-	}))
-	brokers.Serve(askDenials, duty(func(context.Context, bool) (Denials, error) {
+	})
+	denialsRPC.Serve(brokers, func(context.Context, bool) (Denials, error) {
 		return Denials{Broker: options.NodeID, Refusals: options.Audit.Refusals()}, nil
-	}))
+	})
 	return b
-}
-
-func duty[Q, A any](answer func(context.Context, Q) (A, error)) rpc.Duty {
-	return func(ctx context.Context, _ kafka.BrokerID, text []byte) ([]byte, error) {
-		question, err := decode[Q](text, nil)
-		if err != nil {
-			return nil, fmt.Errorf("the question cannot be read: %w: %w", err, kafka.InvalidRequest)
-		}
-		document, err := answer(ctx, question)
-		if err != nil {
-			return nil, err
-		}
-		return encode(document), nil
-	}
 }
 
 func (b *Broker) node(context.Context, bool) (Node, error) {

@@ -4,18 +4,18 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 )
 
-// The kinds of questions. Questions and answers are the types of this file in gob, in which releases may differ by
-// fields, and which keeps names that are no UTF-8.
+// The RPCs of a Look. Gob sends the names of the fields of these types: do not rename one.
 const (
-	askLogs    byte = 'a'
-	askGroups  byte = 'h'
-	askTimes   byte = 'c'
-	askNode    byte = 'd'
-	askQuotas  byte = 'e'
-	askDenials byte = 'f'
-	askSeal    byte = 'g'
+	logsRPC    = rpc.Method[logsQuestion, logsAnswer](rpc.SurveyLogs)
+	groupsRPC  = rpc.Method[groupsQuestion, []Group](rpc.SurveyGroups)
+	stampsRPC  = rpc.Method[[]Place, map[Place]Stamp](rpc.SurveyTimestamps)
+	nodeRPC    = rpc.Method[bool, Node](rpc.SurveyNode)
+	quotasRPC  = rpc.Method[bool, quotasAnswer](rpc.SurveyQuotas)
+	denialsRPC = rpc.Method[bool, Denials](rpc.SurveyDenials)
+	sealRPC    = rpc.Method[kafka.TopicID, int](rpc.SealSegments)
 )
 
 // Depth is how much is told of logs. Each has what those before it have.

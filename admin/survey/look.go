@@ -1,9 +1,7 @@
 package survey
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"slices"
@@ -68,7 +66,7 @@ func (l *Look) Logs(ctx context.Context, depth Depth, topics ...kafka.TopicID) *
 }
 
 func (l *Look) logs(ctx context.Context, question logsQuestion) *Logs {
-	answers, count := askAll[logsAnswer](ctx, l, askLogs, question), 0
+	answers, count := callAll(ctx, l, logsRPC, question), 0
 	for _, answer := range answers {
 		count += len(answer.Logs)
 	}
@@ -99,7 +97,7 @@ func (l *Look) Groups(ctx context.Context, topic string) []Group {
 func (l *Look) Offsets(ctx context.Context) []Group { return l.groups(ctx, groupsQuestion{Bare: true}) }
 
 func (l *Look) groups(ctx context.Context, question groupsQuestion) []Group {
-	all := slices.Concat(askAll[[]Group](ctx, l, askGroups, question)...)
+	all := slices.Concat(callAll(ctx, l, groupsRPC, question)...)
 	all = slices.DeleteFunc(all, func(group Group) bool { return kafka.IsImportPosition(group.Name) })
 	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name }) // of two coordinators
@@ -117,12 +115,8 @@ func (l *Look) Stamps(ctx context.Context, places []Place) map[Place]Stamp {
 			led[p.Leader], seen[place] = append(led[p.Leader], place), true
 		}
 	}
-	questions := map[kafka.BrokerID][]byte{}
-	for leader, asked := range led {
-		questions[leader] = encode(asked)
-	}
 	stamps := map[Place]Stamp{}
-	for _, answer := range askEach[map[Place]Stamp](ctx, l, askTimes, questions) {
+	for _, answer := range callEach(ctx, l, stampsRPC, led) {
 		for place, stamp := range answer {
 			stamps[place] = stamp
 		}
@@ -131,11 +125,11 @@ func (l *Look) Stamps(ctx context.Context, places []Place) map[Place]Stamp {
 }
 
 // Nodes asks each broker about itself.
-func (l *Look) Nodes(ctx context.Context) []Node { return askAll[Node](ctx, l, askNode, true) }
+func (l *Look) Nodes(ctx context.Context) []Node { return callAll(ctx, l, nodeRPC, true) }
 
 // QuotaUses asks how much clients have taken of their quotas in the last step, a second.
 func (l *Look) QuotaUses(ctx context.Context) (uses []quota.Use) {
-	for _, answer := range askAll[quotasAnswer](ctx, l, askQuotas, true) {
+	for _, answer := range callAll(ctx, l, quotasRPC, true) {
 		uses = append(uses, answer.Uses...)
 	}
 	return uses
@@ -143,62 +137,50 @@ func (l *Look) QuotaUses(ctx context.Context) (uses []quota.Use) {
 
 // Denials asks for the latest refusals.
 func (l *Look) Denials(ctx context.Context) []Denials {
-	return askAll[Denials](ctx, l, askDenials, true)
+	return callAll(ctx, l, denialsRPC, true)
 }
 
 // Seal has the leaders of a topic close their active segments, and tells how many had records. Partitions without a
 // leader are left out.
 func (l *Look) Seal(ctx context.Context, topic *image.Topic) (sealed int, err error) {
-	questions := map[kafka.BrokerID][]byte{}
+	requests := map[kafka.BrokerID]kafka.TopicID{}
 	for _, p := range topic.Partitions {
-		if p.Leader != kafka.NoBroker && questions[p.Leader] == nil {
-			questions[p.Leader] = encode(topic.ID)
+		if p.Leader != kafka.NoBroker {
+			requests[p.Leader] = topic.ID
 		}
 	}
-	for _, answer := range l.brokers.AskEach(ctx, askSeal, questions) {
-		count, failed := decode[int](answer.Bytes, answer.Err)
-		if sealed += count; failed != nil {
-			err = errors.Join(err, fmt.Errorf("broker %d: %w", answer.Broker, failed))
+	for _, result := range sealRPC.CallEach(ctx, l.brokers, requests) {
+		if sealed += result.Response; result.Err != nil {
+			err = errors.Join(err, fmt.Errorf("broker %d: %w", result.Broker, result.Err))
 		}
 	}
 	return sealed, err
 }
 
-func askAll[A any](ctx context.Context, l *Look, kind byte, question any) []A {
-	questions, text := map[kafka.BrokerID][]byte{}, encode(question)
+func callAll[Request, Response any](ctx context.Context, l *Look, method rpc.Method[Request, Response], request Request,
+) []Response {
+	requests := map[kafka.BrokerID]Request{}
 	for _, broker := range l.Image.Brokers {
-		questions[broker.ID] = text
+		requests[broker.ID] = request
 	}
-	return askEach[A](ctx, l, kind, questions)
+	return callEach(ctx, l, method, requests)
 }
 
-func askEach[A any](ctx context.Context, l *Look, kind byte, questions map[kafka.BrokerID][]byte) (answers []A) {
+func callEach[Request, Response any](ctx context.Context, l *Look, method rpc.Method[Request, Response],
+	requests map[kafka.BrokerID]Request,
+) (responses []Response) {
 	for _, broker := range l.silent {
-		delete(questions, kafka.BrokerID(broker))
+		delete(requests, kafka.BrokerID(broker))
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpc.Patience)
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
-	for _, answer := range l.brokers.AskEach(ctx, kind, questions) {
-		switch document, err := decode[A](answer.Bytes, answer.Err); {
+	for _, result := range method.CallEach(ctx, l.brokers, requests) {
+		switch err := result.Err; {
 		case err == nil:
-			answers = append(answers, document)
+			responses = append(responses, result.Response)
 		case !errors.Is(err, rpc.ErrFenced) || l.Image.Counts().Leaderless > 0: // else others have taken over its part
-			l.silent = append(l.silent, int32(answer.Broker))
+			l.silent = append(l.silent, int32(result.Broker))
 		}
 	}
-	return answers
-}
-
-func encode(document any) []byte {
-	var text bytes.Buffer
-	_ = gob.NewEncoder(&text).Encode(document) // the types of this package always can be
-	return text.Bytes()
-}
-
-func decode[T any](text []byte, failed error) (document T, err error) {
-	if failed != nil {
-		return document, failed
-	}
-	err = gob.NewDecoder(bytes.NewReader(text)).Decode(&document)
-	return document, err
+	return responses
 }

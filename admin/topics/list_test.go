@@ -24,10 +24,10 @@ type olderBrokers struct {
 	asked int
 }
 
-func (o *olderBrokers) AskEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []rpc.Answer) {
+func (o *olderBrokers) CallEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []rpc.Result[[]byte]) {
 	for broker := range questions {
 		o.asked++
-		answers = append(answers, rpc.Answer{Broker: broker, Err: rpc.ErrNotKnown})
+		answers = append(answers, rpc.Result[[]byte]{Broker: broker, Err: rpc.ErrUnsupported})
 	}
 	return answers
 }

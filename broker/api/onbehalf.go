@@ -17,9 +17,6 @@ import (
 // ConsoleClientID is the client id of requests that callers of the JSON API make. Quotas go by it.
 const ConsoleClientID = "firn-console"
 
-// onBehalfQuestion carries such a request to another broker, in the form in which requests go to the controller.
-const onBehalfQuestion byte = 'k'
-
 // OnBehalf serves requests of those who have no connection: the callers of the JSON API. They meet the rights, quotas
 // and audit lines that a client does.
 type OnBehalf struct {
@@ -30,7 +27,7 @@ type OnBehalf struct {
 // NewOnBehalf makes an OnBehalf, which also serves those of the other brokers.
 func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 	o := &OnBehalf{handlers: handlers, brokers: brokers}
-	brokers.Serve(onBehalfQuestion, func(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
+	brokers.Serve(rpc.OnBehalf, func(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
 		req, err := handlers.forwarded(ctx, question)
 		if err != nil {
 			return nil, err
@@ -56,11 +53,11 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 	if options := &o.handlers.options; broker == options.BrokerID {
 		frame, err = o.serve(ctx, req)
 	} else {
-		asks := o.brokers.Ask
+		asks := o.brokers.Call
 		if req.Key == wire.KeyProduce { // its records would be stored twice
-			asks = o.brokers.AskOnce
+			asks = o.brokers.CallOnce
 		}
-		frame, err = asks(ctx, broker, onBehalfQuestion, encodeForwarded(req, options.Authorizer.Policy()))
+		frame, err = asks(ctx, broker, rpc.OnBehalf, encodeForwarded(req, options.Authorizer.Policy()))
 	}
 	response := request.ResponseKind()
 	if err == nil {

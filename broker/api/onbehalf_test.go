@@ -18,11 +18,11 @@ var errAsked, errAskedOnce = errors.New("asked"), errors.New("asked once")
 // tellingBrokers fail with the way in which they were asked.
 type tellingBrokers struct{ rpc.Brokers }
 
-func (tellingBrokers) Ask(context.Context, kafka.BrokerID, byte, []byte) ([]byte, error) {
+func (tellingBrokers) Call(context.Context, kafka.BrokerID, byte, []byte) ([]byte, error) {
 	return nil, errAsked
 }
 
-func (tellingBrokers) AskOnce(context.Context, kafka.BrokerID, byte, []byte) ([]byte, error) {
+func (tellingBrokers) CallOnce(context.Context, kafka.BrokerID, byte, []byte) ([]byte, error) {
 	return nil, errAskedOnce
 }
 

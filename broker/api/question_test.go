@@ -26,7 +26,7 @@ func TestQuestionsAreForBrokersOnly(t *testing.T) {
 		bytes, err := wire.AnswerIn(ask[*kmsg.DescribeTransactionsResponse](n.as(user), request, 0))
 		return string(bytes), err
 	}
-	if _, err := answer("broker"); !errors.Is(err, rpc.ErrNotKnown) {
+	if _, err := answer("broker"); !errors.Is(err, rpc.ErrUnsupported) {
 		t.Errorf("a broker that does not look at the field: %v", err)
 	}
 	n.handlers.options.Questions = echoing{}

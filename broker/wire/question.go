@@ -53,7 +53,7 @@ func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bo
 // AnswerQuestion makes the response to a question.
 func AnswerQuestion(answer []byte, err error) *kmsg.DescribeTransactionsResponse {
 	response := kmsg.NewPtrDescribeTransactionsResponse()
-	if errors.Is(err, rpc.ErrNotKnown) {
+	if errors.Is(err, rpc.ErrUnsupported) {
 		return response
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func AnswerQuestion(answer []byte, err error) *kmsg.DescribeTransactionsResponse
 func AnswerIn(response *kmsg.DescribeTransactionsResponse) ([]byte, error) {
 	field := inquiryField(&response.UnknownTags)
 	if len(field) < answerHeaderSize {
-		return nil, rpc.ErrNotKnown
+		return nil, rpc.ErrUnsupported
 	}
 	code, rest := kafka.Errno(binary.BigEndian.Uint16(field)), field[answerHeaderSize:]
 	switch {

@@ -61,7 +61,7 @@ func TestEveryConnectionChecksWhoAcceptedIt(t *testing.T) {
 			defer q.Stop()
 			h.peer = wrong
 			_, opened := h.client.Open(t.Context(), 2)
-			_, asked := q.Ask(t.Context(), 2, 'k', nil)
+			_, asked := q.Call(t.Context(), 2, 'k', nil)
 			for _, err := range []error{opened, asked, h.ask(t.Context(), "a")} {
 				if !errors.Is(err, rpc.ErrWrongBroker) || !strings.Contains(err.Error(), want) {
 					t.Errorf("want %q: %v", want, err)

@@ -40,7 +40,7 @@ type Questions struct {
 	stop    context.CancelFunc
 
 	mu     sync.Mutex // guards the fields below
-	duties map[byte]rpc.Duty
+	duties map[byte]rpc.Handler
 	places map[lane]*limit.Gate
 	kept   map[kafka.BrokerID][]*keptLine
 }
@@ -64,7 +64,7 @@ type keptLine struct {
 func NewQuestions(client *Client, self kafka.BrokerID) *Questions {
 	q := &Questions{
 		client: client, self: self,
-		duties: map[byte]rpc.Duty{}, places: map[lane]*limit.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
+		duties: map[byte]rpc.Handler{}, places: map[lane]*limit.Gate{}, kept: map[kafka.BrokerID][]*keptLine{},
 	}
 	q.running, q.stop = context.WithCancel(context.Background())
 	return q
@@ -85,11 +85,11 @@ func (q *Questions) Stop() {
 }
 
 // Serve implements rpc.Brokers.
-func (q *Questions) Serve(kind byte, duty rpc.Duty) {
+func (q *Questions) Serve(kind byte, handler rpc.Handler) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	invariant.Check(q.duties[kind] == nil, "RPC kind %q has two handlers", kind)
-	q.duties[kind] = duty
+	invariant.Check(q.duties[kind] == nil, "RPC %q has two handlers", kind)
+	q.duties[kind] = handler
 }
 
 // Answer implements api.Questions.
@@ -108,10 +108,10 @@ func (q *Questions) answer(ctx context.Context, question wire.Question) ([]byte,
 	duty := q.duties[question.Kind]
 	q.mu.Unlock()
 	if duty == nil {
-		return nil, rpc.ErrNotKnown
+		return nil, rpc.ErrUnsupported
 	}
 	answer, err := duty(ctx, question.From, question.Bytes)
-	if err == nil && len(answer) > rpc.MaxAnswerBytes {
+	if err == nil && len(answer) > rpc.MaxResponseBytes {
 		return nil, rpc.ErrTooLarge
 	}
 	return answer, err
@@ -119,7 +119,7 @@ func (q *Questions) answer(ctx context.Context, question wire.Question) ([]byte,
 
 // within is a context that ends after some time, or with the node.
 func (q *Questions) within(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, min(patience, rpc.MaxWait))
+	ctx, cancel := context.WithTimeout(ctx, min(patience, rpc.MaxTimeout))
 	spare := context.AfterFunc(q.running, cancel)
 	return ctx, func() { spare(); cancel() }
 }
@@ -128,23 +128,23 @@ func patienceOf(ctx context.Context) time.Duration {
 	if deadline, has := ctx.Deadline(); has {
 		return max(time.Until(deadline), 0)
 	}
-	return rpc.Patience
+	return rpc.DefaultTimeout
 }
 
-// Ask implements rpc.Brokers.
-func (q *Questions) Ask(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
+// Call implements rpc.Brokers.
+func (q *Questions) Call(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
 	return q.ask(ctx, broker, kind, question, false)
 }
 
-// AskOnce implements rpc.Brokers.
-func (q *Questions) AskOnce(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
+// CallOnce implements rpc.Brokers.
+func (q *Questions) CallOnce(ctx context.Context, broker kafka.BrokerID, kind byte, question []byte) ([]byte, error) {
 	return q.ask(ctx, broker, kind, question, true)
 }
 
 func (q *Questions) ask(
 	ctx context.Context, broker kafka.BrokerID, kind byte, question []byte, once bool,
 ) ([]byte, error) {
-	if len(question) > rpc.MaxQuestionBytes {
+	if len(question) > rpc.MaxRequestBytes {
 		return nil, fmt.Errorf("the request: %w", rpc.ErrTooLarge)
 	}
 	ctx, cancel := q.within(ctx, patienceOf(ctx))
@@ -161,18 +161,19 @@ func (q *Questions) ask(
 	return q.exchange(ctx, broker, asked, once)
 }
 
-// AskAll implements rpc.Brokers.
-func (q *Questions) AskAll(ctx context.Context, kind byte, question []byte) []rpc.Answer {
+// CallAll implements rpc.Brokers.
+func (q *Questions) CallAll(ctx context.Context, kind byte, question []byte) []rpc.Result[[]byte] {
 	questions := map[kafka.BrokerID][]byte{q.self: question}
 	for _, broker := range q.client.options.Image().Brokers {
 		questions[broker.ID] = question
 	}
-	return q.AskEach(ctx, kind, questions)
+	return q.CallEach(ctx, kind, questions)
 }
 
-// AskEach implements rpc.Brokers.
-func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.BrokerID][]byte) []rpc.Answer {
-	img, answers := q.client.options.Image(), make([]rpc.Answer, len(questions))
+// CallEach implements rpc.Brokers.
+func (q *Questions) CallEach(ctx context.Context, kind byte, questions map[kafka.BrokerID][]byte,
+) []rpc.Result[[]byte] {
+	img, answers := q.client.options.Image(), make([]rpc.Result[[]byte], len(questions))
 	var asking sync.WaitGroup
 	for i, id := range slices.Sorted(maps.Keys(questions)) {
 		answer := &answers[i]
@@ -181,7 +182,7 @@ func (q *Questions) AskEach(ctx context.Context, kind byte, questions map[kafka.
 			answer.Err = fmt.Errorf("broker %d: %w", id, rpc.ErrFenced)
 			continue
 		}
-		asking.Go(func() { answer.Bytes, answer.Err = q.Ask(ctx, id, kind, questions[id]) })
+		asking.Go(func() { answer.Response, answer.Err = q.Call(ctx, id, kind, questions[id]) })
 	}
 	asking.Wait()
 	return answers
@@ -211,10 +212,10 @@ func (q *Questions) exchange(
 			if line, err = q.client.Open(ctx, broker); err != nil {
 				return nil, err
 			}
-			line.maxAnswerBytes = rpc.MaxAnswerBytes + answerFraming
+			line.maxAnswerBytes = rpc.MaxResponseBytes + answerFraming
 		}
 		question.Patience = patienceOf(ctx)
-		response, err := line.Send(ctx, context.Background(), question.Request(), rpc.MaxWait+time.Second)
+		response, err := line.Send(ctx, context.Background(), question.Request(), rpc.MaxTimeout+time.Second)
 		if err == nil {
 			answer, err := wire.AnswerIn(response.(*kmsg.DescribeTransactionsResponse))
 			answer = bytes.Clone(answer)

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"encoding/binary"
 	"io"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // serveQuestions answers and counts them. While hangsUp is set it takes the next one in, and ends the connection.
@@ -54,4 +56,17 @@ func TestAQuestionThatChangesSomethingGoesOutOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestASecondHandlerOfAKindStopsTheProgram(t *testing.T) {
+	q := NewQuestions(nil, 1)
+	defer q.Stop()
+	handler := func(context.Context, kafka.BrokerID, []byte) ([]byte, error) { return nil, nil }
+	q.Serve('t', handler)
+	defer func() {
+		if recover() == nil {
+			t.Error("the second handler was accepted")
+		}
+	}()
+	q.Serve('t', handler)
 }

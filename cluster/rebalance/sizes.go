@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// askSizes is the kind of question that asks a broker what it has of its partitions.
-const askSizes byte = 'B'
+// sizesRPC returns the sizes of all replicas of a broker.
+const sizesRPC = rpc.Method[struct{}, LogSizes](rpc.LogSizes)
 
 // LogSize is what a broker has of one partition.
 type LogSize struct {
@@ -26,22 +26,21 @@ type LogSizes map[string]map[int32]LogSize
 
 // ServeSizes has a broker tell the controller the sizes of its logs.
 func ServeSizes(brokers rpc.Brokers, sizes func() LogSizes) {
-	brokers.Serve(askSizes, rpc.JSONDuty(func(context.Context, struct{}) (LogSizes, error) { return sizes(), nil }))
+	sizesRPC.Serve(brokers, func(context.Context, struct{}) (LogSizes, error) { return sizes(), nil })
 }
 
 // measure gives the partitions of an image with the sizes that their leaders have.
 func measure(ctx context.Context, brokers rpc.Brokers, img *image.Image) ([]balance.Partition, error) {
-	questions := map[kafka.BrokerID][]byte{}
+	requests := map[kafka.BrokerID]struct{}{}
 	for _, b := range img.AliveBrokers() {
-		questions[b.ID] = nil
+		requests[b.ID] = struct{}{}
 	}
 	told := map[kafka.BrokerID]LogSizes{}
-	for _, answer := range brokers.AskEach(ctx, askSizes, questions) {
-		sizes, err := rpc.Decode[LogSizes](answer)
-		if err != nil {
-			return nil, fmt.Errorf("failed to get partition sizes from broker %d: %w", answer.Broker, err)
+	for _, result := range sizesRPC.CallEach(ctx, brokers, requests) {
+		if result.Err != nil {
+			return nil, fmt.Errorf("failed to get partition sizes from broker %d: %w", result.Broker, result.Err)
 		}
-		told[answer.Broker] = sizes
+		told[result.Broker] = result.Response
 	}
 	var partitions []balance.Partition
 	for topic := range img.Topics() {

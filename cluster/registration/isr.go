@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -19,7 +20,7 @@ func (l Link) ChangeISR(
 ) ([]error, error) {
 	question := binary.AppendVarint([]byte{questionVersion}, int64(broker))
 	question = binary.AppendVarint(question, epoch)
-	answer, err := l.quorum.Ask(ctx, askISR, command.AppendISRWishes(question, wishes))
+	answer, err := l.quorum.Ask(ctx, rpc.AlterISR, command.AppendISRWishes(question, wishes))
 	if err != nil {
 		return nil, err
 	}

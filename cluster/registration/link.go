@@ -6,26 +6,19 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 )
 
 // Quorum lets the nodes of a cluster ask the one that leads them (metastore.Store).
 type Quorum interface {
-	Serve(kind byte, duty metastore.Duty)
+	rpc.Server
 	Ask(ctx context.Context, kind byte, question []byte) ([]byte, error)
 }
 
-// The kinds of questions about brokers. Each begins with its version, 1.
-const (
-	askRegister byte = 'R'
-	askBeat     byte = 'B'
-	askISR      byte = 'I'
-	askTestify  byte = 'T'
-
-	questionVersion = 1
-)
+// questionVersion is the first byte of each request about a broker.
+const questionVersion = 1
 
 // Link carries a member's questions to the registrar of whichever node leads the quorum.
 type Link struct{ quorum Quorum }
@@ -34,11 +27,11 @@ var _ Controller = Link{}
 
 // NewLink has the registrar answer for this node, too.
 func NewLink(quorum Quorum, registrar *Registrar) Link {
-	quorum.Serve(askRegister, registrar.answerRegister)
-	quorum.Serve(askBeat, registrar.answerBeat)
-	quorum.Serve(askISR, registrar.answerISR)
-	quorum.Serve(askTestify, registrar.answerTestify)
-	quorum.Serve(askStatus, registrar.answerStatus)
+	quorum.Serve(rpc.RegisterBroker, registrar.answerRegister)
+	quorum.Serve(rpc.Heartbeat, registrar.answerBeat)
+	quorum.Serve(rpc.AlterISR, registrar.answerISR)
+	quorum.Serve(rpc.ReportLogEnds, registrar.answerTestify)
+	quorum.Serve(rpc.BrokerStatus, registrar.answerStatus)
 	return Link{quorum: quorum}
 }
 
@@ -52,7 +45,7 @@ func (l Link) Register(ctx context.Context, r controller.Registration) (int64, e
 	question = command.AppendFeatures(question, r.Features)
 	question = append(append(question, r.Boot[:]...), byte(r.Flush))
 	question = binary.AppendVarint(question, r.LeftIn)
-	answer, err := l.quorum.Ask(ctx, askRegister, question)
+	answer, err := l.quorum.Ask(ctx, rpc.RegisterBroker, question)
 	if err != nil {
 		return 0, err
 	}
@@ -81,7 +74,7 @@ func (l Link) Beat(ctx context.Context, h controller.Heartbeat) error {
 	question = binary.AppendVarint(question, h.Epoch)
 	question = binary.AppendUvarint(question, h.Index)
 	question = append(question, h.Incarnation[:]...)
-	_, err := l.quorum.Ask(ctx, askBeat, append(question, byte(h.Phase)))
+	_, err := l.quorum.Ask(ctx, rpc.Heartbeat, append(question, byte(h.Phase)))
 	return err
 }
 

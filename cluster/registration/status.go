@@ -6,18 +6,16 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// askStatus carries a controller.Status. It needs command.Level2.
-const askStatus byte = 'S'
-
 // SendStatus reports a broker's status to the controller. The quorum should be a metastore.ControllerView: a sick node
-// may never apply what follows from its status.
+// may never apply what follows from its status. It needs command.Level2.
 func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (controller.Verdict, error) {
-	response, err := quorum.Ask(ctx, askStatus, encodeStatus(status))
+	response, err := quorum.Ask(ctx, rpc.BrokerStatus, encodeStatus(status))
 	if err != nil {
 		return controller.Verdict{}, err
 	}

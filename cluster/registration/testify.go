@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -62,7 +63,7 @@ func (l Link) Testify(ctx context.Context, broker kafka.BrokerID, epoch int64, e
 		question = binary.AppendVarint(question, int64(end.Epoch))
 		question = binary.AppendVarint(question, end.Offset)
 	}
-	_, err := l.quorum.Ask(ctx, askTestify, question)
+	_, err := l.quorum.Ask(ctx, rpc.ReportLogEnds, question)
 	return err
 }
 

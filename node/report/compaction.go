@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -24,14 +23,14 @@ type Compaction struct {
 
 var _ admin.Compaction = Compaction{}
 
-// CompactionQuestion asks a broker about its replicas of a topic.
-const CompactionQuestion byte = 'K'
+// CompactionRPC returns or starts the compaction of a broker's replicas of a topic.
+const CompactionRPC = rpc.Method[CompactionWish, map[int32]ReplicaCompaction](rpc.Compaction)
 
 // compactionPatience has room for a leader that reads manifests from the bucket, and, three times, for a request of
 // the command line.
 const compactionPatience = 6 * time.Second
 
-// CompactionWish is a CompactionQuestion.
+// CompactionWish is the request of CompactionRPC.
 type CompactionWish struct {
 	Topic      string
 	Partitions []int32
@@ -108,7 +107,7 @@ func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) ReplicaCom
 	switch {
 	case leader == kafka.NoBroker:
 		told.silence = errors.New("it has no leader; `firn cluster health` says why")
-	case errors.Is(told.silence, rpc.ErrNotKnown):
+	case errors.Is(told.silence, rpc.ErrUnsupported):
 		told.silence = fmt.Errorf("its leader, broker %d, runs an older release; ask that broker itself, with --http "+
 			"HOST:PORT and -p", leader)
 	}
@@ -123,16 +122,15 @@ func (c Compaction) ask(ctx context.Context, topic *image.Topic, wish Compaction
 			held[broker] = append(held[broker], partition)
 		}
 	}
-	questions := map[kafka.BrokerID][]byte{}
+	requests := map[kafka.BrokerID]CompactionWish{}
 	for broker, partitions := range held {
-		// A name and numbers can always be encoded.
-		questions[broker], _ = json.Marshal(CompactionWish{Topic: topic.Name, Partitions: partitions, Begin: wish.Begin})
+		requests[broker] = CompactionWish{Topic: topic.Name, Partitions: partitions, Begin: wish.Begin}
 	}
 	ctx, cancel := context.WithTimeout(ctx, compactionPatience)
 	defer cancel()
 	answers := replicaAnswers{}
-	for _, answer := range c.Brokers.AskEach(ctx, CompactionQuestion, questions) {
-		told, err := rpc.Decode[map[int32]ReplicaCompaction](answer)
+	for _, answer := range CompactionRPC.CallEach(ctx, c.Brokers, requests) {
+		told, err := answer.Response, answer.Err
 		if err != nil {
 			told = map[int32]ReplicaCompaction{}
 			for _, partition := range held[answer.Broker] {
@@ -144,7 +142,7 @@ func (c Compaction) ask(ctx context.Context, topic *image.Topic, wish Compaction
 	return answers
 }
 
-// Answer answers CompactionQuestion.
+// Answer handles CompactionRPC.
 func (c Compaction) Answer(_ context.Context, wish CompactionWish) (map[int32]ReplicaCompaction, error) {
 	answer := map[int32]ReplicaCompaction{}
 	for _, partition := range wish.Partitions {

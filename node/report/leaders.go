@@ -39,7 +39,7 @@ type Leaders struct {
 	NodeID kafka.BrokerID
 	Image  func() *image.Image
 	Peers  Peers
-	// Brokers asks those that know LogsQuestion, and Local finds the logs by which this broker answers it.
+	// Brokers asks those that know LogsRPC, and Local finds the logs by which this broker answers it.
 	Brokers rpc.Brokers
 	Local   func(tp kafka.TopicPartition) (*storage.Log, error)
 }
@@ -115,7 +115,7 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
 	if detail {
-		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, rpc.ErrNotKnown) {
+		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, rpc.ErrUnsupported) {
 			return logs, err
 		}
 	}
@@ -157,13 +157,13 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 	return logs, l.sizes(ctx, leader, partitions, logs)
 }
 
-// LogsQuestion asks a broker for partitions, by topic. AnswerLogs tells of those that it leads, by topic and number.
-const LogsQuestion byte = 'L'
+// LogsRPC takes partitions by topic, and returns those that the broker leads, by topic and number.
+const LogsRPC = rpc.Method[map[string][]int32, map[string]map[int32]admin.Log](rpc.LeaderLogs)
 
 func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
 	map[kafka.TopicPartition]admin.Log, error,
 ) {
-	told, err := rpc.JSON[map[string]map[int32]admin.Log](ctx, l.Brokers, leader, LogsQuestion, byTopic(partitions))
+	told, err := LogsRPC.Call(ctx, l.Brokers, leader, byTopic(partitions))
 	logs := map[kafka.TopicPartition]admin.Log{}
 	for _, tp := range partitions {
 		if log, led := told[tp.Topic][tp.Partition]; led {
@@ -173,7 +173,7 @@ func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions
 	return logs, err
 }
 
-// AnswerLogs answers LogsQuestion.
+// AnswerLogs answers LogsRPC.
 func (l *Leaders) AnswerLogs(_ context.Context, asked map[string][]int32) (map[string]map[int32]admin.Log, error) {
 	img, told := l.Image(), map[string]map[int32]admin.Log{}
 	for topic, numbers := range asked {

@@ -18,23 +18,23 @@ type Nodes struct {
 }
 
 // Serve has this node answer a kind of question as a broker and as the controller.
-func (n *Nodes) Serve(kind byte, duty rpc.Duty) {
-	n.Brokers.Serve(kind, duty)
-	n.Metadata.Serve(kind, duty)
+func (n *Nodes) Serve(kind rpc.Kind, handler rpc.Handler) {
+	n.Brokers.Serve(kind, handler)
+	n.Metadata.Serve(kind, handler)
 }
 
-// askAll has an answer for each broker, and for a controller that is none if it gives one.
-func (n *Nodes) askAll(ctx context.Context, kind byte, question []byte) []rpc.Answer {
-	ctx, cancel := context.WithTimeout(ctx, rpc.Patience)
+// callAll has an answer for each broker, and for a controller that is none if it gives one.
+func (n *Nodes) callAll(ctx context.Context, kind rpc.Kind, request []byte) []rpc.Result[[]byte] {
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	img := n.Metadata.Image()
-	controller := rpc.Answer{Broker: img.Controller, Err: kafka.NotController}
+	controller := rpc.Result[[]byte]{Broker: img.Controller, Err: kafka.NotController}
 	var asking sync.WaitGroup
 	if _, isBroker := img.Broker(img.Controller); !isBroker && img.Controller != n.Self &&
 		img.Controller != kafka.NoBroker {
-		asking.Go(func() { controller.Bytes, controller.Err = n.Metadata.Ask(ctx, kind, question) })
+		asking.Go(func() { controller.Response, controller.Err = n.Metadata.Ask(ctx, kind, request) })
 	}
-	answers := n.Brokers.AskAll(ctx, kind, question)
+	answers := n.Brokers.CallAll(ctx, kind, request)
 	asking.Wait()
 	if controller.Err == nil {
 		answers = append(answers, controller)

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// bucketPatience leaves time to answer within rpc.Patience.
+	// bucketPatience leaves time to answer within rpc.DefaultTimeout.
 	bucketPatience = 2 * time.Second
 	// bucketTrust is how long a store that has answered is not asked again: each request costs money.
 	bucketTrust = 30 * time.Second
@@ -24,7 +24,7 @@ const (
 	checkpointsPatience = 5 * time.Minute
 )
 
-// Report answers HealthQuestion.
+// Report handles HealthRPC.
 func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	b, disks := w.Base, w.disks()
 	w.mu.Lock()

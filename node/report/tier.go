@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
@@ -53,10 +54,8 @@ func (t *Tier) Segments(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq
 	return tree.Segments(ctx, tree.Start, math.MaxInt64)
 }
 
-// GarbageQuestion is the kind of question that Garbage asks the controller, which alone deletes objects; AnswerGarbage
-// answers it. The question is its version, 1, and 1 or 0 for now; the answer is a view.Garbage in JSON.
-const GarbageQuestion byte = 'G'
-
+// garbageVersion is the first byte of an rpc.Garbage request; the second is 1 to delete now, or 0. The response is a
+// view.Garbage in JSON. The request goes to the controller, which alone deletes objects.
 const garbageVersion = 1
 
 // Garbage implements admin.Tier.
@@ -65,7 +64,7 @@ func (t *Tier) Garbage(ctx context.Context, now bool) (shown view.Garbage, err e
 	if now {
 		question[1] = 1
 	}
-	answer, err := t.Quorum.Ask(ctx, GarbageQuestion, question)
+	answer, err := t.Quorum.Ask(ctx, rpc.Garbage, question)
 	if err == nil {
 		err = json.Unmarshal(answer, &shown)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// VerifyQuestion asks a node for its verification. The question is whether to stop that first.
-const VerifyQuestion byte = 'V'
+// VerifyRPC returns a node's verification. The request is whether to stop it first.
+const VerifyRPC = rpc.Method[bool, view.Verification](rpc.Verification)
 
 // Verify implements admin.Tier.
 func (t *Tier) Verify(ctx context.Context, topics []string, depth string) error {
@@ -23,22 +23,22 @@ func (t *Tier) Verify(ctx context.Context, topics []string, depth string) error 
 
 // StopVerifying implements admin.Tier.
 func (t *Tier) StopVerifying(ctx context.Context) {
-	t.Nodes.askAll(ctx, VerifyQuestion, []byte("true"))
+	t.Nodes.callAll(ctx, rpc.Verification, VerifyRPC.Encode(true))
 }
 
 // Verification implements admin.Tier.
 func (t *Tier) Verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
 	if of != kafka.NoBroker {
-		shown, err := rpc.JSON[view.Verification](ctx, t.Nodes.Brokers, of, VerifyQuestion, false)
+		shown, err := VerifyRPC.Call(ctx, t.Nodes.Brokers, of, false)
 		if err != nil {
 			return shown, fmt.Errorf("ask broker %d for its verification: %w", of, err)
 		}
 		return shown, nil
 	}
 	shown, unanswered := t.ownVerification(), []int32{}
-	for _, answer := range t.Nodes.askAll(ctx, VerifyQuestion, nil) {
-		told, err := rpc.Decode[view.Verification](answer)
-		if err != nil {
+	for _, answer := range t.Nodes.callAll(ctx, rpc.Verification, nil) {
+		result := VerifyRPC.Decode(answer)
+		if told := result.Response; result.Err != nil {
 			unanswered = append(unanswered, int32(answer.Broker))
 		} else if urgency(&told) > urgency(&shown) || urgency(&told) == urgency(&shown) && told.StartedAt > shown.StartedAt {
 			shown = told
@@ -57,7 +57,7 @@ func urgency(v *view.Verification) int {
 	return 0
 }
 
-// AnswerVerify answers VerifyQuestion.
+// AnswerVerify answers VerifyRPC.
 func (t *Tier) AnswerVerify(_ context.Context, stop bool) (view.Verification, error) {
 	if stop {
 		t.Verifier.Stop()

@@ -7,15 +7,12 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Question is the kind of question that a Writer asks the one on the controller: Quorum.Ask carries it, and Answer
-// answers it.
-const Question byte = 'C'
-
-// questionVersion is that of a question:
+// questionVersion is that of an rpc.Checkpoint request, which Writer.Answer handles on the controller:
 //
 //	version 1, index of the metadata log that a checkpoint has to reach (uvarint; 0: none has to),
 //	list of (leader epoch of a journal, its shard as in a root)
@@ -54,7 +51,7 @@ func encodeQuestion(index uint64, reports []report) []byte {
 func (w *Writer) ask(ctx context.Context, index uint64, reports []report) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	if _, err := w.options.Quorum.Ask(ctx, Question, encodeQuestion(index, reports)); err != nil {
+	if _, err := w.options.Quorum.Ask(ctx, rpc.Checkpoint, encodeQuestion(index, reports)); err != nil {
 		return fmt.Errorf("request a checkpoint from the controller: %w", err)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -91,7 +92,7 @@ func (m *fakeMetadata) Ask(_ context.Context, kind byte, question []byte) ([]byt
 	m.mu.Lock()
 	ask := m.ask
 	m.mu.Unlock()
-	if kind != Question || ask == nil {
+	if kind != rpc.Checkpoint || ask == nil {
 		return nil, kafka.NotController
 	}
 	return nil, ask(question)

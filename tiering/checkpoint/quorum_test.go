@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/quorum"
@@ -59,7 +60,7 @@ func (n *node) write(bucket objectstore.Bucket, run func(func(context.Context) e
 		Quorum: n.meta, Claim: NewClaim(bucket, cluster, n.meta.Predecessors), Uncollected: n.meta.Uncollected,
 		Level: levelIn, Interval: time.Hour, NewID: kafka.NewUUID,
 	})
-	n.meta.Serve(Question, n.writer.Answer)
+	n.meta.Serve(rpc.Checkpoint, n.writer.Answer)
 	n.meta.Watch(n.writer.Apply)
 	run(func(ctx context.Context) error { n.writer.Run(ctx, nil); return nil })
 }

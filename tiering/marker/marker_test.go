@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -32,7 +33,7 @@ type world struct {
 
 func (w *world) Ask(ctx context.Context, kind byte, question []byte) ([]byte, error) {
 	w.asked++
-	if w.controller == nil || kind != Question {
+	if w.controller == nil || kind != rpc.BucketMarker {
 		return nil, kafka.NotController
 	}
 	return w.controller.Answer(ctx, 2, question)

@@ -12,12 +12,10 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
-
-// Question is the kind of question that a node asks the controller (metastore.Store.Ask); Proof.Answer answers it.
-const Question byte = 'M'
 
 // ErrOtherStore says that the object store of this node is not that of the cluster.
 var ErrOtherStore = errors.New("this node does not use the cluster's object store")
@@ -98,7 +96,7 @@ func (p *Proof) giveOnce(ctx context.Context) error {
 	if img := p.Image(); alone(img) && p.first(img) {
 		return p.note()
 	}
-	answer, err := p.Quorum.Ask(ctx, Question, nil)
+	answer, err := p.Quorum.Ask(ctx, rpc.BucketMarker, nil)
 	switch {
 	case errors.Is(err, kafka.PolicyViolation):
 		return fmt.Errorf("%w: %w", ErrOtherStore, err)

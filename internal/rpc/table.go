@@ -1,0 +1,89 @@
+package rpc
+
+// Kind identifies an RPC on the wire. It is a letter.
+type Kind = byte
+
+// The kinds. Each has a row in Table. A new one takes a letter that neither transport uses: only Heartbeat and LogSizes
+// share theirs, because they were released that way.
+const (
+	RegisterBroker   Kind = 'R' // a broker joins the cluster
+	Heartbeat        Kind = 'B' // a broker keeps its session
+	BrokerStatus     Kind = 'S' // a broker's own health and its unreachable peers; needs feature level 2
+	AlterISR         Kind = 'I' // a leader requests ISR changes
+	ReportLogEnds    Kind = 'T' // a restarted replica reports its log ends for an election
+	DescribeQuorum   Kind = 'Q' // the state of the metadata quorum
+	Forward          Kind = 'F' // a client's request that the controller must serve
+	Checkpoint       Kind = 'C' // a broker's part of the next checkpoint
+	BucketMarker     Kind = 'M' // the marker that proves that two nodes use the same bucket
+	Garbage          Kind = 'G' // the objects that await deletion from the bucket
+	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
+	Health           Kind = 'H' // a node's health report
+	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
+	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
+	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
+	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
+	SurveyLogs       Kind = 'a' // offsets, sizes, uploads and timestamps of the logs that a broker leads
+	SurveyGroups     Kind = 'h' // the groups that a broker coordinates
+	SurveyTimestamps Kind = 'c' // the timestamps at some offsets
+	SurveyNode       Kind = 'd' // a broker's disks and traffic
+	SurveyQuotas     Kind = 'e' // the use of client quotas
+	SurveyDenials    Kind = 'f' // the latest authorization failures
+	SealSegments     Kind = 'g' // rolls the active segments of a topic
+)
+
+// Transport is a set of the ways in which a request reaches its handler.
+type Transport uint8
+
+// The transports.
+const (
+	ToBroker     Transport = 1 << iota // Brokers, over the inter-broker listener
+	ToController                       // metastore.Store.Ask, over the controller listener
+)
+
+// Encoding is the format of a request and its response.
+type Encoding uint8
+
+// The encodings. With JSON and Gob, releases may differ by fields, and the names of fields are part of the protocol.
+const (
+	Binary Encoding = iota // defined by the package that serves the kind
+	JSON
+	Gob // preserves strings that are not UTF-8
+)
+
+// Spec describes an RPC.
+type Spec struct {
+	Kind      Kind
+	Name      string
+	Transport Transport
+	Encoding  Encoding
+	Since     string // the first release that serves it; empty if it is not released yet
+}
+
+// Table returns all RPCs of both transports.
+func Table() []Spec {
+	return []Spec{
+		{RegisterBroker, "RegisterBroker", ToController, Binary, "49a8531e"},
+		{Heartbeat, "Heartbeat", ToController, Binary, "49a8531e"},
+		{BrokerStatus, "BrokerStatus", ToController, Binary, ""},
+		{AlterISR, "AlterISR", ToController, Binary, "49a8531e"},
+		{ReportLogEnds, "ReportLogEnds", ToController, Binary, "49a8531e"},
+		{DescribeQuorum, "DescribeQuorum", ToController, Binary, "49a8531e"},
+		{Forward, "Forward", ToController, Binary, "49a8531e"},
+		{Checkpoint, "Checkpoint", ToController, Binary, "49a8531e"},
+		{BucketMarker, "BucketMarker", ToController, Binary, "49a8531e"},
+		{Garbage, "Garbage", ToController, Binary, "49a8531e"},
+		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
+		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
+		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
+		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
+		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
+		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},
+		{SurveyLogs, "SurveyLogs", ToBroker, Gob, "49a8531e"},
+		{SurveyGroups, "SurveyGroups", ToBroker, Gob, "49a8531e"},
+		{SurveyTimestamps, "SurveyTimestamps", ToBroker, Gob, "49a8531e"},
+		{SurveyNode, "SurveyNode", ToBroker, Gob, "49a8531e"},
+		{SurveyQuotas, "SurveyQuotas", ToBroker, Gob, "49a8531e"},
+		{SurveyDenials, "SurveyDenials", ToBroker, Gob, "49a8531e"},
+		{SealSegments, "SealSegments", ToBroker, Gob, "49a8531e"},
+	}
+}
