@@ -32,6 +32,11 @@ type memoryNode struct {
 // startMemoryNode starts a node, which is stopped at the end of the test if the test has not done it.
 func startMemoryNode(t *testing.T, files vfs.FS, databases pebblevfs.FS, settings ...string) *memoryNode {
 	t.Helper()
+	return startLoggingNode(t, slog.NewTextHandler(t.Output(), nil), files, databases, settings...)
+}
+
+func startLoggingNode(t *testing.T, log slog.Handler, files vfs.FS, databases pebblevfs.FS, settings ...string) *memoryNode {
+	t.Helper()
 	cfg, err := config.Load(config.Sources{Set: append([]string{
 		"listeners=PLAINTEXT://broker:9092", "firn.http.listener=broker:9644", "firn.data.dir=data",
 		"firn.log.dirs.reserve.bytes=8388608",
@@ -41,7 +46,7 @@ func startMemoryNode(t *testing.T, files vfs.FS, databases pebblevfs.FS, setting
 	}
 	hosts := network.NewMemory()
 	n := &memoryNode{t: t, hosts: hosts, config: cfg, deps: Dependencies{
-		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Registry: prometheus.NewRegistry(),
+		Logger: slog.New(log), Registry: prometheus.NewRegistry(),
 		FS: files, PebbleFS: databases, Network: hosts.Host("broker"),
 	}}
 	n.Node, err = Start(t.Context(), cfg, n.deps)
