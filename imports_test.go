@@ -192,8 +192,9 @@ var imports = []importRow{
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
-		packages: "cluster/rebalance", may: "cluster/balance/... metastore/command metastore/controller metastore/image",
-		never: pebbleAndRaft + " " + buckets + " net os",
+		packages: "cluster/rebalance",
+		may:      "broker/replica cluster/balance/... metastore/command metastore/controller metastore/image",
+		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
 	// What puts a node together knows every part.
 	{

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/session"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,7 +39,7 @@ type Options struct {
 	Logs func(tp kafka.TopicPartition) (*storage.Log, error)
 	// Led asks the other brokers for the logs that they lead. Partitions that this broker leads, or whose leader does not
 	// answer, are left out.
-	Led func(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]Log
+	Led func(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
 	// Segments lists a partition's segment objects, by offset.
 	Segments func(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error]
 	// ObjectKey is the key under which a segment object lies in the bucket.

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // brokers.
 type fakeMetadata struct {
 	entriesErr error
-	led        map[kafka.TopicPartition]Log // by other brokers
+	led        map[kafka.TopicPartition]replica.LogState // by other brokers
 }
 
 func (f *fakeMetadata) Image() *image.Image {
@@ -52,8 +53,10 @@ func (f *fakeMetadata) segments(_ context.Context, tp kafka.TopicIDPartition) it
 func newServer(metadata *fakeMetadata, ready error, profiles bool) *Server {
 	return New(Options{
 		Logger: slog.New(slog.DiscardHandler), Gatherer: prometheus.NewRegistry(), Metadata: metadata,
-		Logs:     func(kafka.TopicPartition) (*storage.Log, error) { return nil, kafka.KafkaStorageError },
-		Led:      func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]Log { return metadata.led },
+		Logs: func(kafka.TopicPartition) (*storage.Log, error) { return nil, kafka.KafkaStorageError },
+		Led: func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState {
+			return metadata.led
+		},
 		Segments: metadata.segments,
 		ObjectKey: func(tp kafka.TopicIDPartition, entry command.SegmentEntry) string {
 			return tp.ID.Hex() + "/" + entry.UploadID.Hex()

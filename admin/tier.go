@@ -6,47 +6,15 @@ import (
 	"net/http"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Log is what another broker tells of a log that it leads; −1 is unknown.
-type Log struct {
-	Start, LocalStart, HighWatermark, LastStableOffset int64
-	End                                                int64
-	Bytes                                              int64 // on its disks
-	UploadLagBytes                                     int64
-}
-
-// UnknownLog is a log of which nothing is known.
-func UnknownLog() Log {
-	return Log{
-		Start: -1, LocalStart: -1, HighWatermark: -1, LastStableOffset: -1, End: -1, Bytes: -1, UploadLagBytes: -1,
-	}
-}
-
-// LogOf describes a log of this broker, of which the bucket has what a tier state says, if there is one.
-func LogOf(log *storage.Log, tier *image.TierState) Log {
-	told := Log{
-		Start: log.LogStartOffset(), LocalStart: log.LocalLogStartOffset(), LastStableOffset: log.LastStableOffset(),
-		HighWatermark: log.HighWatermark(), End: log.EndOffset(), Bytes: log.Size(),
-	}
-	if tier == nil {
-		return told
-	}
-	for _, segment := range log.Segments() {
-		if segment.Sealed && segment.EndOffset > tier.End {
-			told.UploadLagBytes += segment.Size
-		}
-	}
-	return told
-}
-
-// showIn completes a partition with what its log has.
-func (l Log) showIn(p *view.TierPartition) {
-	p.LogStart, p.LocalStart, p.HighWatermark, p.LogEnd = l.Start, l.LocalStart, l.HighWatermark, l.End
-	p.LocalBytes, p.UploadLagBytes = l.Bytes, l.UploadLagBytes
+// showLog completes a partition with the state of its log.
+func showLog(p *view.TierPartition, log replica.LogState) {
+	p.LogStart, p.LocalStart, p.HighWatermark = log.LogStartOffset, log.LocalLogStartOffset, log.HighWatermark
+	p.LogEnd, p.LocalBytes, p.UploadLagBytes = log.LogEndOffset, log.Bytes, log.UploadLagBytes
 }
 
 // tierStatus answers how far each tiered partition has sunk into the bucket.
@@ -75,7 +43,7 @@ func (s *Server) askLeaders(ctx context.Context, partitions []view.TierPartition
 	logs := s.options.Led(ctx, asked)
 	for i := range partitions {
 		if log, led := logs[asked[i]]; led {
-			log.showIn(&partitions[i])
+			showLog(&partitions[i], log)
 		}
 	}
 }
@@ -94,7 +62,7 @@ func (s *Server) tierPartition(topic *image.Topic, partition int32) view.TierPar
 	if err != nil || spec.Leader != s.options.NodeID && len(spec.Replicas) > 1 { // a follower may be far behind
 		return answer
 	}
-	LogOf(log, spec.Tier).showIn(&answer)
+	showLog(&answer, replica.DescribeLog(log, spec.Tier.End))
 	return answer
 }
 

@@ -8,23 +8,7 @@ import (
 
 // newRebalancer makes firn.rebalance, and has the broker answer that of whichever node is the controller.
 func newRebalancer(p *partitions, b *base.Base) *rebalance.Rebalancer {
-	rebalance.ServeSizes(p.questions, func() rebalance.LogSizes {
-		sizes := rebalance.LogSizes{}
-		for _, partition := range p.replicas.Partitions() {
-			log, err := partition.Log()
-			if err != nil {
-				continue
-			}
-			id := partition.TopicPartition()
-			if sizes[id.Topic] == nil {
-				sizes[id.Topic] = map[int32]rebalance.LogSize{}
-			}
-			sizes[id.Topic][id.Partition] = rebalance.LogSize{
-				Bytes: log.Size(), Start: log.LogStartOffset(), LocalStart: log.LocalLogStartOffset(), End: log.EndOffset(),
-			}
-		}
-		return sizes
-	})
+	rebalance.ServeSizes(p.questions, p.replicas)
 	return rebalance.New(rebalance.Options{
 		Logger: b.Logger, Registerer: b.Registerer, NodeID: b.Config.NodeID, Metadata: b.Meta, Brokers: p.questions,
 		Config: func() config.RebalanceConfig { return b.Live().Rebalance },

@@ -37,7 +37,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	// Before the other watchers, which may wait for a disk.
 	b.Meta.Watch((&report.ChangeLog{Logger: b.Logger, NodeID: b.Config.NodeID}).Apply)
 	b.Meta.Serve(rpc.Garbage, r.tier.AnswerGarbage)
-	report.LogsRPC.Serve(p.questions, r.leaders.AnswerLogs)
+	r.leaders.Serve()
 	report.CompactionRPC.Serve(p.questions, r.compaction.Answer)
 	report.VerifyRPC.Serve(nodes, r.tier.AnswerVerify)
 	report.HealthRPC.Serve(nodes, r.watch.Report)

@@ -3,6 +3,7 @@ package survey
 import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/quota"
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 )
@@ -39,7 +40,7 @@ type logsAnswer struct {
 	Rates map[kafka.TopicID]float64 // records a second; topics without any are left out
 }
 
-// Log is a log as its leader has it. −1 is unknown.
+// Log is the encoding of a leader's replica.LogState in logsRPC, with uploads and timestamps. −1 is unknown.
 type Log struct {
 	ID                     kafka.TopicIDPartition
 	Start, LocalStart, End int64 // End is the high watermark
@@ -52,9 +53,15 @@ type Log struct {
 	Oldest, LocalFrom, RemoteUntil, Newest int64
 }
 
-func unknownLog() Log {
-	return Log{Start: -1, LocalStart: -1, End: -1, Bytes: -1, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1}
+func newLog(id kafka.TopicIDPartition, state replica.LogState) Log {
+	return Log{
+		ID: id, Start: state.LogStartOffset, LocalStart: state.LocalLogStartOffset, End: state.HighWatermark,
+		Bytes: state.Bytes, UploadLagBytes: max(state.UploadLagBytes, 0),
+		Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1,
+	}
 }
+
+func unknownLog() Log { return newLog(kafka.TopicIDPartition{}, replica.UnknownLogState()) }
 
 // Lag is how many offsets follow one; −1 if either is unknown. What retention has removed is not to be read.
 func (l *Log) Lag(offset int64) int64 {

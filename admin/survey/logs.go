@@ -48,12 +48,14 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 		if len(answer.Logs) == cap(answer.Logs) { // append would grow ten thousand in many small steps
 			answer.Logs = slices.Grow(answer.Logs, len(answer.Logs))
 		}
-		told := unknownLog()
-		told.ID, told.Start, told.LocalStart = p.ID(), log.LogStartOffset(), log.LocalLogStartOffset()
-		told.End, told.Bytes = log.HighWatermark(), log.Size()
+		remoteEnd, uploads := int64(replica.NoUploadLag), int64(0)
 		if question.Depth >= Uploads && p.Config().RemoteStorageEnable {
-			b.addUploads(ctx, &told, log)
+			if tree, err := b.options.Manifests.Get(ctx, p.ID()); err == nil { // else tiering has not started
+				remoteEnd, uploads = tree.End, recentUploads(tree.Items())
+			}
 		}
+		told := newLog(p.ID(), replica.DescribeLog(log, remoteEnd))
+		told.Uploads = uploads
 		if question.Depth >= Times && told.End > told.Start {
 			b.addTimes(ctx, &told, p.TopicPartition(), log)
 		}
@@ -62,26 +64,19 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 	return answer, nil
 }
 
-func (b *Broker) addUploads(ctx context.Context, told *Log, log *storage.Log) {
-	tree, err := b.options.Manifests.Get(ctx, told.ID)
-	if err != nil {
-		return // tiering has not begun
-	}
-	for _, segment := range log.Segments() {
-		if segment.Sealed && segment.EndOffset > tree.End {
-			told.UploadLagBytes += segment.Size
-		}
-	}
+// recentUploads counts the objects whose last record was appended within the last hour.
+func recentUploads(items []command.Item) (uploads int64) {
 	since := time.Now().Add(-time.Hour).UnixMilli()
-	for _, item := range tree.Items() {
+	for _, item := range items {
 		switch s := item.Summary(); {
 		case s.LastAppendedAt < since:
 		case s.Level == 0 || s.FirstAppendedAt >= since:
-			told.Uploads += s.Segments
+			uploads += s.Segments
 		default: // a sealed part reaches into the hour
-			told.Uploads += s.Segments * (s.LastAppendedAt - since) / (s.LastAppendedAt - s.FirstAppendedAt)
+			uploads += s.Segments * (s.LastAppendedAt - since) / (s.LastAppendedAt - s.FirstAppendedAt)
 		}
 	}
+	return uploads
 }
 
 func (b *Broker) addTimes(ctx context.Context, told *Log, tp kafka.TopicPartition, log *storage.Log) {

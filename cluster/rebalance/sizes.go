@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
@@ -11,22 +12,40 @@ import (
 )
 
 // sizesRPC returns the sizes of all replicas of a broker.
-const sizesRPC = rpc.Method[struct{}, LogSizes](rpc.LogSizes)
+const sizesRPC = rpc.Method[struct{}, logSizes](rpc.LogSizes)
 
-// LogSize is what a broker has of one partition.
-type LogSize struct {
-	Bytes      int64 `json:"b"`
-	Start      int64 `json:"s"`
-	LocalStart int64 `json:"l"`
-	End        int64 `json:"e"`
+// logSize is the encoding of a replica.LogState in sizesRPC.
+type logSize struct {
+	Bytes               int64 `json:"b"`
+	LogStartOffset      int64 `json:"s"`
+	LocalLogStartOffset int64 `json:"l"`
+	LogEndOffset        int64 `json:"e"`
 }
 
-// LogSizes are by topic and partition.
-type LogSizes map[string]map[int32]LogSize
+func sizeOf(state replica.LogState) logSize {
+	return logSize{state.Bytes, state.LogStartOffset, state.LocalLogStartOffset, state.LogEndOffset}
+}
 
-// ServeSizes has a broker tell the controller the sizes of its logs.
-func ServeSizes(brokers rpc.Brokers, sizes func() LogSizes) {
-	sizesRPC.Serve(brokers, func(context.Context, struct{}) (LogSizes, error) { return sizes(), nil })
+// logSizes are by topic and partition.
+type logSizes map[string]map[int32]logSize
+
+// ServeSizes registers the handler by which a broker reports the sizes of its logs to the controller.
+func ServeSizes(brokers rpc.Brokers, replicas *replica.Manager) {
+	sizesRPC.Serve(brokers, func(context.Context, struct{}) (logSizes, error) {
+		sizes := logSizes{}
+		for _, partition := range replicas.Partitions() {
+			log, err := partition.Log()
+			if err != nil {
+				continue
+			}
+			tp := partition.TopicPartition()
+			if sizes[tp.Topic] == nil {
+				sizes[tp.Topic] = map[int32]logSize{}
+			}
+			sizes[tp.Topic][tp.Partition] = sizeOf(replica.DescribeLog(log, replica.NoUploadLag))
+		}
+		return sizes, nil
+	})
 }
 
 // measure gives the partitions of an image with the sizes that their leaders have.
@@ -35,7 +54,7 @@ func measure(ctx context.Context, brokers rpc.Brokers, img *image.Image) ([]bala
 	for _, b := range img.AliveBrokers() {
 		requests[b.ID] = struct{}{}
 	}
-	told := map[kafka.BrokerID]LogSizes{}
+	told := map[kafka.BrokerID]logSizes{}
 	for _, result := range sizesRPC.CallEach(ctx, brokers, requests) {
 		if result.Err != nil {
 			return nil, fmt.Errorf("failed to get partition sizes from broker %d: %w", result.Broker, result.Err)
@@ -46,7 +65,9 @@ func measure(ctx context.Context, brokers rpc.Brokers, img *image.Image) ([]bala
 	for topic := range img.Topics() {
 		for i, p := range topic.Partitions {
 			log := told[p.Leader][topic.Name][int32(i)]
-			size := balance.Size{Bytes: log.Bytes, Start: log.Start, LocalStart: log.LocalStart, End: log.End}
+			size := balance.Size{
+				Bytes: log.Bytes, Start: log.LogStartOffset, LocalStart: log.LocalLogStartOffset, End: log.LogEndOffset,
+			}
 			for _, id := range p.Replicas {
 				size.Most = max(size.Most, told[id][topic.Name][int32(i)].Bytes)
 			}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
@@ -39,13 +38,16 @@ type Leaders struct {
 	NodeID kafka.BrokerID
 	Image  func() *image.Image
 	Peers  Peers
-	// Brokers asks those that know LogsRPC, and Local finds the logs by which this broker answers it.
+	// Brokers asks those that know leaderLogsRPC, and Local finds the logs by which this broker answers it.
 	Brokers rpc.Brokers
 	Local   func(tp kafka.TopicPartition) (*storage.Log, error)
 }
 
+// LogStates are the states of logs, by partition.
+type LogStates = map[kafka.TopicPartition]replica.LogState
+
 // Logs tells of those of some partitions that other brokers lead. Partitions whose leader does not answer are left out.
-func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]admin.Log {
+func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) LogStates {
 	return l.askAll(ctx, partitions, true)
 }
 
@@ -55,8 +57,8 @@ func (l *Leaders) Borders(partitions []kafka.TopicPartition) map[kafka.TopicPart
 	defer cancel()
 	borders := map[kafka.TopicPartition]metrics.Borders{}
 	for tp, log := range l.askAll(ctx, partitions, false) {
-		if log.Start >= 0 && log.HighWatermark >= 0 {
-			borders[tp] = metrics.Borders{Start: log.Start, HighWatermark: log.HighWatermark}
+		if log.LogStartOffset >= 0 && log.HighWatermark >= 0 {
+			borders[tp] = metrics.Borders{Start: log.LogStartOffset, HighWatermark: log.HighWatermark}
 		}
 	}
 	return borders
@@ -69,8 +71,7 @@ func (l *Leaders) Elsewhere(tp kafka.TopicPartition) bool {
 }
 
 // askAll asks the leaders side by side: in detail, or for log start offsets and high watermarks only.
-func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition, detail bool,
-) map[kafka.TopicPartition]admin.Log {
+func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition, detail bool) LogStates {
 	led := map[kafka.BrokerID][]kafka.TopicPartition{}
 	img := l.Image()
 	for _, tp := range partitions {
@@ -90,7 +91,7 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 	var (
 		asking sync.WaitGroup
 		mu     sync.Mutex // guards all
-		all    = map[kafka.TopicPartition]admin.Log{}
+		all    = LogStates{}
 	)
 	for leader, partitions := range led {
 		asking.Go(func() {
@@ -112,26 +113,27 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 
 // ask asks one broker. One of an older release tells less, by Kafka's own requests.
 func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, detail bool) (
-	map[kafka.TopicPartition]admin.Log, error,
+	LogStates, error,
 ) {
 	if detail {
 		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, rpc.ErrUnsupported) {
 			return logs, err
 		}
 	}
-	logs := map[kafka.TopicPartition]admin.Log{}
+	logs := LogStates{}
 	for _, tp := range partitions {
-		logs[tp] = admin.UnknownLog()
+		logs[tp] = replica.UnknownLogState()
 	}
+	type state = replica.LogState
 	for _, question := range []struct {
 		timestamp int64
 		isolation replica.Isolation
-		field     func(log *admin.Log) *int64
+		field     func(*state) *int64
 	}{
-		{replica.TimestampEarliest, replica.ReadUncommitted, func(log *admin.Log) *int64 { return &log.Start }},
-		{replica.TimestampEarliestLocal, replica.ReadUncommitted, func(log *admin.Log) *int64 { return &log.LocalStart }},
-		{replica.TimestampLatest, replica.ReadUncommitted, func(log *admin.Log) *int64 { return &log.HighWatermark }},
-		{replica.TimestampLatest, replica.ReadCommitted, func(log *admin.Log) *int64 { return &log.LastStableOffset }},
+		{replica.TimestampEarliest, replica.ReadUncommitted, func(s *state) *int64 { return &s.LogStartOffset }},
+		{replica.TimestampEarliestLocal, replica.ReadUncommitted, func(s *state) *int64 { return &s.LocalLogStartOffset }},
+		{replica.TimestampLatest, replica.ReadUncommitted, func(s *state) *int64 { return &s.HighWatermark }},
+		{replica.TimestampLatest, replica.ReadCommitted, func(s *state) *int64 { return &s.LastStableOffset }},
 	} {
 		if !detail && (question.timestamp == replica.TimestampEarliestLocal || question.isolation == replica.ReadCommitted) {
 			continue
@@ -157,36 +159,55 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 	return logs, l.sizes(ctx, leader, partitions, logs)
 }
 
-// LogsRPC takes partitions by topic, and returns those that the broker leads, by topic and number.
-const LogsRPC = rpc.Method[map[string][]int32, map[string]map[int32]admin.Log](rpc.LeaderLogs)
+// leaderLogsRPC takes partitions by topic, and returns those that the broker leads, by topic and number.
+const leaderLogsRPC = rpc.Method[map[string][]int32, map[string]map[int32]leaderLog](rpc.LeaderLogs)
+
+// leaderLog is the encoding of a replica.LogState in leaderLogsRPC.
+type leaderLog struct {
+	LogStartOffset      int64 `json:"Start"`
+	LocalLogStartOffset int64 `json:"LocalStart"`
+	HighWatermark       int64 `json:"HighWatermark"`
+	LastStableOffset    int64 `json:"LastStableOffset"`
+	LogEndOffset        int64 `json:"End"`
+	Bytes               int64 `json:"Bytes"`
+	UploadLagBytes      int64 `json:"UploadLagBytes"`
+}
 
 func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
-	map[kafka.TopicPartition]admin.Log, error,
+	LogStates, error,
 ) {
-	told, err := LogsRPC.Call(ctx, l.Brokers, leader, byTopic(partitions))
-	logs := map[kafka.TopicPartition]admin.Log{}
+	told, err := leaderLogsRPC.Call(ctx, l.Brokers, leader, byTopic(partitions))
+	logs := LogStates{}
 	for _, tp := range partitions {
 		if log, led := told[tp.Topic][tp.Partition]; led {
-			logs[tp] = log
+			logs[tp] = replica.LogState(log)
 		}
 	}
 	return logs, err
 }
 
-// AnswerLogs answers LogsRPC.
-func (l *Leaders) AnswerLogs(_ context.Context, asked map[string][]int32) (map[string]map[int32]admin.Log, error) {
-	img, told := l.Image(), map[string]map[int32]admin.Log{}
-	for topic, numbers := range asked {
-		told[topic] = map[int32]admin.Log{}
+// Serve registers the handler of leaderLogsRPC.
+func (l *Leaders) Serve() { leaderLogsRPC.Serve(l.Brokers, l.ledLogs) }
+
+func (l *Leaders) ledLogs(_ context.Context, request map[string][]int32) (map[string]map[int32]leaderLog, error) {
+	img, response := l.Image(), map[string]map[int32]leaderLog{}
+	for topic, numbers := range request {
+		response[topic] = map[int32]leaderLog{}
 		for _, number := range numbers {
 			tp := kafka.TopicPartition{Topic: topic, Partition: number}
 			partition, found := img.Partition(tp)
-			if log, err := l.Local(tp); err == nil && found && partition.Leader == l.NodeID {
-				told[topic][number] = admin.LogOf(log, partition.Tier)
+			log, err := l.Local(tp)
+			if err != nil || !found || partition.Leader != l.NodeID {
+				continue
 			}
+			remoteEnd := int64(replica.NoUploadLag)
+			if partition.Tier != nil {
+				remoteEnd = partition.Tier.End
+			}
+			response[topic][number] = leaderLog(replica.DescribeLog(log, remoteEnd))
 		}
 	}
-	return told, nil
+	return response, nil
 }
 
 func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolation replica.Isolation,
@@ -217,7 +238,7 @@ func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
 
 // sizes notes how much the leader has on its disks.
 func (l *Leaders) sizes(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition,
-	logs map[kafka.TopicPartition]admin.Log,
+	logs LogStates,
 ) error {
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.SetVersion(logDirsVersion)

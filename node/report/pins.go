@@ -137,7 +137,7 @@ func (p *Pins) askLeaders(ctx context.Context, pin *view.Pin) {
 		}
 		shown := &pin.Partitions[i]
 		shown.HighWatermark, shown.LastStableOffset = log.HighWatermark, log.LastStableOffset
-		shown.LogStart = max(shown.LogStart, log.Start)
+		shown.LogStart = max(shown.LogStart, log.LogStartOffset)
 	}
 }
 

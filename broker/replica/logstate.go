@@ -1,0 +1,37 @@
+package replica
+
+import "github.com/firnlog/firn/broker/storage"
+
+// LogState is the offsets and the size of a partition's log on one broker. −1 is unknown.
+type LogState struct {
+	LogStartOffset, LocalLogStartOffset int64
+	HighWatermark, LastStableOffset     int64
+	LogEndOffset                        int64
+	Bytes                               int64 // on the broker's disks
+	UploadLagBytes                      int64 // of sealed segments that are not in tiered storage yet
+}
+
+// NoUploadLag is the remote end offset for which DescribeLog reports no upload lag.
+const NoUploadLag = -1
+
+// DescribeLog returns the state of a log whose remote segments end at remoteEnd. It does not read the disk.
+func DescribeLog(log *storage.Log, remoteEnd int64) LogState {
+	// Lower offsets are read first, so that concurrent appends do not put them out of order.
+	state := LogState{
+		LogStartOffset: log.LogStartOffset(), LocalLogStartOffset: log.LocalLogStartOffset(),
+		LastStableOffset: log.LastStableOffset(), HighWatermark: log.HighWatermark(), LogEndOffset: log.EndOffset(),
+		Bytes: log.Size(),
+	}
+	if remoteEnd == NoUploadLag {
+		return state
+	}
+	for _, segment := range log.Segments() {
+		if segment.Sealed && segment.EndOffset > remoteEnd {
+			state.UploadLagBytes += segment.Size
+		}
+	}
+	return state
+}
+
+// UnknownLogState returns a state whose fields are all unknown.
+func UnknownLogState() LogState { return LogState{-1, -1, -1, -1, -1, -1, -1} }
