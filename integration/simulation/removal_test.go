@@ -140,8 +140,27 @@ func (h *history) expired(from, ms, bytes int64) int64 {
 	if ms >= 0 {
 		// A clock that is behind makes an append seem older, and one that is ahead makes every record seem older.
 		horizon := time.Now().Add(h.model.ahead + h.model.behind - time.Duration(ms)*time.Millisecond)
-		for from < end && (h.factAt(from) == nil || !h.factAt(from).sent().After(horizon)) {
-			from++
+		from = h.olderThan(horizon, from, end)
+	}
+	return from
+}
+
+// olderThan returns the end of the records in [from, end) that retention may delete by their age. Timestamps are not
+// in order, and a younger record protects the older ones after it only until the log cleaner removes it.
+func (h *history) olderThan(horizon time.Time, from, end int64) int64 {
+	for offset := from; offset < end; offset++ {
+		f := h.factAt(offset)
+		switch {
+		case f == nil:
+			if offset == from {
+				from++
+			}
+		case !f.sent().After(horizon):
+			from = offset + 1
+		case h.mayBeCompacted(offset):
+		case f.transaction != nil && f.transaction.committed == "" && h.wasCompactedSince(f.sent()): // it may be aborted
+		default:
+			return from
 		}
 	}
 	return from
