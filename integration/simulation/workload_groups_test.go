@@ -44,6 +44,7 @@ type readerGroup struct {
 
 type groupCommit struct {
 	offset int64
+	sent   time.Time // the record before the offset was committed at some time after this
 	asked  time.Time
 }
 
@@ -58,7 +59,8 @@ type ownership struct {
 	partition *partition
 	since     time.Time
 	from      groupCommit
-	next      int64 // 0 until a record was read
+	next      int64     // 0 until a record was read
+	sent      time.Time // of the last record that was read
 }
 
 func (g *readerGroup) join(a *actor) {
@@ -107,12 +109,19 @@ func (m *groupMember) take(record *kgo.Record) {
 		return // it was revoked a moment ago
 	}
 	if o.next == 0 && record.Offset < o.from.offset && !m.a.hadStaleLeader(offsetsTopic, o.since) {
-		m.a.suspectUnlessLost(o.from.asked, []string{offsetsTopic, m.topic},
-			"%s has committed offset %d of %v, and starts at %d",
-			m.name, o.from.offset, o.partition, record.Offset)
+		m.suspectStart(o.partition, o.from, record.Offset)
 	}
-	o.next = record.Offset + 1
+	o.next, o.sent = record.Offset+1, record.Timestamp
 	o.partition.note(m.a, record, "read")
+}
+
+// suspectStart fails the run soon, unless the commit or the record before it was allowed to be lost. A member may commit
+// an offset after the loss of that record. The offset is then out of range, and the next member resets it.
+func (m *groupMember) suspectStart(p *partition, from groupCommit, start int64) {
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	p.model.suspect(m.a, func() bool { return p.model.lostSince(from.asked, offsetsTopic) || p.lost(anyOffset, from.sent) },
+		"%s has committed offset %d of %v, and starts at %d", m.name, from.offset, p, start)
 }
 
 // commit commits what was read, in the generation that was current before.
@@ -121,10 +130,11 @@ func (m *groupMember) commit(client *kgo.Client) {
 	asked.Group = m.name
 	asked.MemberID, asked.Generation = client.GroupMetadata()
 	var partitions []*partition
+	var sent []time.Time
 	m.mu.Lock()
 	for _, number := range slices.Sorted(maps.Keys(m.owned)) {
 		if o := m.owned[number]; o.next > 0 {
-			partitions, topic.TopicID = append(partitions, o.partition), o.partition.topic.id
+			partitions, sent, topic.TopicID = append(partitions, o.partition), append(sent, o.sent), o.partition.topic.id
 			topic.Partitions = append(topic.Partitions,
 				kmsg.OffsetCommitRequestTopicPartition{Partition: number, Offset: o.next, LeaderEpoch: -1})
 		}
@@ -142,7 +152,7 @@ func (m *groupMember) commit(client *kgo.Client) {
 	for i, p := range partitions {
 		if err == nil && response.Topics[0].Partitions[i].ErrorCode == 0 {
 			m.a.tracef("committed offset %d of %v", topic.Partitions[i].Offset, p)
-			m.committed[p] = groupCommit{topic.Partitions[i].Offset, begun}
+			m.committed[p] = groupCommit{topic.Partitions[i].Offset, sent[i], begun}
 		}
 	}
 }
