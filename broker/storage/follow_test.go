@@ -170,3 +170,32 @@ func TestAFollowerKeepsWhatItHasWhereTheDiskIsNearlyFull(t *testing.T) {
 		}
 	})
 }
+
+func TestAFollowerLearnsTheProducerEpochFromACompactedMarker(t *testing.T) {
+	marker := record.NewEndMarker(7, 3, 1000, record.EndMarker{Type: record.Abort})
+	emptied, _, err := new(record.Filter).Append(nil, marker, record.FilterOptions{RetainEmpty: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, m, l := follower(t, Config{})
+	if _, err := l.AppendFetched(5, joined(sent(produced(7, 1, 0, 1), 3, 2), sent(emptied, 9, 2))); err != nil {
+		t.Fatal(err)
+	}
+	expectFenced := func(when string, l *Log) {
+		t.Helper()
+		want := LastRecord{LastDataOffset: -1, Epoch: 3}
+		if got := l.LastRecordsOfProducers()[7]; got != want {
+			t.Errorf("%s, the producer state is %+v, want %+v", when, got, want)
+		}
+	}
+	expectFenced("after the fetch", l)
+	killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: newMemoryStore()}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	m, l = killed.open(t, Config{})
+	expectFenced("after a recovery", l)
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

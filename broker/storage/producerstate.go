@@ -164,7 +164,8 @@ func (s *producerState) update(batch record.Batch, marker *record.EndMarker, app
 	aborted AbortedTransaction, found bool,
 ) {
 	s.endOffset = batch.NextOffset()
-	if !batch.HasProducerID() || batch.IsControl() && marker == nil {
+	compactedMarker := batch.IsControl() && batch.Count() == 0 // kept for its producer epoch
+	if !batch.HasProducerID() || batch.IsControl() && marker == nil && !compactedMarker {
 		return AbortedTransaction{}, false
 	}
 	id, epoch := batch.ProducerID(), batch.ProducerEpoch()
@@ -177,6 +178,9 @@ func (s *producerState) update(batch record.Batch, marker *record.EndMarker, app
 		p.epoch, p.count = epoch, 0
 	}
 	p.timestamp, p.appendedAt = batch.MaxTimestamp(), appendedAt
+	if compactedMarker {
+		return AbortedTransaction{}, false
+	}
 	if batch.IsTransactional() {
 		s.endVerification(batch)
 	}
