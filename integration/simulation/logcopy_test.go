@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -143,10 +144,36 @@ func (c logCopy) behind(remote logCopy) logCopy {
 	earlier := slices.DeleteFunc(slices.Clone(remote.batches), func(b record.Batch) bool {
 		return b.NextOffset() > c.start
 	})
+	later := withMarkers(c.batches, earlier, remote.batches[len(earlier):])
 	return logCopy{
-		where: c.where + " with the bucket", start: remote.start, end: c.end, batches: append(earlier, c.batches...),
+		where: c.where + " with the bucket", start: remote.start, end: c.end, batches: append(earlier, later...),
 		aborted: slices.Concat(remote.aborted, c.aborted),
 	}
+}
+
+// withMarkers returns the local batches with the bucket's markers of the transactions that are open before them. The
+// log cleaner removes the local copy of a marker if only the bucket has records of its transaction.
+func withMarkers(local, earlier, remote []record.Batch) []record.Batch {
+	open := map[int64]bool{}
+	for _, batch := range earlier {
+		open[batch.ProducerID()] = batch.IsTransactional() && !batch.IsControl()
+	}
+	local = slices.Clone(local)
+	for _, batch := range remote {
+		if !batch.IsControl() || !open[batch.ProducerID()] {
+			continue
+		}
+		delete(open, batch.ProducerID())
+		at, found := slices.BinarySearchFunc(local, batch.BaseOffset(), func(b record.Batch, offset int64) int {
+			return cmp.Compare(b.BaseOffset(), offset)
+		})
+		if !found {
+			local = slices.Insert(local, at, batch)
+		} else if local[at].Count() == 0 {
+			local[at] = batch
+		}
+	}
+	return local
 }
 
 // outcomes returns, by base offset, whether each transactional batch is aborted. Batches without a marker are left out.
