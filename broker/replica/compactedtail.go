@@ -32,10 +32,11 @@ func epochsAhead(log *storage.Log, f *FetchPartition) []storage.EpochEntry {
 func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) error {
 	from := log.EndOffset()
 	err := p.appendFetched(log, epoch, response)
-	if len(response.Epochs) == 0 {
+	if len(response.Epochs) == 0 || len(response.Records) < record.HeaderSize {
 		return err
 	}
-	return errors.Join(err, log.AdoptEpochs(epoch, from, response.Epochs)) // some batches may have been appended
+	first := record.Batch(response.Records).BaseOffset()
+	return errors.Join(err, log.AdoptEpochs(epoch, from, first, response.Epochs)) // some batches may have been appended
 }
 
 // hasUnprovenTail reports whether a compacted log ends with records of an earlier epoch that are not known to be

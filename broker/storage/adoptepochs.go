@@ -9,14 +9,15 @@ import (
 )
 
 // AdoptEpochs corrects the leader epochs from an offset to the log end by those of the leader, who knows where an epoch
-// started whose first batches compaction has removed. Entries that contradict the batches are ignored.
-func (l *Log) AdoptEpochs(epoch kafka.LeaderEpoch, from int64, leaders []EpochEntry) error {
+// started whose first batches compaction has removed. Entries that contradict the batches are ignored. The first
+// of those batches starts at firstBatch.
+func (l *Log) AdoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders []EpochEntry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.checkFollowing(epoch); err != nil {
 		return err
 	}
-	if l.epochs.adopt(leaders, from, l.endOffset.Load()) {
+	if l.epochs.adopt(leaders, from, firstBatch, l.endOffset.Load()) {
 		l.epochsStale = epochsAllStale // recovery cannot find them in the batches
 		l.at.Load().request()
 	}
@@ -24,7 +25,7 @@ func (l *Log) AdoptEpochs(epoch kafka.LeaderEpoch, from int64, leaders []EpochEn
 }
 
 // adopt merges a leader's entries into those of the offsets [from, end), and reports whether anything has changed.
-func (e *leaderEpochs) adopt(leaders []EpochEntry, from, end int64) bool {
+func (e *leaderEpochs) adopt(leaders []EpochEntry, from, firstBatch, end int64) bool {
 	kept := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].StartOffset >= from })
 	if kept == len(e.entries) {
 		return false // no epoch has started
@@ -42,7 +43,9 @@ func (e *leaderEpochs) adopt(leaders []EpochEntry, from, end int64) bool {
 	for _, entry := range candidates {
 		merged.assign(entry.Epoch, entry.StartOffset)
 	}
-	contradicted := func(own EpochEntry) bool { return merged.at(own.StartOffset) != own.Epoch }
+	contradicted := func(own EpochEntry) bool { // an emptied log keeps an entry without a batch at its log start offset
+		return own.StartOffset >= firstBatch && merged.at(own.StartOffset) != own.Epoch
+	}
 	if merged.latest() != e.latest() || slices.ContainsFunc(e.entries[kept:], contradicted) ||
 		slices.Equal(merged.entries, e.entries) {
 		return false

@@ -18,9 +18,31 @@ func TestAFollowerAdoptsTheEpochStartsOfItsLeader(t *testing.T) {
 		"against the last one":  {[]EpochEntry{{6, 45}}, own},
 	} {
 		epochs := leaderEpochs{entries: slices.Clone(own)}
-		changed := epochs.adopt(c.leaders, 10, 50)
+		changed := epochs.adopt(c.leaders, 10, 10, 50)
 		if !slices.Equal(epochs.entries, c.want) || changed == slices.Equal(own, c.want) {
 			t.Errorf("%s: %v, changed: %t; want %v", name, epochs.entries, changed, c.want)
 		}
+	}
+}
+
+// Retention has emptied the follower's log, which keeps its last epoch at the log start offset.
+func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
+	_, m, l := follower(t, Config{})
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	l.SetHighWatermark(3)
+	if err := l.MoveLogStart(3); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.AppendFetched(5, sent(batchOf(1, 1000), 8, 4)); err != nil {
+		t.Fatal(err)
+	}
+	want := []EpochEntry{{4, 3}}
+	if err := l.AdoptEpochs(5, 3, 8, want); err != nil || !slices.Equal(l.Epochs(), want) {
+		t.Errorf("the epochs are %v, want %v; error: %v", l.Epochs(), want, err)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
 	}
 }
