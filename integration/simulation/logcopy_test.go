@@ -75,17 +75,20 @@ func (s *simulation) manifests(of product.Inspector) *manifest.Manifests {
 	})
 }
 
-// remoteKeys returns the keys of a partition's remote segments, and of the sealed parts of its manifest.
+// remoteKeys returns the keys of a partition's remote segments, and of the sealed parts of its manifest. A leaf below
+// the log start offset stays as long as the manifest node that lists it.
 func (s *simulation) remoteKeys(by *firn.Node, id kafka.TopicIDPartition) (keys []string, err error) {
 	tree, err := s.manifestOf(by, id)
 	if tree == nil {
 		return nil, err
 	}
-	for item, err := range tree.Walk(context.Background(), tree.Start, math.MaxInt64) {
+	for item, err := range tree.Walk(context.Background(), 0, math.MaxInt64) {
 		if err != nil {
 			return nil, err
 		}
-		keys = append(keys, tree.Key(item).String())
+		if _, sealed := item.(command.Reference); sealed || item.Summary().EndOffset > tree.Start {
+			keys = append(keys, tree.Key(item).String())
+		}
 	}
 	return keys, nil
 }
