@@ -121,6 +121,9 @@ func (r Replica) Epochs() []storage.EpochEntry { return slices.Clone(r.log.Epoch
 // EpochAt returns the leader epoch of the record at an offset.
 func (r Replica) EpochAt(offset int64) kafka.LeaderEpoch { return r.log.EpochAt(offset) }
 
+// AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
+func (r Replica) AwaitsEpochs() bool { return r.log.AwaitsEpochs() }
+
 // Producers returns the producer state, ordered by producer id.
 func (r Replica) Producers() []storage.ProducerInfo { return r.log.Producers() }
 

@@ -140,7 +140,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 		return nil, err
 	}
 	m.logs[tp] = l
-	if l.forgetful.Load() {
+	if l.awaitsBucket() {
 		signal(m.env.recall)
 	}
 	return l, nil

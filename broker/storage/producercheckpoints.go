@@ -127,9 +127,15 @@ func (l *Log) savedProducers() (saved []savedProducers, err error) {
 }
 
 // fits tells whether a checkpoint is one of a log that ends at an offset: it is not past the end, and not of another
-// lineage. The state database never knows more than the log. What the lineage was below the log start is forgotten.
+// lineage. The state database never knows more than the log. What the lineage was below the log start is forgotten,
+// so after the log start has moved back, the log or the checkpoint may lack the epoch.
 func (l *Log) fits(checkpoint savedProducers, endOffset int64) bool {
-	otherLineage := checkpoint.offset > l.logStart.Load() && checkpoint.epoch != l.EpochAt(checkpoint.offset-1)
+	knownFrom := l.logStart.Load()
+	if epochs := l.Epochs(); len(epochs) > 0 {
+		knownFrom = max(knownFrom, epochs[0].StartOffset)
+	}
+	otherLineage := checkpoint.offset > knownFrom && checkpoint.epoch != kafka.NoLeaderEpoch &&
+		checkpoint.epoch != l.EpochAt(checkpoint.offset-1)
 	return !checkpoint.broken && checkpoint.offset <= endOffset && !otherLineage
 }
 

@@ -22,6 +22,8 @@ import (
 // AwaitsRecall reports whether the log rejects appends until it has read leader epochs and producers from the bucket.
 func (l *Log) AwaitsRecall() bool { return l.forgetful.Load() }
 
+func (l *Log) awaitsBucket() bool { return l.forgetful.Load() || l.lacksEpochs.Load() }
+
 // findForgotten finds out whether a log, which nobody else knows yet, lacks what came before it.
 func (l *Log) findForgotten() error {
 	if !l.env.recalls || len(l.segments) != 1 || l.segments[0].state.Size > 0 {
@@ -101,12 +103,16 @@ func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	var group errgroup.Group
 	group.SetLimit(recallsAtOnce)
-	logs := slices.DeleteFunc(m.Logs(), func(l *Log) bool { return !l.forgetful.Load() })
+	logs := slices.DeleteFunc(m.Logs(), func(l *Log) bool { return !l.awaitsBucket() })
 	errs := make([]error, len(logs))
 	for i, l := range logs {
 		group.Go(func() error {
-			errs[i] = l.recallPast(ctx, recall)
-			return errs[i]
+			if l.forgetful.Load() {
+				if errs[i] = l.recallPast(ctx, recall); errs[i] != nil {
+					return errs[i]
+				}
+			}
+			return l.retryEpochs(ctx, recall)
 		})
 	}
 	done := group.Wait() == nil

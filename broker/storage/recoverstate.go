@@ -36,6 +36,7 @@ func (r *recovery) putInService() error {
 	if err := l.findForgotten(); err != nil {
 		return err
 	}
+	l.findMissingEpochs()
 	if r.isDurable() {
 		r.publish(start, r.end)
 		l.rest()

@@ -41,6 +41,10 @@ func (l *Log) RestoreLogStart() error {
 	}
 	l.mu.Lock()
 	moved := l.logStart.CompareAndSwap(start, remote.StartOffset)
+	if moved && l.env.recalls {
+		l.lacksEpochs.Store(true)
+		signal(l.env.recall)
+	}
 	l.mu.Unlock()
 	if !moved {
 		return nil

@@ -42,8 +42,20 @@ func sameLineage(a *actor) {
 	})
 }
 
+// lineageStart returns the first local offset whose leader epoch the replica must know. After its log start offset has
+// moved back, it needs the bucket for the earlier ones.
+func (r seenReplica) lineageStart() int64 {
+	if !r.AwaitsEpochs() {
+		return r.LocalStart
+	}
+	if epochs := r.Epochs(); len(epochs) > 0 {
+		return max(r.LocalStart, epochs[0].StartOffset)
+	}
+	return r.End
+}
+
 func compareLineage(leader, r seenReplica) error {
-	from, to := max(leader.LocalStart, r.LocalStart), min(leader.HighWatermark, r.End)
+	from, to := max(leader.lineageStart(), r.lineageStart()), min(leader.HighWatermark, r.End)
 	for _, entry := range slices.Concat(leader.Epochs(), r.Epochs()) {
 		if at := max(entry.StartOffset, from); at < to && leader.EpochAt(at) != r.EpochAt(at) {
 			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, leader, leader.Epochs(), r,
@@ -64,7 +76,7 @@ func (a *actor) compareRemoteLineage(p placed, leader seenReplica) error {
 	}
 	for _, batch := range remote.batches {
 		at := batch.LastOffset()
-		if at >= leader.LocalStart && at < leader.End && leader.EpochAt(at) != batch.LeaderEpoch() {
+		if at >= leader.lineageStart() && at < leader.End && leader.EpochAt(at) != batch.LeaderEpoch() {
 			return fmt.Errorf("the bucket has offset %d in epoch %d, and %v has the epochs %v", at, batch.LeaderEpoch(),
 				leader, leader.Epochs())
 		}

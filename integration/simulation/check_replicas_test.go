@@ -35,6 +35,9 @@ func (a *actor) awaitWhole() (s *sample) {
 				return fmt.Errorf("%v has the logs %v", p.placed, p.replicas)
 			}
 			for _, r := range p.replicas {
+				if r.AwaitsEpochs() {
+					return fmt.Errorf("%v waits for the leader epochs of %v", r, p.placed)
+				}
 				// Without tiered storage, a former leader may have applied retention further than its successor.
 				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
 				if !sameStart || r.HighWatermark != leader.End || r.End != leader.End ||

@@ -1,0 +1,112 @@
+package storage
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A log forgets the leader epochs below its log start offset. If that offset moves back to the first remote segment,
+// the log reads them again from the bucket and from its local segments. It accepts appends meanwhile.
+
+// AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
+func (l *Log) AwaitsEpochs() bool { return l.lacksEpochs.Load() }
+
+// findMissingEpochs resumes the wait after a restart. The log is not in service yet.
+func (l *Log) findMissingEpochs() {
+	remote, tiered := l.remote()
+	start := l.logStart.Load()
+	l.lacksEpochs.Store(l.env.recalls && tiered && start < remote.EndOffset &&
+		len(l.epochs.entries) > 0 && l.epochs.entries[0].StartOffset > start)
+}
+
+// epochsBegin returns the first offset whose leader epoch is known. It needs mu.
+func (l *Log) epochsBegin() int64 {
+	if len(l.epochs.entries) == 0 {
+		return l.endOffset.Load()
+	}
+	return l.epochs.entries[0].StartOffset
+}
+
+// retryEpochs ends the wait of AwaitsEpochs, unless it returns an error.
+func (l *Log) retryEpochs(ctx context.Context, recall Recall) error {
+	if !l.lacksEpochs.Load() {
+		return nil
+	}
+	err := l.recallEpochs(ctx, recall)
+	if err != nil && ctx.Err() == nil {
+		l.env.logger.Info("failed to read the leader epochs of remote segments, retrying",
+			"partition", l.topicPartition.String(), "err", err)
+	}
+	return err
+}
+
+func (l *Log) recallEpochs(ctx context.Context, recall Recall) error {
+	var earlier leaderEpochs
+	if remote, tiered := l.remote(); tiered && remote.StartOffset < remote.EndOffset {
+		restored, err := recall(ctx, l.partition(), remote.EndOffset)
+		if err != nil {
+			return err
+		}
+		earlier.entries = restored.Epochs
+	}
+	defer l.holdSegments()() // excludes truncations
+	if l.retired.Load() {
+		return nil
+	}
+	l.mu.Lock()
+	begin := l.epochsBegin()
+	l.mu.Unlock()
+	if err := l.correctByBatches(&earlier, begin); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.epochs.prepend(earlier.entries, l.epochsBegin()) {
+		l.epochs.cutStart(l.logStart.Load())
+		l.epochsStale = epochsAllStale
+		l.at.Load().request()
+	}
+	l.lacksEpochs.Store(false)
+	return nil
+}
+
+// correctByBatches makes epochs agree with the local batches below an offset, which the bucket may not have yet.
+func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
+	for _, r := range l.reaches() {
+		if r.segment.baseOffset >= below {
+			break
+		}
+		err := r.walk(r.segment.baseOffset, func(scan *batchScan, header record.Batch, _ *record.EndMarker) {
+			if header.BaseOffset() >= below {
+				scan.end = scan.position
+			} else if header.LeaderEpoch() != kafka.NoLeaderEpoch {
+				epochs.correct(EpochEntry{Epoch: header.LeaderEpoch(), StartOffset: header.BaseOffset()})
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepend adds the earlier entries that start below begin, the first offset with a known epoch, and reports whether
+// there were any.
+func (e *leaderEpochs) prepend(earlier []EpochEntry, begin int64) bool {
+	own := e.entries
+	earlier = slices.DeleteFunc(slices.Clone(earlier), func(entry EpochEntry) bool {
+		return entry.StartOffset >= begin || len(own) > 0 && entry.Epoch > own[0].Epoch
+	})
+	if len(earlier) == 0 {
+		return false
+	}
+	if len(own) > 0 && own[0].Epoch == earlier[len(earlier)-1].Epoch {
+		own = own[1:]
+		e.assigned = e.assigned && len(own) > 0
+	}
+	e.entries = slices.Concat(earlier, own)
+	return true
+}
