@@ -225,7 +225,7 @@ func (m *Manager) emptiestDirectory() (*directory, error) {
 }
 
 // create makes folder, metadata and first segment of a log that never was here.
-func (l *Log) create(restored *RestoredLog) error {
+func (l *Log) create(restored *RestoredLog) (err error) {
 	saved, err := l.loadSavedState()
 	if err != nil {
 		return err
@@ -242,6 +242,11 @@ func (l *Log) create(restored *RestoredLog) error {
 	if err := l.env.fs.MkdirAll(l.folder().path()); err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil {
+			l.abandon()
+		}
+	}()
 	if err := writePartitionMetadata(l.env.fs, l.folder().path(), l.id); err != nil {
 		return err
 	}
@@ -268,4 +273,12 @@ func (l *Log) create(restored *RestoredLog) error {
 	}
 	l.rest()
 	return nil
+}
+
+// abandon removes the directory of a log that could not be created. No log owns it, so it would outlive its topic.
+func (l *Log) abandon() {
+	l.retire()
+	if folder := l.folder().path(); !hasRecords(l.env.direct, folder) {
+		_ = l.env.direct.RemoveAll(folder) // after a failure the next start finds it
+	}
 }
