@@ -29,7 +29,7 @@ func sameLineage(a *actor) {
 					err = compareLineage(leader, r)
 				}
 			}
-			if last := compared.of(p.placed); err == nil && *last != p.Epoch {
+			if last := compared.of(p.placed); err == nil && *last != p.Epoch && a.seesBucket(leader.process, p.id) {
 				*last, err = p.Epoch, a.compareRemoteLineage(p.placed, leader)
 			}
 			if !time.Now().Equal(begun) {

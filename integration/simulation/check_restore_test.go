@@ -77,7 +77,7 @@ func (a *actor) takeBackup() *backup {
 			continue
 		}
 		img := product.Inspect(process).Image()
-		if img.Controller != n.brokerID() || img.Index < a.sample().image.Index {
+		if img.Controller != n.brokerID() || img.Index < a.newestIndex() {
 			continue
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}

@@ -75,6 +75,22 @@ func (s *simulation) manifests(of product.Inspector) *manifest.Manifests {
 	})
 }
 
+// newestIndex returns the highest metadata index that any node has applied, also one that is down now.
+func (s *simulation) newestIndex() uint64 {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return s.model.newest.Index
+}
+
+// seesBucket reports whether a node has the newest manifest of a partition. The objects of an older one may be deleted.
+func (s *simulation) seesBucket(by *firn.Node, id kafka.TopicIDPartition) bool {
+	own, found := product.Inspect(by).Image().PartitionByID(id)
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	newest, exists := s.model.newest.PartitionByID(id)
+	return found && exists && (own.Tier == nil || newest.Tier != nil && own.Tier.Version >= newest.Tier.Version)
+}
+
 // remoteKeys returns the keys of a partition's remote segments, and of the sealed parts of its manifest. A leaf below
 // the log start offset stays as long as the manifest node that lists it.
 func (s *simulation) remoteKeys(by *firn.Node, id kafka.TopicIDPartition) (keys []string, err error) {
