@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -190,6 +191,20 @@ func TestANodeAloneNeedsNoProof(t *testing.T) {
 	}
 	if err := w.joins("s3://theirs", s.theirs).Give(t.Context()); err != nil {
 		t.Errorf("another node: %v", err)
+	}
+}
+
+func TestTheFirstNodeNeedsNoProofAfterACrash(t *testing.T) {
+	w, bucket := &world{img: image.Empty()}, objectstore.NewMemory()
+	first, durable := w.node(1, "s3://ours", bucket), memory{}
+	first.SyncStore = func() error { maps.Copy(durable, first.Store.(memory)); return nil }
+	if err := first.Give(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	w.img.Brokers, w.img.Voters = []*image.Broker{{ID: 1}, {ID: 2}}, []image.Voter{{ID: 1}}
+	first.Store = durable
+	if err := first.giveOnce(t.Context()); err != nil || w.asked != 0 {
+		t.Errorf("after a crash: %v, asked %d times", err, w.asked)
 	}
 }
 

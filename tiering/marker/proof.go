@@ -106,10 +106,7 @@ func (p *Proof) giveOnce(ctx context.Context) error {
 	if settled, err := p.compare(ctx, string(answer)); err != nil || !settled {
 		return err
 	}
-	if err := p.note(); err != nil {
-		return err
-	}
-	return p.SyncStore()
+	return p.note()
 }
 
 // proved is the digest of the URL that was proved last; nil if none was.
@@ -121,11 +118,12 @@ func (p *Proof) proved() ([]byte, error) {
 	return proved, nil
 }
 
+// note stores the proof durably: a node that lost it in a crash could not restart while the bucket is unreachable.
 func (p *Proof) note() error {
 	if err := p.Store.Set(provedKey, digestOf(p.URL)); err != nil {
 		return fmt.Errorf("record which object store was verified: %w", err)
 	}
-	return nil
+	return p.SyncStore()
 }
 
 // alone tells whether no other node has ever followed the metadata of this one.
