@@ -122,7 +122,7 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	p := &Partition{
 		topicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: index},
 		id:             kafka.TopicIDPartition{ID: topic.ID, Partition: index}, manager: m,
-		counts: m.topicCounts(topic.ID), directory: spec.Directory(m.options.BrokerID),
+		counts: m.topicCounts(topic.ID), directory: spec.Directory(m.options.BrokerID), nextFetch: make(chan struct{}, 1),
 	}
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
 		TopicPartition: p.topicPartition, TopicID: topic.ID, Config: LogConfig(cfg),

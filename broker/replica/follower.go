@@ -43,6 +43,8 @@ type Fetched struct {
 // NextFetch is what the partition wants from its leader. Under group commit it first waits for the disk, as the leader
 // takes what is asked for as the proof that everything before it is safe.
 func (p *Partition) NextFetch() (NextFetch, error) {
+	p.nextFetch <- struct{}{}
+	defer func() { <-p.nextFetch }()
 	state := p.state.Load()
 	if state.deleted || p.log == nil || state.leader == p.manager.options.BrokerID || state.leader == kafka.NoBroker {
 		return NextFetch{Leader: kafka.NoBroker}, nil

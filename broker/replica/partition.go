@@ -47,6 +47,9 @@ type Partition struct {
 	// manager's applying guards it.
 	narrowsBy int32
 
+	// nextFetch has room for one, and is held by NextFetch. The fetcher calls that from several goroutines when the leader
+	// epoch changes, and none of them may report the end of a log that another one is discarding.
+	nextFetch         chan struct{}
 	rereplicates      atomic.Bool // the log starts too late, and is discarded as soon as that is safe
 	reportsLocalStart bool        // as of the last image; the manager's applying guards it
 }

@@ -3,7 +3,9 @@ package replica
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -47,6 +49,45 @@ func TestAReplicaDiscardsItsLogOnlyWhenNobodyReliesOnIt(t *testing.T) {
 	if next, err := p.NextFetch(); err != nil || next.Offset != 0 || p.resigns() {
 		t.Errorf("in the next leader epoch it sends %+v, %v", next, err)
 	}
+}
+
+// pausingStore calls a function before it writes.
+type pausingStore struct {
+	*mapStore
+	before func()
+}
+
+func (s *pausingStore) Set(key, value []byte) error {
+	s.before()
+	return s.mapStore.Set(key, value)
+}
+
+// The leader would add the replica to the ISR, although its log is empty a moment later.
+func TestAReplicaDoesNotReportTheEndOfALogThatItIsDiscarding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &pausingStore{mapStore: &mapStore{keys: map[string][]byte{}}, before: func() {}}
+		m := onDiskWith(t, Options{BrokerID: 1}, store)
+		m.follow(t, replicated(1, 2, 1).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+			&image.TierState{End: 10, Segments: 1}))
+		p := m.follow(t, emptied(1, 2, 1))
+		if err := p.TakeFetched(1, Fetched{Err: kafka.ReplicaNotAvailable}); err != nil {
+			t.Fatal(err)
+		}
+		m.follow(t, emptied(2, 2))
+		resume := make(chan struct{})
+		store.before = func() { <-resume }
+		var callers sync.WaitGroup
+		for caller := range 2 {
+			callers.Go(func() {
+				if next, err := p.NextFetch(); err != nil || next.Offset != 0 {
+					t.Errorf("caller %d sends %+v, %v", caller, next, err)
+				}
+			})
+			synctest.Wait()
+		}
+		close(resume)
+		callers.Wait()
+	})
 }
 
 func TestAFollowerThatLacksCommittedRecordsDoesNotJoinTheISR(t *testing.T) {
