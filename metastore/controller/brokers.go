@@ -132,8 +132,9 @@ func Beat(img *image.Image, sessions *Sessions, h Heartbeat) (command.Command, e
 	before := command.BrokerState{Fenced: broker.Fenced, Stopping: broker.Stopping}
 	// A stop is not taken back: an earlier heartbeat may arrive behind the one that announces it.
 	next := command.BrokerState{Fenced: h.Phase == Stopped, Stopping: before.Stopping || h.Phase != Serving}
-	if h.Phase != Stopped && (before.Stopping || h.Index < uint64(broker.Epoch)) {
-		next.Fenced = before.Fenced // it does not know yet of its own registration, and so of what it is to lead
+	if h.Phase != Stopped && (next.Stopping || h.Index < uint64(broker.Epoch)) {
+		// A fenced broker is not elected if it is about to stop, or does not know yet of its own registration.
+		next.Fenced = before.Fenced
 	}
 	if next == before {
 		return nil, nil
