@@ -108,18 +108,36 @@ func (m *membership) control(parts *lifecycle.Parts) {
 	parts.Run("registrations", m.registrar.Run)
 }
 
-// run prepares the controlled shutdown. It belongs in front of the logs: when they are stopped the broker has let go of
-// its partitions, which the controller is told last.
+// drainPatience is how long a broker that has closed its listeners remains a leader, so that requests in progress can
+// complete. It keeps sending heartbeats, so a hung disk or a stalled request would otherwise keep others from leading.
+const drainPatience = 5 * time.Second
+
+// run prepares the shutdown. It belongs in front of the logs: when they are stopped the broker has let go of its
+// partitions, which the controller is told last, unless that takes longer than drainPatience.
 func (m *membership) run(parts *lifecycle.Parts) {
-	if !isBroker(&m.base.Config) || !m.base.Config.ControlledShutdown {
+	if !isBroker(&m.base.Config) {
 		return
 	}
+	controlled, late := m.base.Config.ControlledShutdown, time.NewTimer(0)
+	late.Stop()
 	parts.Run("farewell", func(ctx context.Context) error {
-		<-ctx.Done()
-		m.say(m.member.Left)
+		defer late.Stop()
+		select {
+		case <-late.C:
+			m.say(ctx, m.member.Left)
+		case <-ctx.Done():
+		}
+		if <-ctx.Done(); controlled {
+			m.say(context.WithoutCancel(ctx), m.member.Left)
+		}
 		return nil
 	})
-	parts.OnStop(func() { m.say(m.member.Leave) })
+	parts.OnStop(func() {
+		if controlled {
+			m.say(context.Background(), m.member.Leave)
+		}
+		late.Reset(drainPatience)
+	})
 }
 
 // changeISR asks the controller for other in-sync replicas of partitions that this broker leads.
@@ -135,10 +153,10 @@ func (m *membership) inTouch() bool {
 }
 
 // say tells the controller something before a stop. A broker that nobody listens to stops all the same.
-func (m *membership) say(farewell func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(context.Background(), farewellPatience)
+func (m *membership) say(ctx context.Context, farewell func(context.Context) error) {
+	limited, cancel := context.WithTimeout(ctx, farewellPatience)
 	defer cancel()
-	if err := farewell(ctx); err != nil {
+	if err := farewell(limited); err != nil && ctx.Err() == nil {
 		m.base.Logger.Warn("the cluster learns only by its silence that this broker has stopped", "err", err)
 	}
 }
