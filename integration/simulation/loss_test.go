@@ -105,18 +105,44 @@ func (h *history) lostEverywhere(last kafka.BrokerID) (from int64, lost bool) {
 	if !slices.Contains(holders, last) && !slices.Contains(h.spec.Witnesses, last) {
 		return 0, false
 	}
-	intact, remounted := 0, 0
+	var remounted []int64 // what each such replica still has
+	for _, id := range h.spec.Replicas {
+		awaited := slices.Contains(holders, id) || slices.Contains(h.spec.Witnesses, id)
+		if d := h.damaged[id]; d != nil && d.kind == lostRemounted && awaited {
+			remounted = append(remounted, d.durable)
+		}
+	}
+	if slices.Sort(remounted); len(remounted) >= 2 && slices.ContainsFunc(holders, h.isRemounted) {
+		return remounted[1], true // two replicas that seem to have been killed do not wait for a third
+	}
 	for _, id := range holders {
 		d := h.damaged[id]
 		if d == nil {
-			intact++
-			continue
+			return 0, false
 		}
-		if from = max(from, d.durable); d.kind == lostRemounted {
-			remounted++
+		from = max(from, d.durable)
+	}
+	return from, true
+}
+
+func (h *history) isRemounted(id kafka.BrokerID) bool {
+	return h.damaged[id] != nil && h.damaged[id].kind == lostRemounted
+}
+
+// followComparison notices an election between two restarted replicas that may both lack records: the volume of the one
+// that has missed no commit was remounted, and the other one has lost writes, too, or had just left the ISR.
+func (h *history) followComparison(before *image.Partition) {
+	short := slices.DeleteFunc(slices.Clone(before.Restarted), func(id kafka.BrokerID) bool {
+		return h.damaged[id] == nil && before.CountsOn(id)
+	})
+	if before.Leader != kafka.NoBroker || len(short) < 2 || !slices.Contains(short, h.spec.Leader) {
+		return
+	}
+	for _, id := range short {
+		if before.CountsOn(id) && h.isRemounted(id) {
+			h.permitLoss(h.damaged[id].durable, h.spec.Epoch-1)
 		}
 	}
-	return from, intact == 0 || remounted >= 2 // two replicas that seem to have been killed do not wait for a third
 }
 
 // permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
@@ -148,6 +174,7 @@ func (h *history) followLeadership(before *image.Partition) {
 		if !clean && (time.Now().Before(h.uncleanUntil) || h.inEffect(func(l limits) bool { return l.unclean })) {
 			h.permitLoss(0, spec.Epoch-1)
 		}
+		h.followComparison(before)
 	}
 	for id, d := range h.damaged {
 		inSync := slices.Contains(spec.ISR, id)
