@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,19 +38,25 @@ func (e *episode) addVoter(n *node) {
 	request := kmsg.NewPtrAddRaftVoterRequest()
 	request.VoterID, request.TimeoutMillis, request.AckWhenCommitted = int32(n.id), e.operatorTimeoutMs(), false
 	request.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: n.host(), Port: 9093}}
+	pending := false
 	e.persist(n.host()+" becomes a voter", func() error {
 		response, err := operate[*kmsg.AddRaftVoterResponse](e.actor, request)
-		if err != nil || response.ErrorCode == kerr.DuplicateVoter.Code {
-			return err
+		if err == nil && response.ErrorCode != kerr.DuplicateVoter.Code {
+			err = responseError(response.ErrorCode, response.ErrorMessage)
 		}
-		return responseError(response.ErrorCode, response.ErrorMessage)
+		pending = pending || err != nil
+		return err
 	})
 	e.awaitNewVote(n, [16]byte{})
+	if pending {
+		e.awaitLateRequests()
+	}
 	e.tracef("%v votes", n)
 	e.reach("a voter was added", 1)
 }
 
 func (e *episode) removeVoter(n *node) {
+	pending := false
 	e.persist(n.host()+" loses its vote", func() error {
 		votes, err := e.votes()
 		directory, found := votes[int32(n.id)]
@@ -61,10 +68,25 @@ func (e *episode) removeVoter(n *node) {
 		request := kmsg.NewPtrRemoveRaftVoterRequest()
 		request.VoterID, request.VoterDirectoryID = int32(n.id), directory
 		response, err := operate[*kmsg.RemoveRaftVoterResponse](e.actor, request)
-		if err != nil {
-			return err
+		if err == nil {
+			err = responseError(response.ErrorCode, response.ErrorMessage)
 		}
-		return cmp.Or(responseError(response.ErrorCode, response.ErrorMessage), errors.New("it still votes"))
+		pending = pending || err != nil && !errors.Is(err, kerr.VoterNotFound)
+		return cmp.Or(err, errors.New("it still votes"))
 	})
 	e.tracef("%v does not vote", n)
+	if pending {
+		e.awaitLateRequests()
+	}
+}
+
+// awaitLateRequests waits until no request that has timed out can still take effect, and undo the operator's next step.
+// Such a request may be waiting in the network, in a paused broker or for a controller.
+func (e *episode) awaitLateRequests() {
+	e.persist("the cluster is calm", func() error {
+		if since, calm := e.calmSince(); !calm || time.Since(since) < 5*e.session {
+			return errors.New("it is not")
+		}
+		return nil
+	})
 }
