@@ -206,9 +206,9 @@ func (l *Ledger) lags(f *follower, now time.Time) bool {
 // joins tells whether a follower has all that a new member of the ISR needs: what is committed, and the begin of the
 // leader epoch, as the high watermark of a new leader may be behind that of the one before.
 //
-// Below the minimum ISR the high watermark stands still, so the follower must also be fetching. One that has the whole
-// log is exempt: a fetch session does not report idle partitions.
+// Below the minimum ISR the high watermark stands still, so the follower must also be fetching, and appending what it
+// gets. One that has the whole log is exempt: a fetch session does not report idle partitions.
 func (l *Ledger) joins(f *follower, now time.Time) bool {
-	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax
+	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax && now.Sub(f.advanced) <= l.lagMax
 	return fetching && l.admissible(f) && f.end >= l.committed && f.end >= l.begin
 }
