@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -13,7 +14,8 @@ import (
 func corruptLog(e *episode) {
 	e.destroy(e.brokers(), func(n *node) {
 		directories := e.spareReplicas(n)
-		e.crash(oneOf(e.random, machine.LoseNothing, machine.LoseAllUnsynced), n)
+		loss := oneOf(e.random, machine.LoseNothing, machine.LoseAllUnsynced)
+		e.crash(loss, n)
 		for _, directory := range directories {
 			names, _ := n.files().List(directory) // the crash may have lost it
 			names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
@@ -27,6 +29,9 @@ func corruptLog(e *episode) {
 			if len(data) > inFirstBatch {
 				at := oneOf(e.random, inFirstBatch, len(data)-1)
 				e.tracef("byte %d of %s on %v is corrupt", at, name, n)
+				if loss != machine.LoseNothing {
+					e.noteTornLookalike(n, path.Base(directory), offsetsFrom(data, at))
+				}
 				e.flipByte(n, name, at)
 				e.keepBackup(directory, func() { e.flipByte(n, name, at) })
 			}
@@ -34,6 +39,20 @@ func corruptLog(e *episode) {
 		e.pause()
 		n.start()
 	})
+}
+
+// offsetsFrom returns the offsets of a segment from the batch on that has a position.
+func offsetsFrom(segment []byte, position int) (offsets offsetRange) {
+	for rest := segment; ; {
+		batch, next, err := record.Next(rest)
+		if err != nil {
+			return offsets
+		}
+		if len(segment)-len(rest) <= position {
+			offsets.from = batch.BaseOffset()
+		}
+		offsets.to, rest = batch.NextOffset(), next
+	}
 }
 
 func (e *episode) flipByte(n *node, name string, at int) {

@@ -18,6 +18,7 @@ type lossHistory struct {
 	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
 	flushed      map[kafka.BrokerID]int64   // as last sampled
 	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
+	lookalikes   []tornLookalike
 
 	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
 	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone
@@ -81,6 +82,39 @@ func (a *actor) noteDamage(kind lossKind, n *node) {
 			a.tracef("%v may lose the records from offset %d on", h.name, from)
 		}
 	}
+}
+
+// offsetRange is half-open.
+type offsetRange struct{ from, to int64 }
+
+// tornLookalike is corruption at the end of a log, which recovery after a power loss may take for an unflushed write.
+type tornLookalike struct {
+	broker kafka.BrokerID
+	offsetRange
+}
+
+// noteTornLookalike tells the model of such corruption. It matters only where the cluster relies on the replica's
+// flushes: its disk has then lost what it reported as flushed, and nobody can notice.
+func (a *actor) noteTornLookalike(n *node, partition string, offsets offsetRange) {
+	m := &a.model
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range m.histories {
+		if h.name.String() == partition && flushesBeforeCommit(m.newest, h.id, n.brokerID()) {
+			h.lookalikes = append(h.lookalikes, tornLookalike{n.brokerID(), offsets})
+			h.permitLoss(offsets.from, h.spec.Epoch)
+			a.tracef("%v may lose the records from offset %d on", h.name, offsets.from)
+		}
+	}
+}
+
+// endsAtLookalike reports whether a replica's log may have been truncated at such corruption.
+func (s *simulation) endsAtLookalike(id kafka.TopicIDPartition, r seenReplica) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return slices.ContainsFunc(s.model.historyByID[id].lookalikes, func(l tornLookalike) bool {
+		return l.broker == r.broker() && r.End < l.to && r.End >= l.from
+	})
 }
 
 // flushesBeforeCommit reports whether the flush policy has a replica keep all committed records in a power loss.
