@@ -26,7 +26,8 @@ func TestAPowerCutDoesNotWaitForABrokerThatLeftLongBefore(t *testing.T) {
 	})
 }
 
-// docs/reference/guarantees.md: "The last leader is enough if it had waited for its disk." One machine loses power here.
+// docs/reference/guarantees.md: the last leader is enough if it flushed before it acknowledged. One machine loses
+// power here.
 func TestTheLastLeaderIsEnoughAlthoughItWasTheController(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3, 4)
