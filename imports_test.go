@@ -65,7 +65,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " net os",
 	},
 	{packages: "broker/txn", may: "broker/record broker/coordinator", never: pebbleAndRaft + " net os"},
-	{packages: "admin/metrics", may: "broker/group", never: pebbleAndRaft + " net os"},
+	{packages: "admin/metrics", may: "broker/group broker/replica metastore/image", never: pebbleAndRaft + " net os"},
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{
 		packages: "broker/replica",
@@ -97,29 +97,34 @@ var imports = []importRow{
 		may:      "admin/call admin/view broker/auth/acl broker/record admin/search metastore/image",
 		never:    pebbleAndRaft + " os",
 	},
-	{packages: "admin/session", never: "net os"},
 	{packages: "admin/call", may: "admin/view broker/auth/acl broker/auth/audit metastore/image", never: "os"},
 	{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
-			"tiering/manifest",
+			"admin/health admin/metrics broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
+			"tiering/marker tiering/verify",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
+	{packages: "admin/topics", may: screens + " compaction", never: pebbleAndRaft + " " + buckets + " os"},
 	{
-		packages: "admin/history", may: screens + " metastore/command retention tiering/manifest",
-		never: pebbleAndRaft + " " + buckets + " os",
+		packages: "admin/history",
+		may: screens + " broker/replica metastore/command retention tiering tiering/manifest tiering/segment " +
+			"tiering/verify",
+		testsMay: "broker/storage",
+		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{
 		packages: "admin/restore", may: screens + " tiering/checkpoint tiering/objectstore tiering/restore",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/overview admin/topics admin/groups admin/security", may: screens,
+		packages: "admin/groups admin/security", may: screens,
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin", // read only: it shows what the others have
-		may:      "admin/... broker/auth/... broker/storage broker/replica metastore/image metastore/command",
+		packages: "admin", // the listener: the routes of the JSON API are handed in
+		may:      "admin/call admin/view broker/auth/... metastore/image",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 
@@ -160,13 +165,6 @@ var imports = []importRow{
 		packages: "node/coordination",
 		may: "node/config broker/api broker/coordinator broker/group/... broker/record broker/replica broker/txn " +
 			"broker/wire metastore/image metastore/state tiering/checkpoint",
-		never: pebbleAndRaft + " " + buckets + " net os",
-	},
-	{
-		packages: "node/report",
-		may: "admin admin/view broker/replica broker/storage compaction metastore metastore/command " +
-			"metastore/image tiering tiering/segment tiering/verify admin/metrics broker/group node/base admin/health " +
-			"tiering/checkpoint tiering/marker broker/fetcher",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/auth/login"
@@ -42,20 +43,15 @@ type identity struct {
 	holds func() bool
 }
 
-// callerKey finds the identity of a request in its context.
-type callerKey struct{}
-
-func identityOf(r *http.Request) identity {
-	who, _ := r.Context().Value(callerKey{}).(identity)
-	return who
-}
-
-func callerOf(r *http.Request) audit.Who { return identityOf(r).Who }
-
-// admit lets only those through to a route's handler that have what it needs.
-func (s *Server) admit(route route) http.HandlerFunc {
-	if route.need == nothing {
-		return route.handler
+// admit calls the handler of a route if the caller has the route's permission.
+func (s *Server) admit(route call.Route) http.HandlerFunc {
+	serve := func(w http.ResponseWriter, r *http.Request, c *call.Caller) {
+		if err := route.Handler(w, r, c); err != nil {
+			s.fail(w, call.StatusOf(err), err)
+		}
+	}
+	if route.Permission == call.Public {
+		return func(w http.ResponseWriter, r *http.Request) { serve(w, r, s.caller(r, identity{})) }
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		who, err := s.identify(r)
@@ -63,21 +59,22 @@ func (s *Server) admit(route route) http.HandlerFunc {
 			s.challenge(w, r, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-		if err := s.permit(r, route.need); err != nil {
+		c := s.caller(r, who)
+		if err := s.permit(r, c, route.Permission); err != nil {
 			s.fail(w, http.StatusForbidden, err)
 			return
 		}
-		if changes(r) && route.need != judgedByHandler { // which says more
-			s.caller(r).Audit("change asked for", "path", cutText(r.URL.RequestURI()))
+		declared := route.Permission != call.CheckedByHandler
+		if declared && changes(r) { // the other handlers write a more specific line
+			c.Audit("change asked for", "path", cutText(r.URL.RequestURI()))
 		}
-		if route.need != judgedByHandler && s.options.Access.NeedsLogin() { // those handlers check, or end within 30 s
+		if declared && s.options.Access.NeedsLogin() { // the other handlers check, or end within 30 s
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
-			cancelWhenInvalid(ctx, cancel, s.caller(r))
+			cancelWhenInvalid(ctx, cancel, c)
 			r = r.WithContext(ctx)
 		}
-		route.handler(w, r)
+		serve(w, r, c)
 	}
 }
 
@@ -154,32 +151,18 @@ func refusedLogin(err error, text string) error {
 	return errors.New(text)
 }
 
-// permit tells why a caller that is known may not use a route.
-func (s *Server) permit(r *http.Request, needed need) error {
-	switch a := &s.options.Access; {
-	case (needed == changeCluster || needed == judgedByHandler && changes(r)) && a.readOnly() != "":
-		return errors.New(a.readOnly())
-	case needed == readPinned, needed == judgedByHandler:
-		return nil
-	case needed == readTopic:
-		return s.authorize(r, access.Read, acl.Topic(r.PathValue("topic")))
-	case needed == describeCluster:
-		return s.authorize(r, access.Describe, acl.Cluster())
+// permit returns why an authenticated caller may not use a route, or nil.
+func (s *Server) permit(r *http.Request, c *call.Caller, permission call.Permission) error {
+	if reason := s.options.Access.readOnly(); reason != "" && changes(r) && permission != call.ReadPinned {
+		return errors.New(reason)
 	}
-	return s.authorize(r, access.Alter, acl.Cluster())
-}
-
-// authorize refuses, with a line in the audit log, unless the caller has a right.
-func (s *Server) authorize(r *http.Request, operation access.Operation, resource access.Resource) error {
-	return s.caller(r).Need(operation, resource)
-}
-
-// may tells whether the caller has a right, without a line in the audit log.
-func (s *Server) may(r *http.Request, operation access.Operation, resource access.Resource) bool {
-	return s.options.Access.Authorizer.Decide(callerOf(r), operation, resource).Allowed
-}
-
-// hides tells whether lists leave a topic out for the caller.
-func (s *Server) hides(r *http.Request, topic string) bool {
-	return !s.may(r, access.Describe, acl.Topic(topic))
+	switch permission {
+	case call.CheckedByHandler, call.ReadPinned:
+		return nil
+	case call.ReadTopic:
+		return c.Need(access.Read, acl.Topic(r.PathValue("topic")))
+	case call.DescribeCluster:
+		return c.Need(access.Describe, acl.Cluster())
+	}
+	return c.Need(access.Alter, acl.Cluster())
 }

@@ -8,13 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -28,44 +26,26 @@ func (everyone) CheckPassword(_ context.Context, _, name, password string) (stri
 	return "User:" + name, nil
 }
 
-// upkeep has a pin and a finding of topic cold, and counts what it is asked to do.
-type upkeep struct {
-	fakeCleaner
-	acts int
-}
+// handlers count how often they are called.
+type handlers struct{ acts int }
 
-func (u *upkeep) act() error                                              { u.acts++; return nil }
-func (u *upkeep) Compact(context.Context, *image.Topic, []int32) error    { return u.act() }
-func (u *upkeep) Verify(context.Context, []string, string) error          { return u.act() }
-func (u *upkeep) StopVerifying(context.Context)                           { u.acts++ }
-func (u *upkeep) Extend(context.Context, kafka.UUID, time.Duration) error { return u.act() }
-func (u *upkeep) Unpin(context.Context, kafka.UUID) error                 { return u.act() }
-func (u *upkeep) Garbage(context.Context, bool) (view.Garbage, error)     { return view.Garbage{}, u.act() }
-
-func (u *upkeep) Verification(context.Context, kafka.BrokerID) (view.Verification, error) {
-	return view.Verification{Topics: []string{"cold"}, Findings: []view.Finding{{Topic: "cold"}}}, nil
-}
-
-func (u *upkeep) Health(_ context.Context, seesTopic, seesGroup func(string) bool) (health view.Health) {
-	if seesTopic("cold") || seesGroup("cold") {
-		health.Summary = "cold"
+// serverWith has a route of each permission.
+func serverWith(a Access) (*Server, *handlers) {
+	options, parts := newServer(&fakeMetadata{}, nil, true).options, &handlers{}
+	act := call.JSON(func(r *http.Request, _ *call.Caller) (request view.PinRequest, err error) {
+		if parts.acts++; r.Method == http.MethodPost {
+			err = call.Read(r, &request)
+		}
+		return request, err
+	})
+	options.Access, options.Routes = a, []call.Route{
+		{Pattern: "GET " + view.PathTier, Permission: call.DescribeCluster, Handler: act},
+		{Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: act},
+		{Pattern: "POST " + view.PathGarbage, Permission: call.AlterCluster, Handler: act},
+		{Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: act},
+		{Pattern: "POST " + view.PathTopics, Permission: call.CheckedByHandler, Handler: act},
 	}
-	return health
-}
-
-func (u *upkeep) Pin(context.Context, kafka.UUID, *image.Topic, []command.PartitionRange, time.Duration) (view.Pin, error) {
-	return view.Pin{}, u.act()
-}
-
-func (u *upkeep) List() ([]view.PinStatus, error) {
-	return []view.PinStatus{{ID: kafka.UUID{9}.Hex(), TopicID: kafka.UUID{1}.String()}}, nil
-}
-
-func serverWith(a Access) (*Server, *upkeep) {
-	s, parts := newServer(&fakeMetadata{}, nil, true), &upkeep{fakeCleaner: fakeCleaner{missing: -1}}
-	s.options.Access, s.options.Compaction, s.options.Tier, s.options.Pins = a, parts, parts, parts
-	s.options.Health = parts
-	return s, parts
+	return New(options), parts
 }
 
 // withRights knows a viewer and an operator of the cluster, a reader of topic cold, and root.
@@ -91,7 +71,7 @@ func withRights() Access {
 func callAs(s *Server, pattern, user, password string) *httptest.ResponseRecorder {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	method, path, _ := strings.Cut(strings.NewReplacer("{topic}", "cold", "{id}", kafka.UUID{9}.Hex()).Replace(pattern), " ")
+	method, path, _ := strings.Cut(strings.ReplaceAll(pattern, "{topic}", "cold"), " ")
 	request := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(`{"topic":"cold"}`))
 	if password != "" {
 		request.SetBasicAuth(user, password)
@@ -103,10 +83,10 @@ func callAs(s *Server, pattern, user, password string) *httptest.ResponseRecorde
 	return recorder
 }
 
-func closedRoutes(s *Server) []route {
-	return slices.DeleteFunc(s.table(), func(r route) bool {
-		return r.pattern == "/" || r.pattern == "GET /healthz" || r.pattern == "GET /readyz" ||
-			strings.HasSuffix(r.pattern, view.PathSession)
+func closedRoutes(s *Server) []call.Route {
+	return slices.DeleteFunc(s.table(), func(r call.Route) bool {
+		return r.Pattern == "/" || r.Pattern == "GET /healthz" || r.Pattern == "GET /readyz" ||
+			strings.HasSuffix(r.Pattern, view.PathSession)
 	})
 }
 
@@ -119,8 +99,8 @@ func TestS28NoCallIsServedWithoutALogin(t *testing.T) {
 		s, parts := serverWith(a)
 		for _, route := range closedRoutes(s) {
 			for user, password := range map[string]string{"": "", "root": "wrong"} {
-				if got := callAs(s, route.pattern, user, password); got.Code != http.StatusUnauthorized || parts.acts > 0 {
-					t.Errorf("%s: %s as %q: %d, %d acts", name, route.pattern, user, got.Code, parts.acts)
+				if got := callAs(s, route.Pattern, user, password); got.Code != http.StatusUnauthorized || parts.acts > 0 {
+					t.Errorf("%s: %s as %q: %d, %d acts", name, route.Pattern, user, got.Code, parts.acts)
 				}
 			}
 		}
@@ -134,22 +114,20 @@ func TestS28NoCallIsServedWithoutALogin(t *testing.T) {
 }
 
 func TestEachRouteNeedsItsRight(t *testing.T) {
-	served := map[string]string{ // any other route serves the operator alone
-		"GET /metrics": "viewer operator", "GET /api/v1/tier": "viewer operator", "GET /api/v1/verify": "viewer operator",
-		"GET /api/v1/garbage": "viewer operator", "GET /api/v1/pins": "viewer operator", "GET /api/v1/health": "viewer operator",
-		"GET /api/v1/tier/{topic}": "reader", "GET /api/v1/compaction/{topic}": "reader", "POST /api/v1/pins": "reader",
-		"POST /api/v1/pins/{id}": "reader operator", "DELETE /api/v1/pins/{id}": "reader operator",
+	served := map[string]string{ // any other call.Route serves the operator alone
+		"GET /metrics": "viewer operator", "GET /api/v1/tier": "viewer operator", "GET /api/v1/tier/{topic}": "reader",
+		"POST /api/v1/pins": "nobody viewer reader operator", "POST /api/v1/topics": "nobody viewer reader operator",
 	}
 	s, parts := serverWith(withRights())
 	for _, route := range closedRoutes(s) {
 		for _, user := range []string{"nobody", "viewer", "reader", "operator"} {
 			want := http.StatusForbidden
-			if whom, listed := served[route.pattern]; strings.Contains(whom, user) || !listed && user == "operator" {
+			if whom, listed := served[route.Pattern]; strings.Contains(whom, user) || !listed && user == "operator" {
 				want = http.StatusOK
 			}
 			parts.acts = 0
-			if got := callAs(s, route.pattern, user, user+"'s"); got.Code != want || want != http.StatusOK && parts.acts > 0 {
-				t.Errorf("%s as %s: %d, want %d; %d acts", route.pattern, user, got.Code, want, parts.acts)
+			if got := callAs(s, route.Pattern, user, user+"'s"); got.Code != want || want != http.StatusOK && parts.acts > 0 {
+				t.Errorf("%s as %s: %d, want %d; %d acts", route.Pattern, user, got.Code, want, parts.acts)
 			}
 		}
 	}
@@ -158,28 +136,17 @@ func TestEachRouteNeedsItsRight(t *testing.T) {
 	}
 }
 
-func TestAnswersNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
-	s, _ := serverWith(withRights())
-	for _, pattern := range []string{"GET /api/v1/tier", "GET /api/v1/pins", "GET /api/v1/verify", "GET /api/v1/health", "POST /api/v1/pins/{id}"} {
-		for user, sees := range map[string]bool{"root": true, "viewer": false} {
-			if got := callAs(s, pattern, user, "").Body.String(); strings.Contains(got, "cold") != sees {
-				t.Errorf("%s as %s: %s", pattern, user, got)
-			}
-		}
-	}
-}
-
 func TestAListenerBeyondLoopbackOnlyReadsAndPins(t *testing.T) {
 	s, parts := serverWith(Access{ReadOnly: true})
 	for _, route := range closedRoutes(s) {
 		parts.acts = 0
-		got := callAs(s, route.pattern, "", "")
-		if strings.HasPrefix(route.pattern, "GET") || strings.Contains(route.pattern, view.PathPins) {
+		got := callAs(s, route.Pattern, "", "")
+		if strings.HasPrefix(route.Pattern, "GET") || strings.Contains(route.Pattern, view.PathPins) {
 			if got.Code != http.StatusOK {
-				t.Errorf("%s: %d %s", route.pattern, got.Code, got.Body)
+				t.Errorf("%s: %d %s", route.Pattern, got.Code, got.Body)
 			}
 		} else if got.Code != http.StatusForbidden || parts.acts > 0 || !strings.Contains(got.Body.String(), "firn.http.write") {
-			t.Errorf("%s: %d %s, %d acts", route.pattern, got.Code, got.Body, parts.acts)
+			t.Errorf("%s: %d %s, %d acts", route.Pattern, got.Code, got.Body, parts.acts)
 		}
 	}
 }

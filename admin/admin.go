@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,12 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/admin/call"
-	"github.com/firnlog/firn/admin/session"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -35,23 +30,6 @@ type Options struct {
 	Gatherer prometheus.Gatherer
 	// Metadata is nil while the node still waits for it: then there is nothing but metrics and health.
 	Metadata Metadata
-	// Logs finds the local log of a partition.
-	Logs func(tp kafka.TopicPartition) (*storage.Log, error)
-	// Led asks the other brokers for the logs that they lead. Partitions that this broker leads, or whose leader does not
-	// answer, are left out.
-	Led func(ctx context.Context, partitions []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
-	// Segments lists a partition's segment objects, by offset.
-	Segments func(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error]
-	// ObjectKey is the key under which a segment object lies in the bucket.
-	ObjectKey func(tp kafka.TopicIDPartition, entry command.SegmentEntry) string
-	// Compaction is the log cleaner.
-	Compaction Compaction
-	// Tier is the upkeep of the bucket.
-	Tier Tier
-	// Health judges the cluster.
-	Health Health
-	// Pins keep objects for bulk reads.
-	Pins Pins
 	// Ready says why the broker cannot serve, or nil.
 	Ready func() error
 	// InSync says which replicas have not been in sync since the broker started, or nil. It may be nil.
@@ -75,7 +53,7 @@ type Options struct {
 type Server struct {
 	options  Options
 	server   http.Server
-	sessions session.Store
+	sessions sessionStore
 }
 
 // headerTimeout bounds how long a client may take to say what it wants: a slow one must not hold a connection for ever.

@@ -6,30 +6,11 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
-	"github.com/firnlog/firn/admin/view"
 )
 
-// consoleRoutes are those of sessions, and those that other packages serve.
-func (s *Server) consoleRoutes() []route {
-	routes := []route{
-		{"GET " + view.PathSession, nothing, s.whoAmI},
-		{"POST " + view.PathSession, nothing, s.logIn},
-		{"DELETE " + view.PathSession, nothing, s.logOut},
-	}
-	for _, added := range s.options.Routes {
-		routes = append(routes, route{added.Pattern, judgedByHandler, func(w http.ResponseWriter, r *http.Request) {
-			if err := added.Handler(w, r, s.caller(r)); err != nil {
-				s.fail(w, call.StatusOf(err), err)
-			}
-		}})
-	}
-	return routes
-}
-
 // caller is who has sent a request that was admitted.
-func (s *Server) caller(r *http.Request) *call.Caller {
+func (s *Server) caller(r *http.Request, who identity) *call.Caller {
 	a := &s.options.Access
-	who := identityOf(r)
 	holds := func() bool {
 		return (who.holds == nil || who.holds()) && (!a.NeedsLogin() || s.checkCertificate(r) == nil)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/auth/login"
 )
 
@@ -25,14 +26,15 @@ func TestALongCallEndsWhenItsTokenExpires(t *testing.T) {
 		request := httptest.NewRequest(http.MethodPost, "/long", nil)
 		request.Header.Set("Authorization", "Bearer alice")
 		began := time.Now()
-		s.admit(route{"POST /long", changeCluster, func(_ http.ResponseWriter, r *http.Request) {
+		s.admit(call.Route{Permission: call.AlterCluster, Handler: func(_ http.ResponseWriter, r *http.Request, c *call.Caller) error {
 			select {
 			case <-r.Context().Done():
 			case <-time.After(time.Hour):
 			}
-			if took, err := time.Since(began), s.caller(r).Valid(); took != time.Minute || err == nil {
+			if took, err := time.Since(began), c.Valid(); took != time.Minute || err == nil {
 				t.Errorf("the call has ended after %v: %v", took, err)
 			}
+			return nil
 		}})(httptest.NewRecorder(), request)
 		if time.Since(began) == 0 {
 			t.Error("the call was not admitted")

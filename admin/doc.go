@@ -1,6 +1,5 @@
-// Package admin serves the HTTP side of a broker: /metrics, /healthz, /readyz, the JSON API and, on demand, Go's
-// profiles. Package view has the documents of the API. A node runs it; operators and the command line use it. Through
-// small interfaces it starts verification, compaction and pins, and decides nothing itself. routes.go has the right
-// that each of these calls needs. It also finds out who calls, keeps sessions, and admits callers to the routes that
-// the packages below it serve.
+// Package admin is the HTTP listener of a node. It terminates TLS, authenticates callers, keeps the console's sessions
+// and checks the permission that a route declares. It serves /metrics, /healthz, /readyz and, if enabled, Go's
+// profiles. The routes of the JSON API come from the packages below it as values of call.Route, and package view has
+// their documents. A node runs the listener; operators, the console and the command line use it.
 package admin

@@ -1,6 +1,4 @@
-// Package session remembers who has logged in to the console of one node, in memory and by a secret that the browser
-// keeps. admin opens and ends sessions. The package checks no password and knows nothing of HTTP.
-package session
+package admin
 
 import (
 	"crypto/rand"
@@ -11,17 +9,17 @@ import (
 )
 
 const (
-	// Lifetime is a long working day.
-	Lifetime = 12 * time.Hour
-	// maxOfOnePrincipal is more browsers than a team has that shares a user. A script that logs in again and again
+	// sessionLifetime is a long working day.
+	sessionLifetime = 12 * time.Hour
+	// maxPrincipalSessions is more browsers than a team has that shares a user. A script that logs in again and again
 	// ends its own sessions only.
-	maxOfOnePrincipal = 64
+	maxPrincipalSessions = 64
 	// maxSessions take a few megabytes.
 	maxSessions = 10_000
 )
 
-// Session is one login.
-type Session struct {
+// session is one login.
+type session struct {
 	Principal string
 	Expires   time.Time
 
@@ -29,48 +27,48 @@ type Session struct {
 	number uint64 // later ones have higher numbers
 }
 
-// key is the hash of a secret, so that the time of a look-up tells nothing of one.
-type key [sha256.Size]byte
+// sessionKey is the hash of a secret, so that the time of a look-up tells nothing of one.
+type sessionKey [sha256.Size]byte
 
-// Store has the sessions. Its zero value is ready.
-type Store struct {
+// sessionStore keeps the console's sessions in memory, by a secret that the browser stores. Its zero value is ready.
+type sessionStore struct {
 	mu       sync.Mutex // guards the fields below; a leaf
-	sessions map[key]Session
+	sessions map[sessionKey]session
 	opened   uint64
 }
 
-// Open begins a session that lasts while holds says so, for Lifetime at most, and to until unless that is zero. Where
-// there are too many, the oldest one ends.
-func (s *Store) Open(principal string, until time.Time, holds func() bool) (secret string, session Session) {
+// Open begins a session that lasts while holds says so, for sessionLifetime at most, and to until unless that is zero.
+// Where there are too many, the oldest one ends.
+func (s *sessionStore) Open(principal string, until time.Time, holds func() bool) (secret string, one session) {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // it never fails
 	secret = base64.RawURLEncoding.EncodeToString(random[:])
-	session = Session{Principal: principal, Expires: time.Now().Add(Lifetime), holds: holds}
-	if !until.IsZero() && until.Before(session.Expires) {
-		session.Expires = until
+	one = session{Principal: principal, Expires: time.Now().Add(sessionLifetime), holds: holds}
+	if !until.IsZero() && until.Before(one.Expires) {
+		one.Expires = until
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sessions == nil {
-		s.sessions = map[key]Session{}
+		s.sessions = map[sessionKey]session{}
 	}
-	s.makeRoom(maxOfOnePrincipal, func(other Session) bool { return other.Principal == principal })
-	s.makeRoom(maxSessions, func(Session) bool { return true })
+	s.makeRoom(maxPrincipalSessions, func(other session) bool { return other.Principal == principal })
+	s.makeRoom(maxSessions, func(session) bool { return true })
 	s.opened++
-	session.number = s.opened
-	s.sessions[sha256.Sum256([]byte(secret))] = session
-	return secret, session
+	one.number = s.opened
+	s.sessions[sha256.Sum256([]byte(secret))] = one
+	return secret, one
 }
 
 // makeRoom leaves fewer than limit of the sessions that count. s.mu is held.
-func (s *Store) makeRoom(limit int, counts func(Session) bool) {
-	var oldest key
+func (s *sessionStore) makeRoom(limit int, counts func(session) bool) {
+	var oldest sessionKey
 	count, now := 0, time.Now()
-	for k, session := range s.sessions {
-		if !now.Before(session.Expires) {
+	for k, one := range s.sessions {
+		if !now.Before(one.Expires) {
 			delete(s.sessions, k)
-		} else if counts(session) {
-			if count++; count == 1 || session.number < s.sessions[oldest].number {
+		} else if counts(one) {
+			if count++; count == 1 || one.number < s.sessions[oldest].number {
 				oldest = k
 			}
 		}
@@ -81,19 +79,19 @@ func (s *Store) makeRoom(limit int, counts func(Session) bool) {
 }
 
 // Find finds a session that has not ended.
-func (s *Store) Find(secret string) (Session, bool) {
+func (s *sessionStore) Find(secret string) (session, bool) {
 	s.mu.Lock()
-	session, found := s.sessions[sha256.Sum256([]byte(secret))]
+	one, found := s.sessions[sha256.Sum256([]byte(secret))]
 	s.mu.Unlock()
-	if found && time.Now().Before(session.Expires) && session.holds() {
-		return session, true
+	if found && time.Now().Before(one.Expires) && one.holds() {
+		return one, true
 	}
 	s.End(secret)
-	return Session{}, false
+	return session{}, false
 }
 
 // End ends a session, if there is one.
-func (s *Store) End(secret string) {
+func (s *sessionStore) End(secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.sessions, sha256.Sum256([]byte(secret)))

@@ -1,4 +1,4 @@
-package session
+package admin
 
 import (
 	"strconv"
@@ -7,14 +7,14 @@ import (
 )
 
 func TestTheOldestSessionMakesRoom(t *testing.T) {
-	var store Store
+	var store sessionStore
 	open := func(principal string) string {
 		secret, _ := store.Open(principal, time.Time{}, func() bool { return true })
 		return secret
 	}
 	lasts := func(secret string) bool { _, found := store.Find(secret); return found }
 	others, first, second := open("User:bob"), open("User:script"), open("User:script")
-	for range maxOfOnePrincipal - 1 {
+	for range maxPrincipalSessions - 1 {
 		open("User:script")
 	}
 	if lasts(first) || !lasts(second) || !lasts(others) {
@@ -22,7 +22,7 @@ func TestTheOldestSessionMakesRoom(t *testing.T) {
 	}
 	for i := len(store.sessions); i < maxSessions; i++ {
 		store.opened++
-		store.sessions[key{byte(i), byte(i >> 8)}] = Session{
+		store.sessions[sessionKey{byte(i), byte(i >> 8)}] = session{
 			Principal: strconv.Itoa(i), Expires: time.Now().Add(time.Hour), number: store.opened,
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
-	"github.com/firnlog/firn/admin/session"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/login"
 )
@@ -55,10 +54,10 @@ func (s *Server) secretOf(r *http.Request) string {
 }
 
 // sessionOf finds the session of a request. A login in the request itself comes first.
-func (s *Server) sessionOf(r *http.Request) (session.Session, bool) {
+func (s *Server) sessionOf(r *http.Request) (session, bool) {
 	secret := s.secretOf(r)
 	if secret == "" || r.Header.Get("Authorization") != "" {
-		return session.Session{}, false
+		return session{}, false
 	}
 	return s.sessions.Find(secret)
 }
@@ -95,7 +94,7 @@ func (s *Server) whoAmI(w http.ResponseWriter, r *http.Request) {
 	case a.Logins == nil && hasCertificate(r):
 		by = "certificate"
 	default:
-		s.writeSession(w, r, by, session.Session{})
+		s.writeSession(w, r, by, session{})
 		return
 	}
 	who, err := s.identify(r)
@@ -107,7 +106,7 @@ func (s *Server) whoAmI(w http.ResponseWriter, r *http.Request) {
 	s.writeSession(w, r, by, current)
 }
 
-func (s *Server) writeSession(w http.ResponseWriter, r *http.Request, by string, current session.Session) {
+func (s *Server) writeSession(w http.ResponseWriter, r *http.Request, by string, current session) {
 	a := &s.options.Access
 	document := view.Session{
 		Principal: current.Principal, By: by, NeedsLogin: current.Principal == "", NoLogin: s.noLogin(r),

@@ -1,11 +1,9 @@
 package node
 
 import (
-	"context"
 	"maps"
 	"slices"
 
-	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/groups"
 	adminhistory "github.com/firnlog/firn/admin/history"
@@ -14,8 +12,6 @@ import (
 	"github.com/firnlog/firn/admin/security"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
-	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -40,8 +36,8 @@ func newSurvey(b *base.Base, h *history, p *partitions, deps Dependencies) *surv
 	}, p.questions)
 }
 
-// screenRoutes are the calls of the JSON API about the cluster, its topics, groups, history and users.
-func screenRoutes(b *base.Base, h *history, p *partitions, tier admin.Tier, pins admin.Pins) []call.Route {
+// apiRoutes returns the routes of the JSON API about the cluster, its topics, groups, tiered storage and users.
+func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []call.Route {
 	cluster, cfg := survey.Cluster{Image: b.Meta.Image, Brokers: p.questions}, &b.Config
 	var plainUsers []string
 	for _, listener := range cfg.SASL.Listeners {
@@ -51,15 +47,20 @@ func screenRoutes(b *base.Base, h *history, p *partitions, tier admin.Tier, pins
 	if hidden := b.Layers(b.Meta.Image()).Hidden; hidden != nil && hidden("firn.object.store") {
 		store = ""
 	}
+	pins := &adminhistory.Pins{
+		Logger: b.Logger, Image: b.Meta.Image, Metadata: b.Meta, Collect: h.tier.Collect, Leaders: p.reports.leaders,
+	}
+	if deps.Bucket == nil {
+		pins.Store = cfg.ObjectStore
+	}
 	return slices.Concat(
+		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
 		(&overview.API{Cluster: cluster}).Routes(),
 		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
-			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices, Pins: pins.List,
-			Verification: func(ctx context.Context) (view.Verification, error) {
-				return tier.Verification(ctx, kafka.NoBroker)
-			},
+			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
+			Tier: p.reports.tier, Pins: pins,
 		}).Routes(),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),

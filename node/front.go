@@ -30,7 +30,6 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/report"
 )
 
 // front is the last stage of a node: the listeners for clients and for HTTP, with what they show, and the registration,
@@ -41,7 +40,7 @@ type front struct {
 	network    network.Network
 	server     *server.Server
 	admin      *admin.Server
-	metrics    *report.NodeCollector
+	metrics    *adminmetrics.NodeCollector
 	survey     *survey.Broker
 
 	addresses   []string // of the listeners, once they are open
@@ -51,7 +50,7 @@ type front struct {
 // condition is how a node as a whole is.
 type condition interface {
 	Ready() error
-	brokerState() report.BrokerState
+	brokerState() adminmetrics.BrokerState
 }
 
 // newFront makes the servers. Clients reach them once open has returned.
@@ -73,30 +72,22 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	if !isBroker(&b.Config) {
 		state = nil
 	}
-	f.metrics = report.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
-	leaders := p.reports.leaders
+	f.metrics = adminmetrics.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
 	deps.Registry.MustRegister(f.metrics,
-		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, leaders, b.Config.Metrics.MaxPartitions),
-		report.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
+		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, p.reports.leaders, b.Config.Metrics.MaxPartitions),
+		adminmetrics.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	tier := p.reports.tier
-	pins := &report.Pins{Logger: b.Logger, Metadata: b.Meta, Logs: b.Logs, Tier: h.tier, Leaders: leaders}
-	if deps.Bucket == nil {
-		pins.Store = b.Config.ObjectStore
-	}
 	f.survey = newSurvey(b, h, p, deps)
 	var inSync func() error
 	if isBroker(&b.Config) {
 		inSync = p.catchUp.Err
 	}
 	f.admin = admin.New(admin.Options{
-		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta, Logs: b.Logs.Log,
-		Led: leaders.Logs, Segments: tier.Segments, ObjectKey: tier.ObjectKey,
-		Compaction: p.reports.compaction, Tier: tier, Health: p.reports.health,
-		Pins: pins, Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
+		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta,
+		Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
-		Routes: append(screenRoutes(b, h, p, tier, pins), messageRoutes(b, deps.Network)...),
+		Routes: append(apiRoutes(b, h, p, deps), messageRoutes(b, deps.Network)...),
 		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})
 	return f

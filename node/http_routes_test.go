@@ -185,7 +185,7 @@ func TestStatusPermissionAndAuditLinesOfEachOperatorRoute(t *testing.T) {
 	})
 }
 
-func TestOperatorRoutesNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
+func TestAnswersNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startSecuredNode(t)
 		n.call("root", n.fill("POST /api/v1/verify", ""))

@@ -10,8 +10,8 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	adminmetrics "github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/internal/released"
-	"github.com/firnlog/firn/node/report"
 )
 
 var rewriteGolden = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -74,7 +74,7 @@ func TestMetricsOfTheClusterAreThoseOfItsController(t *testing.T) {
 			}
 		}
 		n.stopAll()
-		if got := n.brokerState(); got != report.Stopping {
+		if got := n.brokerState(); got != adminmetrics.Stopping {
 			t.Errorf("stopped, the state is %d", got)
 		}
 	})

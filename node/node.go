@@ -14,6 +14,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
+	adminmetrics "github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -25,7 +26,6 @@ import (
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/node/report"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -254,14 +254,14 @@ func (n *Node) Ready() error {
 }
 
 // brokerState is that of Ready, in the words of the metrics.
-func (n *Node) brokerState() report.BrokerState {
+func (n *Node) brokerState() adminmetrics.BrokerState {
 	switch {
 	case n.stopping.Load():
-		return report.Stopping
+		return adminmetrics.Stopping
 	case n.ready.Load():
-		return report.Running
+		return adminmetrics.Running
 	}
-	return report.Starting
+	return adminmetrics.Starting
 }
 
 // Stop stops the node cleanly: no new requests, those in flight finished, logs flushed, state checkpointed, locks

@@ -1,45 +1,52 @@
 package node
 
 import (
-	"github.com/firnlog/firn/internal/rpc"
+	adminhistory "github.com/firnlog/firn/admin/history"
+	"github.com/firnlog/firn/admin/overview"
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/admin/topics"
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
-	"github.com/firnlog/firn/node/report"
 )
 
-// reports answer for the whole cluster, and tell other nodes what only this one knows.
+// reports are the parts of the HTTP API that other nodes call, too.
 type reports struct {
-	leaders    *report.Leaders
-	tier       *report.Tier
-	compaction report.Compaction
-	health     *report.Health
-	watch      *report.Watch
+	leaders    *survey.Leaders
+	tier       *adminhistory.Tier
+	compaction topics.Compaction
+	health     *overview.Health
+	watch      *survey.Watch
 }
 
 func newReports(b *base.Base, h *history, p *partitions) reports {
-	nodes := &report.Nodes{Self: b.Config.NodeID, Brokers: p.questions, Metadata: b.Meta}
-	r := reports{
-		leaders: &report.Leaders{
-			Logger: b.Logger, NodeID: b.Config.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions,
-			Local: b.Logs.Log,
-		},
-		tier:       &report.Tier{Image: b.Meta.Image, Manager: h.tier, Verifier: h.verifier, Quorum: b.Meta, Nodes: nodes},
-		compaction: report.Compaction{Cleaner: p.cleaner, Brokers: p.questions},
-		health: &report.Health{
-			Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: b.Config.Quorum.BrokerListener,
-		},
+	cfg := &b.Config
+	nodes := &survey.Nodes{Self: cfg.NodeID, Brokers: p.questions, Metadata: b.Meta}
+	leaders := &survey.Leaders{
+		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions, Local: b.Logs.Log,
 	}
-	r.watch = &report.Watch{
-		Base: b, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: r.leaders, Cleaner: p.cleaner, Tier: h.tier,
-		Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
-		Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
+	r := reports{
+		leaders: leaders,
+		tier: &adminhistory.Tier{
+			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
+			Leaders: leaders,
+		},
+		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
+		health:     &overview.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener},
+		watch: &survey.Watch{
+			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,
+			CertificateEnds: b.Channels.CertificateEnds, IgnoredSettings: cfg.Settings.Ignored,
+			MetadataDir: cfg.MetadataDir, ReserveBytes: cfg.Log.ReserveBytes, CheckpointInterval: cfg.Tier.CheckpointInterval,
+			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
+			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
+			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
+		},
 	}
 	// Before the other watchers, which may wait for a disk.
-	b.Meta.Watch((&report.ChangeLog{Logger: b.Logger, NodeID: b.Config.NodeID}).Apply)
-	b.Meta.Serve(rpc.Garbage, r.tier.AnswerGarbage)
+	b.Meta.Watch((&registration.ChangeLog{Logger: b.Logger, NodeID: cfg.NodeID}).Apply)
 	r.leaders.Serve()
-	report.CompactionRPC.Serve(p.questions, r.compaction.Answer)
-	report.VerifyRPC.Serve(nodes, r.tier.AnswerVerify)
-	report.HealthRPC.Serve(nodes, r.watch.Report)
+	r.tier.Serve()
+	r.compaction.Serve()
+	survey.HealthRPC.Serve(nodes, r.watch.Report)
 	return r
 }

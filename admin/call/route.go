@@ -13,22 +13,44 @@ import (
 // patience ends a call that answers with one document. The controller has as long for a change.
 const patience = 30 * time.Second
 
-// Route is a call that needs a login wherever the listener asks for one. All but GET are refused where the listener
-// only reads. Rights are up to the handler.
+// Route is one method and path of the HTTP API.
 type Route struct {
-	Pattern string // of http.ServeMux, with the method
-	Handler Handler
+	Pattern    string // of http.ServeMux, with the method
+	Permission Permission
+	Handler    Handler
 }
+
+// Permission is what the listener checks before it calls the handler of a route. All but Public require authentication
+// if the listener has any. A read-only listener allows only GET and HEAD, except for ReadPinned and Public.
+type Permission int
+
+// The permissions. With all but CheckedByHandler and Public, the listener writes an audit line for each request for a
+// change, and cancels a request whose credentials expire.
+const (
+	CheckedByHandler Permission = iota // the handler authorizes and audits
+	DescribeCluster                    // Describe on the cluster
+	AlterCluster                       // Alter on the cluster
+	ReadTopic                          // Read on the {topic} in the path
+	ReadPinned                         // Read on the topic of a pin, which the handler must check
+	Public                             // no authentication
+)
 
 // Handler serves a call. It returns an error only while it has written nothing.
 type Handler func(w http.ResponseWriter, r *http.Request, c *Caller) error
 
-// JSON makes a Handler that answers with one document.
-func JSON[T any](answer func(r *http.Request, c *Caller) (T, error)) Handler {
-	return func(w http.ResponseWriter, r *http.Request, c *Caller) error {
+// JSON returns a Handler that responds with one document within 30 seconds.
+func JSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
+	return UntimedJSON(func(r *http.Request, c *Caller) (T, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
-		document, err := answer(r.WithContext(ctx), c)
+		return handle(r.WithContext(ctx), c)
+	})
+}
+
+// UntimedJSON is JSON for a handler that sets its own timeouts.
+func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
+	return func(w http.ResponseWriter, r *http.Request, c *Caller) error {
+		document, err := handle(r, c)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,11 @@ func (c *Caller) Topic(img *image.Image, name string, needed access.Operation) (
 	if err := c.Need(needed, acl.Topic(name)); err != nil {
 		return nil, err
 	}
+	return FindTopic(img, name)
+}
+
+// FindTopic returns a topic, or an error with status 404. Authorize the caller first.
+func FindTopic(img *image.Image, name string) (*image.Topic, error) {
 	topic, found := img.Topic(name)
 	if !found {
 		return nil, Refuse(http.StatusNotFound, "there is no topic %q", name)

@@ -1,85 +1,50 @@
-package report
+package history
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"iter"
-	"math"
+	"net/http"
 	"time"
 
-	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering"
-	"github.com/firnlog/firn/tiering/segment"
-	"github.com/firnlog/firn/tiering/verify"
 )
-
-// Tier shows what is in the bucket, and its upkeep.
-type Tier struct {
-	Image    func() *image.Image // the metadata
-	Manager  *tiering.Manager
-	Verifier *verify.Verifier
-	Quorum   Quorum
-	Nodes    *Nodes
-}
-
-// Quorum reaches the controller; metastore.Store does.
-type Quorum interface {
-	Ask(ctx context.Context, kind byte, question []byte) ([]byte, error)
-}
-
-var _ admin.Tier = (*Tier)(nil)
-
-// ObjectKey is the key under which a segment object lies in the bucket.
-func (t *Tier) ObjectKey(tp kafka.TopicIDPartition, entry command.SegmentEntry) string {
-	img := t.Image()
-	cluster := img.ClusterID
-	if topic, found := img.HeadingByID(tp.ID); found {
-		cluster = topic.OriginID(cluster, entry.Origin())
-	}
-	return segment.KeyOf(cluster, tp, entry).String()
-}
-
-// Segments lists the segment objects of a partition that are part of its log.
-func (t *Tier) Segments(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error] {
-	tree, err := t.Manager.Manifests().Get(ctx, tp)
-	if err != nil {
-		return func(yield func(command.SegmentEntry, error) bool) { yield(command.SegmentEntry{}, err) }
-	}
-	return tree.Segments(ctx, tree.Start, math.MaxInt64)
-}
 
 // garbageVersion is the first byte of an rpc.Garbage request; the second is 1 to delete now, or 0. The response is a
 // view.Garbage in JSON. The request goes to the controller, which alone deletes objects.
 const garbageVersion = 1
 
-// Garbage implements admin.Tier.
-func (t *Tier) Garbage(ctx context.Context, now bool) (shown view.Garbage, err error) {
-	question := []byte{garbageVersion, 0}
-	if now {
-		question[1] = 1
+// controllerTimeout limits the wait for the controller.
+const controllerTimeout = 15 * time.Second
+
+// garbage returns what awaits deletion from the bucket. A POST starts a collection first.
+func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), controllerTimeout)
+	defer cancel()
+	request := []byte{garbageVersion, 0}
+	if r.Method == http.MethodPost {
+		request[1] = 1
 	}
-	answer, err := t.Quorum.Ask(ctx, rpc.Garbage, question)
+	response, err := t.Nodes.Metadata.Ask(ctx, rpc.Garbage, request)
 	if err == nil {
-		err = json.Unmarshal(answer, &shown)
+		err = json.Unmarshal(response, &shown)
 	}
 	if err != nil {
-		return shown, fmt.Errorf("ask the controller what is to be deleted from the bucket: %w", err)
+		return shown, call.Refuse(http.StatusServiceUnavailable,
+			"ask the controller what is to be deleted from the bucket: %w", err)
 	}
 	return shown, nil
 }
 
-// AnswerGarbage answers Garbage of any node while this one is the controller.
-func (t *Tier) AnswerGarbage(_ context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
-	if len(question) != 2 || question[0] != garbageVersion {
+// ownGarbage handles rpc.Garbage while this one is the controller.
+func (t *Tier) ownGarbage(_ context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
+	if len(request) != 2 || request[0] != garbageVersion {
 		return nil, fmt.Errorf("a question about garbage is not known to this program: %w", kafka.UnsupportedVersion)
 	}
-	if question[1] == 1 {
+	if request[1] == 1 {
 		t.Manager.Collect()
 	}
 	status := t.Manager.Collection()

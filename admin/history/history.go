@@ -1,6 +1,6 @@
-// Package history answers the JSON API about what topics have in the bucket: what lies where, what it costs, and what
-// a shorter retention would save. A node adds its routes to admin. It reads manifests, never records, and knows
-// no price but those of firn.console.prices.
+// Package history serves the routes about tiered storage: how far each partition is uploaded, what the remote segments
+// cost and what a shorter retention would save, verification, garbage collection and pins. A node adds the routes to
+// its HTTP listener. It reads manifests but no records, and takes prices only from firn.console.prices.
 package history
 
 import (
@@ -28,9 +28,8 @@ type API struct {
 	// Layers are the broker's settings, from which topics inherit.
 	Layers func(*image.Image) settings.BrokerLayers
 	Prices *settings.Prices // nil: there are none
-	// Pins lists the pins, and Verification is the one of the cluster that runs or was begun last.
-	Pins         func() ([]view.PinStatus, error)
-	Verification func(context.Context) (view.Verification, error)
+	Tier   *Tier
+	Pins   *Pins
 }
 
 // Routes lists its calls.
@@ -130,11 +129,11 @@ func add(sum *view.HistoryUse, use view.HistoryUse) {
 
 // complete adds what only rows need that are shown, and tells when all topics were verified.
 func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (verifiedAt int64, err error) {
-	pins, err := a.Pins()
+	pins, err := a.Pins.list()
 	if err != nil {
 		return 0, fmt.Errorf("list the pins: %w", err)
 	}
-	last, err := a.Verification(ctx)
+	last, err := a.Tier.verification(ctx, kafka.NoBroker)
 	if err != nil {
 		return 0, fmt.Errorf("ask for the last verification: %w", err)
 	}

@@ -1,4 +1,4 @@
-package admin
+package history
 
 import (
 	"bytes"
@@ -43,15 +43,15 @@ func belongsToAnother(id kafka.UUID, principal string) bool {
 }
 
 // checkPinShare returns an error if the existing pins and some added ones are more than the caller may have.
-func (s *Server) checkPinShare(r *http.Request, added int) error {
-	if s.may(r, access.Alter, acl.Cluster()) {
+func (p *Pins) checkPinShare(c *call.Caller, added int) error {
+	if c.May(access.Alter, acl.Cluster()) {
 		return nil
 	}
-	pins, err := s.options.Pins.List()
+	pins, err := p.list()
 	if err != nil {
 		return err
 	}
-	principal := callerOf(r).Principal
+	principal := c.Who.Principal
 	own, prefix := added, hex.EncodeToString(ownerPrefix(principal))
 	for _, pin := range pins {
 		if strings.HasPrefix(pin.ID, prefix) {
@@ -70,15 +70,15 @@ func (s *Server) checkPinShare(r *http.Request, added int) error {
 }
 
 // confirmPinShare ends a new pin again if concurrent requests, also to other nodes, have used up the caller's share.
-func (s *Server) confirmPinShare(r *http.Request, id kafka.UUID) error {
-	exceeded := s.checkPinShare(r, 0)
+func (p *Pins) confirmPinShare(ctx context.Context, c *call.Caller, id kafka.UUID) error {
+	exceeded := p.checkPinShare(c, 0)
 	if exceeded == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), pinTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pinTimeout)
 	defer cancel()
-	if err := s.options.Pins.Unpin(ctx, id); err != nil {
-		s.options.Logger.Warn("failed to end a pin above its user's limit", "pin", id.Hex(), "err", err)
+	if err := p.unpin(ctx, id); err != nil {
+		p.Logger.Warn("failed to end a pin above its user's limit", "pin", id.Hex(), "err", err)
 	}
 	return exceeded
 }

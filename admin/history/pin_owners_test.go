@@ -1,14 +1,15 @@
-package admin
+package history
 
 import (
 	"context"
 	"net/http"
 	"slices"
 	"testing"
-	"time"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -17,43 +18,51 @@ import (
 
 // storedPins keep pins as the metadata does.
 type storedPins struct {
-	all       []view.PinStatus
+	fakeMetadata
+	all       []command.Pin
 	meanwhile func() // runs once, before the next pin is stored
 }
 
-func (p *storedPins) Pin(_ context.Context, id kafka.UUID, topic *image.Topic, _ []command.PartitionRange, _ time.Duration) (view.Pin, error) {
-	if run := p.meanwhile; run != nil {
-		p.meanwhile = nil
-		run()
+func (p *storedPins) Propose(_ context.Context, cmd command.Command) (any, error) {
+	switch cmd := cmd.(type) {
+	case command.PinSnapshot:
+		if run := p.meanwhile; run != nil {
+			p.meanwhile = nil
+			run()
+		}
+		if len(p.all) == command.MaxPins {
+			return nil, kafka.PolicyViolation
+		}
+		p.all = append(p.all, cmd.Pin)
+	case command.Unpin:
+		p.all = slices.DeleteFunc(p.all, func(pin command.Pin) bool { return pin.ID == cmd.ID })
 	}
-	if len(p.all) == command.MaxPins {
-		return view.Pin{}, kafka.PolicyViolation
-	}
-	p.all = append(p.all, view.PinStatus{ID: id.Hex(), TopicID: topic.ID.String()})
-	return view.Pin{ID: id.Hex()}, nil
+	return nil, nil
 }
 
-func (p *storedPins) Unpin(_ context.Context, id kafka.UUID) error {
-	p.all = slices.DeleteFunc(p.all, func(pin view.PinStatus) bool { return pin.ID == id.Hex() })
-	return nil
-}
+func (p *storedPins) ElapsedMs() int64             { return 0 }
+func (p *storedPins) Pins() ([]command.Pin, error) { return slices.Clone(p.all), nil }
 
-func (p *storedPins) Extend(context.Context, kafka.UUID, time.Duration) error { return nil }
-func (p *storedPins) List() ([]view.PinStatus, error)                         { return slices.Clone(p.all), nil }
+// pinServer returns the status of a user's request to a path below view.PathPins.
+type pinServer func(user, method, path string) int
 
 // serverOfReaders lets every user read the topic cold, and root do everything.
-func serverOfReaders() (*Server, *storedPins) {
+func serverOfReaders() (pinServer, *storedPins) {
 	img := image.Empty().WithACL(access.ACL{
 		Principal: "User:*", Operation: access.Read, Resource: acl.Topic("cold"), Host: "*",
 		Pattern: access.Literal, Permission: access.Allow,
 	})
 	policy, pins := acl.Policy{Enabled: true, SuperUsers: []string{"User:root"}}, &storedPins{}
-	s, _ := serverWith(Access{Logins: everyone{}, Authorizer: acl.NewAuthorizer(policy, func() *image.Image { return img }, nil)})
-	s.options.Pins = pins
-	return s, pins
+	rules := call.Rules{Authorizer: acl.NewAuthorizer(policy, func() *image.Image { return img }, nil)}
+	cluster := pins.Image()
+	routes := (&Pins{Image: func() *image.Image { return cluster }, Metadata: pins, Collect: func() {}, Leaders: pins.leaders()}).Routes()
+	return func(user, method, path string) int {
+		status, _ := serve(routes, call.NewCaller(audit.Who{Principal: "User:" + user}, rules, "", nil), method, view.PathPins+path)
+		return status
+	}, pins
 }
 
-func takePin(s *Server, user string) int { return callAs(s, "POST "+view.PathPins, user, "").Code }
+func takePin(s pinServer, user string) int { return s(user, http.MethodPost, "") }
 
 func TestF183EachUserHasAShareOfThePinsAndAdministratorsAReserve(t *testing.T) {
 	s, _ := serverOfReaders()
@@ -87,8 +96,8 @@ func TestF183OnlyItsOwnerOrAnAdministratorChangesAPin(t *testing.T) {
 		for user, want := range map[string]int{"a": 200, "root": 200, "b": 403} {
 			s, pins := serverOfReaders()
 			takePin(s, "a")
-			if got := callAs(s, method+" "+view.PathPins+"/"+pins.all[0].ID, user, ""); got.Code != want {
-				t.Errorf("%s as %s: %d %s", method, user, got.Code, got.Body)
+			if got := s(user, method, "/"+pins.all[0].ID.Hex()); got != want {
+				t.Errorf("%s as %s: %d", method, user, got)
 			}
 		}
 	}

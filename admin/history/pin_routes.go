@@ -1,4 +1,4 @@
-package admin
+package history
 
 import (
 	"cmp"
@@ -21,19 +21,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Pins keep objects of the bucket for whoever reads it without a broker.
-type Pins interface {
-	// Pin pins ranges of a topic, all of it if there are none, and tells what is in the bucket of them. What is not there
-	// is cut off.
-	Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange, lease time.Duration) (
-		view.Pin, error)
-	// Extend gives a pin another lease from now on, and Unpin ends it; command.ErrNoPin if there is none.
-	Extend(ctx context.Context, id kafka.UUID, lease time.Duration) error
-	Unpin(ctx context.Context, id kafka.UUID) error
-	// List lists all pins. The names of their topics are left out.
-	List() ([]view.PinStatus, error)
-}
-
 const (
 	// defaultLease is long enough for a few terabytes.
 	defaultLease = 6 * time.Hour
@@ -45,37 +32,37 @@ const (
 	pinTimeout = 15 * time.Second
 )
 
-// failPin answers with the status that fits an error.
-func (s *Server) failPin(w http.ResponseWriter, err error) {
-	status := call.StatusOf(err)
-	if errors.Is(err, command.ErrNoPin) {
-		status = http.StatusNotFound
+// Routes returns its routes.
+func (p *Pins) Routes() []call.Route {
+	const one = view.PathPins + "/{id}"
+	return []call.Route{
+		{Pattern: "GET " + view.PathPins, Permission: call.DescribeCluster, Handler: call.UntimedJSON(p.pins)},
+		{Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin)},
+		{Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin)},
+		{Pattern: "DELETE " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.endPin)},
 	}
-	s.fail(w, status, err)
 }
 
-func (s *Server) pin(w http.ResponseWriter, r *http.Request) {
+func (p *Pins) pin(r *http.Request, c *call.Caller) (view.Pin, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	wish, err := s.pinRequest(r)
+	wish, err := p.pinRequest(r, c)
 	if err == nil {
-		err = s.checkPinShare(r, 1)
+		err = p.checkPinShare(c, 1)
 	}
 	if err != nil {
-		s.failPin(w, err)
-		return
+		return view.Pin{}, err
 	}
-	id := newPinID(callerOf(r).Principal)
-	pin, err := s.options.Pins.Pin(ctx, id, wish.topic, wish.ranges, wish.lease)
+	id := newPinID(c.Who.Principal)
+	pin, err := p.create(ctx, id, wish.topic, wish.ranges, wish.lease)
 	if err == nil {
-		err = s.confirmPinShare(r, id)
+		err = p.confirmPinShare(ctx, c, id)
 	}
 	if err != nil {
-		s.failPin(w, fmt.Errorf("pin topic %s: %w", wish.topic.Name, err))
-		return
+		return view.Pin{}, fmt.Errorf("pin topic %s: %w", wish.topic.Name, err)
 	}
-	s.caller(r).Audit("pin created", "pin", id.Hex(), "topic", wish.topic.Name)
-	s.write(w, http.StatusOK, pin)
+	c.Audit("pin created", "pin", id.Hex(), "topic", wish.topic.Name)
+	return pin, nil
 }
 
 // pinWish is what is to be pinned.
@@ -86,8 +73,8 @@ type pinWish struct {
 }
 
 // pinRequest reads what is to be pinned.
-func (s *Server) pinRequest(r *http.Request) (wish pinWish, err error) {
-	if err := s.caller(r).NeedSome(r, access.Read, access.Topic); err != nil {
+func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (wish pinWish, err error) {
+	if err := c.NeedSome(r, access.Read, access.Topic); err != nil {
 		return wish, err
 	}
 	var request view.PinRequest
@@ -95,17 +82,17 @@ func (s *Server) pinRequest(r *http.Request) (wish pinWish, err error) {
 	if err := call.ReadUpTo(r, &request, maxPinRequestBytes, command.MaxPinRanges+fields); err != nil {
 		return wish, fmt.Errorf(`a pin is requested as {"topic":"events"}: %w`, err)
 	}
-	if err := s.authorize(r, access.Read, acl.Topic(request.Topic)); err != nil {
+	if err := c.Need(access.Read, acl.Topic(request.Topic)); err != nil {
 		return wish, err
 	}
 	if wish.lease, err = leaseOf(request.LeaseMs); err != nil {
 		return wish, err
 	}
-	topic, found := s.options.Metadata.Image().Topic(request.Topic)
-	if !found {
-		return wish, call.Refuse(http.StatusNotFound, "there is no topic %q", request.Topic)
+	topic, err := call.FindTopic(p.Image(), request.Topic)
+	if err != nil {
+		return wish, err
 	}
-	if !slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil }) {
+	if !isTiered(topic) {
 		return wish, call.Refuse(http.StatusConflict,
 			"nothing of topic %s is in the bucket: remote.storage.enable=true puts it there", topic.Name)
 	}
@@ -153,24 +140,20 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	return ranges, nil
 }
 
-func (s *Server) pins(w http.ResponseWriter, r *http.Request) {
-	pins, err := s.listPins()
-	if err != nil {
-		s.failPin(w, err)
-		return
-	}
-	pins = slices.DeleteFunc(pins, func(pin view.PinStatus) bool { return pin.Topic != "" && s.hides(r, pin.Topic) })
-	s.write(w, http.StatusOK, view.Pins{Pins: pins})
+func (p *Pins) pins(_ *http.Request, c *call.Caller) (view.Pins, error) {
+	pins, err := p.listPins()
+	hidden := func(pin view.PinStatus) bool { return pin.Topic != "" && !c.SeesTopic(pin.Topic) }
+	return view.Pins{Pins: slices.DeleteFunc(pins, hidden)}, err
 }
 
 // listPins lists the pins by id.
-func (s *Server) listPins() ([]view.PinStatus, error) {
-	pins, err := s.options.Pins.List()
+func (p *Pins) listPins() ([]view.PinStatus, error) {
+	pins, err := p.list()
 	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(pins, func(a, b view.PinStatus) int { return cmp.Compare(a.ID, b.ID) })
-	img := s.options.Metadata.Image()
+	img := p.Image()
 	for i := range pins {
 		id, err := kafka.ParseUUID(pins[i].TopicID)
 		if err != nil {
@@ -184,8 +167,8 @@ func (s *Server) listPins() ([]view.PinStatus, error) {
 }
 
 // extendPin gives a pin another lease.
-func (s *Server) extendPin(w http.ResponseWriter, r *http.Request) {
-	s.changePin(w, r, func(ctx context.Context, id kafka.UUID) (shown view.PinStatus, err error) {
+func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error) {
+	return p.changePin(r, c, func(ctx context.Context, id kafka.UUID) (shown view.PinStatus, err error) {
 		text := r.URL.Query().Get("lease.ms")
 		leaseMs, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
 		if err != nil {
@@ -193,73 +176,73 @@ func (s *Server) extendPin(w http.ResponseWriter, r *http.Request) {
 		}
 		lease, err := leaseOf(leaseMs)
 		if err == nil {
-			err = s.options.Pins.Extend(ctx, id, lease)
+			err = p.extend(ctx, id, lease)
 		}
 		if err != nil {
 			return shown, err
 		}
-		return s.findPin(id)
+		return p.findPin(id)
 	})
 }
 
 // endPin ends a pin.
-func (s *Server) endPin(w http.ResponseWriter, r *http.Request) {
-	s.changePin(w, r, func(ctx context.Context, id kafka.UUID) (view.PinStatus, error) {
-		shown, err := s.findPin(id)
+func (p *Pins) endPin(r *http.Request, c *call.Caller) (view.PinStatus, error) {
+	return p.changePin(r, c, func(ctx context.Context, id kafka.UUID) (view.PinStatus, error) {
+		shown, err := p.findPin(id)
 		if err == nil {
-			err = s.options.Pins.Unpin(ctx, id)
+			err = p.unpin(ctx, id)
 		}
 		return shown, err
 	})
 }
 
-// changePin does something to the pin that a request names.
-func (s *Server) changePin(w http.ResponseWriter, r *http.Request,
+// changePin applies a change to the pin that a request names.
+func (p *Pins) changePin(r *http.Request, c *call.Caller,
 	change func(ctx context.Context, id kafka.UUID) (view.PinStatus, error),
-) {
+) (shown view.PinStatus, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
 	text := r.PathValue("id")
 	data, err := hex.DecodeString(text)
 	if err != nil || len(data) != len(kafka.UUID{}) {
-		s.failPin(w, call.Refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text))
-		return
+		return shown, call.Refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text)
 	}
-	var shown view.PinStatus
-	if err = s.authorizePin(r, kafka.UUID(data)); err == nil {
+	if err = p.authorizePin(c, kafka.UUID(data)); err == nil {
 		shown, err = change(ctx, kafka.UUID(data))
 	}
-	if err != nil {
-		s.failPin(w, fmt.Errorf("pin %s: %w", text, err))
-		return
+	switch {
+	case errors.Is(err, command.ErrNoPin):
+		return shown, call.Refuse(http.StatusNotFound, "pin %s: %w", text, err)
+	case err != nil:
+		return shown, fmt.Errorf("pin %s: %w", text, err)
 	}
-	s.write(w, http.StatusOK, shown)
+	return shown, nil
 }
 
 // authorizePin requires the pin's owner with Read on its topic, or Alter on the cluster. A deleted topic has no name
 // that an ACL could match, which leaves the latter.
-func (s *Server) authorizePin(r *http.Request, id kafka.UUID) error {
-	if s.may(r, access.Alter, acl.Cluster()) {
+func (p *Pins) authorizePin(c *call.Caller, id kafka.UUID) error {
+	if c.May(access.Alter, acl.Cluster()) {
 		return nil
 	}
-	pin, err := s.findPin(id)
+	pin, err := p.findPin(id)
 	switch {
 	case err != nil:
 		return err
 	case pin.Topic == "":
-		return s.authorize(r, access.Alter, acl.Cluster())
-	case s.authorize(r, access.Read, acl.Topic(pin.Topic)) != nil:
-		return call.Refuse(http.StatusForbidden, "%s may not READ its topic", callerOf(r).Principal) // nor learn the name
-	case belongsToAnother(id, callerOf(r).Principal):
-		if err := s.authorize(r, access.Alter, acl.Cluster()); err != nil {
+		return c.Need(access.Alter, acl.Cluster())
+	case c.Need(access.Read, acl.Topic(pin.Topic)) != nil:
+		return call.Refuse(http.StatusForbidden, "%s may not READ its topic", c.Who.Principal) // nor learn the name
+	case belongsToAnother(id, c.Who.Principal):
+		if err := c.Need(access.Alter, acl.Cluster()); err != nil {
 			return fmt.Errorf("it belongs to another user: %w", err)
 		}
 	}
 	return nil
 }
 
-func (s *Server) findPin(id kafka.UUID) (view.PinStatus, error) {
-	pins, err := s.listPins()
+func (p *Pins) findPin(id kafka.UUID) (view.PinStatus, error) {
+	pins, err := p.listPins()
 	if err != nil {
 		return view.PinStatus{}, err
 	}

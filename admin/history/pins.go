@@ -1,4 +1,4 @@
-package report
+package history
 
 import (
 	"context"
@@ -6,35 +6,40 @@ import (
 	"math"
 	"time"
 
-	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering"
 )
 
-// Pins gives out pins, which keep objects of the bucket for clients that read them there.
+// PinStore is the part of the metadata that pins use (metastore.Store).
+type PinStore interface {
+	ElapsedMs() int64
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
+	Pins() ([]command.Pin, error)
+}
+
+// Pins serves view.PathPins. A pin protects objects from deletion while a client reads them from the bucket.
 type Pins struct {
 	Logger   *slog.Logger
-	Metadata *metastore.Store
-	Logs     *storage.Manager
-	Tier     *tiering.Manager
-	Leaders  *Leaders
+	Image    func() *image.Image
+	Metadata PinStore
+	Collect  func() // starts garbage collection
+	Leaders  *survey.Leaders
 	Store    string // URL of the object store; empty if it has none that a client could use
 }
 
-var _ admin.Pins = (*Pins)(nil)
-
-// unpinTimeout bounds how long Pin tries to take back a pin that its caller does not get.
+// unpinTimeout bounds how long create tries to take back a pin that its caller does not get.
 const unpinTimeout = 5 * time.Second
 
-// Pin implements admin.Pins. The manifest is read only when the pin is part of the metadata: what it then lists cannot
+// create pins ranges of a topic, or all of it if there are none, and returns what the bucket has of them.
+//
+// The manifest is read only when the pin is part of the metadata: what it then lists cannot
 // be collected, and what was taken out of it before, which may be collected, is not in it. What has come to the log
 // meanwhile is above the pinned range, and cut off.
-func (p *Pins) Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange,
+func (p *Pins) create(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange,
 	lease time.Duration,
 ) (view.Pin, error) {
 	meta := p.Metadata
@@ -65,7 +70,7 @@ func (p *Pins) Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, range
 	// It may have been made all the same. If it cannot be taken back, its lease ends it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unpinTimeout)
 	defer cancel()
-	if err := p.Unpin(ctx, pin.ID); err != nil {
+	if err := p.unpin(ctx, pin.ID); err != nil {
 		p.Logger.Warn("a pin that nobody uses is kept until its lease ends", "pin", pin.ID.Hex(), "err", err)
 	}
 	return view.Pin{}, err
@@ -73,7 +78,7 @@ func (p *Pins) Pin(ctx context.Context, id kafka.UUID, topic *image.Topic, range
 
 // describe tells of a pin whose it is.
 func (p *Pins) describe(topic *image.Topic, pin command.Pin, lease time.Duration) view.Pin {
-	cluster := p.Metadata.Image().ClusterID
+	cluster := p.Image().ClusterID
 	shown := view.Pin{
 		ID: pin.ID.Hex(), LeaseMs: lease.Milliseconds(), ClusterID: cluster.Hex(), Topic: topic.Name,
 		TopicID: topic.ID.String(), Store: p.Store,
@@ -106,7 +111,7 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange) (vie
 		LogStart: tier.Start, HighWatermark: -1, LastStableOffset: -1,
 	}
 	shown.End = max(shown.Start, min(wanted.To, tier.End))
-	log, err := p.Logs.Log(kafka.TopicPartition{Topic: topic.Name, Partition: wanted.Partition})
+	log, err := p.Leaders.Local(kafka.TopicPartition{Topic: topic.Name, Partition: wanted.Partition})
 	spec := topic.Partitions[wanted.Partition]
 	follows := spec.Leader != p.Leaders.NodeID && len(spec.Replicas) > 1
 	if err == nil && !follows { // else it is offline or may be far behind, and the bucket has what it has
@@ -141,8 +146,8 @@ func (p *Pins) askLeaders(ctx context.Context, pin *view.Pin) {
 	}
 }
 
-// Extend implements admin.Pins.
-func (p *Pins) Extend(ctx context.Context, id kafka.UUID, lease time.Duration) error {
+// extend gives a pin a new lease that starts now, or returns command.ErrNoPin.
+func (p *Pins) extend(ctx context.Context, id kafka.UUID, lease time.Duration) error {
 	now := p.Metadata.ElapsedMs()
 	_, err := p.Metadata.Propose(ctx, command.ExtendPin{
 		ID: id, DeadlineMs: now + lease.Milliseconds(), ElapsedMs: now,
@@ -150,17 +155,17 @@ func (p *Pins) Extend(ctx context.Context, id kafka.UUID, lease time.Duration) e
 	return err
 }
 
-// Unpin implements admin.Pins. What was only kept for the pin may go at once.
-func (p *Pins) Unpin(ctx context.Context, id kafka.UUID) error {
+// unpin ends a pin, or returns command.ErrNoPin. What was only kept for the pin may go at once.
+func (p *Pins) unpin(ctx context.Context, id kafka.UUID) error {
 	_, err := p.Metadata.Propose(ctx, command.Unpin{ID: id})
 	if err == nil {
-		p.Tier.Collect()
+		p.Collect()
 	}
 	return err
 }
 
-// List implements admin.Pins.
-func (p *Pins) List() ([]view.PinStatus, error) {
+// list returns all pins, without the names of their topics.
+func (p *Pins) list() ([]view.PinStatus, error) {
 	pins, err := p.Metadata.Pins()
 	if err != nil {
 		return nil, err

@@ -1,15 +1,54 @@
-package admin
+package history
 
 import (
 	"context"
-	"fmt"
+	"iter"
+	"math"
 	"net/http"
 
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/segment"
+	"github.com/firnlog/firn/tiering/verify"
 )
+
+// Tier serves view.PathTier, view.PathVerify and view.PathGarbage.
+type Tier struct {
+	Image     func() *image.Image
+	Manifests *manifest.Manifests
+	Manager   *tiering.Manager
+	Verifier  *verify.Verifier
+	Nodes     *survey.Nodes
+	Leaders   *survey.Leaders
+}
+
+// Routes returns its routes.
+func (t *Tier) Routes() []call.Route {
+	const describe, alter = call.DescribeCluster, call.AlterCluster
+	return []call.Route{
+		{Pattern: "GET " + view.PathTier, Permission: describe, Handler: call.UntimedJSON(t.status)},
+		{Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: call.UntimedJSON(t.objects)},
+		{Pattern: "GET " + view.PathVerify, Permission: describe, Handler: call.UntimedJSON(t.getVerification)},
+		{Pattern: "POST " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.startVerification)},
+		{Pattern: "DELETE " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.stopVerification)},
+		{Pattern: "GET " + view.PathGarbage, Permission: describe, Handler: call.UntimedJSON(t.garbage)},
+		{Pattern: "POST " + view.PathGarbage, Permission: alter, Handler: call.UntimedJSON(t.garbage)},
+	}
+}
+
+// Serve registers the handlers of the RPCs that these routes send.
+func (t *Tier) Serve() {
+	t.Nodes.Metadata.Serve(rpc.Garbage, t.ownGarbage)
+	verifyRPC.Serve(t.Nodes, t.handleVerifyRPC)
+}
 
 // showLog completes a partition with the state of its log.
 func showLog(p *view.TierPartition, log replica.LogState) {
@@ -17,30 +56,30 @@ func showLog(p *view.TierPartition, log replica.LogState) {
 	p.LogEnd, p.LocalBytes, p.UploadLagBytes = log.LogEndOffset, log.Bytes, log.UploadLagBytes
 }
 
-// tierStatus answers how far each tiered partition has sunk into the bucket.
-func (s *Server) tierStatus(w http.ResponseWriter, r *http.Request) {
-	status := view.TierStatus{Broker: int32(s.options.NodeID), Partitions: []view.TierPartition{}}
-	for topic := range s.options.Metadata.Image().Topics() {
-		if s.hides(r, topic.Name) {
+// status returns how far each tiered partition is uploaded.
+func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) {
+	status := view.TierStatus{Broker: int32(t.Leaders.NodeID), Partitions: []view.TierPartition{}}
+	for topic := range t.Image().Topics() {
+		if !c.SeesTopic(topic.Name) {
 			continue
 		}
 		for i := range topic.Partitions {
 			if topic.Partitions[i].Tier != nil {
-				status.Partitions = append(status.Partitions, s.tierPartition(topic, int32(i)))
+				status.Partitions = append(status.Partitions, t.tierPartition(topic, int32(i)))
 			}
 		}
 	}
-	s.askLeaders(r.Context(), status.Partitions)
-	s.write(w, http.StatusOK, status)
+	t.askLeaders(r.Context(), status.Partitions)
+	return status, nil
 }
 
 // askLeaders completes what other brokers lead.
-func (s *Server) askLeaders(ctx context.Context, partitions []view.TierPartition) {
+func (t *Tier) askLeaders(ctx context.Context, partitions []view.TierPartition) {
 	asked := make([]kafka.TopicPartition, len(partitions))
 	for i, p := range partitions {
 		asked[i] = kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 	}
-	logs := s.options.Led(ctx, asked)
+	logs := t.Leaders.Logs(ctx, asked)
 	for i := range partitions {
 		if log, led := logs[asked[i]]; led {
 			showLog(&partitions[i], log)
@@ -50,7 +89,7 @@ func (s *Server) askLeaders(ctx context.Context, partitions []view.TierPartition
 
 // tierPartition describes one partition. A log that is not here leaves the local fields at −1: what the bucket has is
 // known all the same.
-func (s *Server) tierPartition(topic *image.Topic, partition int32) view.TierPartition {
+func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierPartition {
 	spec := topic.Partitions[partition]
 	answer := view.TierPartition{
 		Topic: topic.Name, TopicID: topic.ID.String(), Partition: partition,
@@ -58,39 +97,48 @@ func (s *Server) tierPartition(topic *image.Topic, partition int32) view.TierPar
 		Leader: int32(spec.Leader), LeaderEpoch: int32(spec.Epoch),
 		LogStart: -1, LocalStart: -1, HighWatermark: -1, LogEnd: -1, LocalBytes: -1, UploadLagBytes: -1,
 	}
-	log, err := s.options.Logs(kafka.TopicPartition{Topic: topic.Name, Partition: partition})
-	if err != nil || spec.Leader != s.options.NodeID && len(spec.Replicas) > 1 { // a follower may be far behind
+	log, err := t.Leaders.Local(kafka.TopicPartition{Topic: topic.Name, Partition: partition})
+	if err != nil || spec.Leader != t.Leaders.NodeID && len(spec.Replicas) > 1 { // a follower may be far behind
 		return answer
 	}
 	showLog(&answer, replica.DescribeLog(log, spec.Tier.End))
 	return answer
 }
 
-// tierObjects lists the segment objects of one topic.
-func (s *Server) tierObjects(w http.ResponseWriter, r *http.Request) {
-	topic, ok := s.options.Metadata.Image().Topic(r.PathValue("topic"))
-	if !ok {
-		s.fail(w, http.StatusNotFound, fmt.Errorf("there is no topic %q", r.PathValue("topic")))
-		return
+// objects lists the remote segments of one topic.
+func (t *Tier) objects(r *http.Request, _ *call.Caller) (shown view.TierObjects, err error) {
+	img := t.Image()
+	topic, err := call.FindTopic(img, r.PathValue("topic"))
+	if err != nil {
+		return shown, err
 	}
-	answer := view.TierObjects{Topic: topic.Name, TopicID: topic.ID.String(), Entries: []view.TierEntry{}}
+	shown = view.TierObjects{Topic: topic.Name, TopicID: topic.ID.String(), Entries: []view.TierEntry{}}
 	for i := range topic.Partitions {
 		tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
 		if topic.Partitions[i].Tier == nil {
 			continue
 		}
-		for entry, err := range s.options.Segments(r.Context(), tp) {
+		for entry, err := range t.segments(r.Context(), tp) {
 			if err != nil {
-				s.fail(w, http.StatusInternalServerError, fmt.Errorf("list the objects of %s-%d: %w", topic.Name, i, err))
-				return
+				return shown, call.Refuse(http.StatusInternalServerError, "list the objects of %s-%d: %w", topic.Name, i, err)
 			}
-			answer.Entries = append(answer.Entries, view.TierEntry{
+			shown.Entries = append(shown.Entries, view.TierEntry{
 				Topic: topic.Name, Partition: tp.Partition,
 				BaseOffset: entry.BaseOffset, EndOffset: entry.EndOffset,
 				LeaderEpoch: int32(entry.LeaderEpoch), UploadID: entry.UploadID.Hex(),
-				Key: s.options.ObjectKey(tp, entry), Bytes: entry.ObjectBytes, MaxTimestamp: entry.MaxTimestamp,
+				Key:   segment.KeyOf(topic.OriginID(img.ClusterID, entry.Origin()), tp, entry).String(),
+				Bytes: entry.ObjectBytes, MaxTimestamp: entry.MaxTimestamp,
 			})
 		}
 	}
-	s.write(w, http.StatusOK, answer)
+	return shown, nil
+}
+
+// segments lists the remote segments that are part of a partition's log, by offset.
+func (t *Tier) segments(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error] {
+	tree, err := t.Manifests.Get(ctx, tp)
+	if err != nil {
+		return func(yield func(command.SegmentEntry, error) bool) { yield(command.SegmentEntry{}, err) }
+	}
+	return tree.Segments(ctx, tree.Start, math.MaxInt64)
 }

@@ -1,43 +1,76 @@
-package report
+package history
 
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// VerifyRPC returns a node's verification. The request is whether to stop it first.
-const VerifyRPC = rpc.Method[bool, view.Verification](rpc.Verification)
+// verifyRPC returns a node's verification. The request is whether to stop it first.
+const verifyRPC = rpc.Method[bool, view.Verification](rpc.Verification)
 
-// Verify implements admin.Tier.
-func (t *Tier) Verify(ctx context.Context, topics []string, depth string) error {
-	if other, _ := t.Verification(ctx, kafka.NoBroker); other.Running && !other.Scrub {
-		return verify.ErrBusy
+// getVerification returns the verification of ?broker=, or else that of the cluster.
+func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
+	of := kafka.NoBroker
+	if text := r.URL.Query().Get("broker"); text != "" {
+		id, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return view.Verification{}, call.Refuse(http.StatusBadRequest, "broker=%s is not the id of a broker", text)
+		}
+		of = kafka.BrokerID(id)
 	}
-	return t.Verifier.Start(verify.Request{Topics: topics, Depth: verify.Depth(depth)})
+	return t.visibleVerification(r.Context(), c, of)
 }
 
-// StopVerifying implements admin.Tier.
-func (t *Tier) StopVerifying(ctx context.Context) {
-	t.Nodes.callAll(ctx, rpc.Verification, VerifyRPC.Encode(true))
+// startVerification starts a verification on this node, unless a requested one is running on any node.
+func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
+	err, query := verify.ErrBusy, r.URL.Query()
+	if other, _ := t.verification(r.Context(), kafka.NoBroker); !other.Running || other.Scrub {
+		err = t.Verifier.Start(verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))})
+	}
+	if err != nil {
+		return view.Verification{}, call.Refuse(http.StatusConflict, "%w", err)
+	}
+	return t.visibleVerification(r.Context(), c, t.Nodes.Self)
 }
 
-// Verification implements admin.Tier.
-func (t *Tier) Verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
+// stopVerification stops the verifications of all nodes.
+func (t *Tier) stopVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
+	t.Nodes.CallAll(r.Context(), rpc.Verification, verifyRPC.Encode(true))
+	return t.getVerification(r, c)
+}
+
+// visibleVerification is verification without the topics that the caller may not describe.
+func (t *Tier) visibleVerification(ctx context.Context, c *call.Caller, of kafka.BrokerID) (view.Verification, error) {
+	shown, err := t.verification(ctx, of)
+	if err != nil {
+		return shown, call.Refuse(http.StatusServiceUnavailable, "%w", err)
+	}
+	shown.Topics = slices.DeleteFunc(slices.Clone(shown.Topics), func(topic string) bool { return !c.SeesTopic(topic) })
+	shown.Findings = slices.DeleteFunc(shown.Findings, func(found view.Finding) bool { return !c.SeesTopic(found.Topic) })
+	return shown, nil
+}
+
+// verification returns that of one node or, for kafka.NoBroker, the one that is running or was started last.
+func (t *Tier) verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
 	if of != kafka.NoBroker {
-		shown, err := VerifyRPC.Call(ctx, t.Nodes.Brokers, of, false)
+		shown, err := verifyRPC.Call(ctx, t.Nodes.Brokers, of, false)
 		if err != nil {
 			return shown, fmt.Errorf("ask broker %d for its verification: %w", of, err)
 		}
 		return shown, nil
 	}
 	shown, unanswered := t.ownVerification(), []int32{}
-	for _, answer := range t.Nodes.callAll(ctx, rpc.Verification, nil) {
-		result := VerifyRPC.Decode(answer)
+	for _, answer := range t.Nodes.CallAll(ctx, rpc.Verification, nil) {
+		result := verifyRPC.Decode(answer)
 		if told := result.Response; result.Err != nil {
 			unanswered = append(unanswered, int32(answer.Broker))
 		} else if urgency(&told) > urgency(&shown) || urgency(&told) == urgency(&shown) && told.StartedAt > shown.StartedAt {
@@ -57,8 +90,8 @@ func urgency(v *view.Verification) int {
 	return 0
 }
 
-// AnswerVerify answers VerifyRPC.
-func (t *Tier) AnswerVerify(_ context.Context, stop bool) (view.Verification, error) {
+// handleVerifyRPC handles verifyRPC.
+func (t *Tier) handleVerifyRPC(_ context.Context, stop bool) (view.Verification, error) {
 	if stop {
 		t.Verifier.Stop()
 	}

@@ -41,6 +41,14 @@ type Leaders interface {
 type Borders struct{ Start, HighWatermark int64 }
 
 // Collector computes the lag at the moment of a scrape, so that deleted groups and topics are gone from the next one.
+// It covers the groups that this broker coordinates:
+//
+//	kafka_consumergroup_members{consumergroup}
+//	kafka_consumergroup_{current_offset,lag,lag_seconds}{consumergroup,topic,partition}
+//	kafka_consumergroup_{current_offset_sum,lag_sum}{consumergroup,topic}, _lag_seconds_max{consumergroup,topic}
+//
+// Each kind has at most firn.metrics.partitions.max series (MX-10); sums come first. Groups whose names differ only in
+// bytes that are not text appear as one, with the lowest of their offsets.
 type Collector struct {
 	groups     Groups
 	partitions Partitions

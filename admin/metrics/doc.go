@@ -1,10 +1,5 @@
-// Package metrics measures how far the consumer groups that this broker coordinates lag behind their partitions. A node
-// registers its collector. The metrics have kafka_exporter's names; others give the lag in seconds:
-//
-//	kafka_consumergroup_members{consumergroup}
-//	kafka_consumergroup_{current_offset,lag,lag_seconds}{consumergroup,topic,partition}
-//	kafka_consumergroup_{current_offset_sum,lag_sum}{consumergroup,topic}, _lag_seconds_max{consumergroup,topic}
-//
-// Each kind has at most firn.metrics.partitions.max series (MX-10); sums come first. Groups whose names differ only in
-// bytes that are not text appear as one, with the lowest of their offsets.
+// Package metrics has the Prometheus collectors that describe the cluster: NodeCollector for the broker's state and the
+// controller, TopicCollector for topics and offsets, and Collector for the lag of consumer groups. A node registers
+// them. Metrics have the names of Kafka or kafka_exporter where those have one. Other packages export their own
+// metrics. The collectors change nothing.
 package metrics

@@ -1,27 +1,26 @@
-package report
+package overview
 
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// HealthRPC returns a node's report; Watch.Report handles it.
-const HealthRPC = rpc.Method[struct{}, health.Report](rpc.Health)
-
 // Health gathers the facts of the whole cluster, and has them judged.
 type Health struct {
-	Nodes    *Nodes
+	Nodes    *survey.Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
@@ -29,9 +28,16 @@ type Health struct {
 	gathering singleflight.Group // callers who come together share the questions
 }
 
-var _ admin.Health = (*Health)(nil)
+// Routes returns the route of view.PathHealth.
+func (h *Health) Routes() []call.Route {
+	return []call.Route{{Pattern: "GET " + view.PathHealth, Permission: call.DescribeCluster, Handler: call.JSON(h.get)}}
+}
 
-// Health implements admin.Health. It takes rpc.DefaultTimeout at most, whoever is gone.
+func (h *Health) get(r *http.Request, c *call.Caller) (view.Health, error) {
+	return h.Health(r.Context(), c.SeesTopic, c.SeesGroup), nil
+}
+
+// Health names only the topics and groups that the caller sees. It takes at most rpc.DefaultTimeout.
 func (h *Health) Health(ctx context.Context, seesTopic, seesGroup func(name string) bool) view.Health {
 	facts, _, _ := h.gathering.Do("", func() (any, error) { return h.gather(context.WithoutCancel(ctx)), nil })
 	return health.Judge(facts.(*health.Facts), health.Sight{Topic: seesTopic, Group: seesGroup})
@@ -49,12 +55,12 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 			facts.Quorum.Leader = kafka.NoBroker
 		}
 	})
-	answers := h.Nodes.callAll(ctx, rpc.Health, nil)
+	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()
 	facts.Now, facts.Image = time.Now(), meta.Image()
 	facts.Cordoned = h.Cordoned(facts.Image)
 	for _, answer := range answers {
-		result := HealthRPC.Decode(answer)
+		result := survey.HealthRPC.Decode(answer)
 		_, alive := facts.Image.Alive(answer.Broker)
 		switch err := result.Err; {
 		case err == nil:

@@ -1,5 +1,5 @@
-// Package overview answers the JSON API with the cluster at a glance: its brokers, and its traffic of the last hour.
-// A node adds its route to admin. It judges nothing: what is not well is in the answer about health.
+// Package overview serves the routes about the cluster as a whole: its brokers, its traffic of the last hour, and its
+// health. A node adds the routes to its HTTP listener. The health checks themselves are in admin/health.
 package overview
 
 import (

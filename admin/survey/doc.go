@@ -1,4 +1,9 @@
-// Package survey gathers what only single brokers know, for answers about the whole cluster: the logs that they lead,
-// the groups that they coordinate, their traffic, the use of quotas and their refusals. A Broker answers for one node;
-// a Look asks all, each once, however many topics there are. The packages of the JSON API use it. It checks no rights.
+// Package survey collects what only one node knows, for responses about the whole cluster. The handlers of the JSON API
+// and the metrics use it. It checks no permissions.
+//
+//   - A Broker reports a node's logs, groups, traffic, quota use and denials. A Look calls each broker once for them,
+//     however many topics there are.
+//   - Leaders returns the offsets and sizes of single partitions from their leaders.
+//   - A Watch observes a node for its health report.
+//   - Nodes calls all brokers, and the active controller if that is not a broker.
 package survey

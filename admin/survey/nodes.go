@@ -1,4 +1,4 @@
-package report
+package survey
 
 import (
 	"context"
@@ -6,15 +6,23 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/metastore/image"
 )
+
+// Metadata is the metadata quorum, and the transport to its leader (metastore.Store).
+type Metadata interface {
+	rpc.Server
+	Ask(ctx context.Context, kind rpc.Kind, request []byte) ([]byte, error)
+	Image() *image.Image
+	Quorum(ctx context.Context) (image.Quorum, error)
+}
 
 // Nodes asks all brokers, and the controller where that is no broker: it writes the checkpoints and verifies the
 // bucket.
 type Nodes struct {
 	Self     kafka.BrokerID
 	Brokers  rpc.Brokers
-	Metadata *metastore.Store
+	Metadata Metadata
 }
 
 // Serve has this node answer a kind of question as a broker and as the controller.
@@ -23,8 +31,8 @@ func (n *Nodes) Serve(kind rpc.Kind, handler rpc.Handler) {
 	n.Metadata.Serve(kind, handler)
 }
 
-// callAll has an answer for each broker, and for a controller that is none if it gives one.
-func (n *Nodes) callAll(ctx context.Context, kind rpc.Kind, request []byte) []rpc.Result[[]byte] {
+// CallAll has an answer for each broker, and for a controller that is none if it gives one.
+func (n *Nodes) CallAll(ctx context.Context, kind rpc.Kind, request []byte) []rpc.Result[[]byte] {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	img := n.Metadata.Image()

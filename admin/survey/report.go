@@ -1,4 +1,4 @@
-package report
+package survey
 
 import (
 	"context"
@@ -11,34 +11,38 @@ import (
 
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
 const (
-	// bucketPatience leaves time to answer within rpc.DefaultTimeout.
-	bucketPatience = 2 * time.Second
+	// bucketCheckTimeout leaves time to answer within rpc.DefaultTimeout.
+	bucketCheckTimeout = 2 * time.Second
 	// bucketTrust is how long a store that has answered is not asked again: each request costs money.
 	bucketTrust = 30 * time.Second
 	// checkpointsPatience is beyond the interval of checkpoints, for some rounds that fail.
 	checkpointsPatience = 5 * time.Minute
 )
 
+// HealthRPC returns a node's health report.
+const HealthRPC = rpc.Method[struct{}, health.Report](rpc.Health)
+
 // Report handles HealthRPC.
 func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
-	b, disks := w.Base, w.disks()
+	disks := w.disks()
 	w.mu.Lock()
 	report := w.seen
 	for i := range disks {
 		disks[i].Growth, disks[i].Watched = w.free[disks[i].Path].Growth()
 	}
 	w.mu.Unlock()
-	report.Node, report.Release, report.Disks = b.Config.NodeID, release(), disks
-	report.Self, report.IgnoredSettings = w.Self(), b.Config.Settings.Ignored()
-	if err := b.Trouble(); err != nil {
+	report.Node, report.Release, report.Disks = w.NodeID, release(), disks
+	report.Self, report.IgnoredSettings = w.Self(), w.IgnoredSettings()
+	if err := w.MetadataError(); err != nil {
 		report.Unwritable = err.Error()
 	}
-	ends := b.Channels.CertificateEnds()
+	ends := w.CertificateEnds()
 	for _, listener := range slices.Sorted(maps.Keys(ends)) {
 		report.Certificates = append(report.Certificates, health.Certificate{Listener: listener, EndsAt: ends[listener]})
 	}
@@ -58,7 +62,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 		}
 	}
 	report.Offline, report.SetAside = offline.list(), setAside.list()
-	report.MetadataAge, report.Followers, report.FetchFailures = b.MetadataAge(), w.followers(), w.fetchFailures()
+	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
 	report.Search = w.search()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
@@ -75,19 +79,18 @@ func release() string {
 }
 
 func (w *Watch) disks() (disks []health.Disk) {
-	b := w.Base
 	measure := func(path string) health.Disk {
-		space, _ := b.FS.Space(path) // zero is unknown
-		return health.Disk{Path: path, Total: space.TotalBytes, Free: space.FreeBytes, Reserve: b.Config.Log.ReserveBytes}
+		space, _ := w.FS.Space(path) // zero is unknown
+		return health.Disk{Path: path, Total: space.TotalBytes, Free: space.FreeBytes, Reserve: w.ReserveBytes}
 	}
-	for _, dir := range b.Logs.Directories() {
+	for _, dir := range w.Logs.Directories() {
 		if dir.Err != nil {
 			disks = append(disks, health.Disk{Path: dir.Path, Failed: true, Reason: systemReason(dir.Err)})
 		} else {
 			disks = append(disks, measure(dir.Path))
 		}
 	}
-	metadata := measure(b.Config.MetadataDir)
+	metadata := measure(w.MetadataDir)
 	if !slices.ContainsFunc(disks, func(disk health.Disk) bool { return disk.Total == metadata.Total }) {
 		disks = append(disks, metadata) // it is another volume
 	}
@@ -105,7 +108,7 @@ func systemReason(err error) string {
 
 // verified leaves out the topics that have been deleted since.
 func (w *Watch) verified() health.Verified {
-	progress, img, bad := w.Verifier.Progress(), w.Base.Meta.Image(), troubles{}
+	progress, img, bad := w.Verifier.Progress(), w.Image(), troubles{}
 	for _, finding := range progress.Findings {
 		if _, exists := img.Heading(finding.Topic); exists && finding.Kind != verify.Unknown {
 			bad.add(health.Trouble{Name: finding.Topic})
@@ -120,14 +123,14 @@ func (w *Watch) verified() health.Verified {
 
 // askBucket asks the object store who owns this cluster's part of it.
 func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
-	if !w.Proof.Shared(w.Base.Meta.Image()) {
+	if !w.Proof.Shared(w.Image()) {
 		return health.Bucket{Missing: true}
 	}
 	w.mu.Lock()
 	trusted := time.Since(w.bucketAt) < bucketTrust
 	w.mu.Unlock()
 	if !trusted {
-		ctx, cancel := context.WithTimeout(ctx, bucketPatience)
+		ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
 		defer cancel()
 		switch err := w.Claim.Check(ctx); {
 		case errors.Is(err, checkpoint.ErrSuperseded):
@@ -140,7 +143,7 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 			w.mu.Unlock()
 		}
 	}
-	if late := w.Checkpoints.SinceSuccess(); late > w.Base.Config.Tier.CheckpointInterval+checkpointsPatience {
+	if late := w.Checkpoints.SinceSuccess(); late > w.CheckpointInterval+checkpointsPatience {
 		bucket.CheckpointsLate = late
 	}
 	return bucket

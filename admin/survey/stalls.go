@@ -1,4 +1,4 @@
-package report
+package survey
 
 import (
 	"time"
@@ -30,10 +30,10 @@ const (
 
 // stalls returns those that exist now, with their reasons.
 func (w *Watch) stalls() map[stall]string {
-	found, img := map[stall]string{}, w.Base.Meta.Image()
+	found, img := map[stall]string{}, w.Image()
 	for _, partition := range w.Replicas.Partitions() {
 		tp := partition.TopicPartition()
-		if spec, exists := img.PartitionByID(partition.ID()); !exists || spec.Leader != w.Base.Config.NodeID {
+		if spec, exists := img.PartitionByID(partition.ID()); !exists || spec.Leader != w.NodeID {
 			continue
 		}
 		log, err := partition.Log()

@@ -1,4 +1,4 @@
-package report
+package survey
 
 import (
 	"maps"
@@ -17,7 +17,7 @@ func (w *Watch) search() *health.Search {
 		return nil
 	}
 	wanted := map[kafka.TopicPartition]kafka.TopicID{}
-	for topic := range w.Base.Meta.Image().Topics() {
+	for topic := range w.Image().Topics() {
 		for i, p := range topic.Partitions {
 			if p.Leader == kafka.NoBroker {
 				wanted[kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}] = topic.ID
@@ -27,7 +27,7 @@ func (w *Watch) search() *health.Search {
 	if len(wanted) == 0 {
 		return nil
 	}
-	paths, found := w.Base.Logs.FindUnserved(wanted), troubles{}
+	paths, found := w.Logs.FindUnserved(wanted), troubles{}
 	byPath := func(a, b kafka.TopicPartition) int { return strings.Compare(paths[a], paths[b]) }
 	for _, tp := range slices.SortedFunc(maps.Keys(paths), byPath) {
 		found.add(health.Trouble{Name: tp.Topic, Reason: paths[tp]})

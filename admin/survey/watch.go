@@ -1,4 +1,4 @@
-package report
+package survey
 
 import (
 	"context"
@@ -12,9 +12,11 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/marker"
@@ -33,7 +35,20 @@ const (
 // Watch knows how this node is. What only time tells, it finds by a look each minute: disks that fill, and uploads,
 // moves and groups that stand still. It forgets that at a restart.
 type Watch struct {
-	Base        *base.Base
+	NodeID kafka.BrokerID
+	Image  func() *image.Image
+	// MetadataError returns why the node cannot write its metadata, or nil.
+	MetadataError   func() error
+	MetadataAge     func() time.Duration
+	CertificateEnds func() map[string]time.Time // by listener
+	IgnoredSettings func() []string
+
+	MetadataDir        string
+	ReserveBytes       int64 // of each disk
+	CheckpointInterval time.Duration
+
+	FS          vfs.FS
+	Logs        *storage.Manager
 	Self        func() health.Self
 	Replicas    *replica.Manager
 	Fetcher     *fetcher.Fetcher
@@ -128,7 +143,7 @@ func (w *Watch) lookAtUploads(now time.Time) []health.Trouble {
 
 // lookAtMoves calls new replicas stuck only while none of them gets on: under a throttle they take turns.
 func (w *Watch) lookAtMoves(now time.Time) []health.Trouble {
-	img, self := w.Base.Meta.Image(), w.Base.Config.NodeID
+	img, self := w.Image(), w.NodeID
 	var topics []string
 	var copied int64
 	for _, partition := range w.Replicas.Partitions() {

@@ -1,13 +1,15 @@
-package report
+package topics
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"strconv"
 	"time"
 
-	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
@@ -19,26 +21,72 @@ import (
 type Compaction struct {
 	Cleaner *compaction.Cleaner // of this broker
 	Brokers rpc.Brokers
+	Image   func() *image.Image
 }
 
-var _ admin.Compaction = Compaction{}
+// Routes returns the routes of view.PathCompaction.
+func (c Compaction) Routes() []call.Route {
+	const path = view.PathCompaction + "/{topic}"
+	return []call.Route{
+		{Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(c.handle)},
+		{Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(c.handle)},
+	}
+}
 
-// CompactionRPC returns or starts the compaction of a broker's replicas of a topic.
-const CompactionRPC = rpc.Method[CompactionWish, map[int32]ReplicaCompaction](rpc.Compaction)
+// Serve registers the handler of compactionRPC.
+func (c Compaction) Serve() { compactionRPC.Serve(c.Brokers, c.ownReplicas) }
+
+// handle returns the state of a topic's compaction. A POST requests a pass first.
+func (c Compaction) handle(r *http.Request, _ *call.Caller) (shown view.TopicCompaction, err error) {
+	topic, err := call.FindTopic(c.Image(), r.PathValue("topic"))
+	if err != nil {
+		return shown, err
+	}
+	partitions, err := requestedPartitions(r, topic)
+	if err == nil && r.Method == http.MethodPost {
+		err = c.compact(r.Context(), topic, partitions)
+	}
+	if err != nil {
+		return shown, err
+	}
+	shown.Topic, shown.TopicID = topic.Name, topic.ID.String()
+	shown.Partitions, err = c.status(r.Context(), topic, partitions)
+	return shown, err
+}
+
+// requestedPartitions returns the partitions that a request names, or all if it names none.
+func requestedPartitions(r *http.Request, topic *image.Topic) (partitions []int32, err error) {
+	for _, text := range r.URL.Query()["partition"] {
+		partition, err := strconv.ParseInt(text, 10, 32)
+		if err != nil || partition < 0 || int(partition) >= len(topic.Partitions) {
+			return nil, call.Refuse(http.StatusBadRequest, "topic %s has no partition %q", topic.Name, text)
+		}
+		partitions = append(partitions, int32(partition))
+	}
+	if partitions == nil {
+		for i := range topic.Partitions {
+			partitions = append(partitions, int32(i))
+		}
+	}
+	return partitions, nil
+}
+
+// compactionRPC returns or starts the compaction of a broker's replicas of a topic.
+const compactionRPC = rpc.Method[compactionRequest, map[int32]replicaCompaction](rpc.Compaction)
 
 // compactionPatience has room for a leader that reads manifests from the bucket, and, three times, for a request of
 // the command line.
 const compactionPatience = 6 * time.Second
 
-// CompactionWish is the request of CompactionRPC.
-type CompactionWish struct {
+// compactionRequest is the request of compactionRPC.
+type compactionRequest struct {
 	Topic      string
 	Partitions []int32
 	Begin      bool // a pass
 }
 
-// ReplicaCompaction is the answer for one partition.
-type ReplicaCompaction struct {
+// replicaCompaction is the answer for one partition.
+type replicaCompaction struct {
 	Status  view.PartitionCompaction
 	Refusal string // why the cleaner does not look after it
 
@@ -46,40 +94,35 @@ type ReplicaCompaction struct {
 }
 
 // replicaAnswers are those of brokers, by partition.
-type replicaAnswers map[kafka.BrokerID]map[int32]ReplicaCompaction
+type replicaAnswers map[kafka.BrokerID]map[int32]replicaCompaction
 
-// Compact implements admin.Compaction. None is begun if a leader cannot begin. A follower that cannot cleans its log
-// in its own time.
-func (c Compaction) Compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
+// compact requests a pass over all replicas of some partitions, and does not wait for it. It starts none if a leader
+// cannot start. A follower that cannot start cleans its log later.
+func (c Compaction) compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
 	for _, begin := range []bool{false, true} {
-		answers := c.ask(ctx, topic, CompactionWish{Partitions: partitions, Begin: begin})
+		answers := c.ask(ctx, topic, compactionRequest{Partitions: partitions, Begin: begin})
 		for _, partition := range partitions {
 			switch told := answers.ofLeader(topic, partition); {
 			case told.silence != nil:
-				return noLeaderError{fmt.Errorf("partition %d of topic %s: %w", partition, topic.Name, told.silence)}
+				return call.Refuse(http.StatusServiceUnavailable, "partition %d of topic %s: %w", partition, topic.Name,
+					told.silence)
 			case told.Refusal != "":
-				return errors.New(told.Refusal)
+				return call.Refuse(http.StatusConflict, "%s", told.Refusal)
 			}
 		}
 	}
 	return nil
 }
 
-// noLeaderError is kafka.LeaderNotAvailable without Kafka's words for it, which speak of an election.
-type noLeaderError struct{ error }
-
-func (noLeaderError) Unwrap() error { return kafka.LeaderNotAvailable }
-
-// Status implements admin.Compaction.
-func (c Compaction) Status(ctx context.Context, topic *image.Topic, partitions []int32) (
+func (c Compaction) status(ctx context.Context, topic *image.Topic, partitions []int32) (
 	[]view.PartitionCompaction, error,
 ) {
-	answers := c.ask(ctx, topic, CompactionWish{Partitions: partitions})
+	answers := c.ask(ctx, topic, compactionRequest{Partitions: partitions})
 	shown := make([]view.PartitionCompaction, len(partitions))
 	for i, partition := range partitions {
 		told, all := answers.ofLeader(topic, partition), &shown[i]
 		if told.Refusal != "" {
-			return nil, errors.New(told.Refusal)
+			return nil, call.Refuse(http.StatusConflict, "%s", told.Refusal)
 		}
 		if *all = told.Status; told.silence != nil {
 			*all = view.PartitionCompaction{Partition: partition, Unknown: told.silence.Error(), LastPassAt: -1}
@@ -101,7 +144,7 @@ func onBroker(broker kafka.BrokerID, reason string) string {
 	return fmt.Sprintf("on broker %d: %s", broker, reason)
 }
 
-func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) ReplicaCompaction {
+func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) replicaCompaction {
 	leader := topic.Partitions[partition].Leader
 	told := a[leader][partition]
 	switch {
@@ -115,26 +158,26 @@ func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) ReplicaCom
 }
 
 // ask asks each broker about those of the partitions of which it has a replica.
-func (c Compaction) ask(ctx context.Context, topic *image.Topic, wish CompactionWish) replicaAnswers {
+func (c Compaction) ask(ctx context.Context, topic *image.Topic, request compactionRequest) replicaAnswers {
 	held := map[kafka.BrokerID][]int32{}
-	for _, partition := range wish.Partitions {
+	for _, partition := range request.Partitions {
 		for _, broker := range topic.Partitions[partition].Replicas {
 			held[broker] = append(held[broker], partition)
 		}
 	}
-	requests := map[kafka.BrokerID]CompactionWish{}
+	requests := map[kafka.BrokerID]compactionRequest{}
 	for broker, partitions := range held {
-		requests[broker] = CompactionWish{Topic: topic.Name, Partitions: partitions, Begin: wish.Begin}
+		requests[broker] = compactionRequest{Topic: topic.Name, Partitions: partitions, Begin: request.Begin}
 	}
 	ctx, cancel := context.WithTimeout(ctx, compactionPatience)
 	defer cancel()
 	answers := replicaAnswers{}
-	for _, answer := range CompactionRPC.CallEach(ctx, c.Brokers, requests) {
+	for _, answer := range compactionRPC.CallEach(ctx, c.Brokers, requests) {
 		told, err := answer.Response, answer.Err
 		if err != nil {
-			told = map[int32]ReplicaCompaction{}
+			told = map[int32]replicaCompaction{}
 			for _, partition := range held[answer.Broker] {
-				told[partition] = ReplicaCompaction{silence: err}
+				told[partition] = replicaCompaction{silence: err}
 			}
 		}
 		answers[answer.Broker] = told
@@ -142,14 +185,14 @@ func (c Compaction) ask(ctx context.Context, topic *image.Topic, wish Compaction
 	return answers
 }
 
-// Answer handles CompactionRPC.
-func (c Compaction) Answer(_ context.Context, wish CompactionWish) (map[int32]ReplicaCompaction, error) {
-	answer := map[int32]ReplicaCompaction{}
-	for _, partition := range wish.Partitions {
-		tp := kafka.TopicPartition{Topic: wish.Topic, Partition: partition}
-		var told ReplicaCompaction
+// ownReplicas handles compactionRPC.
+func (c Compaction) ownReplicas(_ context.Context, request compactionRequest) (map[int32]replicaCompaction, error) {
+	answer := map[int32]replicaCompaction{}
+	for _, partition := range request.Partitions {
+		tp := kafka.TopicPartition{Topic: request.Topic, Partition: partition}
+		var told replicaCompaction
 		var err error
-		if wish.Begin {
+		if request.Begin {
 			err = c.Cleaner.Compact(tp)
 		} else {
 			told.Status, err = c.ownStatus(tp)

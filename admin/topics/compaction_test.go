@@ -1,4 +1,4 @@
-package admin
+package topics
 
 import (
 	"cmp"
@@ -11,37 +11,65 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // fakeCleaner looks after the partitions of topic cold; what it is asked for it notes.
 type fakeCleaner struct {
+	rpc.Brokers
 	asked   []int32
 	missing int32 // partition that it does not look after, −1 if it does after all
-	refuses error // of Compact
+	refuses error // of a pass
+	silent  bool
 }
 
-func (f *fakeCleaner) Compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
-	if _, err := f.Status(ctx, topic, partitions); err != nil || f.refuses != nil {
-		return cmp.Or(err, f.refuses)
+func (f *fakeCleaner) CallEach(_ context.Context, _ rpc.Kind, requests map[kafka.BrokerID][]byte) []rpc.Result[[]byte] {
+	var request compactionRequest
+	if err := json.Unmarshal(requests[1], &request); err != nil || f.silent {
+		return []rpc.Result[[]byte]{{Broker: 1, Err: cmp.Or(err, context.DeadlineExceeded)}}
 	}
-	f.asked = append(f.asked, partitions...)
-	return nil
+	response := map[int32]replicaCompaction{}
+	for _, partition := range request.Partitions {
+		var one replicaCompaction
+		switch {
+		case request.Topic != "cold" || partition == f.missing:
+			one.Refusal = "set cleanup.policy=compact"
+		case request.Begin && f.refuses != nil:
+			one.Refusal = f.refuses.Error()
+		case request.Begin:
+			f.asked = append(f.asked, partition)
+		default:
+			one.Status = view.PartitionCompaction{Partition: partition, Waiting: slices.Contains(f.asked, partition), Passes: 7}
+		}
+		response[partition] = one
+	}
+	data, err := json.Marshal(response)
+	return []rpc.Result[[]byte]{{Broker: 1, Response: data, Err: err}}
 }
 
-func (f *fakeCleaner) Status(_ context.Context, topic *image.Topic, partitions []int32) (all []view.PartitionCompaction, err error) {
-	if topic.Name != "cold" || slices.Contains(partitions, f.missing) {
-		return nil, errors.New("set cleanup.policy=compact")
+// serve sends a request to some routes, and returns the status and the body or the error.
+func serve(routes []call.Route, method, path string) (int, string) {
+	mux, recorder := http.NewServeMux(), httptest.NewRecorder()
+	mux.Handle("/", http.NotFoundHandler())
+	for _, route := range routes {
+		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
+			if err := route.Handler(w, r, nil); err != nil {
+				http.Error(w, err.Error(), call.StatusOf(err))
+			}
+		})
 	}
-	for _, partition := range partitions {
-		all = append(all, view.PartitionCompaction{Partition: partition, Waiting: slices.Contains(f.asked, partition), Passes: 7})
-	}
-	return all, nil
+	mux.ServeHTTP(recorder, httptest.NewRequest(method, path, http.NoBody))
+	return recorder.Code, recorder.Body.String()
 }
 
 func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
+	led := &image.Partition{Leader: 1, Replicas: []kafka.BrokerID{1}}
+	img := image.Empty().WithTopic(&image.Topic{ID: kafka.UUID{1}, Name: "cold", Partitions: []*image.Partition{led, led}}).
+		WithTopic(&image.Topic{ID: kafka.UUID{2}, Name: "hot", Partitions: []*image.Partition{led}})
 	switchedOff := errors.New("the log cleaner is disabled; set log.cleaner.enable=true")
 	for name, c := range map[string]struct {
 		method, path string
@@ -62,24 +90,20 @@ func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
 		"not compacted":          {http.MethodPost, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"status of the same":     {http.MethodGet, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"one is not here":        {http.MethodPost, "/cold", fakeCleaner{missing: 1}, 409, "cleanup.policy", nil, nil},
-		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: switchedOff}, 409, "switched off", nil, nil},
-		"a leader is silent":     {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: kafka.LeaderNotAvailable}, 503, "", nil, nil},
+		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: switchedOff}, 409, "disabled", nil, nil},
+		"a leader is silent":     {http.MethodPost, "/cold", fakeCleaner{missing: -1, silent: true}, 503, "", nil, nil},
 		"another method":         {http.MethodDelete, "/cold", fakeCleaner{missing: -1}, 404, "", nil, nil},
 		"without a topic's name": {http.MethodPost, "/", fakeCleaner{missing: -1}, 404, "", nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cleaner := c.cleaner
-			s := newServer(&fakeMetadata{}, nil, false)
-			s.options.Compaction = &cleaner
-			recorder := httptest.NewRecorder()
-			s.routes().ServeHTTP(recorder, httptest.NewRequest(c.method, view.PathCompaction+c.path, http.NoBody))
-			body := recorder.Body.String()
-			if recorder.Code != c.status || !slices.Equal(cleaner.asked, c.asked) {
-				t.Fatalf("status %d, asked for %v: %s", recorder.Code, cleaner.asked, body)
+			routes := Compaction{Brokers: &cleaner, Image: func() *image.Image { return img }}.Routes()
+			status, body := serve(routes, c.method, view.PathCompaction+c.path)
+			if status != c.status || !slices.Equal(cleaner.asked, c.asked) {
+				t.Fatalf("status %d, asked for %v: %s", status, cleaner.asked, body)
 			}
 			if c.status != http.StatusOK {
-				var failure view.Error
-				if c.says != "" && (json.Unmarshal([]byte(body), &failure) != nil || !strings.Contains(failure.Error, c.says)) {
+				if !strings.Contains(body, c.says) {
 					t.Errorf("it says %s", body)
 				}
 				return

@@ -1,5 +1,6 @@
-// Package topics answers the JSON API about topics: the list, one topic with its partitions and settings, and their
-// changes, which Kafka's handlers carry out as the caller. A node adds its routes to admin. It reads no records.
+// Package topics serves the routes about topics: the list, one topic with its partitions and settings, their changes,
+// which Kafka's handlers make as the caller, and log compaction. A node adds the routes to its HTTP listener. It reads
+// no records.
 package topics
 
 import (
