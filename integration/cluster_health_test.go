@@ -138,7 +138,7 @@ func TestAnyNodeCompactsAllReplicas(t *testing.T) {
 
 		c.cut(1)
 		if status, body := c.send(3, http.MethodPost, path, ""); status != http.StatusServiceUnavailable ||
-			!strings.Contains(body, "broker 1 does not answer") {
+			!strings.Contains(body, "broker 1 is not responding") {
 			t.Errorf("while the leader is cut off: %d %s", status, body)
 		}
 		c.stop(2)

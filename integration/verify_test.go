@@ -48,7 +48,7 @@ func TestTheBucketIsVerified(t *testing.T) {
 			t.Errorf("%+v of %d objects", whole, all)
 		}
 		for query, want := range map[string]string{
-			"depth=deep": "it is one of", "depth=tails&topic=nothing": "not tiered here",
+			"depth=deep": "use one of", "depth=tails&topic=nothing": "not a tiered topic",
 		} {
 			if status, body := s.ask(http.MethodPost, view.PathVerify+"?"+query); status != http.StatusConflict ||
 				!strings.Contains(body, want) {
