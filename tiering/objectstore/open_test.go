@@ -71,7 +71,7 @@ func TestURLsThatNameNoStoreAreRefusedWithWhatWouldDo(t *testing.T) {
 		"s3://bucket/a//b":                                     "the prefix in the object store's URL",
 		"s3://bucket/a":                                        "set region= in the URL or AWS_REGION",
 		"s3://id:topsecret/x@bucket":                           "must not contain credentials",
-		"s3://id:topsecret%zz@bucket":                          "cannot be read",
+		"s3://id:topsecret%zz@bucket":                          "invalid object store URL",
 		"file://data/bucket":                                   "three slashes",
 		"file:///data?x=y":                                     "three slashes",
 		"minio://bucket/folder":                                "requires endpoint=",

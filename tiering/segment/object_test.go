@@ -98,7 +98,7 @@ func TestOnlyDataThatFitsBecomesAnObject(t *testing.T) {
 		{"a hole before the first batch", 90, 104, sound, nil, ""},
 		{"a hole after the last batch", 100, 120, sound, nil, ""},
 		{"a hole between batches", 100, 200, []batchSpec{sound[0], {baseOffset: 150, timestamps: []int64{3}}}, nil, ""},
-		{"a batch past the end", 100, 103, sound, nil, "the last batch ends at offset 104, the range at 103"},
+		{"a batch past the end", 100, 103, sound, nil, "the last batch ends at offset 104, but the range ends at 103"},
 		{"batches that overlap", 100, 104, []batchSpec{sound[0], {baseOffset: 101, timestamps: []int64{3, 4, 5}}}, nil,
 			"batch [101, 104) of 3 records"},
 		{"the same batch twice", 100, 104, []batchSpec{sound[0], sound[0]}, nil, "follows offset 101"},
@@ -106,7 +106,7 @@ func TestOnlyDataThatFitsBecomesAnObject(t *testing.T) {
 			"extends past the remaining"},
 		{"a byte changed", 100, 104, sound, func(b *built, _ *segment.Tail) { b.data[80]++ }, "checksum"},
 		{"no batch at all", 100, 104, nil, nil, ""},
-		{"no topic name", 100, 104, sound, func(_ *built, tail *segment.Tail) { tail.Topic = "" }, "not named"},
+		{"no topic name", 100, 104, sound, func(_ *built, tail *segment.Tail) { tail.Topic = "" }, "is missing"},
 		{"an index that points into a batch", 100, 104, sound,
 			func(b *built, tail *segment.Tail) { tail.OffsetIndex[7]++ }, "where no batch starts"},
 		{"an index that is out of order", 100, 104, sound, func(b *built, tail *segment.Tail) {
