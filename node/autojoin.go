@@ -26,7 +26,7 @@ func autoJoin(ctx context.Context, b *base.Base) error {
 			break
 		}
 		if ctx.Err() == nil {
-			b.Logger.Warn("failed to add this controller to the voters; retrying", "err", err)
+			b.Logger.Warn("failed to add this controller to the voters, retrying", "err", err)
 		}
 		if retry.Sleep(ctx, autoJoinBackoff) != nil {
 			return nil

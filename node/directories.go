@@ -90,8 +90,7 @@ func (d *directories) evacuate(ctx context.Context) error {
 	}
 	for {
 		if err := d.handOver(ctx); err != nil && ctx.Err() == nil {
-			d.base.Logger.Warn("no log directory is left, and replicas could not be given to other brokers; this is "+
-				"tried again", "err", err)
+			d.base.Logger.Warn("no log directory is usable, and reassigning this broker's replicas failed; retrying", "err", err)
 		}
 		if retry.Sleep(ctx, evacuationInterval) != nil {
 			return nil
@@ -114,7 +113,8 @@ func (d *directories) handOver(ctx context.Context) error {
 		}
 	}
 	if len(decision.Changes) > 0 {
-		b.Logger.Warn("no log directory is left: replicas move to other brokers", "partitions", len(decision.Changes))
+		b.Logger.Warn("no log directory is usable; reassigning replicas to other brokers",
+			"partitions", len(decision.Changes))
 	}
 	return errors.Join(decision.Refusals...)
 }

@@ -1,3 +1,3 @@
-// Package node puts a broker together: it makes each part, hands it what it needs and runs them all. Everything that a
-// part decides by itself lies in that part's package, never here. Programs use it by way of package firn.
+// Package node assembles a broker: it creates each component, passes it its dependencies and runs them all. A
+// component's own logic belongs in that component's package, never here. Programs use it through package firn.
 package node

@@ -61,7 +61,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	handlers := api.New(options)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
-			return nil, fmt.Errorf("%w: its broker lags behind the metadata: %w", metastore.ErrNotLeader, err)
+			return nil, fmt.Errorf("%w: its broker has not caught up with the metadata: %w", metastore.ErrNotLeader, err)
 		}
 		return handlers.Carry(ctx, request)
 	})

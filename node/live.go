@@ -15,7 +15,7 @@ func (n *Node) applySettings(img *image.Image, delta image.Delta) {
 		return
 	}
 	for _, note := range n.base.Follow(img) {
-		n.base.Logger.Warn("a setting that was altered at run time cannot hold: " + note)
+		n.base.Logger.Warn("ignoring invalid dynamic setting: " + note)
 	}
 	live := n.base.Live()
 	n.base.Logs.SetProducerExpiration(live.Log.ProducerIDExpiration)
@@ -43,6 +43,6 @@ func (n *Node) noteIdle(img *image.Image) {
 	}
 	if len(idle) > 0 {
 		slices.Sort(idle)
-		n.base.Logger.Info("settings were altered at run time that do not act here", "settings", idle)
+		n.base.Logger.Info("some dynamically changed settings have no effect in firn", "settings", idle)
 	}
 }

@@ -157,7 +157,8 @@ func (m *membership) say(ctx context.Context, farewell func(context.Context) err
 	limited, cancel := context.WithTimeout(ctx, farewellPatience)
 	defer cancel()
 	if err := farewell(limited); err != nil && ctx.Err() == nil {
-		m.base.Logger.Warn("the cluster learns only by its silence that this broker has stopped", "err", err)
+		m.base.Logger.Warn("failed to notify the controller of the shutdown; it will notice when the broker's session "+
+			"expires", "err", err)
 	}
 }
 

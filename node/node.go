@@ -242,10 +242,10 @@ func (n *Node) Ready() error {
 		return err
 	}
 	if !n.ready.Load() {
-		return errors.New("the node is starting or stopping")
+		return errors.New("the node is starting or shutting down")
 	}
 	if !isBroker(&n.base.Config) && n.base.Meta.Latest().Controller == kafka.NoBroker {
-		return errors.New("no node leads the metadata quorum")
+		return errors.New("the metadata quorum has no leader")
 	}
 	if _, alive := n.base.Meta.Latest().Alive(n.base.Config.NodeID); isBroker(&n.base.Config) && !alive {
 		return errors.New("the controller has fenced this broker")

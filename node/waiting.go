@@ -17,7 +17,8 @@ func answerWaiting(ctx context.Context, options base.Options, deps Dependencies,
 	cfg := options.Config
 	listener, err := deps.Network.Listen(ctx, cfg.HTTPListener)
 	if err != nil {
-		deps.Logger.Warn("nobody can ask over HTTP what this node waits for", "err", err)
+		deps.Logger.Warn("failed to open the HTTP listener during startup; the node's status cannot be queried until it is "+
+			"ready", "err", err)
 		return func() {}
 	}
 	server := admin.New(admin.Options{
@@ -27,16 +28,16 @@ func answerWaiting(ctx context.Context, options base.Options, deps Dependencies,
 		},
 		Ready: func() error {
 			if reason := meta.Waits(); reason != "" {
-				return fmt.Errorf("the node waits for the metadata of its cluster: %s", reason)
+				return fmt.Errorf("the node is waiting for the cluster's metadata: %s", reason)
 			}
-			return errors.New("the node waits for the metadata of its cluster")
+			return errors.New("the node is waiting for the cluster's metadata")
 		},
 	})
 	parts := lifecycle.New(deps.Logger)
 	parts.Run("HTTP", func(ctx context.Context) error { return server.Run(ctx, listener) })
 	return func() {
 		if err := parts.Stop(context.WithoutCancel(ctx)); err != nil {
-			deps.Logger.Warn("what has answered over HTTP until now did not end in order", "err", err)
+			deps.Logger.Warn("failed to shut down the startup HTTP server cleanly", "err", err)
 		}
 	}
 }

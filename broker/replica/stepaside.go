@@ -13,7 +13,7 @@ import (
 // methods here end that without Apply. They take no lock of a log, since a write that hangs holds it.
 
 // ErrIsolated rejects acks=all on a leader that has lost both the controller and its in-sync followers.
-var ErrIsolated = fmt.Errorf("this broker is cut off from the controller and from the in-sync followers: %w",
+var ErrIsolated = fmt.Errorf("this broker is isolated from the controller and from the in-sync followers: %w",
 	kafka.NotLeaderOrFollower)
 
 // fetchCounts counts the fetch requests of other brokers. Brokers that share a counter pass for active while one is.

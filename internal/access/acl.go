@@ -34,19 +34,19 @@ func (a ACL) Validate() error {
 	case a.Resource.Type < Topic || a.Resource.Type > User:
 		return invalid("an ACL cannot have the resource type %s", a.Resource.Type)
 	case a.Pattern != Literal && a.Pattern != Prefixed:
-		return invalid("the pattern type of an ACL is LITERAL or PREFIXED, not %s", a.Pattern)
+		return invalid("the pattern type of an ACL must be LITERAL or PREFIXED, not %s", a.Pattern)
 	case a.Operation < All || a.Operation > TwoPhaseCommit:
 		return invalid("an ACL cannot have the operation %s", a.Operation)
 	case a.Permission != Allow && a.Permission != Deny:
-		return invalid("the permission of an ACL is ALLOW or DENY, not %s", a.Permission)
+		return invalid("the permission of an ACL must be ALLOW or DENY, not %s", a.Permission)
 	case max(len(a.Resource.Name), len(a.Principal), len(a.Host)) > MaxNameBytes:
-		return invalid("a name in an ACL has at most %d bytes", MaxNameBytes)
+		return invalid("a name in an ACL can have at most %d bytes", MaxNameBytes)
 	case a.Resource.Name == "":
-		return invalid("an ACL needs the name of a resource, or %s for all", Wildcard)
+		return invalid("an ACL requires a resource name, or %s for all", Wildcard)
 	case a.Resource.Type == Cluster && a.Resource.Name != ClusterName:
-		return invalid("the name of the cluster in an ACL is %s, not %q", ClusterName, a.Resource.Name)
+		return invalid("the cluster's name in an ACL must be %s, not %q", ClusterName, a.Resource.Name)
 	case !strings.Contains(a.Principal, ":"):
-		return invalid("the principal %q lacks its type: write it as User:NAME", a.Principal)
+		return invalid("the principal %q has no type: write it as User:NAME", a.Principal)
 	}
 	return nil
 }
@@ -74,13 +74,13 @@ type Filter struct {
 func (f Filter) Validate() error {
 	switch {
 	case f.Type < AnyResource || f.Type > User:
-		return invalid("resource type %d is not known", f.Type)
+		return invalid("unknown resource type %d", f.Type)
 	case f.Pattern < AnyPattern || f.Pattern > Prefixed:
-		return invalid("pattern type %d is not known", f.Pattern)
+		return invalid("unknown pattern type %d", f.Pattern)
 	case f.Operation < AnyOperation || f.Operation > TwoPhaseCommit:
-		return invalid("operation %d is not known", f.Operation)
+		return invalid("unknown operation %d", f.Operation)
 	case f.Permission < AnyPermission || f.Permission > Allow:
-		return invalid("permission %d is not known", f.Permission)
+		return invalid("unknown permission %d", f.Permission)
 	}
 	return nil
 }

@@ -64,16 +64,16 @@ func (c Credential) Validate() error {
 	}
 	switch {
 	case c.User == "" || len(c.User) > MaxNameBytes:
-		return fmt.Errorf("the name of a user has 1 to %d bytes: %w", MaxNameBytes, kafka.UnacceptableCredential)
+		return fmt.Errorf("a user name must have 1 to %d bytes: %w", MaxNameBytes, kafka.UnacceptableCredential)
 	case c.Mechanism != ScramSHA256 && c.Mechanism != ScramSHA512:
-		return fmt.Errorf("SCRAM mechanism %d is not known: %w", c.Mechanism, kafka.UnsupportedSASLMechanism)
+		return fmt.Errorf("unknown SCRAM mechanism %d: %w", c.Mechanism, kafka.UnsupportedSASLMechanism)
 	case c.Iterations < MinIterations || c.Iterations > MaxIterations:
-		return fmt.Errorf("a credential has %d to %d iterations, not %d: %w",
+		return fmt.Errorf("a credential must have %d to %d iterations, not %d: %w",
 			MinIterations, MaxIterations, c.Iterations, kafka.UnacceptableCredential)
 	case len(c.Salt) == 0 || len(c.Salt) > maxSaltBytes:
-		return fmt.Errorf("a salt has 1 to %d bytes: %w", maxSaltBytes, kafka.UnacceptableCredential)
+		return fmt.Errorf("a salt must have 1 to %d bytes: %w", maxSaltBytes, kafka.UnacceptableCredential)
 	case len(c.StoredKey) != keyBytes || len(c.ServerKey) != keyBytes:
-		return fmt.Errorf("a key of %s has %d bytes: %w", c.Mechanism, keyBytes, kafka.UnacceptableCredential)
+		return fmt.Errorf("a %s key must have %d bytes: %w", c.Mechanism, keyBytes, kafka.UnacceptableCredential)
 	}
 	return nil
 }

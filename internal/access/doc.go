@@ -1,6 +1,5 @@
-// Package access has the values that say who may do what, and how much: ACLs, SCRAM credentials and client quotas, with
-// Kafka's numbers and names.
+// Package access defines ACLs, SCRAM credentials and client quotas as plain values, with Kafka's numbers and names.
 //
-// The metastore stores them, the broker acts on them and commands print them. The package tells whether a value is
-// valid. It decides nothing about a request, and never holds a password.
+// The metastore stores them, the broker enforces them and commands print them. The package validates values. It makes
+// no decision about a request and never holds a password.
 package access

@@ -84,12 +84,12 @@ func (e Entity) String() string {
 func (e Entity) Validate() error {
 	for i, name := range e.Names() {
 		if name.Kind > GivenName || (name.Kind == GivenName) != (name.Text != "") || len(name.Text) > MaxNameBytes {
-			return invalid("the %s of a quota has 1 to %d bytes, or is the default", EntityTypes()[i], MaxNameBytes)
+			return invalid("the %s of a quota must have 1 to %d bytes, or be the default", EntityTypes()[i], MaxNameBytes)
 		}
 	}
 	switch {
 	case e == Entity{}:
-		return invalid("a quota needs a user, a client id or an ip")
+		return invalid("a quota requires a user, a client id or an ip")
 	case e.IP.Kind != NoName && e != Entity{IP: e.IP}:
 		return invalid("a quota for an ip cannot name a user or a client id")
 	case e.IP.Kind == GivenName:
@@ -127,14 +127,14 @@ func (q Quota) Validate() error {
 	case ConnectionCreationRate:
 		most = math.MaxInt32
 	default:
-		return invalid("quota key %d is not known", q.Key)
+		return invalid("unknown quota key %d", q.Key)
 	}
 	switch {
 	case (q.Key == ConnectionCreationRate) != (q.Entity.IP.Kind != NoName):
-		return invalid("%s cannot have %s: an ip has %s, users and client ids have the other quotas",
+		return invalid("%s cannot have %s: an ip supports %s, and users and client ids support the other quotas",
 			q.Entity, q.Key, ConnectionCreationRate)
 	case math.IsNaN(q.Value) || q.Value < 0 || q.Value > most:
-		return invalid("%s must be above 0 and at most %g, not %g", q.Key, most, q.Value)
+		return invalid("%s must be greater than 0 and at most %g, not %g", q.Key, most, q.Value)
 	case whole && q.Value != math.Trunc(q.Value):
 		return invalid("%s must be a whole number, not %g", q.Key, q.Value)
 	}

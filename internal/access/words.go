@@ -13,7 +13,7 @@ func ParseName[T fmt.Stringer](word string, known []T) (value T, err error) {
 			return one, nil
 		}
 	}
-	return value, invalid("%q is not known: take one of %s", word, strings.Join(names, ", "))
+	return value, invalid("unknown value %q: use one of %s", word, strings.Join(names, ", "))
 }
 
 // PrincipalOf takes a bare name for that of a user.

@@ -1,4 +1,4 @@
-// Package breakage breaks rules of replication on purpose, each of which keeps acknowledged records from being lost: a
-// simulation that does not notice is worth nothing. In a build without the tag "breakages" nothing is broken, and the
-// compiler leaves the breakages out. With it FIRN_BREAK names the one that is in force; see `make simulate BREAK=name`.
+// Package breakage deliberately breaks replication rules that protect acknowledged records, to show that the simulation
+// detects each violation. Without the build tag "breakages" nothing is broken and the compiler removes the code. With
+// it, FIRN_BREAK selects the rule; see `make simulate BREAK=name`.
 package breakage

@@ -1,3 +1,3 @@
-// Package cgroup reports how much memory and processor time Linux control groups leave to this process: those of its
-// container or service, and those around them. It is asked when a node starts, and only reads.
+// Package cgroup reports the memory and CPU limits that Linux control groups place on this process: those of its
+// container or service, and of their parents. A node reads them at startup. The package changes nothing.
 package cgroup

@@ -1,9 +1,9 @@
-// Package heavy is the one budget of a node for work that no live request waits for: replay, catch-up, cleaning,
-// uploads, merges, verification and the removal of files.
+// Package heavy schedules a node's background work, which no live request waits for: replay, catch-up, compaction,
+// uploads, merges, verification and file deletion.
 //
-// Such work goes in steps, and between two steps everything else goes first that can run. While there is live traffic
-// the steps are small and take turns at the disk; without any they are large and cost next to nothing. Most work gets
-// its steps from the files and connections that it is handed (Budget.FS, Budget.File, Budget.Conn).
+// Background work runs in steps and yields to all other runnable goroutines between them. Under live traffic the steps
+// are small and take turns at the disk. Without it they are large and cost almost nothing. Most work gets its steps
+// from the files and connections that it is given (Budget.FS, Budget.File, Budget.Conn).
 //
-// The package never refuses work and bounds no rate: that is internal/limit.
+// The package never rejects work and limits no rate: see internal/limit.
 package heavy

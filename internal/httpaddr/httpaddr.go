@@ -1,6 +1,6 @@
-// Package httpaddr says where a client that has reached a broker finds that broker's HTTP listener. The client asks by
-// a tagged field of DescribeCluster, which other brokers ignore; a node answers with what Listener.For works out. The
-// command line and broker/api use it. It opens no connection and resolves no name.
+// Package httpaddr tells a client that has reached a broker where that broker's HTTP listener is. The client requests
+// it with a tagged field of DescribeCluster, which other brokers ignore, and a node responds with the result of
+// Listener.For. The command line and broker/api use it. It opens no connection and resolves no name.
 package httpaddr
 
 import (
@@ -54,8 +54,7 @@ func Parse(advertised string) (scheme, host, port string, err error) {
 			return u.Scheme, u.Hostname(), port, nil
 		}
 	}
-	return "", "", "", fmt.Errorf("%q is no address that a client could connect to: give HOST:PORT, :PORT or "+
-		"https://HOST", advertised)
+	return "", "", "", fmt.Errorf("clients cannot connect to %q: use HOST:PORT, :PORT or https://HOST", advertised)
 }
 
 // For is the place for a client that knows the broker by a host, and has a connection from remote to local.
@@ -72,8 +71,8 @@ func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
 	case l.Host == "" || bound.Unmap().IsUnspecified():
 		place.Address = net.JoinHostPort(brokerHost, port)
 	case loopback && !remote.IsLoopback() && remote != local:
-		return Place{Problem: fmt.Sprintf("its HTTP listener %s is for its own machine only: run the command there, or "+
-			"set firn.http.listener=0.0.0.0:%s on the node", place.Address, port)}
+		return Place{Problem: fmt.Sprintf("its HTTP listener %s accepts only local connections: run the command on that "+
+			"machine, or set firn.http.listener=0.0.0.0:%s on the node", place.Address, port)}
 	case l.TLS && (loopback || notAnAddress == nil):
 		place.ServerName = brokerHost
 	}

@@ -1,4 +1,4 @@
-// Package invariant stops the program if a condition is true that cannot be: a bug, not an input. All parts use it
-// beside the code whose assumption it states. It never handles things that can happen, such as an I/O error or corrupt
-// bytes: those are returned as errors.
+// Package invariant stops the program when a condition is violated that only a bug can violate. All packages use it
+// next to the code whose assumption it states. Failures that can happen, such as I/O errors or corrupt data, are
+// returned as errors instead.
 package invariant

@@ -43,7 +43,7 @@ func ParseUUID(text string) (UUID, error) {
 	var id UUID
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != len(id) {
-		return id, fmt.Errorf("%q is not a Kafka id: 22 characters of URL-safe base64 are expected", text)
+		return id, fmt.Errorf("%q is not a Kafka id: expected 22 characters of URL-safe base64", text)
 	}
 	copy(id[:], raw)
 	return id, nil

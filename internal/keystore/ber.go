@@ -9,7 +9,7 @@ import (
 // maxBERDepth is more than twice the nesting of PKCS12.
 const maxBERDepth = 32
 
-var errBER = errors.New("its ASN.1 structure is malformed or cut off")
+var errBER = errors.New("its ASN.1 structure is malformed or truncated")
 
 // unmarshalBER is asn1.Unmarshal for exactly one value, which may have indefinite lengths and octet strings in pieces.
 // Bouncy Castle and NSS write PKCS12 files like that.

@@ -16,7 +16,7 @@ var (
 	errJCEKS  = errors.New("JCEKS is not supported: convert it with `keytool -importkeystore -srckeystore OLD " +
 		"-srcstoretype JCEKS -destkeystore NEW -deststoretype PKCS12`")
 	errStorePassword = errors.New("the store's password is wrong or missing")
-	errKeyPassword   = errors.New("the private key is encrypted, and ssl.key.password does not open it")
+	errKeyPassword   = errors.New("the private key is encrypted, and ssl.key.password does not decrypt it")
 )
 
 // entries is the content of a JKS or PKCS12 file. Certificates are DER.
@@ -87,7 +87,7 @@ func firstKey(data []byte, password, keyPassword string) (key any, chain [][]byt
 		return nil, nil, err
 	}
 	if len(store.keys) == 0 {
-		return nil, nil, errors.New("there is no private key: is this the trust store?")
+		return nil, nil, errors.New("there is no private key: check that this is not the trust store")
 	}
 	first := slices.MinFunc(store.keys, func(a, b keyEntry) int { return cmp.Compare(a.alias, b.alias) })
 	if chain = first.others; first.own != nil {
@@ -98,7 +98,7 @@ func firstKey(data []byte, password, keyPassword string) (key any, chain [][]byt
 		der, err = first.decrypt(password) // keytool ignores -keypass for PKCS12
 	}
 	if errors.Is(err, errKeyPassword) {
-		err = fmt.Errorf("%w (ssl.keystore.password is tried, too)", err)
+		err = fmt.Errorf("%w (ssl.keystore.password was also tried)", err)
 	}
 	if err == nil {
 		key, err = parseKey(der)
@@ -123,7 +123,7 @@ func identity(key any, others []*x509.Certificate) (*tls.Certificate, error) {
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	own := slices.IndexFunc(others, func(c *x509.Certificate) bool { return ok && public.Equal(c.PublicKey) })
 	if own < 0 {
-		return nil, errors.New("the private key does not belong to the certificate")
+		return nil, errors.New("the private key does not match the certificate")
 	}
 	found := &tls.Certificate{PrivateKey: key, Leaf: others[own]}
 	chain := []*x509.Certificate{found.Leaf}

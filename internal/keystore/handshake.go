@@ -16,9 +16,9 @@ import (
 const HandshakeTimeout = 10 * time.Second
 
 // ErrSilent is the error of a client that left, or let the time pass, without a hello: load balancers do so.
-var ErrSilent = errors.New("the client has not begun a handshake")
+var ErrSilent = errors.New("the client did not start a TLS handshake")
 
-var errCrowded = errors.New("too many handshakes are under way")
+var errCrowded = errors.New("too many handshakes are in progress")
 
 // Accept shakes hands with a client. It also returns the name of the host that the client asked for, which decides
 // nothing. Its error says what went wrong in the same words each time. CheckServer must have passed.
@@ -95,21 +95,21 @@ func explain(err error) error {
 	)
 	switch {
 	case errors.As(err, &header) && header.Conn != nil:
-		return fmt.Errorf("the other end speaks %s", protocolOf(string(header.RecordHeader[:])))
+		return fmt.Errorf("the peer uses %s", protocolOf(string(header.RecordHeader[:])))
 	case errors.As(err, &unverified):
 		return explainCertificate(unverified.UnverifiedCertificates[0], unverified.Err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return fmt.Errorf("the other end refuses (%w): does it trust this node's CA, and does the certificate name "+
-			"the host?", alert.Err)
+		return fmt.Errorf("the peer rejected the handshake (%w): check that it trusts this node's CA, and that the "+
+			"certificate covers the host", alert.Err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("the handshake took too long: %w", err)
+		return fmt.Errorf("the handshake timed out: %w", err)
 	case gone(err):
-		return errors.New("the other end left during the handshake: does it use TLS, and trust this node's CA?")
+		return errors.New("the peer disconnected during the handshake: check that it uses TLS and trusts this node's CA")
 	case strings.Contains(err.Error(), "bad record MAC"): // OpenSSL does not encrypt its refusal in TLS 1.3
-		return fmt.Errorf("the other end broke the handshake off (%w): does it trust this node's CA?", err)
+		return fmt.Errorf("the peer aborted the handshake (%w): check that it trusts this node's CA", err)
 	case strings.Contains(err.Error(), "didn't provide a certificate"):
-		return errors.New("the client has sent no certificate, and ssl.client.auth is required: it has no key store, " +
-			"or none of a CA in this listener's trust store")
+		return errors.New("the client sent no certificate, but ssl.client.auth is required: it has no key store, or no " +
+			"certificate from a CA in this listener's trust store")
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func protocolOf(start string) string {
 	case start[0] == 0:
 		return "Kafka without TLS: set its security.protocol to SSL or SASL_SSL"
 	case strings.HasPrefix(start, "firn"):
-		return "as a node without TLS: give all nodes the same listener.security.protocol.map"
+		return "the controller protocol without TLS: give all nodes the same listener.security.protocol.map"
 	case strings.HasPrefix(start, "GET "), start == "POST ", start == "HEAD ":
 		return "HTTP without TLS"
 	}
@@ -133,7 +133,7 @@ func explainCertificate(c *x509.Certificate, err error) error {
 	)
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("the certificate of %s has expired or is not valid yet: it holds from %s to %s",
+		return fmt.Errorf("the certificate of %s has expired or is not valid yet: it is valid from %s to %s",
 			Subject(invalid.Cert), invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return fmt.Errorf("the certificate of %s lacks an extended key usage: a client needs clientAuth, a node "+

@@ -15,7 +15,7 @@ const (
 	jksCertificate = 2
 )
 
-var errJKSDamaged = errors.New("the JKS file is damaged")
+var errJKSDamaged = errors.New("the JKS file is corrupt")
 
 func isJKS(data []byte) bool { return bytes.HasPrefix(data, []byte("\xfe\xed\xfe\xed")) }
 

@@ -29,7 +29,7 @@ const (
 	forMAC
 )
 
-var errParameters = errors.New("the encrypted data or its parameters are damaged")
+var errParameters = errors.New("the encrypted data or its parameters are corrupt")
 
 func unsupported(algorithm asn1.ObjectIdentifier) error {
 	return fmt.Errorf("the algorithm %s is not supported: convert a key with `openssl pkcs8 -topk8 -v2 aes-256-cbc`, "+

@@ -28,7 +28,7 @@ func blocks(data []byte) ([]block, error) {
 		kind, rest, _ := strings.Cut(part, pemDashes)
 		body, _, whole := strings.Cut(rest, pemDashes+"END "+kind+pemDashes)
 		if !whole {
-			return nil, fmt.Errorf("PEM block %d has no END line: the text is cut off", len(found)+1)
+			return nil, fmt.Errorf("PEM block %d has no END line: the text is truncated", len(found)+1)
 		}
 		found = append(found, block{kind, body})
 	}
@@ -45,7 +45,7 @@ func (b block) text() string {
 func decodeBase64(text string) ([]byte, error) {
 	der, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("a PEM block is damaged: %w", err)
+		return nil, fmt.Errorf("a PEM block is corrupt: %w", err)
 	}
 	return der, nil
 }
@@ -66,7 +66,7 @@ func pemCertificates(data []byte) (certificates [][]byte, err error) {
 		certificates = append(certificates, der)
 	}
 	if len(certificates) == 0 {
-		return nil, errors.New("there is no block BEGIN CERTIFICATE")
+		return nil, errors.New("there is no BEGIN CERTIFICATE block")
 	}
 	return certificates, nil
 }

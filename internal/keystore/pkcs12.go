@@ -92,7 +92,7 @@ func readPKCS12(data []byte, password string) (entries, error) {
 	case errors.Is(err, errKeyPassword):
 		err = errStorePassword
 	case errors.Is(err, errBER):
-		err = fmt.Errorf("it is not PKCS12, or it is damaged: %w", err)
+		err = fmt.Errorf("it is not PKCS12, or it is corrupt: %w", err)
 	}
 	return store, err
 }

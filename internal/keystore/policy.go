@@ -66,7 +66,7 @@ func isOldVersion(name string) bool {
 
 func (p *policy) setProtocol(text string) error {
 	if isOldVersion(text) {
-		p.warnings = append(p.warnings, "ssl.protocol: "+text+" is ignored; ssl.enabled.protocols chooses the versions")
+		p.warnings = append(p.warnings, "ssl.protocol: "+text+" is ignored; ssl.enabled.protocols selects the versions")
 	} else if !slices.Contains([]string{"", "TLS", "TLSv1.2", "TLSv1.3"}, text) {
 		return fmt.Errorf("must be TLSv1.2 or TLSv1.3, not %s", text)
 	}
@@ -97,11 +97,12 @@ func (p *policy) setSuites(text string) error {
 	p.someOf13 = p.tls13 && len(of13) < suitesOf13
 	switch usable := p.tls12 || p.tls13; {
 	case !usable && len(missing) > 0:
-		return fmt.Errorf("firn does not have %s; the nearest is %s", missing[0], nearestSuite(missing[0], known))
+		return fmt.Errorf("firn does not support %s; the closest match is %s", missing[0], nearestSuite(missing[0], known))
 	case !usable:
-		return errors.New("none of them is for a version of ssl.enabled.protocols")
+		return errors.New("none of them works with a version in ssl.enabled.protocols")
 	case len(missing) > 0:
-		p.warnings = append(p.warnings, "ssl.cipher.suites: firn does not have, and ignores, "+strings.Join(missing, ", "))
+		p.warnings = append(p.warnings, "ssl.cipher.suites: ignoring suites that firn does not "+
+			"support: "+strings.Join(missing, ", "))
 	}
 	return nil
 }
@@ -117,7 +118,7 @@ func nearestSuite(name string, known []*tls.CipherSuite) string {
 
 func (p *policy) setIdentification(text string) error {
 	if p.checksHost = strings.EqualFold(text, "https"); !p.checksHost && text != "" && text != "none" {
-		return fmt.Errorf("must be https, or empty to leave the name of the host unchecked, not %s", text)
+		return fmt.Errorf("must be https, or empty to disable host name verification, not %s", text)
 	}
 	return nil
 }

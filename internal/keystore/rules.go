@@ -28,8 +28,8 @@ func ParseRules(text string) (Rules, error) {
 	for text != "" {
 		found := first.FindStringSubmatch(text)
 		if found == nil {
-			return Rules{}, fmt.Errorf("rule %d is neither DEFAULT nor RULE:PATTERN/REPLACEMENT/ with L, U or nothing "+
-				"at its end", len(rules)+1)
+			return Rules{}, fmt.Errorf("rule %d is neither DEFAULT nor RULE:PATTERN/REPLACEMENT/ followed by L, U or nothing",
+				len(rules)+1)
 		}
 		text = text[len(found[0]):]
 		r := rule{letters: found[4]}
@@ -48,7 +48,7 @@ func (r *rule) compile(pattern, replacement string) (err error) {
 		r.whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
 	}
 	if err != nil {
-		return fmt.Errorf("%w (patterns are RE2's, without look-ahead and back-references)", err)
+		return fmt.Errorf("%w (patterns use RE2 syntax, without lookahead or backreferences)", err)
 	}
 	special := regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`)
 	r.replacement = special.ReplaceAllStringFunc(replacement, func(java string) string {

@@ -86,7 +86,7 @@ func readFile(name string) ([]byte, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, maxStoreBytes+1))
 	if len(data) > maxStoreBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes, which no store has", name, maxStoreBytes)
+		return nil, fmt.Errorf("%s is larger than %d bytes, too large for a key store or trust store", name, maxStoreBytes)
 	}
 	return data, err
 }

@@ -78,8 +78,8 @@ func (s *Store) CheckServer() error {
 	case l.own == nil:
 		return errors.New("there is no key: set ssl.keystore.location to a PEM, PKCS12 or JKS file with key and certificate")
 	case s.policy.clientAuth != tls.NoClientCert && l.trusted == nil:
-		return errors.New("ssl.client.auth needs a trust store, or a certificate of any public CA would get in: set " +
-			"ssl.truststore.location to a file with the CAs of your clients")
+		return errors.New("ssl.client.auth requires a trust store, or a certificate from any public CA would be accepted: " +
+			"set ssl.truststore.location to a file with your clients' CAs")
 	}
 	return nil
 }

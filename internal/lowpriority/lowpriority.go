@@ -1,10 +1,10 @@
-// Package lowpriority runs long computations without delaying requests, where they cannot go in the steps of package
-// heavy: the log cleaner's codecs, and commands that read in bulk.
+// Package lowpriority runs long computations that cannot be divided into the steps of package heavy without delaying
+// requests: the log cleaner's codecs, and commands that read in bulk.
 //
-// A goroutine that computes, or waits in a system call such as fdatasync, occupies one of the processors of Go's
-// scheduler (GOMAXPROCS) for up to 10 ms. With few of them, requests wait that long, although the operating system
-// could run them. So the package adds a processor for each computation, and a few for all other goroutines together.
-// Then the operating system decides which thread runs: one that wakes up goes before a thread of low priority.
+// A goroutine that computes, or blocks in a system call such as fdatasync, holds one of the Go scheduler's processors
+// (GOMAXPROCS) for up to 10 ms. With few processors, requests wait that long even though the operating system could run
+// them. So the package adds one processor for each computation, and a few for all other goroutines. The operating
+// system then decides which thread runs, and prefers a waking thread to a low-priority one.
 package lowpriority
 
 import (

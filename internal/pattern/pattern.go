@@ -60,7 +60,7 @@ func check(text string) error {
 	}
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err == nil && partsOf(parsed) > max(maxParts, 2*len(text)) {
-		return errors.New("the pattern repeats too much: use smaller numbers in {}, or * and +")
+		return errors.New("the pattern has too many repetitions: use smaller numbers in {}, or * and +")
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-// Package pertopic counts by topic for Prometheus, with a limit on the number of series: above it, only the sum of all
-// topics is left. The sum always exists, as topic="", and never falls when topics are deleted. The tier uses the
-// package. It does not know what it counts.
+// Package pertopic provides per-topic Prometheus counters with a limit on the number of series. Above the limit only
+// the sum over all topics remains. The sum always exists, as topic="", and never decreases when topics are deleted.
+// Tiered storage uses the package.
 package pertopic

@@ -70,8 +70,9 @@ func (p *Providers) Resolve(text string) (resolved string, pieces []string, err 
 func (p *Providers) CheckDeclared(text string) (err error) {
 	replace(text, func(r reference) (string, bool) {
 		if !p.declared(r.name) {
-			err = fmt.Errorf("${NAME:…} in it names no config provider: set %[1]s=NAME and %[1]s.NAME.class=%[2]s"+
-				"FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider", ProvidersSetting, classes)
+			err = fmt.Errorf("its ${NAME:…} does not name a config provider: set %[1]s=NAME and "+
+				"%[1]s.NAME.class=%[2]sFileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider",
+				ProvidersSetting, classes)
 		}
 		return "", false
 	})
@@ -109,7 +110,7 @@ func (p *Providers) read(r reference) (string, error) {
 		}
 		return ReadSecret(filepath.Join(r.path, r.key))
 	default:
-		return "", fmt.Errorf("firn loads no Java classes, and does not know %s: it has %sFileConfigProvider, "+
+		return "", fmt.Errorf("firn does not load Java classes and does not support %s: it supports %sFileConfigProvider, "+
 			"DirectoryConfigProvider and EnvVarConfigProvider", class, classes)
 	}
 }
@@ -129,7 +130,7 @@ func (p *Providers) variable(r reference) (string, error) {
 			return value, nil
 		}
 	}
-	return "", fmt.Errorf("the environment has no variable %s", r.key)
+	return "", fmt.Errorf("environment variable %s is not set", r.key)
 }
 
 func (p *Providers) property(r reference) (string, error) {
@@ -154,7 +155,7 @@ func (p *Providers) property(r reference) (string, error) {
 
 func (p *Providers) checkPath(r reference) error {
 	if r.path == "" {
-		return errors.New("it needs a path: write ${" + r.name + ":PATH:KEY}")
+		return errors.New("it requires a path: write ${" + r.name + ":PATH:KEY}")
 	}
 	allowed := list(p.of(r.name, "param.allowed.paths"))
 	if len(allowed) == 0 || slices.ContainsFunc(allowed, func(root string) bool {
@@ -180,7 +181,7 @@ func readFile(name string) ([]byte, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes, which is too much for a setting", name, maxFileBytes)
+		return nil, fmt.Errorf("%s is larger than %d bytes, too large for a setting", name, maxFileBytes)
 	}
 	return data, err
 }

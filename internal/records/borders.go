@@ -100,7 +100,7 @@ func ListBorders(ctx context.Context, client *kgo.Client, offsets OffsetRange, i
 		}
 		*side.listed, err = admin.ListOffsetsAfterMilli(ctx, max(side.Value, 0), topics...)
 		if err = borders.partial(err); err != nil {
-			return borders, fmt.Errorf("list offsets by time: %w", err)
+			return borders, fmt.Errorf("list offsets by timestamp: %w", err)
 		}
 	}
 	return borders, nil
@@ -127,12 +127,12 @@ func (l ListedBorders) Of(ctx context.Context, topic string, partition int32) (P
 		case offset.Err != nil:
 			return borders, fmt.Errorf("offsets of %s partition %d: %w", topic, partition, offset.Err)
 		case offset.Offset < 0: // to kgo, a start of −1 would mean the end
-			return borders, fmt.Errorf("offsets of %s partition %d: the broker says %d", topic, partition, offset.Offset)
+			return borders, fmt.Errorf("offsets of %s partition %d: the broker returned %d", topic, partition, offset.Offset)
 		}
 		*side.into = offset.Offset
 	}
 	if err := l.offsets.FindBefore1970(&borders, l.scan(ctx, topic, partition)); err != nil {
-		return borders, fmt.Errorf("look for a time before 1970 in %s partition %d: %w", topic, partition, err)
+		return borders, fmt.Errorf("look up a timestamp before 1970 in %s partition %d: %w", topic, partition, err)
 	}
 	return borders, nil
 }

@@ -1,6 +1,6 @@
-// Package records turns records into text and back, and reads what a user says about them: offset ranges, filters,
-// partitioners.
+// Package records converts records to and from text, and parses the options that select them: offset ranges, filters
+// and partitioners.
 //
-// The commands of cmd/firn use it. It talks to a cluster only through clients that it is given, and it knows neither
-// flags nor terminals.
+// The commands in cmd/firn use it. It reaches a cluster only through the clients that it is given, and knows nothing of
+// flags or terminals.
 package records

@@ -20,7 +20,7 @@ const (
 )
 
 // ErrNoAnswer is an answer that leaves out what the broker was asked for.
-var ErrNoAnswer = errors.New("the broker says nothing about it")
+var ErrNoAnswer = errors.New("the broker's response does not include it")
 
 // FetchOnce sends one request for the records at an offset. It returns the records that came and the offset after them,
 // which moves on also where the log holds no records.

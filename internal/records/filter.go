@@ -24,7 +24,7 @@ type HeaderFilter struct {
 func ParseHeaderFilter(text string) (HeaderFilter, error) {
 	key, pattern, _ := strings.Cut(text, "=")
 	if key == "" {
-		return HeaderFilter{}, fmt.Errorf("%q has no key: give KEY or KEY=REGEX", text)
+		return HeaderFilter{}, fmt.Errorf("%q has no key: use KEY or KEY=REGEX", text)
 	}
 	filter := HeaderFilter{Key: key}
 	var err error

@@ -44,7 +44,7 @@ func ParseHeader(text string) (kgo.RecordHeader, error) {
 		return kgo.RecordHeader{Key: text}, nil
 	}
 	if at == 0 {
-		return kgo.RecordHeader{}, fmt.Errorf("header %q has no key: give KEY=VALUE", text)
+		return kgo.RecordHeader{}, fmt.Errorf("header %q has no key: use KEY=VALUE", text)
 	}
 	return kgo.RecordHeader{Key: text[:at], Value: []byte(text[at+1:])}, nil
 }

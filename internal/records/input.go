@@ -94,22 +94,22 @@ func newLineInput(in io.Reader, form TextForm, note func(text string)) *lineInpu
 func (l *lineInput) doubtAbout(line []byte) string {
 	if l.exact {
 		if l.read == 1 && textfile.HasMark(line) {
-			return "it begins with a byte order mark, which is sent, since --delimiter keeps every byte"
+			return "the input starts with a byte order mark, which is sent because --delimiter keeps every byte"
 		}
 		return ""
 	}
 	if at := textfile.NotUTF8(line); at >= 0 {
-		return fmt.Sprintf("line %d is no UTF-8 (byte 0x%02X): such text is sent as it is; iconv converts it",
+		return fmt.Sprintf("line %d is not UTF-8 (byte 0x%02X): such text is sent unchanged; convert it with iconv",
 			l.read, line[at])
 	}
 	if textfile.HasMark(line) {
-		return fmt.Sprintf("line %d begins with a byte order mark, which is sent: give files that were joined one by one, "+
-			"each with --input", l.read)
+		return fmt.Sprintf("line %d starts with a byte order mark, which is sent: pass concatenated files separately, each "+
+			"with --input", l.read)
 	}
 	switch {
 	case l.read > 1:
 	case bytes.IndexByte(line, 0) >= 0:
-		return "line 1 has zero bytes, which are sent: if it is UTF-16, save it with a byte order mark, or as UTF-8"
+		return "line 1 contains zero bytes, which are sent: if it is UTF-16, save it with a byte order mark, or as UTF-8"
 	case bytes.IndexByte(line, '\r') >= 0:
 		return `line 1 has carriage returns inside, which are sent: if they end lines, give --delimiter '\r'`
 	}

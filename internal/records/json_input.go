@@ -82,7 +82,7 @@ func (j *jsonInput) endOfArray() error {
 	}
 	_, err := j.decoder.Token()
 	if err == nil {
-		err = errors.New("more follows the JSON array")
+		err = errors.New("unexpected data after the JSON array")
 	}
 	if errors.Is(err, io.EOF) {
 		return io.EOF
@@ -90,24 +90,28 @@ func (j *jsonInput) endOfArray() error {
 	return j.explain(err)
 }
 
-func errUnendedArray() error { return errors.New("the JSON array has no end: is the file whole?") }
+func errUnendedArray() error {
+	return errors.New("the JSON array is not terminated: check whether the file is " +
+		"truncated")
+}
 
 // explain says where the input is wrong, and leaves Go's types out of what the JSON package says.
 func (j *jsonInput) explain(err error) error {
 	var wrongType *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &wrongType) && wrongType.Field == "":
-		err = fmt.Errorf("a JSON object is expected, not %s", withArticle(wrongType.Value))
+		err = fmt.Errorf("expected a JSON object, not %s", withArticle(wrongType.Value))
 	case errors.As(err, &wrongType):
 		err = fmt.Errorf("%q must not be %s", wrongType.Field, withArticle(wrongType.Value))
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		err = errors.New("the JSON object has no end: is the file whole?")
+		err = errors.New("the JSON object is not terminated: check whether the file is truncated")
 	case errors.Is(err, encoding.ErrInvalidUTF8):
-		err = errors.New("it is no UTF-8, which JSON has to be: iconv converts it, and bytes can be given as base64")
+		err = errors.New("it is not UTF-8, which JSON requires: convert it with iconv, or encode binary data as base64")
 	case strings.Contains(err.Error(), `'\x00'`):
-		err = errors.New("it has zero bytes: if it is UTF-16, save it with a byte order mark, or as UTF-8")
+		err = errors.New("it contains zero bytes: if it is UTF-16, save it with a byte order mark, or as UTF-8")
 	case strings.HasPrefix(err.Error(), "json: unknown field"):
-		err = fmt.Errorf("%s: known are %s", strings.TrimPrefix(err.Error(), "json: "), strings.Join(inputFields(), ", "))
+		err = fmt.Errorf("%s: the fields are %s",
+			strings.TrimPrefix(err.Error(), "json: "), strings.Join(inputFields(), ", "))
 	}
 	if j.array {
 		return fmt.Errorf("record %d of the array: %w", j.read, err)
@@ -214,7 +218,7 @@ func (i *inputJSON) record() (*kgo.Record, error) {
 	for _, header := range i.Headers {
 		key, err := bytesOf(header.Key, header.KeyEncoding)
 		if err != nil {
-			return nil, fmt.Errorf("key of a header: %w", err)
+			return nil, fmt.Errorf("header key: %w", err)
 		}
 		value, err := bytesOf(header.Value, header.ValueEncoding)
 		if err != nil {
@@ -256,12 +260,12 @@ func bytesOf(raw json.RawMessage, encoding string) ([]byte, error) {
 	}
 	if raw[0] != '"' {
 		if encoding != "" {
-			return nil, fmt.Errorf("%s is a string, and this is not", encoding)
+			return nil, fmt.Errorf("a %s value must be a string", encoding)
 		}
 		return raw, nil
 	}
 	if half := halfCharacter(raw); half != "" {
-		return nil, fmt.Errorf("%s is half of a character, which text cannot hold: give the bytes as base64", half)
+		return nil, fmt.Errorf("%s is an unpaired surrogate, which is not valid text: encode the bytes as base64", half)
 	}
 	var text string
 	if err := json.Unmarshal(raw, &text); err != nil {
@@ -312,5 +316,5 @@ func decodedText(text, encoding string) ([]byte, error) {
 		}
 		return data, nil
 	}
-	return nil, fmt.Errorf("unknown encoding %q: only base64 is known", encoding)
+	return nil, fmt.Errorf("unknown encoding %q: only base64 is supported", encoding)
 }

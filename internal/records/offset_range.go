@@ -74,7 +74,7 @@ func parseNumberRange(text string) (OffsetRange, error) {
 		}
 	}
 	if parsed.From.Kind == AtOffset && parsed.To.Kind == AtOffset && parsed.To.Value < parsed.From.Value {
-		return parsed, errors.New("it ends before it begins")
+		return parsed, errors.New("it ends before it starts")
 	}
 	return parsed, nil
 }
@@ -96,7 +96,7 @@ func parseNumberBorder(text string, plus BorderKind) (Border, error) {
 	}
 	n, err := strconv.ParseUint(digits, 10, 63)
 	if err != nil {
-		return Border{}, fmt.Errorf("%q is not start, end, a number, +N or -N (times begin with @)", text)
+		return Border{}, fmt.Errorf("%q is not start, end, a number, +N or -N (timestamps start with @)", text)
 	}
 	return Border{Kind: kind, Value: int64(n)}, nil
 }
@@ -121,14 +121,14 @@ func (r OffsetRange) Resolve(b PartitionBorders) Span {
 	resolved.End = max(resolved.End, resolved.Start)
 	switch {
 	case r.expired(b, end):
-		resolved.Note = fmt.Sprintf("nothing is left of the range: the log start offset is %d", b.LogStart)
+		resolved.Note = fmt.Sprintf("the whole range has been deleted: the log start offset is %d", b.LogStart)
 	case r.From.Kind == AtOffset && start < b.LogStart && b.LogStart == b.End:
-		resolved.Note = fmt.Sprintf("offset %d is no longer there, nor is any later record: the log goes on at %d",
+		resolved.Note = fmt.Sprintf("offset %d and all later records have been deleted: the log continues at %d",
 			start, b.End)
 	case r.From.Kind == AtOffset && start < b.LogStart:
-		resolved.Note = fmt.Sprintf("offset %d is no longer there: reading from the log start offset %d", start, b.LogStart)
+		resolved.Note = fmt.Sprintf("offset %d has been deleted: reading from the log start offset %d", start, b.LogStart)
 	case r.From.Kind == AtOffset && start > b.End:
-		resolved.Note = fmt.Sprintf("offset %d is not there yet: the log ends at %d", start, b.End)
+		resolved.Note = fmt.Sprintf("offset %d does not exist yet: the log ends at %d", start, b.End)
 	case r.From.Kind == AtTimestamp && LooksLikeSeconds(r.From.Value):
 		resolved.Note = SecondsNote(r.From.Value)
 	case r.To.Kind == AtTimestamp && LooksLikeSeconds(r.To.Value):

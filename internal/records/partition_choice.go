@@ -37,7 +37,7 @@ func ParsePartitionChoice(args []string) (PartitionChoice, error) {
 	for _, arg := range args {
 		topic, list, some := strings.Cut(arg, ":")
 		if _, twice := choice[topic]; twice || topic == "" {
-			return nil, fmt.Errorf("%q: give each topic once, as TOPIC or TOPIC:PARTITION,…", arg)
+			return nil, fmt.Errorf("%q: specify each topic once, as TOPIC or TOPIC:PARTITION,…", arg)
 		}
 		choice[topic] = nil
 		if !some {
@@ -46,7 +46,7 @@ func ParsePartitionChoice(args []string) (PartitionChoice, error) {
 		for text := range strings.SplitSeq(list, ",") {
 			partition, err := strconv.ParseUint(text, 10, 31)
 			if err != nil {
-				return nil, fmt.Errorf("%q is not a partition in %q: give TOPIC or TOPIC:PARTITION,…", text, arg)
+				return nil, fmt.Errorf("%q is not a partition in %q: use TOPIC or TOPIC:PARTITION,…", text, arg)
 			}
 			choice[topic] = append(choice[topic], int32(partition))
 		}
@@ -56,5 +56,5 @@ func ParsePartitionChoice(args []string) (PartitionChoice, error) {
 
 // NoPartition is the error of a partition that a topic does not have.
 func NoPartition(topic string, partition int32, count int) error {
-	return fmt.Errorf("topic %s has no partition %d: it has %d, from 0", topic, partition, count)
+	return fmt.Errorf("topic %s has no partition %d: it has %d, numbered from 0", topic, partition, count)
 }

@@ -17,7 +17,7 @@ func parseTimeRange(text string, now time.Time) (OffsetRange, error) {
 	if whole := dateTime.FindString(text); whole != "" {
 		from = whole
 		if rest, isRange = strings.CutPrefix(text[len(whole):], ":"); rest != "" && !isRange {
-			return OffsetRange{}, fmt.Errorf("%q follows a time", rest)
+			return OffsetRange{}, fmt.Errorf("unexpected %q after a time", rest)
 		}
 	}
 	if from == "" && !isRange {
@@ -36,7 +36,7 @@ func parseTimeRange(text string, now time.Time) (OffsetRange, error) {
 		}
 	}
 	if parsed.From.Kind == AtTimestamp && parsed.To.Kind == AtTimestamp && parsed.To.Value < parsed.From.Value {
-		return parsed, errors.New("it ends before it begins")
+		return parsed, errors.New("it ends before it starts")
 	}
 	return parsed, nil
 }
@@ -68,7 +68,7 @@ func parseTimeBorder(text string, now time.Time, from *Border) (Border, error) {
 	case from == nil:
 		return Border{}, fmt.Errorf("%q is not a time: -%s means that long ago", text, strings.TrimPrefix(text, "+"))
 	case from.Kind != AtTimestamp:
-		return Border{}, fmt.Errorf("%q counts from where the range begins, which must then be a time", text)
+		return Border{}, fmt.Errorf("%q is relative to the start of the range, which must then be a time", text)
 	}
 	return Border{Kind: AtTimestamp, Value: from.Value + duration.Milliseconds()}, nil
 }
@@ -88,8 +88,8 @@ func ParseMoment(text string) (time.Time, error) {
 			return moment, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time: give Unix milliseconds, a date or RFC 3339, "+
-		"such as 2013-01-31T10:00:00Z", text)
+	return time.Time{}, fmt.Errorf("%q is not a time: use Unix milliseconds, a date or RFC 3339, such as "+
+		"2013-01-31T10:00:00Z", text)
 }
 
 // LooksLikeSeconds reports whether a count of Unix milliseconds is in early 1970, but as seconds would be from 2001
@@ -98,7 +98,7 @@ func LooksLikeSeconds(ms int64) bool { return ms >= 1e9 && ms < 1e10 }
 
 // SecondsNote explains a timestamp that LooksLikeSeconds.
 func SecondsNote(ms int64) string {
-	return fmt.Sprintf("timestamps are in milliseconds, so %d is %s; for %s give %d", ms,
+	return fmt.Sprintf("timestamps are in milliseconds, so %d is %s; for %s use %d", ms,
 		time.UnixMilli(ms).UTC().Format(time.DateOnly), time.Unix(ms, 0).UTC().Format(time.RFC3339), ms*1000)
 }
 

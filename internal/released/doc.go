@@ -1,3 +1,3 @@
-// Package released compares a build with the promises of released ones: flags, settings, routes, metrics, JSON fields,
-// the Go API. Tests use it. lists/ has a line for each promise; the package never removes one.
+// Package released compares a build with the interfaces of earlier releases: flags, settings, routes, metrics, JSON
+// fields and the Go API. Tests use it. lists/ has one line for each released item, and the package never removes one.
 package released

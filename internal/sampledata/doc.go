@@ -1,5 +1,5 @@
-// Package sampledata makes records for measurements from lines of text. A codec compresses them about as well as real
-// events, and the same seed makes the same records again.
+// Package sampledata generates records for benchmarks from lines of text. They compress about as well as real events,
+// and the same seed produces the same records.
 //
-// The command line's bench and integration/bench use it. It does no I/O of its own.
+// `firn bench` and integration/bench use it. It does no I/O.
 package sampledata

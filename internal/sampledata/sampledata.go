@@ -26,7 +26,7 @@ func Read(packed io.Reader) (Events, error) {
 	}
 	lines := Events(bytes.Split(bytes.TrimSpace(text), []byte("\n")))
 	if len(lines) < leastEvents {
-		return nil, fmt.Errorf("there are %d events, and %d are needed to look like somebody's data", len(lines), leastEvents)
+		return nil, fmt.Errorf("there are %d events, but at least %d are needed for realistic data", len(lines), leastEvents)
 	}
 	return lines, nil
 }

@@ -24,7 +24,7 @@ func newAvro(text string, referred []source) (*decoder, error) {
 	}
 	parsed, err := parseAvro(&types, text)
 	if err != nil {
-		return nil, fmt.Errorf("read it: %w", err)
+		return nil, fmt.Errorf("parse the schema: %w", err)
 	}
 	all := newAvroTypes(parsed.Root())
 	return &decoder{kind: Avro, decode: func(data []byte) ([]byte, error) {

@@ -23,7 +23,7 @@ const (
 	maxDecimalBytes = 32 << 10
 )
 
-var errAvroCutOff = errors.New("it is cut off, or a length is wrong")
+var errAvroCutOff = errors.New("it is truncated, or has an invalid length")
 
 // avroTypes are the types of a schema.
 type avroTypes struct {
@@ -59,7 +59,7 @@ func (t *avroTypes) collect(node *avro.SchemaNode) {
 }
 
 func isNamed(node *avro.SchemaNode) bool {
-	return slices.Contains([]string{"record", "error", "enum", "fixed"}, node.Type)
+	return slices.Contains([]string{"record", "err", "enum", "fixed"}, node.Type)
 }
 
 func fullName(node *avro.SchemaNode) string {
@@ -85,7 +85,7 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 func (t *avroTypes) toJSON(data []byte) ([]byte, error) {
 	c := avroConversion{avroTypes: t, rest: data, limit: jsonLimit(data)}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
-		c.err = fmt.Errorf("%d bytes are left over", len(c.rest))
+		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}
 	if c.err != nil {
 		return nil, c.err
@@ -129,7 +129,7 @@ func (c *avroConversion) take(size int64) (taken []byte) {
 // choice reads an index into the branches of a union or the symbols of an enum.
 func (c *avroConversion) choice(count int) (index int64, ok bool) {
 	if index = c.long(); index < 0 || index >= int64(count) {
-		c.fail(fmt.Errorf("a union or an enum has no index %d", index))
+		c.fail(fmt.Errorf("union or enum index %d is out of range", index))
 	}
 	return index, c.err == nil
 }

@@ -56,7 +56,7 @@ func (r *Registry) appendReferred(ctx context.Context, dst []source, from sr.Sch
 			continue
 		}
 		if seen[reference] = true; len(seen) > maxReferences {
-			return nil, fmt.Errorf("it refers to more than %d others", maxReferences)
+			return nil, fmt.Errorf("it has more than %d references", maxReferences)
 		}
 		// Records stay when the schemas that they were written with are deleted.
 		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), reference.Subject, reference.Version)

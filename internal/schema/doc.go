@@ -1,6 +1,6 @@
-// Package schema turns keys and values that were written for a schema registry into JSON: Avro, Protobuf and JSON
-// Schema in Confluent's wire format, which is a zero byte, the id of the schema, and the data.
+// Package schema converts keys and values that were written with a schema registry to JSON: Avro, Protobuf and JSON
+// Schema in Confluent's wire format, which is a zero byte, the schema id, and the data.
 //
-// The console's messages use it. It asks the one registry that it was given, only for schemas that it does not have,
-// and registers nothing. It does not validate JSON against its schema.
+// The console's message browser uses it. It queries only the configured registry, caches schemas, and registers
+// nothing. It does not validate JSON against its schema.
 package schema

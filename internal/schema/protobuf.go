@@ -36,11 +36,11 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: texts}
 	files, err := compiler.Compile(ctx, rootFile)
 	if err != nil {
-		return nil, fmt.Errorf("read it: %w", err)
+		return nil, fmt.Errorf("parse the schema: %w", err)
 	}
 	parsed, err := parseProto(rootFile, text)
 	if err != nil {
-		return nil, fmt.Errorf("read it: %w", err)
+		return nil, fmt.Errorf("parse the schema: %w", err)
 	}
 	declared := declaredIn(parsed.AST().Decls, files[0].Messages())
 	types := files.AsResolver()
@@ -115,7 +115,7 @@ func enumNameSize(field protoreflect.FieldDescriptor, number protoreflect.EnumNu
 func check(at protopath.Values) error {
 	kind := at.Index(-1).Step.Kind()
 	if kind == protopath.UnknownAccessStep { // JSON would leave them out without a word
-		return fmt.Errorf("it has fields that %s has not", at.Index(-2).Value.Message().Descriptor().FullName())
+		return fmt.Errorf("it has fields that %s does not define", at.Index(-2).Value.Message().Descriptor().FullName())
 	}
 	if kind != protopath.AnyExpandStep {
 		return nil
@@ -127,7 +127,7 @@ func check(at protopath.Values) error {
 		}
 	}
 	if anys > maxAnys {
-		return fmt.Errorf("it has more than %d of google.protobuf.Any in each other", maxAnys)
+		return fmt.Errorf("it has more than %d nested google.protobuf.Any values", maxAnys)
 	}
 	return nil
 }
@@ -153,12 +153,12 @@ func declaredIn[Element ast.Node](elements []Element, compiled protoreflect.Mess
 func messageOf(choice []declaration, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
 	path, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
 	if err != nil {
-		return nil, nil, errors.New("it does not say which message it is")
+		return nil, nil, errors.New("it has no valid message index")
 	}
 	var named protoreflect.MessageDescriptor
 	for _, at := range path {
 		if at < 0 || at >= len(choice) {
-			return nil, nil, fmt.Errorf("there is no message %v", path)
+			return nil, nil, fmt.Errorf("message %v does not exist", path)
 		}
 		named, choice = choice[at].message, choice[at].nested
 	}

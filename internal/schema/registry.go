@@ -117,9 +117,9 @@ func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
 	id, framed := ID(data)
 	switch {
 	case !framed:
-		return Decoded{}, errors.New("it does not begin with the id of a schema")
+		return Decoded{}, errors.New("it does not start with a schema id")
 	case len(data) > MaxBytes:
-		return Decoded{}, fmt.Errorf("it has more than %d MiB, which is too much to decode", MaxBytes>>20)
+		return Decoded{}, fmt.Errorf("it is larger than %d MiB, too large to decode", MaxBytes>>20)
 	}
 	found, err := r.decoder(ctx, id)
 	if err != nil {
@@ -127,7 +127,7 @@ func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
 	}
 	text, err := found.decode(data[frameBytes:])
 	if err != nil {
-		return Decoded{}, fmt.Errorf("it does not fit schema %d: %w", id, err)
+		return Decoded{}, fmt.Errorf("it does not match schema %d: %w", id, err)
 	}
 	return Decoded{Kind: found.kind, JSON: text}, nil
 }
@@ -187,12 +187,12 @@ func (r *Registry) remember(id int32, found *decoder, err error) {
 	case errors.Is(err, errAway):
 		r.away = err
 	case len(r.missed) == maxMisses:
-		r.away = errors.New("the registry is not asked for a while, as it has not known too many ids")
+		r.away = errors.New("registry lookups are paused after too many unknown schema ids")
 	}
 }
 
 // errAway is a failure that any other id would meet, too.
-var errAway = errors.New("the registry does not serve this node")
+var errAway = errors.New("the registry is unavailable to this node")
 
 // explain tells what an error of the registry's client means for a reader of messages.
 func explain(err error) error {
@@ -201,11 +201,11 @@ func explain(err error) error {
 	case !answered:
 		return fmt.Errorf("%w: %w", errAway, err)
 	case answer.StatusCode == http.StatusNotFound:
-		return errors.New("the registry does not know it")
+		return errors.New("it was not found in the registry")
 	case answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("%w: it wants another login: check firn.console.schema.registry.user.info", errAway)
+		return fmt.Errorf("%w: authentication failed: check firn.console.schema.registry.user.info", errAway)
 	case answer.StatusCode == http.StatusForbidden:
-		return errors.New("the registry does not let this node read it")
+		return errors.New("the registry does not allow this node to read it")
 	}
-	return fmt.Errorf("%w: it answers with status %d", errAway, answer.StatusCode)
+	return fmt.Errorf("%w: it responded with status %d", errAway, answer.StatusCode)
 }

@@ -62,6 +62,6 @@ type partlyDone struct {
 	err   error
 }
 
-func (p *partlyDone) Error() string { return fmt.Sprintf("performed in part: %v", p.err) }
+func (p *partlyDone) Error() string { return fmt.Sprintf("partially performed: %v", p.err) }
 
 func (p *partlyDone) Unwrap() error { return p.err }

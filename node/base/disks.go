@@ -96,7 +96,7 @@ const (
 func (d *Disks) Full() (full error) {
 	m := d.base
 	if m.full() {
-		full = fmt.Errorf("the disk of %s has been full and has too little space yet", m.Config.MetadataDir)
+		full = fmt.Errorf("the disk of %s ran out of space and still has too little", m.Config.MetadataDir)
 	} else if err := m.Trouble(); vfs.Full(err) {
 		full = err
 	}
@@ -114,7 +114,7 @@ func (d *Disks) Full() (full error) {
 		space, err := d.fs.Space(dir)
 		d.wasFull[dir] = err == nil && space.FreeBytes < needed
 		if d.wasFull[dir] && full == nil {
-			full = fmt.Errorf("%s has %d bytes free and needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
+			full = fmt.Errorf("%s has %d bytes free but needs %d (firn.log.dirs.reserve.bytes)", dir, space.FreeBytes, needed)
 		}
 	}
 	return full

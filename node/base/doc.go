@@ -1,4 +1,4 @@
-// Package base is the first stage of a node: it takes the node's directories and opens the metadata, and then the logs
-// that the metadata knows. A broker stands on it, a restore makes directories with it, and tests use it alone. It knows
-// neither the object store nor partitions nor clients.
+// Package base is the first stage of a node's startup: it locks the node's directories, opens the metadata, and then
+// opens the logs that the metadata lists. A broker builds on it, a restore creates directories with it, and tests use
+// it alone. It knows nothing of the object store, partitions or clients.
 package base

@@ -14,13 +14,13 @@ func (o *Options) newHeavy(parts *lifecycle.Parts) *heavy.Budget {
 	if o.Network == network.TCP() {
 		var release func() error
 		machine, release = heavy.ThisMachine()
-		parts.OnClose("the budget of heavy work", release)
+		parts.OnClose("the background work scheduler", release)
 	}
 	budget := heavy.New(machine)
 	if o.Registerer != nil {
 		o.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "firn_heavy_work_yielded_seconds_total",
-			Help: "Time for which replay, catch-up, cleaning and uploads have stood back for live traffic.",
+			Help: "Time for which replay, catch-up, compaction and uploads yielded to producers and consumers.",
 		}, func() float64 { return budget.Yielded().Seconds() }))
 	}
 	return budget

@@ -18,7 +18,7 @@ func (o Options) knownLevel() int16 {
 
 func (o Options) checkInitialLevel() error {
 	if level, known := o.Config.InitialLevel, o.knownLevel(); level > known {
-		return fmt.Errorf("firn.initial.version is %d, and this release knows the feature levels 0 to %d: lower or remove "+
+		return fmt.Errorf("firn.initial.version is %d, but this release supports feature levels 0 to %d: lower or remove "+
 			"the setting", level, known)
 	}
 	return nil

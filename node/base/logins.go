@@ -81,16 +81,17 @@ func (m *Metadata) addFirstUsers(ctx context.Context, first firstUsers) error {
 		m.warnOfNoUsers()
 	default:
 		if _, err := m.Meta.Propose(ctx, command.AlterCredentials{First: true, Set: first.credentials}); err != nil {
-			return fmt.Errorf("add the first users: %w", err)
+			return fmt.Errorf("add the bootstrap users: %w", err)
 		}
 	}
 	for _, credential := range first.credentials {
 		stored, known := m.Meta.Image().Credential(credential.User, credential.Mechanism)
 		if !known {
-			m.Logger.Warn("a first user is not added, since the cluster has users: use `firn user add` on the running cluster",
+			m.Logger.Warn("skipped bootstrap user because the cluster already has users; use `firn user add` on the running "+
+				"cluster",
 				"user", credential.User, "mechanism", credential.Mechanism.String())
 		} else if empty && bytes.Equal(stored.Salt, credential.Salt) {
-			m.Logger.Info("first user added", "user", credential.User, "mechanism", credential.Mechanism.String())
+			m.Logger.Info("added bootstrap user", "user", credential.User, "mechanism", credential.Mechanism.String())
 		}
 	}
 	return nil
@@ -100,8 +101,8 @@ func (m *Metadata) warnOfNoUsers() {
 	for name, listener := range m.Config.SASL.Listeners {
 		if !m.Restoring && !listener.OfControllers && listener.Tokens == nil &&
 			!slices.Contains(listener.Mechanisms, login.Plain) {
-			m.Logger.Warn("nobody can log in, since the cluster has no users: set firn.bootstrap.user.file, or run "+
-				"`firn user add NAME --data-dir DIR`, and start again", "listener", name)
+			m.Logger.Warn("no client can authenticate because the cluster has no users; set firn.bootstrap.user.file, or run "+
+				"`firn user add NAME --data-dir DIR`, and restart", "listener", name)
 		}
 	}
 }

@@ -81,15 +81,15 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		b.leftIn = controller.Truncated
 	}
 	for _, stray := range loaded.Strays {
-		logger.Warn("a folder that no partition uses was set aside; delete it when you are sure", "folder", stray)
+		logger.Warn("renamed a directory that no partition uses; delete it if you do not need it", "folder", stray)
 	}
 	for _, offline := range loaded.Offline {
-		logger.Error("a partition is offline", "partition", offline.TopicPartition.String(), "err", offline.Err)
+		logger.Error("partition is offline", "partition", offline.TopicPartition.String(), "err", offline.Err)
 	}
 	if loaded.Clean || !m.hasPartitions() {
 		return nil
 	}
-	logger.Info("the last stop was not a clean one: every partition begins a new leader epoch")
+	logger.Info("last shutdown was unclean; starting a new leader epoch for every partition")
 	return m.bumpLeaderEpochs(ctx)
 }
 
@@ -104,7 +104,7 @@ func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {
 			err = errors.Join(m.Meta.WaitReady(ctx), ctx.Err())
 		}
 		if err != nil {
-			return fmt.Errorf("begin new leader epochs: %w", err)
+			return fmt.Errorf("start new leader epochs: %w", err)
 		}
 	}
 }

@@ -156,7 +156,7 @@ func (o Options) makeMetadataDir() error {
 // warnOfIdleACLs is for a node that has lost its security settings, as after a restore on another machine.
 func (m *Metadata) warnOfIdleACLs() {
 	if count := m.Meta.Image().ACLCount(); count > 0 && m.Authorizer == nil && !m.Restoring {
-		m.Logger.Warn("the cluster has ACLs, but this node lets everybody do everything: set authorizer.class.name",
+		m.Logger.Warn("the cluster has ACLs, but this node does not enforce them; set authorizer.class.name",
 			"acls", count)
 	}
 }
@@ -166,7 +166,7 @@ func (m *Metadata) openState(parts *lifecycle.Parts) (raft state.Options, err er
 	dir := m.Config.MetadataDir
 	lock, err := m.FS.Lock(path.Join(dir, LockName))
 	if err != nil {
-		return raft, fmt.Errorf("%s is in use: is another firn running on it? stop it, or give another --data-dir: %w",
+		return raft, fmt.Errorf("%s is in use, probably by another firn process: stop it, or use another --data-dir: %w",
 			dir, err)
 	}
 	parts.OnClose("the metadata directory's lock", lock.Close)
@@ -248,7 +248,7 @@ func (m *Metadata) claim(ctx context.Context) error {
 			})
 		}
 		if err := begin.Wait(); err != nil {
-			return fmt.Errorf("begin a cluster: %w", err)
+			return fmt.Errorf("create a cluster: %w", err)
 		}
 	}
 	dir := storage.Directory{Path: m.Config.MetadataDir}
@@ -270,8 +270,8 @@ func (m *Metadata) newClusterID() (kafka.UUID, error) {
 		case err != nil:
 			return kafka.UUID{}, err
 		}
-		return kafka.UUID{}, fmt.Errorf("%s belongs to cluster %s, whose metadata is not in %s: point metadata.log.dir "+
-			"at it, or move the directory away to begin a new cluster", dir, meta.ClusterID, m.Config.MetadataDir)
+		return kafka.UUID{}, fmt.Errorf("%s belongs to cluster %s, whose metadata is not in %s: point metadata.log.dir to "+
+			"that metadata, or move the directory away to create a new cluster", dir, meta.ClusterID, m.Config.MetadataDir)
 	}
 	if !m.NewCluster.IsZero() {
 		return m.NewCluster, nil

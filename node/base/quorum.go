@@ -39,7 +39,7 @@ func (o Options) cluster(ctx context.Context, guard func(listener string) channe
 		return nil, fmt.Errorf("controller listener %s: %w", listener.Name, err)
 	}
 	if err != nil {
-		o.Logger.Warn("other nodes cannot join this one: its controller listener is not open", "listener", listener.Name,
+		o.Logger.Warn("failed to open the controller listener; other nodes cannot join this one", "listener", listener.Name,
 			"err", err)
 	}
 	return cluster, nil

@@ -21,11 +21,11 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 	meta, err := storage.ReadMetaProperties(options.FS, cfg.MetadataDir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("there is no metadata in %s: give the node's own settings, or its --data-dir", cfg.MetadataDir)
+		return nil, fmt.Errorf("no metadata found in %s: use the node's own settings, or its --data-dir", cfg.MetadataDir)
 	case err != nil:
 		return nil, err
 	case meta.NodeID != cfg.NodeID:
-		return nil, fmt.Errorf("the metadata in %s belongs to node %d, not to %d: give the node's own settings",
+		return nil, fmt.Errorf("the metadata in %s belongs to node %d, not to %d: use the node's own settings",
 			cfg.MetadataDir, meta.NodeID, cfg.NodeID)
 	}
 	raft, err := m.openState(parts)
@@ -66,11 +66,11 @@ func ReadOtherLog(options Options, dir string, cluster kafka.UUID) (log metastor
 	meta, err := storage.ReadMetaProperties(options.FS, log.Source)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return log, false, fmt.Errorf("there is no metadata in %s: give a node's data or metadata directory", dir)
+		return log, false, fmt.Errorf("no metadata found in %s: specify a node's data or metadata directory", dir)
 	case err != nil:
 		return log, false, err
 	case meta.ClusterID != cluster:
-		return log, false, fmt.Errorf("%s belongs to cluster %s, not to %s: leave it out", dir, meta.ClusterID, cluster)
+		return log, false, fmt.Errorf("%s belongs to cluster %s, not to %s: omit it", dir, meta.ClusterID, cluster)
 	case meta.NodeID == options.Config.NodeID:
 		return log, false, nil
 	}

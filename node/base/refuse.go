@@ -25,7 +25,7 @@ func (o Options) alone() (config.Config, error) {
 		for _, dir := range append([]string{o.Config.MetadataDir}, o.Config.LogDirs...) {
 			// What else is wrong with it is told when it is opened.
 			if _, missing := storage.ReadMetaProperties(o.FS, dir); !errors.Is(missing, fs.ErrNotExist) {
-				o.Logger.Warn("ignoring the other nodes in the settings: no cluster can be formed with them", "err", err)
+				o.Logger.Warn("ignoring the other configured nodes because no cluster can be formed with them", "err", err)
 				return o.Config.Apart(), nil
 			}
 		}
@@ -42,7 +42,7 @@ func (o Options) refuse() error {
 	if err != nil || mark == nil {
 		return err
 	}
-	return fmt.Errorf("a restore into %s was not finished: give the same `firn restore` again, or remove the directory",
+	return fmt.Errorf("a restore into %s was interrupted: run the same `firn restore` again, or remove the directory",
 		o.Config.MetadataDir)
 }
 
@@ -65,8 +65,8 @@ func (o Options) refuseKafkaData() error {
 		if err == nil && dir != o.Config.MetadataDir && meta.ClusterID == own.ClusterID && !isKafkas(o.Config.MetadataDir) {
 			continue // this node's own, with a file that somebody has copied there
 		}
-		return fmt.Errorf("%s holds data of Apache Kafka, which firn does not open and has not changed: give firn an "+
-			"empty directory or volume, and copy the topics as docs/guides/migrate.md describes", dir)
+		return fmt.Errorf("%s contains Apache Kafka data, which firn does not open and has not changed: give firn an empty "+
+			"directory or volume, and copy the topics as described in docs/guides/migrate.md", dir)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (b *Base) Registration(listeners []command.Endpoint) (controller.Registrati
 		r.Flush = command.FlushAlways
 	}
 	if len(r.Directories) == 0 {
-		return r, errors.New("every log directory has failed")
+		return r, errors.New("all log directories have failed")
 	}
 	if b.Config.Rack != "" {
 		r.Rack = &b.Config.Rack

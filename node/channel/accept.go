@@ -118,7 +118,7 @@ func (a *Acceptor) next() net.Conn {
 		case errors.Is(err, net.ErrClosed):
 			return nil
 		case err != nil: // out of descriptors, for example
-			a.notices.warn("a connection of another node could not be accepted", a.name, a.Addr(), err)
+			a.notices.warn("failed to accept connection from another node", a.name, a.Addr(), err)
 			select {
 			case <-time.After(time.Second):
 			case <-a.open.Done():
@@ -126,7 +126,7 @@ func (a *Acceptor) next() net.Conn {
 		case a.count(socket, 1):
 			return socket
 		default:
-			a.notices.warn("connection refused", a.name, socket.RemoteAddr(), errors.New("too many handshakes are under way"))
+			a.notices.warn("rejected connection", a.name, socket.RemoteAddr(), errors.New("too many handshakes are in progress"))
 			_ = socket.Close()
 		}
 	}
@@ -186,7 +186,7 @@ func (a *Acceptor) identify(conn *nodeConn) (principal string, _ error) {
 	if err == nil {
 		conn.Conn = session
 	} else if !errors.Is(err, io.EOF) && a.open.Err() == nil {
-		a.notices.warn("a connection to the metadata quorum has not logged in", a.name, socket.RemoteAddr(), err)
+		a.notices.warn("controller connection failed to authenticate", a.name, socket.RemoteAddr(), err)
 	}
 	return principal, err
 }

@@ -60,14 +60,14 @@ func (c *Channels) add(l config.Listener, settings *config.Settings) error {
 		name := settings.NameAt(l.Name, "", key)
 		if l.SASL && name == clientAuth { // as in Kafka, which never asked here before KIP-684
 			if value, _ := settings.Lookup(name); value != "none" && value != "" {
-				logger.Warn("ssl.client.auth does not hold for SASL_SSL: to ask for certificates, set " +
+				logger.Warn("ssl.client.auth does not apply to SASL_SSL; to request client certificates, set " +
 					"listener.name.NAME.ssl.client.auth")
 			}
 			return "none", nil
 		}
 		value, err := settings.Reread(name)
 		if err == nil && value == "" && key == "ssl.truststore.certificates" && settings.LiesElsewhere(name) {
-			return "", errors.New("its source is empty: put the certificates of the CAs there") // or all public ones count
+			return "", errors.New("its source is empty: put the CA certificates there") // or all public ones count
 		}
 		return value, err
 	})
@@ -78,10 +78,10 @@ func (c *Channels) add(l config.Listener, settings *config.Settings) error {
 		return fmt.Errorf("%s listener %s: %w", l.Protocol(), l.Name, settings.Scrubbed(err))
 	}
 	if store.OffersMoreSuites() {
-		logger.Info("ssl.cipher.suites cannot choose among the suites of TLS 1.3: all three are offered")
+		logger.Info("ssl.cipher.suites does not apply to TLS 1.3; all three of its suites are offered")
 	}
 	t := &TLS{listener: l, store: store, logger: logger, notices: c.notices, scrub: settings.Scrubbed}
-	t.describe("TLS is on")
+	t.describe("TLS is enabled")
 	c.tls[l.Name] = t
 	return nil
 }
@@ -126,7 +126,7 @@ func (c *Channels) Run(ctx context.Context, signals <-chan os.Signal) error {
 			return nil
 		case <-look.C:
 		case <-signals:
-			c.notices.logger.Info("key stores and trust stores are read again")
+			c.notices.logger.Info("reloading key stores and trust stores")
 		}
 		for _, t := range c.tls {
 			t.renew()

@@ -49,7 +49,7 @@ type dialer struct {
 func (d *dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	t := d.channels.TLS(d.listener.Name)
 	if d.listener.TLS && t == nil || d.listener.SASL && d.as == nil {
-		return nil, fmt.Errorf("the settings of this node lack keys or a login for %s on listener %s",
+		return nil, fmt.Errorf("this node has no keys or credentials for %s on listener %s",
 			d.listener.Protocol(), d.listener.Name)
 	}
 	socket, err := d.Network.Dial(ctx, address)
@@ -70,7 +70,8 @@ func (d *dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		_ = conn.Close()
 		if !errors.Is(ctx.Err(), context.Canceled) {
-			d.channels.notices.warn("no secured connection to another node", d.listener.Name, socket.RemoteAddr(), err)
+			d.channels.notices.warn("failed to establish a secure connection to another node",
+				d.listener.Name, socket.RemoteAddr(), err)
 		}
 		return nil, fmt.Errorf("%s to %s: %w", d.listener.Protocol(), address, err)
 	}

@@ -1,7 +1,6 @@
-// Package channel secures the connections of a node by the protocols of its listeners. It has the TLS of each listener
-// and renews it, the one dialer of connections to other nodes, and the acceptor of the controller listener. It says in
-// the log, at a bounded rate, who was not let in and why.
+// Package channel secures a node's connections according to the security protocols of its listeners. It holds and
+// reloads each listener's TLS configuration, and provides the dialer for connections to other nodes and the acceptor of
+// the controller listener. It logs rejected connections and the reasons at a bounded rate.
 //
-// Package node and its base use it; what is above a connection sees a plain net.Conn. It knows neither mechanisms of
-// logins nor ACLs: both are handed in.
+// Packages node and base use it, and the layers above see a plain net.Conn. SASL mechanisms and ACLs are passed in.
 package channel

@@ -46,5 +46,6 @@ func (c *hintingConn) hint(err error) error {
 	if err == nil || c.answered.Load() || errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
-	return fmt.Errorf("%w; if that node runs, its log says why: does it trust this one, and have it in super.users?", err)
+	return fmt.Errorf("%w; if that node is running, its log has the reason: check that it trusts this node and lists it "+
+		"in super.users", err)
 }

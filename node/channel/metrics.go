@@ -24,9 +24,10 @@ func newMetrics(registry prometheus.Registerer, listener string, store *keystore
 		}, func() float64 { return time.Until(store.Certificate().NotAfter).Seconds() }))
 	}
 	return metrics{
-		failed:     counter("firn_tls_handshake_failures_total", "Handshakes that a client began and that failed."),
-		cut:        counter("firn_tls_connections_cut_total", "Connections closed because their CA left the trust store."),
-		reloads:    counter("firn_tls_reloads_total", "Times that a changed key store or trust store was taken into use."),
-		badReloads: counter("firn_tls_reload_failures_total", "Looks that found a store that cannot be used."),
+		failed: counter("firn_tls_handshake_failures_total", "Failed TLS handshakes with clients."),
+		cut: counter("firn_tls_connections_cut_total", "Connections closed because their CA was removed from the "+
+			"trust store."),
+		reloads:    counter("firn_tls_reloads_total", "Reloads of a changed key store or trust store."),
+		badReloads: counter("firn_tls_reload_failures_total", "Checks that found an unusable key store or trust store."),
 	}
 }

@@ -53,7 +53,8 @@ func (t *TLS) Accept(ctx context.Context, conn net.Conn, cut func()) (_ *tls.Con
 func (t *TLS) watch(conn *tls.Conn, cut func()) {
 	t.store.Watch(conn, func(reason error) {
 		t.metrics.cut.Inc()
-		t.notices.warn("connection closed: its CA has left the trust store", t.listener.Name, conn.RemoteAddr(), reason)
+		t.notices.warn("closed connection because its CA was removed from the trust store",
+			t.listener.Name, conn.RemoteAddr(), reason)
 		cut()
 	})
 }
@@ -65,7 +66,7 @@ func (t *TLS) renew() {
 	changed, err := t.store.Reload()
 	if changed {
 		t.metrics.reloads.Inc()
-		t.describe("key store or trust store renewed")
+		t.describe("reloaded key store or trust store")
 	}
 	t.remind()
 	if err == nil {
@@ -75,14 +76,14 @@ func (t *TLS) renew() {
 	t.metrics.badReloads.Inc()
 	if err.Error() != t.trouble {
 		t.trouble = err.Error()
-		t.logger.Warn("a store of TLS cannot be used: what it held before stays in use", "reason", t.scrub(err))
+		t.logger.Warn("failed to reload key store or trust store; keeping its previous contents", "reason", t.scrub(err))
 	}
 }
 
 // describe logs the certificate in use, and what clients will not like about it.
 func (t *TLS) describe(message string) {
 	for _, warning := range t.store.Warnings() {
-		t.logger.Warn("a part of the TLS configuration is ignored", "reason", warning)
+		t.logger.Warn("ignoring part of the TLS configuration", "reason", warning)
 	}
 	own := t.store.Certificate()
 	if own == nil {
@@ -97,10 +98,10 @@ func (t *TLS) describe(message string) {
 	switch err := own.VerifyHostname(host); {
 	case err == nil, host == "", net.ParseIP(host).IsUnspecified():
 	case keystore.CommonNameMatches(own, host):
-		t.logger.Warn("the certificate has the advertised host only as its common name, which Go clients "+
-			"reject: add it as a subject alternative name", "host", host)
+		t.logger.Warn("certificate has the advertised host only as its common name, which Go clients reject; add it as a "+
+			"subject alternative name", "host", host)
 	default:
-		t.logger.Warn("the certificate does not cover the advertised host, so clients will refuse it: give it that "+
+		t.logger.Warn("certificate does not cover the advertised host, so clients will reject it; add the host as a "+
 			"subject alternative name", "host", host, "reason", err)
 	}
 	t.reminded = time.Time{}
@@ -114,8 +115,8 @@ func (t *TLS) remind() {
 	}
 	t.reminded = time.Now()
 	if t.reminded.After(own.NotAfter) {
-		t.logger.Error("the certificate has expired: replace its file", "until", own.NotAfter)
+		t.logger.Error("certificate has expired; replace its file", "until", own.NotAfter)
 		return
 	}
-	t.logger.Warn("the certificate expires soon: replace its file", "until", own.NotAfter)
+	t.logger.Warn("certificate expires soon; replace its file", "until", own.NotAfter)
 }

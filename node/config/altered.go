@@ -26,7 +26,7 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 		for _, name := range slices.Sorted(maps.Keys(layer)) {
 			value := settings.NearestRunning(name, layer[name])
 			if value != layer[name] {
-				note("%s=%s would lock clients out or stop the broker: %s is taken", name, layer[name], value)
+				note("%s=%s would lock out clients or stop the broker: using %s instead", name, layer[name], value)
 			}
 			field, known := fields[name]
 			if !known {
@@ -37,7 +37,7 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 			}
 			if err := field.set(value); err != nil {
 				// It was checked before it was committed, by a table that allowed more.
-				note("%s=%s does not fit any more and is passed over: %v", name, layer[name], err)
+				note("%s=%s is no longer valid and is ignored: %v", name, layer[name], err)
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 	changed := limits.MaxConnectionsPerIP != c.Server.MaxConnectionsPerIP ||
 		!maps.Equal(limits.MaxConnectionsPerIPOverrides, c.Server.MaxConnectionsPerIPOverrides)
 	if changed && !settings.Reachable(limits.MaxConnectionsPerIP, limits.MaxConnectionsPerIPOverrides) {
-		note("max.connections.per.ip=%d would lock every client out: %d is taken", limits.MaxConnectionsPerIP,
+		note("max.connections.per.ip=%d would lock out every client: using %d instead", limits.MaxConnectionsPerIP,
 			settings.ReachablePerAddress)
 		limits.MaxConnectionsPerIP = settings.ReachablePerAddress
 	}

@@ -17,7 +17,7 @@ func superUsers(text string) ([]string, error) {
 	users := acl.ParseSuperUsers(text)
 	for _, user := range users {
 		if !strings.Contains(user, ":") {
-			return nil, fmt.Errorf("%q is no principal: write User:%s", user, user)
+			return nil, fmt.Errorf("%q is not a principal: write User:%s", user, user)
 		}
 	}
 	return users, nil
@@ -28,7 +28,7 @@ func (r *reader) checkAuthorization(cfg *Config) {
 	policy := &cfg.Authorization
 	for _, user := range policy.SuperUsers {
 		if strings.Contains(strings.ReplaceAll(user, " ", ""), ",User:") {
-			r.settings.warn("super.users: %q is one user, since names may have commas: put ; between users", user)
+			r.settings.warn("super.users: %q is read as one user, because names may contain commas: separate users with ;", user)
 		}
 	}
 	_, saysDefault := r.lookup("allow.everyone.if.no.acl.found")
@@ -36,18 +36,18 @@ func (r *reader) checkAuthorization(cfg *Config) {
 	switch {
 	case !policy.Enabled:
 		if len(policy.SuperUsers) > 0 || saysDefault {
-			r.settings.warn("everybody may do everything: super.users and allow.everyone.if.no.acl.found act only with "+
+			r.settings.warn("all operations are allowed: super.users and allow.everyone.if.no.acl.found take effect only with "+
 				"authorizer.class.name=%s", settings.StandardAuthorizer)
 		}
 	case cfg.Alone():
 		if len(policy.SuperUsers) == 0 && !policy.AllowWithoutACL {
-			r.settings.warn("super.users is empty: unless an ACL allows it already, nobody can create ACLs")
+			r.settings.warn("super.users is empty: nobody can create ACLs unless an existing ACL allows it")
 		}
 	case cfg.Quorum.Listener == nil: // no node connects to this one before it has the ACLs
 	case !controllers.TLS && !controllers.SASL && !slices.Contains(policy.SuperUsers, access.Anonymous):
-		r.failAt("super.users", fmt.Errorf("the nodes would refuse each other: on the listener %s they are %s; give it "+
-			"TLS or SASL and list their principals here, or list %[2]s", controllers.Name, access.Anonymous))
+		r.failAt("super.users", fmt.Errorf("the nodes would reject each other: on listener %s their principal is %s; give "+
+			"it TLS or SASL and list their principals here, or list %[2]s", controllers.Name, access.Anonymous))
 	case len(policy.SuperUsers) == 0:
-		r.failAt("super.users", errors.New("the nodes would refuse each other: list their principals here"))
+		r.failAt("super.users", errors.New("the nodes would reject each other: list their principals here"))
 	}
 }

@@ -286,7 +286,7 @@ func Load(sources Sources) (Config, error) {
 		return Config{}, err
 	}
 	if settings.needsMarker = mounted; unread != "" {
-		settings.warn("%s is ignored, since this node has run without it: name it with --config", unread)
+		settings.warn("%s is ignored because this node has already run without it: to use it, pass it with --config", unread)
 	}
 	settings.noteEffects()
 	settings.fitMemory(sources.MemoryBytes)
@@ -300,7 +300,7 @@ func Load(sources Sources) (Config, error) {
 	}
 	if !cfg.Alone() {
 		for _, mistake := range settings.mistakes {
-			settings.warn("a new node does not start with this: %v", mistake)
+			settings.warn("a new node would not start with this configuration: %v", mistake)
 		}
 	}
 	return cfg, settings.Scrubbed(cfg.Validate())
@@ -321,16 +321,16 @@ func (c Config) Validate() error {
 	check(c.ObjectStore != "" || !c.Tier.Enabled, "firn.object.store must be a URL")
 	for i, dir := range c.LogDirs {
 		for _, other := range append([]string{c.MetadataDir}, c.LogDirs[:i]...) {
-			check(filepath.Clean(dir) != filepath.Clean(other), "%s is the place of two things: log.dirs and "+
+			check(filepath.Clean(dir) != filepath.Clean(other), "%s is used twice: the directories in log.dirs and "+
 				"metadata.log.dir must all differ", dir)
 		}
 	}
-	check(len(c.Listeners) > 0 || !c.Quorum.Roles.Broker, "listeners: there is no listener for clients")
+	check(len(c.Listeners) > 0 || !c.Quorum.Roles.Broker, "listeners: there is no client listener")
 	for _, listener := range c.Listeners {
 		check(splits(listener.Address), "listeners: %q is not HOST:PORT", listener.Address)
 		if a := listener.Advertised; a != nil {
 			check(!unspecified(a.Host) && a.Port >= 0 && a.Port <= 65535,
-				"advertised.listeners: %s is no address that a client could connect to", a)
+				"advertised.listeners: clients cannot connect to %s", a)
 		}
 	}
 	_, noLender := c.httpLender()
@@ -348,9 +348,9 @@ func (c Config) Validate() error {
 		"log.cleaner.dedupe.buffer.size (%d) must be at least 1 MiB for each of log.cleaner.threads (%d)",
 		c.Cleaner.DedupeBufferBytes, c.Cleaner.Threads)
 	check(c.Cleaner.LoadFactor > 0 && c.Cleaner.LoadFactor <= 1,
-		"log.cleaner.io.buffer.load.factor must be above 0 and at most 1, not %v", c.Cleaner.LoadFactor)
+		"log.cleaner.io.buffer.load.factor must be greater than 0 and at most 1, not %v", c.Cleaner.LoadFactor)
 	check(c.Tier.UploadDeadline < c.Tier.Reservation, "firn.tier.upload.deadline.ms (%d) must be less than "+
-		"firn.tier.reservation.ms (%d): an upload must end before its name lapses",
+		"firn.tier.reservation.ms (%d): an upload must finish before its reservation expires",
 		c.Tier.UploadDeadline.Milliseconds(), c.Tier.Reservation.Milliseconds())
 	check(c.Tier.ReadAheadBytes <= c.Tier.FetchMemoryBytes, "firn.tier.read.ahead.bytes (%d) must not exceed "+
 		"firn.tier.fetch.memory.bytes (%d)", c.Tier.ReadAheadBytes, c.Tier.FetchMemoryBytes)

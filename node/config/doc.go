@@ -1,6 +1,6 @@
-// Package config turns what files, environment and flags say into a Config, the typed values that a node is started
-// with, and lays over them what is altered while the node runs. Package firn hands the types on under the same names.
+// Package config builds a Config, the typed settings of a node, from files, the environment and flags, and applies
+// dynamic changes on top of it. Package firn re-exports its types.
 //
-// A table in internal/settings says which settings there are, what they mean and which values they take. The table in
-// table.go leads from each setting to its field. A new setting gets a row in both.
+// The table in internal/settings defines each setting, its meaning and its valid values. The table in table.go maps
+// each setting to its field. A new setting needs a row in both.
 package config

@@ -48,8 +48,8 @@ func (l Listener) Endpoint(listening net.Addr, machine func() (string, error)) (
 	if machine != nil && (told.Host == "" || unspecified(told.Host)) {
 		var err error
 		if told.Host, err = machine(); err != nil {
-			return HostPort{}, fmt.Errorf("other machines are to be told how to reach listener %s, and the name of this one "+
-				"cannot be found: add %s://HOST:%d to advertised.listeners (%w)", l.Name, l.Name, told.Port, err)
+			return HostPort{}, fmt.Errorf("listener %s must be advertised to other machines, but this machine's name cannot "+
+				"be determined: add %s://HOST:%d to advertised.listeners (%w)", l.Name, l.Name, told.Port, err)
 		}
 	}
 	return told, nil

@@ -50,7 +50,7 @@ func (c Config) httpLender() (Listener, error) {
 			return l, nil
 		}
 	}
-	return Listener{}, fmt.Errorf("%s: this node opens no listener %s with TLS or SASL: name one of its listeners",
+	return Listener{}, fmt.Errorf("%s: this node has no listener %s with TLS or SASL: specify one of its listeners",
 		httpSecuritySetting, c.HTTPAccess.Listener)
 }
 
@@ -67,17 +67,17 @@ func (r *reader) http(cfg *Config) {
 	}
 	closed := lender.SASL || strings.EqualFold(certificates, "required")
 	noLogin := cfg.HTTPLogins() == "" || lender.TLS && !lender.SASL && strings.EqualFold(certificates, "none")
-	const remedy = "name a listener with SASL or client certificates in " + httpSecuritySetting
+	const remedy = "specify a listener with SASL or client certificates in " + httpSecuritySetting
 	switch {
 	case noLogin && cfg.HTTPAccess.MetricsLogin:
-		r.failAt("firn.http.metrics.auth", errors.New("nobody could log in: "+remedy))
+		r.failAt("firn.http.metrics.auth", errors.New("nobody could authenticate: "+remedy))
 	case noLogin && cfg.Authorization.Enabled:
-		r.settings.note("the HTTP listener serves only health and metrics, as ACLs need a login: %s", remedy)
+		r.settings.note("the HTTP listener serves only health and metrics, because ACLs require authentication: %s", remedy)
 	case cfg.HTTPOnLoopback():
 	case lender.SASL && !lender.TLS:
-		r.settings.warn("the HTTP listener %s takes passwords and tokens without TLS", cfg.HTTPListener)
+		r.settings.warn("the HTTP listener %s accepts passwords and tokens without TLS", cfg.HTTPListener)
 	case !closed && !cfg.Authorization.Enabled:
-		r.settings.warn("the HTTP listener %s is open to other machines, and there is no authentication "+
+		r.settings.warn("the HTTP listener %s is reachable from other machines without authentication "+
 			"(firn.http.write=%t): %s", cfg.HTTPListener, cfg.HTTPAccess.Write, remedy)
 	}
 }

@@ -24,7 +24,8 @@ func (s *Settings) unknown(a assignment) error {
 	case a.kind == fromFlag, a.kind == fromFile && (unsafe != "" || strings.HasPrefix(a.name, settings.Prefix)):
 		return fmt.Errorf("%s: %s", a.origin, reason)
 	case a.kind == fromFile && !looksLikeSetting(a.name): // perhaps a part of a key or a password
-		s.warn("%s is ignored: it is not a setting; if it continues the line above, end that with a backslash", a.origin)
+		s.warn("%s is ignored: it is not a setting; if it continues the previous line, end that line with a backslash",
+			a.origin)
 		s.ignored = append(s.ignored, a.origin)
 		return nil
 	case a.kind == fromFile:
@@ -52,7 +53,7 @@ func (r *reader) refuseZooKeeper(cfg *Config) {
 	for _, a := range given {
 		places = append(places, a.name+" ("+a.origin+")")
 	}
-	r.fail(fmt.Errorf("firn does not use ZooKeeper: remove %s, and ZooKeeper itself. A single broker needs nothing "+
-		"in its place; several need %s and a controller listener, as docs/guides/cluster.md describes",
+	r.fail(fmt.Errorf("firn does not use ZooKeeper: remove %s, and ZooKeeper itself. A single broker needs no "+
+		"replacement; several brokers need %s and a controller listener, as described in docs/guides/cluster.md",
 		strings.Join(places, ", "), votersSetting))
 }

@@ -60,7 +60,7 @@ func (r *reader) useKafkaVolume(cfg *Config) {
 	}
 	table, err := os.ReadFile(c.root + "/proc/self/mountinfo")
 	if err != nil {
-		r.settings.warn("the data is kept in %s, as the mounted volumes are not known: %v", cfg.DataDir, err)
+		r.settings.warn("data is stored in %s because the mounted volumes could not be determined: %v", cfg.DataDir, err)
 		return
 	}
 	var mounted []string

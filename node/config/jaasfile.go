@@ -41,8 +41,8 @@ func (r saslReader) fileOptions(mechanism string) (options map[string]string, ok
 	for _, entry := range section {
 		if mechanism != login.OAuthBearer && !strings.HasPrefix(entry.Module, kafkaModules) &&
 			!strings.HasSuffix(entry.Module, ".Krb5LoginModule") {
-			r.refuse(mechanism, jaasSetting, "JAAS file %s: listener %s: firn loads no Java classes: name only Kafka's own "+
-				"login modules, with their package", r.reader.loginFile.name, r.listener)
+			r.refuse(mechanism, jaasSetting, "JAAS file %s: listener %s: firn does not load Java classes: use only Kafka's "+
+				"own login modules, with their full names", r.reader.loginFile.name, r.listener)
 			return nil, false
 		}
 	}

@@ -51,7 +51,7 @@ func (r *reader) nestDataDir(cfg *Config) {
 		}
 		if !isNew(cfg.DataDir, logDirs[at]) {
 			if shared >= 0 {
-				r.settings.warn("metadata.log.dir (%s) is ignored: the node has data, and keeps its metadata under %s",
+				r.settings.warn("metadata.log.dir (%s) is ignored: the node already has data, and keeps its metadata under %s",
 					metadata.origin, cfg.DataDir)
 			}
 			return

@@ -54,11 +54,11 @@ func (r *reader) listeners(cfg *Config) {
 	for _, client := range clients {
 		if protocols[client.name] == "" {
 			r.failAt(listenersSetting, fmt.Errorf("listener.security.protocol.map has no security protocol for %s; if it is "+
-				"the controller's, name it in controller.listener.names", client.name))
+				"the controller listener, list it in controller.listener.names", client.name))
 		}
 	}
 	if len(clients) == 0 && cfg.Quorum.Roles.Broker {
-		r.failAt(listenersSetting, fmt.Errorf("there is no listener for clients: add %s://HOST:PORT", Plaintext))
+		r.failAt(listenersSetting, fmt.Errorf("there is no client listener: add %s://HOST:PORT", Plaintext))
 		return
 	}
 	advertised := r.advertised(cfg, endpoints, ofControllers)
@@ -86,7 +86,7 @@ func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint, pro
 	for _, controller := range controllers {
 		switch {
 		case listener == nil:
-			r.settings.note("controller listener %s is not opened: a single node has nobody to talk to on it", controller)
+			r.settings.note("controller listener %s is not opened: a single node does not need it", controller)
 		case listener.Name == controller.name:
 			opened = append(opened, controller)
 		default:
@@ -95,8 +95,8 @@ func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint, pro
 	}
 	for _, e := range opened {
 		if !r.settings.authenticates(Listener{Name: e.name}.speaking(protocols[e.name])) && !loopback(e.host) {
-			r.settings.warn("listener %s is open to other machines, and there is no authentication: anybody who reaches "+
-				"it may read, write and delete everything", e)
+			r.settings.warn("listener %s is reachable from other machines without authentication: anyone who can connect may "+
+				"read, write and delete everything", e)
 		}
 	}
 }
@@ -126,12 +126,12 @@ func (r *reader) advertised(cfg *Config, listeners []endpoint, ofControllers []s
 		ofController := slices.Contains(ofControllers, e.name)
 		switch {
 		case !listens && (ofController || !cfg.Quorum.Roles.Broker): // one template serves nodes of both roles
-			r.settings.warn("%s: %s is ignored: it is not among the listeners of this node", setting, e)
+			r.settings.warn("%s: %s is ignored: it is not one of this node's listeners", setting, e)
 		case !listens:
-			r.failAt(setting, fmt.Errorf("%s is not among the listeners: add %[1]s://:PORT to listeners", e.name))
+			r.failAt(setting, fmt.Errorf("%s is not in listeners: add %[1]s://:PORT", e.name))
 		case unspecified(e.host):
-			r.failAt(setting, fmt.Errorf("%s tells clients to connect to %s, which is no address of one machine: name the "+
-				"host as clients reach it, or leave the setting out", e, e.host))
+			r.failAt(setting, fmt.Errorf("%s tells clients to connect to %s, which is not the address of a single machine: "+
+				"use the host name by which clients reach it, or remove the setting", e, e.host))
 		case !ofController || e.host != "" && e.port != 0:
 			found[e.name] = &HostPort{Host: e.host, Port: int32(e.port)}
 		}
@@ -145,7 +145,7 @@ func (r *reader) endpoints(setting string) (endpoints []endpoint, ok bool) {
 	for _, text := range settings.ParseList(r.text(setting)) {
 		e, err := parseEndpoint(text)
 		if err == nil && slices.ContainsFunc(endpoints, func(other endpoint) bool { return other.name == e.name }) {
-			err = fmt.Errorf("%s is there twice", e.name)
+			err = fmt.Errorf("%s is listed twice", e.name)
 		}
 		if err != nil {
 			r.failAt(setting, err)

@@ -31,9 +31,9 @@ func registryURLs(value string) ([]string, error) {
 		parsed, err := url.Parse(text)
 		switch {
 		case strings.Contains(text, "@"):
-			return nil, errors.New("it must have no login: put that into firn.console.schema.registry.user.info")
+			return nil, errors.New("it must not contain credentials: put them in firn.console.schema.registry.user.info")
 		case err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https":
-			return nil, errors.New("it must be URLs such as http://registry:8081")
+			return nil, errors.New("it must be a list of URLs such as http://registry:8081")
 		}
 	}
 	return urls, nil

@@ -57,7 +57,7 @@ func (s *Settings) noteStrays(listeners []string) {
 			continue
 		}
 		if !slices.ContainsFunc(listeners, func(l string) bool { return reaches(name, l) }) {
-			s.warn("%s (%s) is ignored: it names no listener of this node (%s), or no mechanism that has such a setting",
+			s.warn("%s (%s) is ignored: it does not name a listener of this node (%s), or a mechanism that has this setting",
 				name, s.values[name].origin, strings.ToLower(strings.Join(listeners, ", ")))
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Settings) checkKey(l Listener) error {
 	if key, _ := s.OfListener(l.Name, "", "ssl.keystore.key"); !l.TLS || location != "" || key != "" {
 		return nil
 	}
-	return fmt.Errorf("%s is a %s listener, and there is no key: set ssl.keystore.location", l.Name, l.Protocol())
+	return fmt.Errorf("%s is a %s listener but has no key: set ssl.keystore.location", l.Name, l.Protocol())
 }
 
 // noteUnusedKeys warns those who take a key store to be enough for TLS.
@@ -103,7 +103,7 @@ func (s *Settings) noteUnusedKeys(cfg *Config) {
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
 		isKey := strings.HasSuffix(name, "ssl.keystore.location") || strings.HasSuffix(name, "ssl.keystore.key")
 		if isKey && s.values[name].text != "" && !cfg.UsesTLS() {
-			s.warn("%s is set, but no listener has TLS: give one the protocol SSL or SASL_SSL", name)
+			s.warn("%s is set, but no listener uses TLS: give one the protocol SSL or SASL_SSL", name)
 			return
 		}
 	}

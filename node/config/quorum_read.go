@@ -32,7 +32,7 @@ func (r *reader) quorum(cfg *Config) {
 	for _, text := range settings.ParseList(r.text(votersSetting)) {
 		voter, err := parseVoter(text)
 		if err == nil && slices.ContainsFunc(q.Voters, func(other Voter) bool { return other.ID == voter.ID }) {
-			err = fmt.Errorf("node %d is there twice: give each voter its own node.id", voter.ID)
+			err = fmt.Errorf("node %d is listed twice: give each voter its own node.id", voter.ID)
 		}
 		r.mistake(votersSetting, err)
 		q.Voters = append(q.Voters, voter)
@@ -54,7 +54,7 @@ func (r *reader) quorum(cfg *Config) {
 		r.failAt(name, set(r.text(name)))
 	}
 	if q.AutoJoin && (len(q.Voters) > 0 || !q.Roles.Controller) {
-		r.settings.warn("controller.quorum.auto.join.enable is ignored: it is for a controller with %s and without %s",
+		r.settings.warn("controller.quorum.auto.join.enable is ignored: it applies to a controller with %s and without %s",
 			serversSetting, votersSetting)
 	}
 	q.BrokerListener = r.brokerListener()
@@ -90,7 +90,7 @@ func checkAddress(entry, address, form string) error {
 	case err != nil || numberErr != nil || host == "" || strings.ContainsAny(host, "@/ "):
 		return fmt.Errorf("%q is not %s", entry, form)
 	case unspecified(host) || number == 0:
-		return fmt.Errorf("%q is no address that other nodes could connect to: name the host and the port of a controller",
+		return fmt.Errorf("other nodes cannot connect to %q: specify the host and port of a controller",
 			entry)
 	}
 	return nil
@@ -102,18 +102,19 @@ func (r *reader) quorumMistakes(cfg *Config) {
 	votes := slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.ID == node })
 	switch {
 	case len(q.Voters)+len(q.Servers) == 0 && !q.Roles.Broker:
-		r.mistake(rolesSetting, fmt.Errorf("a controller must know the others: set %s=%d@HOST:PORT,… to all of them, or %s "+
-			"to the HOST:PORT of some", votersSetting, node, serversSetting))
+		r.mistake(rolesSetting, fmt.Errorf("a controller must know the other controllers: set %s=%d@HOST:PORT,… to all of "+
+			"them, or %s to the HOST:PORT of some", votersSetting, node, serversSetting))
 	case len(q.Voters) > 0 && q.Roles.Controller && !votes:
-		r.mistake(votersSetting, fmt.Errorf("this node has the role controller, and its node.id %d is not among the voters: "+
-			"add %d@HOST:PORT on all nodes, or set %s=broker here", node, node, rolesSetting))
+		r.mistake(votersSetting, fmt.Errorf("this node has the controller role, but its node.id %d is not among the "+
+			"voters: add %d@HOST:PORT on all nodes, or set %s=broker here", node, node, rolesSetting))
 	case votes && !q.Roles.Controller:
-		r.mistake(votersSetting, fmt.Errorf("node.id %d is among the voters, and this node does not have the role "+
-			"controller: give it a node.id of its own, or set %s=broker,controller", node, rolesSetting))
+		r.mistake(votersSetting, fmt.Errorf("node.id %d is among the voters, but this node does not have the controller "+
+			"role: give it another node.id, or set %s=broker,controller", node, rolesSetting))
 	}
 	if q.HeartbeatInterval <= 0 || q.HeartbeatInterval >= q.SessionTimeout {
-		r.mistake("broker.heartbeat.interval.ms", fmt.Errorf("must be above 0 and below broker.session.timeout.ms (%d), or "+
-			"brokers would be fenced between two heartbeats: half of it at most is best", q.SessionTimeout.Milliseconds()))
+		r.mistake("broker.heartbeat.interval.ms", fmt.Errorf("must be greater than 0 and less than "+
+			"broker.session.timeout.ms (%d), or brokers would be fenced between two heartbeats: at most half of it is "+
+			"recommended", q.SessionTimeout.Milliseconds()))
 	}
 }
 
@@ -127,11 +128,11 @@ func (r *reader) controllerListener(
 		i := slices.IndexFunc(all, func(e endpoint) bool { return e.name == name })
 		switch {
 		case i >= 0 && !q.Roles.Controller:
-			r.mistake(listenersSetting, fmt.Errorf("%s is a controller's listener, and this node does not have the "+
-				"role controller: take it out, or set %s=broker,controller", all[i], rolesSetting))
+			r.mistake(listenersSetting, fmt.Errorf("%s is a controller listener, but this node does not have the controller "+
+				"role: remove it, or set %s=broker,controller", all[i], rolesSetting))
 		case i < 0 && q.Roles.Controller:
-			r.mistake(controllersSetting, fmt.Errorf("%s is not among the listeners: add %s://HOST:PORT to listeners, over "+
-				"which other nodes reach this controller", name, name))
+			r.mistake(controllersSetting, fmt.Errorf("%s is not in listeners: add %s://HOST:PORT, so that other nodes can "+
+				"reach this controller", name, name))
 		}
 		r.mistake(protocolsSetting, r.checkController(name, protocols))
 		if i >= 0 && q.Listener == nil {
@@ -162,7 +163,7 @@ func (r *reader) controllerListener(
 // unless a map is set.
 func (r *reader) checkController(name string, protocols map[string]string) error {
 	if _, explicit := r.lookup(protocolsSetting); explicit && protocols[name] == "" {
-		return fmt.Errorf("there is no security protocol for the controller's listener %s: add %s:%s", name, name, Plaintext)
+		return fmt.Errorf("controller listener %s has no security protocol: add %s:%s", name, name, Plaintext)
 	}
 	return nil
 }
@@ -176,17 +177,17 @@ func (r *reader) clientMistakes(cfg *Config, clients []endpoint) {
 		names[i] = client.name
 		r.mistake(votersSetting, q.checkOwnAddress(cfg.NodeID, client))
 		if q.Listener != nil && q.Listener.Address == client.address() && client.port != 0 {
-			r.mistake(listenersSetting, fmt.Errorf("%s has the address of %s: give each listener a port of its own", client,
+			r.mistake(listenersSetting, fmt.Errorf("%s has the same address as %s: give each listener its own port", client,
 				q.Listener.Name))
 		}
 	}
 	if !q.Roles.Broker && len(clients) > 0 {
-		r.mistake(listenersSetting, fmt.Errorf("a node with %s=controller serves no clients: take %s out, or set "+
+		r.mistake(listenersSetting, fmt.Errorf("a node with %s=controller does not serve clients: remove %s, or set "+
 			"%s=broker,controller", rolesSetting, strings.Join(names, " and "), rolesSetting))
 	}
 	if q.Roles.Broker && !slices.Contains(names, q.BrokerListener) {
-		r.mistake(brokerListenerSetting, fmt.Errorf("brokers reach each other over %s, which is no listener for clients of "+
-			"this node: set it to one of %s, the same on all nodes", q.BrokerListener, strings.Join(names, ", ")))
+		r.mistake(brokerListenerSetting, fmt.Errorf("the inter-broker listener %s is not a client listener of this node: "+
+			"set it to one of %s, the same on all nodes", q.BrokerListener, strings.Join(names, ", ")))
 	}
 }
 
@@ -199,7 +200,7 @@ func (q *Quorum) checkOwnAddress(node kafka.BrokerID, client endpoint) error {
 	if at := hostPort(q.Voters[own].Address); at == nil || int(at.Port) != int(client.port) {
 		return nil
 	}
-	return fmt.Errorf("node %d is at %s, which is its port for clients: give the port of its controller listener (%s), "+
+	return fmt.Errorf("node %d is listed at %s, which is its client port: use the port of its controller listener (%s) "+
 		"on all nodes", node, q.Voters[own].Address, q.Listener.Address)
 }
 

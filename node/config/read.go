@@ -57,15 +57,15 @@ func (r *reader) config() Config {
 // doubts warns of what a node starts with and the operator hardly means.
 func (r *reader) doubts(cfg *Config) {
 	if cfg.Cleaner.Enable && cfg.Cleaner.Threads == 0 {
-		r.settings.warn("log.cleaner.threads=0: compacted topics, those of committed offsets among them, only grow")
+		r.settings.warn("log.cleaner.threads=0: compacted topics, including __consumer_offsets, will grow without bound")
 	}
 	switch class := r.text("replica.selector.class"); {
 	case class != "" && class != rackSelector && class != leaderSelector:
-		r.settings.warn("replica.selector.class=%s: firn loads no Java classes, so consumers read from leaders; "+
-			"%s sends them to a replica in their rack", class, rackSelector)
+		r.settings.warn("replica.selector.class=%s: firn does not load Java classes, so consumers read from leaders; %s "+
+			"directs them to a replica in their rack", class, rackSelector)
 	case cfg.ReadByRack && cfg.Rack == "" && r.text("process.roles") != "controller":
-		r.settings.warn("replica.selector.class goes by racks, and broker.rack is not set: " +
-			"consumers read from this broker only what it leads")
+		r.settings.warn("replica.selector.class selects by rack, but broker.rack is not set: consumers read from this " +
+			"broker only the partitions that it leads")
 	}
 }
 
@@ -127,19 +127,20 @@ func (r *reader) checkServes(cfg *Config) {
 	some := func(connections int) bool { return connections > 0 }
 	if limits := cfg.Server.ConnectionLimits; !some(limits.MaxConnectionsPerIP) && !slices.ContainsFunc(
 		slices.Collect(maps.Values(limits.MaxConnectionsPerIPOverrides)), some) {
-		r.failAt("max.connections.per.ip", errors.New("no client could connect: 0 needs addresses that may have some in "+
+		r.failAt("max.connections.per.ip", errors.New("no client could connect: 0 requires at least one allowed address in "+
 			"max.connections.per.ip.overrides"))
 	}
 	if cfg.Server.MaxRequestBytes < leastRequestBytes {
-		r.failAt("socket.request.max.bytes", fmt.Errorf("no client could ask anything: must be at least %d",
+		r.failAt("socket.request.max.bytes", fmt.Errorf("no client could send a request: must be at least %d",
 			leastRequestBytes))
 	}
 	if cfg.Server.IdleTimeout <= leastIdleTime {
-		r.failAt("connections.max.idle.ms", fmt.Errorf("clients would be cut off before they ask: must be above %d, or -1",
+		r.failAt("connections.max.idle.ms", fmt.Errorf("clients would be disconnected before they send a request: must be "+
+			"greater than %d, or -1",
 			leastIdleTime.Milliseconds()))
 	}
 	if cfg.Groups.Classic.MinSessionTimeout > cfg.Groups.Classic.MaxSessionTimeout {
-		r.failAt("group.min.session.timeout.ms", errors.New("no consumer could join a group: it must not be above "+
+		r.failAt("group.min.session.timeout.ms", errors.New("no consumer could join a group: must not exceed "+
 			"group.max.session.timeout.ms"))
 	}
 }

@@ -23,8 +23,8 @@ func rebalanceRows(c *Config) []row {
 func (r *reader) refuseThoseOfTheCluster() {
 	for _, name := range []string{settings.CordonedBrokers, settings.ReassignNote} {
 		if r.text(name) != "" {
-			r.fail(fmt.Errorf("%s is kept by firn broker drain and firn reassign while the cluster runs: "+
-				"take it out of the node's configuration", name))
+			r.fail(fmt.Errorf("%s is managed by firn broker drain and firn reassign while the cluster runs: remove it from "+
+				"the node's configuration", name))
 		}
 	}
 }

@@ -54,7 +54,7 @@ func codec(text string) (record.Codec, error) {
 	number, err := settings.ParseInt(text)
 	codec := record.Codec(number)
 	if err == nil && (int32(codec) != number || !codec.Known()) {
-		err = fmt.Errorf("must be the number of a codec, 0 for none up to 4 for zstd, not %d", number)
+		err = fmt.Errorf("must be a codec id from 0 (none) to 4 (zstd), not %d", number)
 	}
 	return codec, err
 }

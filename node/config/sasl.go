@@ -66,7 +66,7 @@ func (r *reader) sasl(cfg *Config) {
 		s.Listeners[cfg.Quorum.Listener.Name] = *ofControllers
 	}
 	if len(given) > 0 && len(s.Listeners) == 0 && !cfg.Quorum.ToControllers.SASL {
-		r.settings.warn("%s is set, but no listener asks for a login: give one the protocol SASL_SSL or SASL_PLAINTEXT",
+		r.settings.warn("%s is set, but no listener uses SASL: give one the protocol SASL_SSL or SASL_PLAINTEXT",
 			given[0])
 	}
 }
@@ -88,8 +88,8 @@ func (r *reader) saslSettings() (given []string) {
 		}
 		given = append(given, name)
 		if setting.Type == settings.Class && !slices.Contains(known, value) {
-			r.failAt(name, errors.New("firn loads no Java classes and does the work of Kafka's own only: take the setting "+
-				"out to have passwords checked against sasl.jaas.config, tokens against sasl.oauthbearer.jwks.endpoint.url"))
+			r.failAt(name, errors.New("firn does not load Java classes and implements only Kafka's built-in handlers: remove "+
+				"the setting to check passwords against sasl.jaas.config and tokens against sasl.oauthbearer.jwks.endpoint.url"))
 		}
 	}
 	return given
@@ -98,7 +98,8 @@ func (r *reader) saslSettings() (given []string) {
 func (r *reader) warnOfClearText(listener Listener, config login.Config) {
 	for _, mechanism := range []string{login.Plain, login.OAuthBearer} {
 		if !listener.TLS && !loopback(hostOf(listener.Address)) && slices.Contains(config.Mechanisms, mechanism) {
-			r.settings.warn("listener %s offers %s without TLS: who sees the network can log in as its users; use SASL_SSL",
+			r.settings.warn("listener %s offers %s without TLS: anyone who can read the network traffic can authenticate as "+
+				"its users; use SASL_SSL",
 				listener.Name, mechanism)
 		}
 	}
@@ -119,7 +120,8 @@ func (r *reader) addScram(cfg *Config, arguments []string) {
 func (c Config) validateSASL() error {
 	for _, listener := range c.Listeners {
 		if _, configured := c.SASL.Listeners[listener.Name]; listener.SASL && !configured {
-			return fmt.Errorf("listener %s has SASL and no mechanisms: give it its protocol by the settings", listener.Name)
+			return fmt.Errorf("listener %s uses SASL but has no mechanisms: configure its protocol through the settings",
+				listener.Name)
 		}
 	}
 	return nil
@@ -176,16 +178,17 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 	config := login.Config{FailureDelay: failureDelay, MaxSession: map[string]time.Duration{}}
 	r.fill("", row{"sasl.server.max.receive.size", into(&config.MaxFrameBytes, integer)})
 	if config.MaxFrameBytes < leastRequestBytes {
-		r.refuse("", "sasl.server.max.receive.size", "no client could log in: must be at least %d", leastRequestBytes)
+		r.refuse("", "sasl.server.max.receive.size", "no client could authenticate: must be at least %d", leastRequestBytes)
 	}
 	known := knownMechanisms()
 	others := slices.DeleteFunc(slices.Clone(mechanisms), func(m string) bool { return m == "GSSAPI" })
 	if len(others) > 0 && len(others) < len(mechanisms) {
-		r.reader.settings.warn("listener %s does not offer GSSAPI: firn has no Kerberos", r.listener)
+		r.reader.settings.warn("listener %s does not offer GSSAPI: firn does not support Kerberos", r.listener)
 		mechanisms = others
 	}
 	if len(mechanisms) == 0 || slices.ContainsFunc(mechanisms, func(m string) bool { return !slices.Contains(known, m) }) {
-		r.refuse("", mechanismsSetting, "listener %s needs some of %s, and no others: firn has no Kerberos (GSSAPI)",
+		r.refuse("", mechanismsSetting, "listener %s requires one or more of %s, and no others: firn does not support "+
+			"Kerberos (GSSAPI)",
 			r.listener, strings.Join(known, ", "))
 		return config
 	}
@@ -212,7 +215,7 @@ func (r saslReader) options(mechanism string) (options map[string]string, ok boo
 	}
 	entry, err := jaas.Parse(text)
 	if err == nil && !strings.HasPrefix(entry.Module, kafkaModules) {
-		err = errors.New("firn loads no Java classes: name one of Kafka's own login modules, with its package")
+		err = errors.New("firn does not load Java classes: use one of Kafka's own login modules, with its full name")
 	}
 	if err != nil {
 		r.refuse(mechanism, jaasSetting, "%w", err)
@@ -240,7 +243,7 @@ func (r saslReader) passwords() map[string]login.Secret {
 		}
 	}
 	if ok && len(passwords) == 0 {
-		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN and has no users for it%s: set %s", r.listener,
+		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN but has no users for it%s: set %s", r.listener,
 			r.reader.loginHint, r.entry(login.Plain, `user_NAME="PASSWORD"`))
 	}
 	return passwords
@@ -251,15 +254,16 @@ func (r saslReader) client(setting string, own *login.Config) *login.Client {
 	mechanism := strings.ToUpper(r.text("", setting))
 	if !slices.Contains([]string{login.ScramSHA512, login.ScramSHA256, login.Plain}, mechanism) ||
 		own != nil && !slices.Contains(own.Mechanisms, mechanism) {
-		r.refuse("", setting, "nodes log in to each other at %s: it must be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, and "+
-			"be in %s", r.listener, mechanismsSetting)
+		r.refuse("", setting, "nodes authenticate to each other on %s: it must be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, "+
+			"and be listed in %s", r.listener, mechanismsSetting)
 		return nil
 	}
 	options, ok := r.options(mechanism)
 	client := &login.Client{Mechanism: mechanism, User: options["username"], Password: login.Secret(options["password"])}
 	if ok && (client.User == "" || client.Password == "") {
 		ok = false
-		r.refuse(mechanism, jaasSetting, "this node has no user to log in to others with%s: set %s", r.reader.loginHint,
+		r.refuse(mechanism, jaasSetting, "this node has no credentials to authenticate to other nodes%s: set %s",
+			r.reader.loginHint,
 			r.entry(mechanism, `username="NAME" password="PASSWORD"`))
 	}
 	if !ok {

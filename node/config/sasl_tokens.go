@@ -33,15 +33,15 @@ func (r saslReader) tokens() *login.TokenConfig {
 			r.refuse(login.OAuthBearer, prefix+key, "%s", why)
 		}
 	}
-	need(len(c.Audiences) > 0 || anyAudience, "expected.audience", "tokens for any other service would let their "+
-		"holders in: set it, or "+prefix+"allow.unverified.audience=true")
-	need(c.Issuer != "" || anyIssuer, "expected.issuer", "tokens of all issuers that share the keys would let their "+
-		"holders in: set it, or "+prefix+"allow.unverified.issuer=true")
+	need(len(c.Audiences) > 0 || anyAudience, "expected.audience", "tokens issued for any other service would be "+
+		"accepted: set it, or "+prefix+"allow.unverified.audience=true")
+	need(c.Issuer != "" || anyIssuer, "expected.issuer", "tokens from any issuer that shares the keys would be "+
+		"accepted: set it, or "+prefix+"allow.unverified.issuer=true")
 	need(c.ClockSkew >= 0, "clock.skew.seconds", "must be at least 0")
 	need(c.SubjectClaim != "", "sub.claim.name", "must name a claim")
 	if c.KeySet != nil && c.KeySet.Scheme == "http" && !loopback(c.KeySet.Hostname()) {
-		r.reader.settings.warn("%sjwks.endpoint.url of listener %s has no TLS: who can change its answers can log in as "+
-			"anybody; use https", prefix, r.listener)
+		r.reader.settings.warn("%sjwks.endpoint.url of listener %s does not use TLS: anyone who can alter its responses "+
+			"can authenticate as any user; use https", prefix, r.listener)
 	}
 	return c
 }
@@ -51,8 +51,8 @@ func keySetURL(text string) (*url.URL, error) {
 	if err == nil && (at.Scheme == "file" || at.Host != "" && (at.Scheme == "https" || at.Scheme == "http")) {
 		return at, nil
 	}
-	return nil, errors.New("OAUTHBEARER takes signed tokens only and needs the issuer's keys: https://HOST/PATH or " +
-		"file:///PATH is expected")
+	return nil, errors.New("OAUTHBEARER accepts only signed tokens and requires the issuer's keys: expected " +
+		"https://HOST/PATH or file:///PATH")
 }
 
 // issuerTLS is how the issuer's keys are fetched. As in Kafka, ssl.* options of the login module say so.

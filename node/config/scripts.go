@@ -111,8 +111,8 @@ func (r *reader) deriveListeners(cfg *Config) {
 		derived = Plaintext + "://:9092" // that image leaves Kafka's default
 	}
 	if hasData(cfg) && !exists(cfg.MetadataDir, MarkerName) {
-		r.settings.warn("%s is set without listeners. This node has data, so it listens only on %s as before; to listen "+
-			"as Kafka's images do, set KAFKA_LISTENERS=%s", advertised.origin, r.text(listenersSetting), derived)
+		r.settings.warn("%s is set without listeners. This node already has data, so it listens only on %s as before; to "+
+			"listen as Kafka's images do, set KAFKA_LISTENERS=%s", advertised.origin, r.text(listenersSetting), derived)
 		return
 	}
 	r.settings.needsMarker = true

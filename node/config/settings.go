@@ -107,7 +107,7 @@ func (s *Settings) accept(a assignment) error {
 		if strings.HasPrefix(a.name, "zookeeper.") && strings.TrimSpace(a.value) != "" {
 			s.zooKeeper = append(s.zooKeeper, a)
 		}
-		s.warn("%s (%s) is ignored, Kafka 4.4 no longer has it: %s", a.name, a.origin, setting.Doc)
+		s.warn("%s (%s) is ignored because Kafka 4.4 has removed it: %s", a.name, a.origin, setting.Doc)
 		return nil
 	case leftBlank(setting, a.value):
 		return nil
@@ -136,7 +136,7 @@ func (s *Settings) judge() error {
 		value := s.values[name]
 		setting.Sensitive = setting.Sensitive || s.Hides(name)
 		if setting.Effect == settings.Refused && !harmless(setting, value.text) {
-			errs = append(errs, fmt.Errorf("%s: %s is refused: %s", value.origin, name, notSupported))
+			errs = append(errs, fmt.Errorf("%s: %s is rejected: %s", value.origin, name, notSupported))
 			continue
 		}
 		if harmless(setting, value.text) {
@@ -145,15 +145,15 @@ func (s *Settings) judge() error {
 		if err := setting.ValidateBroker(value.text); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", value.origin, err))
 		} else if settings.InQuotes(value.text) {
-			s.warn("%s (%s) is in quotes, which belong to the value, as in Kafka; write it without them if that is not meant",
+			s.warn("%s (%s) is in quotes, which are part of the value, as in Kafka; remove them if that is not intended",
 				name, value.origin)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-const notSupported = "firn loads no Java classes, and a node that ignored the setting might let the wrong clients " +
-	"in; take it out"
+const notSupported = "firn does not load Java classes, and ignoring this setting could admit unauthorized clients; " +
+	"remove it"
 
 // harmless tells whether a security setting says what holds anyway: nothing, or Kafka's default.
 func harmless(setting settings.Setting, value string) bool {
@@ -172,7 +172,7 @@ func (s *Settings) joinNodeID() error {
 	broker, brokerSet := s.values["broker.id"]
 	switch {
 	case nodeSet && brokerSet && node.text != broker.text:
-		return fmt.Errorf("%s: broker.id is the older name of node.id and must have the same value (%s), not %s",
+		return fmt.Errorf("%s: broker.id is the old name of node.id and must have the same value (%s), not %s",
 			broker.origin, node.text, broker.text)
 	case nodeSet:
 		s.values["broker.id"] = node
@@ -201,10 +201,10 @@ func (s *Settings) noteEffects() {
 		}
 	}
 	if len(later) > 0 {
-		s.note("accepted, but not acting yet: %s", strings.Join(later, ", "))
+		s.note("accepted, but not implemented yet: %s", strings.Join(later, ", "))
 	}
 	if len(without) > 0 {
-		s.note("accepted, without effect here: %s", strings.Join(without, ", "))
+		s.note("accepted, but without effect in firn: %s", strings.Join(without, ", "))
 	}
 }
 

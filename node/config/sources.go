@@ -93,7 +93,7 @@ func parseFlags(set []string, dataDir string) ([]assignment, error) {
 	for _, text := range set {
 		name, value, found := strings.Cut(text, "=")
 		if name = strings.TrimSpace(name); !found || name == "" {
-			return nil, fmt.Errorf("--set %q: KEY=VALUE is expected", text)
+			return nil, fmt.Errorf("--set %q: expected KEY=VALUE", text)
 		}
 		assignments = append(assignments, assignment{name: name, value: value, origin: "--set"})
 	}

@@ -1,5 +1,5 @@
-// Package coordination gives the coordinators of groups and transactions what they work with on a node: the journals
-// that this broker leads, the topics and settings of the metadata, a store for their views, and markers in partitions.
-// A node makes Coordinators and tells them what happens. How groups and transactions behave is the business of
-// broker/group and broker/txn.
+// Package coordination connects the group and transaction coordinators to a node: the internal topic partitions that
+// this broker leads, the topics and settings in the metadata, a store for coordinator state, and the writing of
+// transaction markers. A node creates Coordinators and notifies them of changes. The behaviour of groups and
+// transactions is in broker/group and broker/txn.
 package coordination

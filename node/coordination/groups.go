@@ -28,7 +28,7 @@ func (c *Coordinators) intervalsAt(img *image.Image) *groupIntervals {
 	all := &groupIntervals{broker: bounds.Default, own: map[string]consumer.Intervals{}}
 	for _, name := range img.GroupConfigNames() {
 		unfit := func(setting string, err error) {
-			c.options.Logger.Error("a setting does not fit any more and is passed over",
+			c.options.Logger.Error("ignoring a setting that is no longer valid",
 				"group", name, "setting", setting, "err", err)
 		}
 		all.own[name] = config.IntervalsOfGroup(bounds, img.GroupConfig(name), unfit)
@@ -51,7 +51,7 @@ func (c *Coordinators) applyGroupSettings(img *image.Image, delta image.Delta) {
 			}
 		}
 		if len(idle) > 0 {
-			c.options.Logger.Info("a group has settings that do not act here", "group", name, "settings", idle)
+			c.options.Logger.Info("group has settings that have no effect in firn", "group", name, "settings", idle)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (j joiner) AddPartitions(ctx context.Context, id string, producer txn.Produ
 	case j.broker:
 		return j.here.AddPartitions(ctx, id, producer, partitions, verifyOnly)
 	case kafka.NoBroker:
-		err = fmt.Errorf("the coordinator of %q has no leader: %w", id, kafka.CoordinatorNotAvailable)
+		err = fmt.Errorf("the coordinator partition of %q has no leader: %w", id, kafka.CoordinatorNotAvailable)
 	default:
 		var errs []error
 		if errs, err = j.ask(ctx, leader, joinRequest(id, producer, partitions, verifyOnly), partitions); err == nil {
@@ -96,7 +96,7 @@ func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, request *kmsg.Ad
 		}
 	}
 	if len(errs) != len(partitions) {
-		return nil, fmt.Errorf("broker %d has answered for %d partitions, and was asked about %d: %w",
+		return nil, fmt.Errorf("broker %d responded for %d partitions, expected %d: %w",
 			leader, len(errs), len(partitions), kafka.CoordinatorNotAvailable)
 	}
 	return errs, nil

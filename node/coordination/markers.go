@@ -122,12 +122,12 @@ func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Mar
 // readMarked reads the answer to a request with one partition for each marker.
 func readMarked(response *kmsg.WriteTxnMarkersResponse, indexes []int, errs []error) error {
 	if len(response.Markers) != len(indexes) {
-		return fmt.Errorf("%d markers were answered, and %d were sent", len(response.Markers), len(indexes))
+		return fmt.Errorf("received responses for %d markers, expected %d", len(response.Markers), len(indexes))
 	}
 	for n, i := range indexes {
 		topics := response.Markers[n].Topics
 		if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-			return errors.New("the answer to a marker is not of one partition")
+			return errors.New("the response to a marker does not have exactly one partition")
 		}
 		if code := kafka.Errno(topics[0].Partitions[0].ErrorCode); code != kafka.None {
 			errs[i] = code
@@ -151,10 +151,10 @@ func (m markers) confirmGone(ctx context.Context, list []txn.Marker, topics []ka
 		}
 		switch {
 		case newest != nil:
-			errs[i] = fmt.Errorf("whether %s exists: %s: %w", list[i].Partition, newest.Error(),
+			errs[i] = fmt.Errorf("check whether %s exists: %s: %w", list[i].Partition, newest.Error(),
 				kafka.CoordinatorNotAvailable)
 		case m.exists(list[i].Partition, topics[i]):
-			errs[i] = fmt.Errorf("%s is not known everywhere yet: %w", list[i].Partition, kafka.NotLeaderOrFollower)
+			errs[i] = fmt.Errorf("%s is not known to all brokers yet: %w", list[i].Partition, kafka.NotLeaderOrFollower)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 		}
 		findings, err := c.inquire(ctx, suspects)
 		if err != nil {
-			c.options.Logger.Debug("the coordinators cannot be asked about open transactions", "err", err)
+			c.options.Logger.Debug("failed to query the coordinators about open transactions", "err", err)
 			continue
 		}
 		c.endOrphans(ctx, suspects, findings)
@@ -116,7 +116,7 @@ func (c *Coordinators) endOrphans(
 		if !suspects[open] || !orphan {
 			continue
 		}
-		c.options.Logger.Warn("a transaction that no coordinator would end is ended by its partition's leader",
+		c.options.Logger.Warn("partition leader is completing a hanging transaction that no coordinator owns",
 			"partition", open.TopicPartition.String(), "producer", open.ProducerID, "from", open.FirstOffset,
 			"committed", end == record.Commit)
 		markers = append(markers, replica.Marker{

@@ -49,7 +49,7 @@ func (p *Parts) Run(name string, run func(context.Context) error) {
 		defer close(started.done)
 		err := run(ctx)
 		if err == nil && ctx.Err() == nil {
-			err = errors.New("it ended by itself")
+			err = errors.New("it exited unexpectedly")
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
 			p.Fail(fmt.Errorf("%s: %w", name, err))
@@ -68,7 +68,7 @@ func (p *Parts) OnClose(name string, fn func() error) {
 // Fail reports a failure after which the node must stop. The first one counts.
 func (p *Parts) Fail(err error) {
 	p.fail.Do(func() {
-		p.logger.Error("the node must stop", "err", err)
+		p.logger.Error("shutting down after a fatal error", "err", err)
 		p.cause = err
 		close(p.failed)
 	})

@@ -30,8 +30,8 @@ func (r *restoration) build(ctx context.Context) error {
 	defer giveUp(nil)
 	files.Waiting = func(meta *metastore.Store) (end func()) {
 		if sharesMetadata(meta.Image(), files.Config.NodeID) { // and would wait for the others for ever
-			giveUp(fmt.Errorf("node %d is part of a cluster of several nodes, and single topics can only be added to a node "+
-				"that is a cluster by itself: restore them into other directories", files.Config.NodeID))
+			giveUp(fmt.Errorf("node %d belongs to a cluster of several nodes, but individual topics can be restored only into "+
+				"a single-node cluster: restore them into other directories", files.Config.NodeID))
 		}
 		return func() {}
 	}
@@ -80,16 +80,17 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 func (r *restoration) checkTarget(img *image.Image) error {
 	r.cluster = img.ClusterID
 	if r.cluster == r.plan.Cluster {
-		return fmt.Errorf("the directories belong to cluster %s itself: there is nothing to restore, start it with "+
-			"`firn serve`", r.cluster.Hex())
+		return fmt.Errorf("the directories already belong to cluster %s: there is nothing to restore; start it with `firn "+
+			"serve`", r.cluster.Hex())
 	}
 	for i := range r.plan.Topics {
 		topic := &r.plan.Topics[i]
 		if _, exists := img.Topic(topic.Name); exists {
-			return fmt.Errorf("topic %s exists here already: delete it first, or restore into other directories", topic.Name)
+			return fmt.Errorf("topic %s already exists on this node: delete it first, or restore into other directories",
+				topic.Name)
 		}
 		if _, exists := img.TopicByID(topic.ID); exists {
-			return fmt.Errorf("topic %s exists here already under another name", topic.Name)
+			return fmt.Errorf("topic %s already exists on this node under another name", topic.Name)
 		}
 	}
 	return nil
@@ -110,7 +111,7 @@ func (r *restoration) claim(ctx context.Context) error {
 	}
 	var taken *checkpoint.TakenError
 	if errors.As(err, &taken) {
-		return fmt.Errorf("%w: restore that one; or, if it never came to life, give --take-over %s", err,
+		return fmt.Errorf("%w: restore that cluster instead, or, if it never started, use --take-over %s", err,
 			taken.Successor.Hex())
 	}
 	if err != nil {
@@ -126,7 +127,7 @@ func (r *restoration) claim(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("cluster %s goes on writing checkpoints: stop it", r.plan.Cluster.Hex())
+	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
 }
 
 // restoreSettings restores what belongs to no topic. Added to another cluster, only producer ids matter.

@@ -1,4 +1,4 @@
-// Package restore makes the directories of a node from its bucket alone, as a plan of tiering/restore says. It makes
-// metadata and logs on the first stage of a node, and commits the offsets of groups as a client of a whole one. It also
-// makes the only voter of a cluster of a node that is left.
+// Package restore creates a node's directories from its bucket alone, following a plan from tiering/restore. It creates
+// the metadata and logs on the node's first stage, and commits group offsets as a client of a complete node. It also
+// recovers a lost quorum by making a surviving node the only voter.
 package restore

@@ -56,6 +56,6 @@ func (r *RecoverReport) judgeLogs(own metastore.Position, logs []metastore.Other
 	if longest == own {
 		return nil
 	}
-	return fmt.Errorf("node %d has the longest metadata log, up to %s, and this one ends at %s: recover node %d",
+	return fmt.Errorf("node %d has the longest metadata log, up to %s, and this node's ends at %s: recover node %d",
 		r.Longest, longest, own, r.Longest)
 }

@@ -102,7 +102,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		}
 	}
 	if slices.Contains(options.Lost, cfg.NodeID) {
-		return nil, fmt.Errorf("node %d is this one: name the nodes that are lost", cfg.NodeID)
+		return nil, fmt.Errorf("node %d is this node: specify the nodes that are lost", cfg.NodeID)
 	}
 	files := node.BaseOptions(cfg, deps)
 	files.Registerer = prometheus.NewRegistry() // the metrics of this work are shown nowhere
@@ -190,7 +190,7 @@ func (r *RecoverReport) judgeVoters(
 		if isLost := slices.Contains(options.Lost, voter.ID); !isLost {
 			there++
 		} else if voter.Err == nil {
-			trouble = fmt.Errorf("node %d is not lost: it answers", voter.ID)
+			trouble = fmt.Errorf("node %d is not lost: it is responding", voter.ID)
 		}
 		state := VoterState{Node: int32(voter.ID), Address: voter.Address, Alive: voter.Err == nil && !voter.Own}
 		switch {
@@ -203,7 +203,7 @@ func (r *RecoverReport) judgeVoters(
 			alive++
 		}
 		if trouble == nil && voter.Leader != kafka.NoBroker {
-			trouble = fmt.Errorf("node %d says that node %d leads the cluster: start this node, and it follows", voter.ID,
+			trouble = fmt.Errorf("node %d reports that node %d is the controller: start this node, and it will rejoin", voter.ID,
 				voter.Leader)
 		}
 		r.Voters = append(r.Voters, state)
@@ -212,13 +212,15 @@ func (r *RecoverReport) judgeVoters(
 	case left.Unfinished():
 		return nil // it cannot start as it is, and was allowed to begin
 	case len(voters) == 1 && voters[0].Own:
-		return errors.New("this node is the only voter: start it, and it goes on")
+		return errors.New("this node is the only voter: start it, and the cluster will continue")
 	case trouble != nil:
 		return trouble
 	case alive > len(voters)/2:
-		return fmt.Errorf("%d of the %d voters are there, this node among them: start it, and they go on", alive, len(voters))
+		return fmt.Errorf("%d of the %d voters are available, including this node: start it, and the quorum will form",
+			alive, len(voters))
 	case options.Execute && there > len(voters)/2:
-		return fmt.Errorf("%d of the %d voters are not among the lost nodes: start them, and they go on", there, len(voters))
+		return fmt.Errorf("%d of the %d voters are not among the lost nodes: start them, and the quorum will form",
+			there, len(voters))
 	}
 	return nil
 }
@@ -228,7 +230,7 @@ func judgeOthers(own metastore.Position, others []metastore.Position) error {
 		return nil
 	}
 	if furthest := slices.MaxFunc(others, metastore.Position.Compare); furthest.Compare(own) > 0 {
-		return fmt.Errorf("the log of another node goes up to %s, and this one to %s: recover that node", furthest, own)
+		return fmt.Errorf("another node's log ends at %s, and this node's at %s: recover that node", furthest, own)
 	}
 	return nil
 }
@@ -238,9 +240,9 @@ func controllerAddress(cfg config.Config) (string, error) {
 	listener, voters := cfg.Quorum.Listener, cfg.Quorum.Voters
 	named := len(voters) == 0 || slices.ContainsFunc(voters, func(v config.Voter) bool { return v.ID == cfg.NodeID })
 	if !cfg.Quorum.Roles.Controller || listener == nil || listener.Advertised == nil || !named {
-		return "", fmt.Errorf("other nodes could not reach this one as their controller: give it process.roles=broker,"+
-			"controller, a listener that controller.listener.names names, and %d@HOST:PORT in controller.quorum.voters, there "+
-			"and on all other nodes", cfg.NodeID)
+		return "", fmt.Errorf("other nodes could not reach this node as their controller: give it "+
+			"process.roles=broker,controller, a listener named in controller.listener.names, and %d@HOST:PORT in "+
+			"controller.quorum.voters on it and on all other nodes", cfg.NodeID)
 	}
 	return listener.Advertised.String(), nil
 }
@@ -258,7 +260,7 @@ func (r *RecoverReport) findHistory(
 	}
 	topics, added, err := plan.Continue(ctx, bucket, left)
 	if err != nil {
-		return nil, fmt.Errorf("look for what the bucket has: %w", err)
+		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}
 	for i := range topics {
 		for j := range topics[i].Partitions {

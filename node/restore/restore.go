@@ -127,8 +127,8 @@ func (r *restoration) lookAtTarget() error {
 	}
 	r.existing = used != ""
 	if r.existing && len(r.options.Topics) == 0 && !r.options.DryRun {
-		return fmt.Errorf("%s holds data: a cluster is restored into directories that are empty or missing, so give "+
-			"another --data-dir, or move that one away; --topic adds single topics to a stopped node", used)
+		return fmt.Errorf("%s contains data: a cluster can be restored only into empty or missing directories, so use "+
+			"another --data-dir, or move that one away; --topic restores individual topics into a stopped node", used)
 	}
 	return nil
 }
@@ -150,8 +150,8 @@ func mayLead(cfg config.Config) error {
 		return nil
 	}
 	if !cfg.Quorum.Roles.Broker {
-		return errors.New("process.roles=controller leaves the records to other nodes: restore the cluster on one that has " +
-			"both roles, which the others join")
+		return errors.New("a node with process.roles=controller stores no records: restore the cluster on a node with both " +
+			"roles, and let the others join it")
 	}
 	_, err := controllerAddress(cfg)
 	return err
@@ -198,14 +198,14 @@ func (r *restoration) prepare() error {
 	if mark := r.unfinished; mark != nil {
 		successor, err := checkpoint.ParseClusterID(mark.Successor)
 		if err == nil && mark.Cluster != r.plan.Cluster.Hex() {
-			err = fmt.Errorf("it is of cluster %s: remove %s first", mark.Cluster, cfg.MetadataDir)
+			err = fmt.Errorf("it belongs to cluster %s: remove %s first", mark.Cluster, cfg.MetadataDir)
 		}
 		if err != nil {
-			return fmt.Errorf("an earlier restore was not finished: %w", err)
+			return fmt.Errorf("an earlier restore was interrupted: %w", err)
 		}
 		r.cluster = successor
 		if err := r.clear(); err != nil {
-			return fmt.Errorf("remove what an unfinished restore has left: %w", err)
+			return fmt.Errorf("clean up an interrupted restore: %w", err)
 		}
 	}
 	if err := vfs.MkdirAllDurable(fsys, cfg.MetadataDir); err != nil {

@@ -23,11 +23,11 @@ func (t *diskTimer) check(context.Context) {
 	case slow != nil:
 		t.prompt = 0
 		if before.slow == nil {
-			t.options.Logger.Error("a disk hangs or is very slow: this node hands over what it leads", "err", slow)
+			t.options.Logger.Error("disk is hanging or very slow; this node is giving up its leaderships", "err", slow)
 		}
 	case before.slow == nil:
 	case t.prompt > 2*t.options.DiskTimeout:
-		t.options.Logger.Info("the disks respond in time again")
+		t.options.Logger.Info("disks are responding normally again")
 	default:
 		slow = before.slow
 	}
@@ -41,9 +41,9 @@ func (m *Monitor) checkSpace(context.Context) {
 	full := m.options.Disks.Full()
 	m.note(func(f *findings) { f.full = full })
 	if full != nil && before.full == nil {
-		m.options.Logger.Error("a disk is full: this node hands over what it leads", "err", full)
+		m.options.Logger.Error("disk is full; this node is giving up its leaderships", "err", full)
 	} else if full == nil && before.full != nil {
-		m.options.Logger.Info("the disks have space again")
+		m.options.Logger.Info("disks have free space again")
 	}
 	if before.slow == nil || full != nil {
 		return

@@ -180,13 +180,13 @@ func (m *Monitor) Ready() error {
 	sickness, cause := found.disk()
 	switch {
 	case found.isolated:
-		return errors.New("the broker is cut off: it reaches neither the controller nor any other broker")
+		return errors.New("the broker is isolated: it can reach neither the controller nor any other broker")
 	case found.verdict.Fenced:
 		return errors.New("the controller has fenced this broker")
 	case cause == nil:
 		// The broker knows its disks better than a verdict does, which stays while the controllers are down.
 		if found.verdict.Sickness == image.Unreachable && !found.verdict.Needed {
-			return fmt.Errorf("the broker is sick: %s", found.verdict.Sickness)
+			return fmt.Errorf("the broker is unhealthy: %s", found.verdict.Sickness)
 		}
 		return nil
 	case found.verdict.Sickness != image.Healthy && !found.verdict.Needed:
@@ -196,5 +196,5 @@ func (m *Monitor) Ready() error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("the node is sick: %s: %w", sickness, cause)
+	return fmt.Errorf("the node is unhealthy: %s: %w", sickness, cause)
 }

@@ -53,9 +53,9 @@ func (c *contacts) check(context.Context) {
 		found = *f
 	})
 	if found.isolated && !before.isolated {
-		c.options.Logger.Error("this broker is cut off: it reaches neither the controller nor any other broker")
+		c.options.Logger.Error("broker is isolated: it can reach neither the controller nor any other broker")
 	} else if before.isolated && !found.isolated {
-		c.options.Logger.Info("this broker is no longer cut off")
+		c.options.Logger.Info("broker is no longer isolated")
 	}
 	c.route(img, &found, c.isolate(time.Since(found.heard) >= c.options.SessionTimeout))
 }

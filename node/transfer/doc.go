@@ -1,3 +1,3 @@
-// Package transfer copies the history of a single node to another object store, so that other nodes can join it. The
-// node may serve meanwhile. Nothing is deleted, neither here nor there, and an interrupted copy goes on where it was.
+// Package transfer copies the objects of a single node to another object store, so that other nodes can join it. The
+// node may keep serving. Nothing is deleted in either store, and an interrupted copy resumes where it stopped.
 package transfer

@@ -28,7 +28,7 @@ type Source struct {
 func Open(fsys vfs.FS, cfg config.Config) (*Source, error) {
 	meta, err := storage.ReadMetaProperties(fsys, cfg.MetadataDir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no node in %s: name the node's --data-dir or --config", cfg.MetadataDir)
+		return nil, fmt.Errorf("no node found in %s: specify the node's --data-dir or --config", cfg.MetadataDir)
 	}
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ type Report struct {
 func (s *Source) Copy(ctx context.Context, from, to *objectstore.Store, progress func(Report)) (Report, error) {
 	report := Report{Cluster: s.cluster.Hex(), Running: s.lock == nil}
 	if from.String() == to.String() {
-		return report, fmt.Errorf("%s is the object store of this node already", to)
+		return report, fmt.Errorf("%s is already this node's object store", to)
 	}
 	clusters, err := owned(ctx, from, s.cluster)
 	if err == nil {
@@ -77,7 +77,7 @@ func (s *Source) Copy(ctx context.Context, from, to *objectstore.Store, progress
 	}
 	c := copier{from: from, to: to, progress: progress, report: report}
 	if err = c.copy(ctx, clusters); vfs.Full(err) {
-		err = fmt.Errorf("there is no room left in %s: make some, and run the same command again: %w", to, err)
+		err = fmt.Errorf("no space left in %s: free some, and run the same command again: %w", to, err)
 	}
 	return c.report, err
 }
@@ -90,8 +90,8 @@ func owned(ctx context.Context, bucket *objectstore.Store, cluster kafka.UUID) (
 		return nil, err
 	}
 	if shared {
-		return nil, fmt.Errorf("several nodes have their history in %s, and this command copies that of a single node: stop "+
-			"all of them, and copy the whole folder with the tools of the store", bucket)
+		return nil, fmt.Errorf("several nodes have data in %s, but this command copies the data of a single node: stop all "+
+			"of them, and copy the whole prefix with the store's own tools", bucket)
 	}
 	there, err := clustersIn(ctx, bucket)
 	if err != nil {
@@ -104,7 +104,7 @@ func owned(ctx context.Context, bucket *objectstore.Store, cluster kafka.UUID) (
 		case err != nil:
 			return nil, err
 		case id == cluster && owner != cluster:
-			return nil, fmt.Errorf("cluster %s has taken over the history of this node: copy it from there", owner.Hex())
+			return nil, fmt.Errorf("cluster %s has taken over this node's remote data: copy it from that cluster", owner.Hex())
 		case owner == cluster:
 			own = append(own, id)
 		}
@@ -124,15 +124,15 @@ func checkTarget(ctx context.Context, bucket *objectstore.Store, clusters []kafk
 	}
 	for _, id := range there {
 		if !own[id] {
-			return fmt.Errorf("%s has the history of another cluster, %s: give this one a folder of its own, as in "+
-				"s3://BUCKET/FOLDER", bucket, id.Hex())
+			return fmt.Errorf("%s contains the data of another cluster, %s: give this cluster its own prefix, as in "+
+				"s3://BUCKET/PREFIX", bucket, id.Hex())
 		}
 		shared, err := exists(ctx, bucket, markerOf(id))
 		if err != nil {
 			return err
 		}
 		if shared {
-			return fmt.Errorf("several nodes use %s already: what they have there is newer", bucket)
+			return fmt.Errorf("several nodes already use %s, and their data there is newer", bucket)
 		}
 	}
 	return nil

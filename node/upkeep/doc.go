@@ -1,4 +1,4 @@
-// Package upkeep shows retention and the log cleaner the partitions of this broker: a partition's local log and its
-// part in the bucket as one log with one start and one end. A node hands Partitions to both. The package decides
-// nothing: retention and compaction say which records go and which are written anew.
+// Package upkeep presents the partitions of this broker to retention and the log cleaner: a partition's local and
+// remote segments as one log with one start and one end. A node passes Partitions to both. The package makes no
+// decisions: retention and compaction choose which records are deleted or rewritten.
 package upkeep
