@@ -9,7 +9,7 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 
 func authorizerClass(value string) error {
 	if value != "" && value != StandardAuthorizer {
-		return errors.New("firn loads no Java classes: for ACLs use " + StandardAuthorizer)
+		return errors.New("firn does not load Java classes: to enable ACLs, use " + StandardAuthorizer)
 	}
 	return nil
 }
@@ -21,9 +21,9 @@ var authorizerIndex = newIndex(authorizerSettings())
 func authorizerSettings() (settings []Setting) {
 	for _, row := range []row{
 		{"allow.everyone.if.no.acl.found", Boolean, "false", ReadOnly, nil, Acts,
-			"Opens a resource to everybody as long as no ACL covers it."},
+			"Whether everyone may access a resource that no ACL covers."},
 		{"super.users", String, "", ReadOnly, nil, Acts,
-			"Principals that may do everything, with ; between them: User:admin;User:broker."},
+			"Principals that may perform all operations, separated by semicolons: User:admin;User:broker."},
 	} {
 		s := row.setting()
 		s.Synonyms, s.ReadOnly, s.Internal = []string{row.name}, true, true

@@ -113,23 +113,24 @@ func Departures() []Setting {
 
 func departures() map[string]departure {
 	const (
-		noConfiguration = "a node runs without any configuration"
-		dataDirectory   = "everything of a node lies under firn.data.dir unless it is put elsewhere"
-		socketBuffer    = "a fixed size switches the system's own tuning off, which slows fast and distant clients down"
+		noConfiguration = "a node starts without any configuration"
+		dataDirectory   = "all of a node's data is under firn.data.dir unless configured otherwise"
+		socketBuffer    = "a fixed size disables the operating system's automatic tuning, which slows down fast and " +
+			"distant clients"
 	)
 	return map[string]departure{
 		"node.id":                   {"1", noConfiguration},
 		"process.roles":             {"broker,controller", noConfiguration},
 		"controller.listener.names": {"", noConfiguration},
 		"listeners": {"PLAINTEXT://127.0.0.1:9092",
-			"nobody but this machine can reach a node that was not configured: it asks for no login"},
+			"an unconfigured node has no authentication, so only the local machine can reach it"},
 		"log.dir":          {"./firn-data/log", dataDirectory},
 		"metadata.log.dir": {"./firn-data/metadata", dataDirectory},
 		"queued.max.request.bytes": {"1073741824",
-			"what clients may claim of a node's memory is bounded from the start"},
+			"the memory that clients can use is limited by default"},
 		"socket.receive.buffer.bytes":      {"-1", socketBuffer},
 		"socket.send.buffer.bytes":         {"-1", socketBuffer},
-		"remote.log.storage.system.enable": {"true", "the object store is what firn is for"},
+		"remote.log.storage.system.enable": {"true", "tiered storage is firn's main purpose"},
 	}
 }
 
@@ -139,13 +140,13 @@ func familySetting(name string) (Setting, bool) {
 	s.Sensitive = soundsSecret(name)
 	switch {
 	case strings.HasPrefix(name, "rsm.config."):
-		s.Doc = "No Java classes are loaded: the object store is firn.object.store."
+		s.Doc = "firn does not load Java classes. Configure the object store with firn.object.store."
 	case strings.HasPrefix(name, "rlmm.config."):
-		s.Doc = "What is remote is recorded in the metadata of the cluster."
+		s.Doc = "Remote segments are recorded in the cluster's metadata."
 	case ofMetadataTopic(name):
 		s.Doc = MetadataTopicDoc
 	case strings.HasPrefix(name, ListenerPrefix):
-		s.Doc = "Of the settings of one listener, only those of TLS, SASL and the connection limits have an effect."
+		s.Doc = "Only TLS settings, SASL settings and connection limits have an effect per listener."
 		if strings.Contains(name, ".ssl.") || strings.Contains(name, ".sasl.") ||
 			strings.HasSuffix(name, ".principal.builder.class") {
 			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, refusedDoc, Password, true
@@ -158,8 +159,8 @@ func familySetting(name string) (Setting, bool) {
 
 // MetadataTopicDoc tells what becomes of the settings of Kafka's topic for remote metadata, which many files have
 // without the prefix under which Kafka reads them.
-const MetadataTopicDoc = "Kafka reads it with the prefix rlmm.config. only (and those of the storage with " +
-	"rsm.config.); here it is needless in either form: what is remote is recorded in the metadata of the cluster."
+const MetadataTopicDoc = "Kafka reads it only with the prefix rlmm.config. (and storage settings with rsm.config.). " +
+	"firn needs neither form: remote segments are recorded in the cluster's metadata."
 
 func ofMetadataTopic(name string) bool {
 	rest, found := strings.CutPrefix(name, "remote.log.metadata.")
@@ -202,22 +203,22 @@ func CheckBrokerChange(name string, value *string, everywhere bool) error {
 	case setting.Effect == Removed:
 		return refused("%s is not a setting of Kafka 4.4: %s", name, setting.Doc)
 	case setting.Effect == Acts && strings.HasSuffix(name, "store.location"):
-		return refused("%s cannot be changed while the node runs: replace the file, which the node reads again by itself",
+		return refused("%s cannot be changed at run time: replace the file, which the node reloads automatically",
 			name)
 	case setting.ReadOnly:
-		return refused("%s cannot be changed while the node runs: set it in the node's configuration and start again", name)
+		return refused("%s cannot be changed at run time: set it in the node's configuration and restart", name)
 	}
 	if err := setting.ValidateBroker(*value); err != nil {
 		return refused("%w", err)
 	}
 	if nearest := NearestRunning(name, *value); nearest != *value {
-		return refused("invalid value %q for %s: must be at least %s while the broker runs", *value, name, nearest)
+		return refused("invalid value %q for %s: must be at least %s at run time", *value, name, nearest)
 	}
 	if everywhere && setting.Update == PerBroker {
-		return refused("%s can be set for a single broker only, not for all of them", name)
+		return refused("%s can be set only per broker, not cluster-wide", name)
 	}
 	if !everywhere && OfTheCluster(name) {
-		return refused("%s can be set for all brokers only, not for a single one", name)
+		return refused("%s can be set only cluster-wide, not per broker", name)
 	}
 	return nil
 }
@@ -230,7 +231,7 @@ func CheckBrokerDefaults(broker BrokerLookup) error {
 		err = checkLocalRetention(next)
 	}
 	if err != nil {
-		return refused("the defaults of topics: %v", err)
+		return refused("topic defaults: %v", err)
 	}
 	return nil
 }
@@ -260,7 +261,7 @@ func (s Setting) ValidateBroker(value string) error {
 		}
 	case "max.connection.creation.rate":
 		if n, _ := ParseLong(value); n < 1 {
-			return fmt.Errorf("invalid value %q for %s: at least one new connection a second must be allowed, or no client "+
+			return fmt.Errorf("invalid value %q for %s: at least one new connection per second must be allowed, or no client "+
 				"could connect", value, s.Name)
 		}
 	case "log.dir", "log.dirs", "listeners", "advertised.listeners", "process.roles":

@@ -35,7 +35,7 @@ func InQuotes(value string) bool {
 // WithoutQuotes is the end of a message about a value that is wrong, "" unless it is in quotes.
 func WithoutQuotes(value string) string {
 	if InQuotes(value) {
-		return "; write the value without the quotes, which belong to it"
+		return "; remove the quotes, which are part of the value"
 	}
 	return ""
 }
@@ -55,7 +55,7 @@ func checkType(kind Type, value string) error {
 		_, err = ParseDouble(value)
 	case List:
 		if slices.Contains(ParseList(value), "") {
-			err = fmt.Errorf("no entry of the list may be empty")
+			err = fmt.Errorf("the list must not have an empty entry")
 		}
 	}
 	return err
@@ -210,7 +210,7 @@ func notEmpty(value string) error {
 // hostNames allows names of hosts, with a port or without.
 func hostNames(value string) error {
 	if strings.ContainsAny(value, "/* ") {
-		return fmt.Errorf("must be names of hosts, without http:// and without *")
+		return fmt.Errorf("must be host names, without http:// and without *")
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func CheckCordoned(entries, logDirs []string) error {
 			continue
 		}
 		if !slices.ContainsFunc(logDirs, func(dir string) bool { return SameDirectory(entry, dir) }) {
-			return fmt.Errorf("%s: %s is not among log.dirs: list some of them, or * alone", CordonedLogDirs, entry)
+			return fmt.Errorf("%s: %s is not in log.dirs: list some of those directories, or only *", CordonedLogDirs, entry)
 		}
 	}
 	return nil

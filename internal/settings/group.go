@@ -43,7 +43,7 @@ func CheckGroup(overrides map[string]string, broker BrokerLookup) error {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		setting, ok := groupIndex.lookup(name)
 		if !ok {
-			return invalid("unknown setting of groups %s%s", name, suggestion(nearest(name, groupIndex)))
+			return invalid("unknown group setting %s%s", name, suggestion(nearest(name, groupIndex)))
 		}
 		if err := setting.Validate(overrides[name]); err != nil {
 			return invalid("%w", err)

@@ -24,9 +24,9 @@ type groupRow struct {
 // groupRows are the settings of GroupConfig in Kafka 4.4.
 func groupRows() []groupRow {
 	const (
-		noShares  = "Accepted as Kafka does; it has no effect, as share groups are not served."
-		noStreams = "Accepted as Kafka does; it has no effect, as groups of the streams protocol are not served."
-		here      = "Assignors run where the group is kept; there is nothing to be offloaded."
+		noShares  = "Accepted as in Kafka, but has no effect because share groups are not supported."
+		noStreams = "Accepted as in Kafka, but has no effect because streams groups are not supported."
+		here      = "Assignors run on the group's coordinator and are never offloaded."
 	)
 	of := func(kind, name string) string { return "group." + kind + "." + name }
 	bounded := func(kind, name, standard string, least int64, effect Effect, doc string) groupRow {
@@ -35,11 +35,11 @@ func groupRows() []groupRow {
 	}
 	return []groupRow{
 		bounded("consumer", "session.timeout.ms", "45000", 1, Acts,
-			"Milliseconds of silence after which a member of the consumer protocol is removed (KIP-848)."),
+			"Session timeout in milliseconds for members of the consumer protocol (KIP-848)."),
 		bounded("consumer", "heartbeat.interval.ms", "5000", 1, Acts,
-			"Milliseconds between two heartbeats of a member of the consumer protocol (KIP-848)."),
+			"Heartbeat interval in milliseconds for members of the consumer protocol (KIP-848)."),
 		bounded("consumer", "assignment.interval.ms", "1000", 0, Acts,
-			"Milliseconds at least between two assignments of a group of the consumer protocol (KIP-848)."),
+			"Minimum milliseconds between two assignments of a consumer protocol group (KIP-848)."),
 		{"consumer.assignor.offload.enable", Boolean, "true", of("consumer", "assignor.offload.enable"), "", "", nil,
 			NoEffect, here},
 
@@ -100,7 +100,7 @@ func shareOffsetReset(value string) error {
 		strings.ContainsAny(duration, "0123456789"):
 		return nil
 	}
-	return errors.New("must be earliest, latest, or by_duration: with a duration of ISO 8601, such as by_duration:PT1H")
+	return errors.New("must be earliest, latest, or by_duration: with an ISO 8601 duration, such as by_duration:PT1H")
 }
 
 // isoDuration is a duration as java.time.Duration reads it, from 0 on.
@@ -109,7 +109,7 @@ var isoDuration = regexp.MustCompile(`(?i)^\+?p(\+?\d+d)?(t(\+?\d+h)?(\+?\d+m)?(
 // noRepetition allows lists without an entry that is there twice.
 func noRepetition(value string) error {
 	if len(ParseList(value)) < strings.Count(value, ",")+1 && value != "" {
-		return errors.New("must have no entry twice")
+		return errors.New("must not have duplicate entries")
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func noRepetition(value string) error {
 // deadLetterTopic allows the names that are not those of internal topics.
 func deadLetterTopic(value string) error {
 	if strings.HasPrefix(value, "__") {
-		return fmt.Errorf("must not begin with __")
+		return fmt.Errorf("must not start with __")
 	}
 	return nil
 }

@@ -8,65 +8,67 @@ const Prefix = "firn."
 func ownRows() []row {
 	return []row{
 		{"firn.data.dir", String, "./firn-data", ReadOnly, notEmpty, Acts,
-			"The directory under which everything of the node lies: log, metadata, bucket, cache."},
+			"The directory for all of the node's data that has no location of its own: log, metadata, bucket, cache."},
 		{"firn.initial.version", Short, "-1", ReadOnly, atLeast(-1), Acts,
 			"The feature level at which a new cluster starts, so that nodes of an older release can join it; -1 is the " +
-				"highest level that all its founding voters know. It has no effect on an existing cluster."},
+				"highest level that all initial voters support. It has no effect on an existing cluster."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
-			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, minio:// likewise, or " +
+			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, the same with minio://, or " +
 				"file:///DIRECTORY. All nodes of a cluster need the same store."},
 		{"firn.bootstrap.user.file", String, "", ReadOnly, nil, Acts,
-			"A file with a line NAME:PASSWORD for each SCRAM user that the cluster gets if it has none when the node starts."},
+			"A file with one NAME:PASSWORD line for each SCRAM user to create if the cluster has no users at startup."},
 		{"firn.remote.storage.default", Boolean, "false", ReadOnly, nil, Acts,
-			"Whether a new topic that does not say otherwise, and whose settings allow it, gets remote.storage.enable=true; " +
-				"true where firn.object.store is set. Internal topics never do."},
+			"Whether new topics get remote.storage.enable=true by default, if their settings allow it. True if " +
+				"firn.object.store is set. Never applies to internal topics."},
 		{"firn.log.flush.policy", String, "auto", ReadOnly, oneOf("auto", "os", "group"), Acts,
-			"When an append with acks=all is safe: group waits for a flush that it shares with others, os leaves it to the " +
-				"system, auto is group while the replicas in sync are in one place, such as a rack."},
+			"When an acks=all append is durable: group waits for a shared flush, os leaves flushing to the operating system, " +
+				"and auto is group while the ISR is on one broker or rack."},
 		{"firn.metrics.partitions.max", Int, "1000", ReadOnly, atLeast(0), Acts,
-			"Partitions above which /metrics leaves out the series of single partitions."},
+			"Number of partitions above which /metrics omits the per-partition series."},
 		{"firn.log.dirs.reserve.bytes", Long, "268435456", ReadOnly, atLeast(0), Acts,
-			"Free bytes of a log directory's disk below which produce requests are turned away."},
+			"Free bytes in a log or metadata directory below which produce requests are rejected. An eighth of it, at most 32 " +
+				"MiB, is held by the file ballast beside the metadata, which is deleted if that disk still fills up."},
 		{"firn.disk.timeout.ms", Int, "5000", ReadOnly, atLeast(1000), Acts,
-			"Milliseconds that one disk operation may take before a node of a cluster counts as sick and hands over what it " +
-				"leads."},
+			"Milliseconds that one disk operation may take before a node of a cluster is unhealthy and gives up its " +
+				"leaderships. At least 1000. Raise it if a healthy flush can take that long."},
 		{"firn.record.validation", String, "full", ReadOnly, oneOf("full", "header"), Acts,
-			"Whether the records inside a compressed batch are checked, or its header and checksum only."},
+			"full validates the records inside a compressed batch. header validates only its header and checksum."},
 		{"firn.socket.max.requests.in.flight", Int, "15", ReadOnly, between(1, 100000), Acts,
-			"Requests of one connection that may wait for their answer before the next one is read."},
+			"Maximum in-flight requests per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.socket.max.answer.bytes", Long, "134217728", ReadOnly, atLeast(1), Acts,
-			"Bytes of answers that may wait for one connection before its next request is read."},
+			"Maximum bytes of unsent responses per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.tier.upload.deadline.ms", Long, "300000", ReadOnly, atLeast(1000), Acts,
-			"Milliseconds after which the upload of one segment is given up; less than firn.tier.reservation.ms."},
+			"Timeout in milliseconds for the upload of one segment, which is then retried. Must be less than " +
+				"firn.tier.reservation.ms."},
 		{"firn.tier.reservation.ms", Long, "900000", ReadOnly, atLeast(2000), Acts,
-			"Milliseconds for which the name of an upload is reserved; what was uploaded under a lapsed one is removed."},
+			"Milliseconds for which an upload's object key is reserved. An object uploaded under an expired key is deleted."},
 		// An hour: what is lost with the disk of an idle topic must not be days of history, and 24 objects a day for a
 		// partition that is hardly written cost next to nothing.
 		{"firn.tier.roll.ms", Long, "3600000", ClusterWide, rollMs, Acts,
-			"Milliseconds that a record of a tiered topic waits at most until its segment is sealed, and copied to the object " +
-				"store, however small it is: what a lost disk can cost. At least 1000; -1 seals by segment.bytes and segment.ms " +
-				"alone."},
+			"Maximum milliseconds before a record of a tiered topic has its segment rolled and uploaded, however small it is. " +
+				"This bounds what a lost disk can cost. At least 1000; -1 rolls only by segment.bytes and segment.ms. It does " +
+				"not apply to topics with a remote.copy.lag, or while the bucket is unreachable."},
 		// A merge holds an object of a quarter of this in memory.
 		{"firn.tier.merge.bytes", Long, "67108864", ClusterWide, between(0, 256<<20), Acts,
-			"Bytes up to which small neighbours in the object store are merged into one object; those with a quarter of it " +
-				"are left alone. 0 merges nothing."},
+			"Target size in bytes for merging small adjacent remote segments, at most 256 MiB. Segments of at least a quarter " +
+				"of it are not merged. 0 disables merging."},
 		{"firn.tier.gc.grace.ms", Long, "900000", ReadOnly, atLeast(0), Acts,
-			"Milliseconds that an object stays after the last reference to it went, since readers may hold it."},
+			"Milliseconds that an object is kept after its last reference is removed, for readers that still use it."},
 		{"firn.tier.scrub.interval.ms", Long, "604800000", ReadOnly, atLeast(0), Acts,
-			"Milliseconds from one comparison of the object store with the manifests to the next; 0 compares only when asked."},
+			"Milliseconds between two automatic verifications of the bucket against the manifests; 0 verifies only on request."},
 		{"firn.tier.scrub.depth", String, "listing", ReadOnly, oneOf("listing", "tails", "data"), Acts,
-			"How closely such a comparison looks: listing finds what is missing or unknown, tails reads the end of each " +
-				"object, data reads everything."},
+			"Depth of automatic verification: listing finds missing and unknown objects, tails reads the end of each object, " +
+				"and data reads everything."},
 		{"firn.tier.verify.max.bytes.per.second", Long, "52428800", ReadOnly, atLeast(0), Acts,
-			"Bytes a second that a comparison reads of objects at most; 0 is no limit."},
+			"Maximum bytes per second that verification reads; 0 is no limit."},
 		{"firn.tier.checkpoint.interval.ms", Long, "60000", ReadOnly, atLeast(1000), Acts,
-			"Milliseconds between two checkpoints of the cluster in the object store, if anything has changed."},
+			"Milliseconds between two cluster checkpoints in the object store. One is written only if something has changed."},
 		{"firn.tier.fetch.memory.bytes", Long, "134217728", ReadOnly, atLeast(8 << 20), Acts,
-			"Bytes of memory for what was read from the object store and for what is being read."},
+			"Bytes of memory for remote reads, both cached and in progress."},
 		{"firn.tier.cache.bytes", Long, "-1", ReadOnly, atLeast(-1), Acts,
-			"Bytes of local disk for what is read from the object store again and again; 0 keeps nothing there. -1 is 10 GiB, " +
-				"or nothing if the object store is a folder."},
+			"Size in bytes of the local disk cache for repeated remote reads; 0 disables it and frees its space. -1 is 10 " +
+				"GiB, or no cache if the object store is a directory."},
 		{"firn.tier.read.ahead.bytes", Long, "33554432", ReadOnly, atLeast(0), Acts,
-			"Largest number of bytes that are read from the object store ahead of one reader."},
+			"Maximum bytes that are read ahead from the object store for one consumer."},
 	}
 }

@@ -31,7 +31,7 @@ func ParsePrices(text string) (*Prices, error) {
 		}
 		price, err := strconv.ParseFloat(value, 64)
 		if numbers[name] == nil || err != nil || math.IsNaN(price) || price < 0 || price > math.MaxInt32 {
-			return nil, fmt.Errorf("%q is no price: write gb_month=0.023,writes=0.005,reads=0.0004,currency=USD", part)
+			return nil, fmt.Errorf("invalid price %q: write gb_month=0.023,writes=0.005,reads=0.0004,currency=USD", part)
 		}
 		*numbers[name] = price
 	}

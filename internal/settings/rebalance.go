@@ -20,18 +20,21 @@ func OfTheCluster(name string) bool { return name == CordonedBrokers || name == 
 func rebalanceRows() []row {
 	return []row{
 		{"firn.rebalance", Boolean, "false", ClusterWide, nil, Acts,
-			"Whether the controller moves partitions by itself: it replaces a broker that stays away, and keeps the load even."},
+			"Whether the controller reassigns partitions automatically, to replace a broker that stays down and to balance " +
+				"the load."},
 		{"firn.rebalance.replace.after.ms", Long, "900000", ClusterWide, atLeast(-1), Acts,
-			"Milliseconds that a broker may be away before firn.rebalance copies its replicas to others; -1: for ever."},
+			"Milliseconds that a broker may be down before firn.rebalance reassigns its replicas; -1 is never."},
 		{"firn.rebalance.quiet.ms", Long, "300000", ClusterWide, atLeast(1000), Acts,
-			"Milliseconds without trouble, and without a broker that comes or goes, before firn.rebalance moves anything; " +
-				"also the time between two looks at the load."},
+			"Milliseconds for which the cluster must be healthy and its brokers unchanged before firn.rebalance starts a " +
+				"reassignment. Also the interval between load checks."},
 		{"firn.rebalance.max.bytes.per.second", Long, "52428800", ClusterWide, atLeast(0), Acts,
-			"Bytes a second that each broker sends, and fetches, for the moves of firn.rebalance; 0 is no limit."},
+			"Maximum bytes per second that each broker sends, and fetches, for firn.rebalance; 0 is no limit."},
 		{CordonedBrokers, List, "", ClusterWide, brokerIDs, Acts,
-			"Ids of brokers that are being emptied, and get no new replicas; firn broker drain sets it."},
+			"Ids of brokers that are being drained and get no new replicas. Set by firn broker drain, at run time and " +
+				"cluster-wide only."},
 		{ReassignNote, String, "", ClusterWide, nil, Acts,
-			"Which throttle firn reassign or firn.rebalance has set for moves under way; they write it, and take it away."},
+			"Records the throttle that firn reassign or firn.rebalance has set for reassignments in progress. They write and " +
+				"remove it."},
 	}
 }
 

@@ -8,9 +8,9 @@ func removedSetting(name string) (Setting, bool) {
 	if !ok {
 		switch {
 		case strings.HasPrefix(name, "zookeeper."):
-			doc = "there is no ZooKeeper: the metadata lies under metadata.log.dir; drop the line"
+			doc = "firn does not use ZooKeeper, and stores the metadata under metadata.log.dir; remove the setting"
 		case strings.HasPrefix(name, "password.encoder."):
-			doc = "it guarded passwords in ZooKeeper, which is gone; drop the line"
+			doc = "it protected passwords in ZooKeeper, which is no longer used; remove the setting"
 		default:
 			return Setting{}, false
 		}
@@ -25,13 +25,13 @@ func removedSetting(name string) (Setting, bool) {
 // removed names the settings that Kafka dropped on the way from ZooKeeper to 4.4, with what replaced each.
 func removed() map[string]string {
 	const (
-		negotiated = "versions are negotiated with each client, and the record format is v2; drop the line"
+		negotiated = "versions are negotiated with each client, and the record format is v2; remove the setting"
 		listeners  = "set listeners=PLAINTEXT://HOST:PORT"
 		advertised = "set advertised.listeners=PLAINTEXT://HOST:PORT"
 		timestamps = "set log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"
 		quotas     = "set quotas with the admin client (kafka-configs --entity-type clients)"
-		always     = "it is always on; drop the line"
-		noRetries  = "a stopping node asks once and does not retry; drop the line"
+		always     = "it is always enabled; remove the setting"
+		noRetries  = "controlled shutdown is not retried; remove the setting"
 	)
 	return map[string]string{
 		"reserved.broker.max.id":      "set node.id",
@@ -46,16 +46,16 @@ func removed() map[string]string {
 		"controlled.shutdown.max.retries":         noRetries,
 		"controlled.shutdown.retry.backoff.ms":    noRetries,
 		"delegation.token.master.key":             "it was renamed delegation.token.secret.key",
-		"offsets.commit.required.acks":            "commits always wait for all replicas in sync; drop the line",
+		"offsets.commit.required.acks":            "commits always wait for all in-sync replicas; remove the setting",
 		"quota.producer.default":                  quotas,
 		"quota.consumer.default":                  quotas,
-		"auto.include.jmx.reporter":               "metrics are at /metrics of firn.http.listener; drop the line",
+		"auto.include.jmx.reporter":               "metrics are at /metrics on firn.http.listener; remove the setting",
 		"replica.lag.max.messages":                "set replica.lag.time.max.ms",
-		"leader.imbalance.per.broker.percentage":  "leaders are balanced partition by partition; drop the line",
+		"leader.imbalance.per.broker.percentage":  "leaders are balanced per partition; remove the setting",
 		"unstable.metadata.versions.enable":       "it was renamed unstable.feature.versions.enable",
 		"group.coordinator.new.enable":            always,
-		"group.share.enable":                      "share groups are a feature of the cluster now; drop the line",
-		"group.share.max.groups":                  "the number of share groups is not limited by it; drop the line",
-		"eligible.leader.replicas.enable":         "it is a feature of the cluster now; drop the line",
+		"group.share.enable":                      "share groups are now a cluster feature; remove the setting",
+		"group.share.max.groups":                  "it no longer limits the number of share groups; remove the setting",
+		"eligible.leader.replicas.enable":         "it is now a cluster feature; remove the setting",
 	}
 }

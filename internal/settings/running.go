@@ -79,8 +79,8 @@ func checkReachable(after BrokerLookup) error {
 	if Reachable(int(limit), overrides) {
 		return nil
 	}
-	return refused("max.connections.per.ip=%d would lock out every client, also the one that would change it back: at "+
-		"least %d must be allowed, or as many to some address in max.connections.per.ip.overrides", limit,
+	return refused("max.connections.per.ip=%d would lock out every client, including the one that could undo it: allow "+
+		"at least %d, here or for some address in max.connections.per.ip.overrides", limit,
 		leastConnections)
 }
 
@@ -90,8 +90,8 @@ func checkPool(name string, before, after BrokerLookup) error {
 	today, _ := ParseInt(brokerValue(name, before))
 	next, _ := ParseInt(brokerValue(name, after))
 	if low, high := int64(today)/2, int64(today)*2; today > 0 && (int64(next) < low || int64(next) > high) {
-		return refused("invalid value %d for %s: while the broker runs it may go to half or double of today's %d at most, "+
-			"so %d to %d; go there in steps, or set it in the node's configuration and start again", next, name, today,
+		return refused("invalid value %d for %s: at run time it can at most be halved or doubled from %d, so %d to %d; "+
+			"change it in steps, or set it in the node's configuration and restart", next, name, today,
 			max(low, 1), high)
 	}
 	return nil

@@ -154,8 +154,8 @@ const null = "<null>"
 const required = "<required>"
 
 const (
-	noEffectDoc = "Accepted so that Kafka's files work unchanged; it has no effect here."
-	refusedDoc  = "Not supported; setting it refuses the start, since ignoring it could open the broker."
+	noEffectDoc = "Accepted so that Kafka's configuration files work unchanged. It has no effect in firn."
+	refusedDoc  = "Not supported. Setting it prevents startup, because ignoring it could admit unauthorized clients."
 )
 
 func (r row) setting() Setting {

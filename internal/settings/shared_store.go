@@ -10,6 +10,6 @@ func CheckSharedStore(before, after map[string]string, broker BrokerLookup, node
 	if _, explicit := broker("firn.object.store"); explicit {
 		return nil
 	}
-	return invalid("remote.storage.enable needs an object store that the %d nodes of this cluster share: set "+
-		"firn.object.store to the same URL on each of them and restart them one after the other", nodes)
+	return invalid("remote.storage.enable requires an object store that all %d nodes of this cluster share: set "+
+		"firn.object.store to the same URL on each and do a rolling restart", nodes)
 }

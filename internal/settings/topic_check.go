@@ -38,9 +38,9 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 		return checkRemote(next, broker)
 	}
 	if isTrue(before["remote.storage.enable"]) && !next.RemoteLogDeleteOnDisable {
-		return invalid("remote.storage.enable cannot be switched off without removing what is remote: set " +
-			"remote.log.delete.on.disable=true along with it to do so, after which the log begins where the local one " +
-			"does. To stop the copying and keep serving what is remote, set remote.log.copy.disable=true instead")
+		return invalid("remote.storage.enable cannot be disabled without deleting the remote segments: also set " +
+			"remote.log.delete.on.disable=true to do so, after which the log starts at its local start offset. To stop " +
+			"uploads but keep serving the remote segments, set remote.log.copy.disable=true instead")
 	}
 	return nil
 }
@@ -48,15 +48,15 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 // checkRemote holds the conditions of a topic with remote storage, which are Kafka's but for one: it may be compacted.
 func checkRemote(next TopicConfig, broker BrokerLookup) error {
 	if value, explicit := broker("remote.log.storage.system.enable"); explicit && !isTrue(value) {
-		return invalid("remote.storage.enable needs remote.log.storage.system.enable, which is false on this broker")
+		return invalid("remote.storage.enable requires remote.log.storage.system.enable, which is false on this broker")
 	}
 	if err := checkLocalRetention(next); err != nil {
 		return err
 	}
 	for _, limit := range retentionLimits(next) {
 		if next.RemoteCopyDisable && limit.effective != limit.total {
-			return invalid("with remote.log.copy.disable=true, local.retention.%s (%d) and retention.%s (%d) must be "+
-				"the same, since nothing more is copied", limit.unit, limit.local, limit.unit, limit.total)
+			return invalid("with remote.log.copy.disable=true, local.retention.%s (%d) and retention.%s (%d) must be equal, "+
+				"because nothing more is uploaded", limit.unit, limit.local, limit.unit, limit.total)
 		}
 		if limit.lag > 0 && limit.effective != noLimit && limit.lag > limit.effective {
 			return invalid("remote.copy.lag.%s (%d) must not exceed local.retention.%s (%d)",

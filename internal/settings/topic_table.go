@@ -73,64 +73,61 @@ func topicRows() []row {
 func topicRetentionRows() []row {
 	return []row{
 		{"cleanup.policy", List, "delete", ClusterWide, listOf("compact", "delete"), Acts,
-			"What becomes of old data: delete removes segments past retention, compact keeps the last record of a key " +
-				"(records without a key are refused). Empty keeps everything."},
+			"delete removes segments past retention. compact keeps the latest record of each key, and rejects records without " +
+				"a key. Empty keeps everything."},
 		{"retention.ms", Long, "604800000", ClusterWide, atLeast(-1), Acts,
-			"Milliseconds after which a record may be removed, by record time; -1 keeps it for ever."},
+			"Milliseconds after which a record may be deleted, by its timestamp; -1 keeps it forever."},
 		{"retention.bytes", Long, "-1", ClusterWide, nil, Acts,
-			"Bytes that a partition may hold, local and remote together, before its oldest segments are removed; -1 is " +
-				"no limit."},
+			"Maximum bytes of a partition, local and remote together, before its oldest segments are deleted; -1 is no limit."},
 		{"local.retention.ms", Long, "-2", ClusterWide, atLeast(-2), Acts,
-			"Milliseconds after which the local copy of a segment that is in the bucket may go; -2 follows " +
-				"retention.ms, -1 keeps it."},
+			"Milliseconds after which the local copy of an uploaded segment may be deleted; -2 uses retention.ms, and -1 " +
+				"keeps it."},
 		{"local.retention.bytes", Long, "-2", ClusterWide, atLeast(-2), Acts,
-			"Bytes of a partition that stay on local disk once they are in the bucket; -2 follows retention.bytes, " +
-				"-1 is no limit."},
+			"Bytes of a partition that stay on the local disk after they are uploaded; -2 uses retention.bytes, and -1 is no " +
+				"limit."},
 		{"file.delete.delay.ms", Long, "60000", ClusterWide, atLeast(0), Acts,
-			"Milliseconds between the deletion of a topic and the removal of its files. Those of segments go at once: " +
-				"whoever reads one holds it open."},
+			"Milliseconds between the deletion of a topic and the removal of its files. Files of individual segments are " +
+				"removed immediately, since readers hold them open."},
 		{"delete.retention.ms", Long, "86400000", ClusterWide, atLeast(0), Acts,
 			"Milliseconds that compaction keeps a tombstone."},
 		{"min.cleanable.dirty.ratio", Double, "0.5", ClusterWide, fraction(1), Acts,
-			"Share of a log that must be uncleaned before compaction picks it."},
+			"Minimum dirty ratio at which a log is compacted."},
 		{"min.compaction.lag.ms", Long, "0", ClusterWide, atLeast(0), Acts,
-			"Milliseconds for which compaction leaves a record alone."},
+			"Minimum milliseconds before a record may be compacted."},
 		{"max.compaction.lag.ms", Long, "9223372036854775807", ClusterWide, atLeast(1), Acts,
-			"Milliseconds after which compaction must have seen a record."},
+			"Maximum milliseconds before a record is compacted."},
 		{"remote.storage.enable", Boolean, "false", ClusterWide, nil, Acts,
-			"Whether sealed segments are copied to the object store and read from there."},
+			"Whether the topic uses tiered storage: sealed segments are uploaded to the object store and read from there."},
 		{"remote.log.copy.disable", Boolean, "false", ClusterWide, nil, Acts,
-			"Whether the remote part only serves: nothing more is copied to the object store."},
+			"Whether uploads are stopped. Existing remote segments are still served."},
 		{"remote.log.delete.on.disable", Boolean, "false", ClusterWide, nil, Acts,
-			"Whether remote.storage.enable may be switched off, which then removes the remote data: the log begins where " +
-				"the local one does."},
+			"Whether remote.storage.enable may be disabled, which deletes the remote segments: the log then starts at its " +
+				"local start offset."},
 		{"remote.copy.lag.ms", Long, "0", ClusterWide, atLeast(-1), Acts,
-			"Milliseconds after its latest record before a sealed segment may be copied to the object store; -1 " +
-				"follows local.retention.ms."},
+			"Milliseconds after its latest record before a sealed segment may be uploaded; -1 uses local.retention.ms."},
 		{"remote.copy.lag.bytes", Long, "-1", ClusterWide, atLeast(-1), Acts,
-			"Bytes of newer data before a sealed segment may be copied to the object store; -1 follows " +
-				"local.retention.bytes."},
+			"Bytes of newer data before a sealed segment may be uploaded; -1 uses local.retention.bytes."},
 		{remoteDelete, Boolean, "true", ClusterWide, nil, Acts,
-			"Whether deleting the topic removes its objects from the object store."},
+			"Whether deleting the topic deletes its objects from the object store."},
 	}
 }
 
 func topicSegmentRows() []row {
 	return []row{
 		{"segment.bytes", Int, "1073741824", ClusterWide, atLeast(1 << 20), Acts,
-			"Size at which a segment is sealed."},
+			"Size in bytes at which a segment is rolled."},
 		{internalSegmentBytes, Int, null, ClusterWide, atLeast(1), Acts,
-			"Replaces segment.bytes, without its lower limit; for tests."},
+			"Replaces segment.bytes, without its lower limit. For tests."},
 		{"segment.ms", Long, "604800000", ClusterWide, atLeast(1), Acts,
-			"Milliseconds of record time that one segment may span before it is sealed."},
+			"Milliseconds of record time that a segment may span before it is rolled."},
 		{"segment.jitter.ms", Long, "0", ClusterWide, atLeast(0), Acts,
-			"Largest random cut of segment.ms, so that segments of many partitions are not sealed at once."},
+			"Maximum random jitter subtracted from segment.ms, so that many partitions do not roll at once."},
 		{"segment.index.bytes", Int, "10485760", ClusterWide, atLeast(4), Acts,
-			"Size at which the offset index is full and its segment is sealed."},
+			"Size at which the offset index is full and its segment is rolled."},
 		{"index.interval.bytes", Int, "4096", ClusterWide, atLeast(0), Acts,
-			"Bytes of log between two entries of an index."},
+			"Bytes of log between two index entries."},
 		{"flush.messages", Long, "9223372036854775807", ClusterWide, atLeast(1), Acts,
-			"Records after which a log is flushed to disk."},
+			"Number of records after which a log is flushed to disk."},
 		{"flush.ms", Long, "9223372036854775807", ClusterWide, atLeast(0), Acts,
 			"Milliseconds after which a log is flushed to disk."},
 		{"preallocate", Boolean, "false", ClusterWide, nil, NoEffect, ""},
@@ -141,33 +138,33 @@ func topicMessageRows() []row {
 	return []row{
 		{"compression.type", String, "producer", ClusterWide,
 			oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Acts,
-			"Codec in which batches are stored; producer keeps what the producer chose."},
+			"The codec in which batches are stored; producer keeps the producer's codec."},
 		{"compression.gzip.level", Int, "-1", ClusterWide, gzipLevel, Acts,
-			"Level where compression.type makes the broker compress with gzip, 1 to 9; -1 is the codec's default."},
+			"Level when the broker compresses with gzip, 1 to 9; -1 is the codec's default."},
 		{"compression.lz4.level", Int, "9", ClusterWide, between(1, 17), Acts,
-			"Level where compression.type makes the broker compress with lz4: 9 is the fast algorithm, all others the " +
-				"thorough one, which tries up to 2^(level-1) earlier places for each match."},
+			"Level when the broker compresses with lz4: 9 is the fast algorithm, and all others use the high-compression one, " +
+				"which tries up to 2^(level-1) earlier positions for each match."},
 		{"compression.zstd.level", Int, "3", ClusterWide, between(-131072, 22), Acts,
-			"Level where compression.type makes the broker compress with zstd, in four steps: up to 2 (and all negative " +
-				"ones), 3 to 5 (and 0, which is zstd's default), 6 to 9, 10 to 22."},
+			"Level when the broker compresses with zstd, in four steps: up to 2 (including negative levels), 3 to 5 (and 0, " +
+				"zstd's default), 6 to 9, and 10 to 22."},
 		{"max.message.bytes", Int, "1048588", ClusterWide, atLeast(0), Acts,
-			"Largest record batch that is accepted, as it comes (after the producer's compression)."},
+			"Maximum size of a record batch, after the producer's compression."},
 		{"max.decompressed.message.bytes", Int, "2147483639", ClusterWide, between(1, 2147483639), Acts,
-			"Largest record of a compressed batch that is accepted once it is decompressed; a larger one is refused with " +
-				"INVALID_RECORD before it is decompressed. Records that are stored already stay readable, by time too."},
+			"Maximum decompressed size of a record in a compressed batch. A larger one is rejected with INVALID_RECORD before " +
+				"it is decompressed. Stored records stay readable, also by timestamp."},
 		{"message.timestamp.type", String, "CreateTime", ClusterWide, oneOf("CreateTime", "LogAppendTime"), Acts,
-			"Whether a record carries the producer's time or the broker's."},
+			"Whether a record's timestamp is the producer's or the broker's."},
 		{"message.timestamp.before.max.ms", Long, "9223372036854775807", ClusterWide, atLeast(0), Acts,
-			"How far, in milliseconds, a CreateTime timestamp may lie behind the broker's clock."},
+			"Maximum milliseconds by which a CreateTime timestamp may be behind the broker's clock."},
 		{"message.timestamp.after.max.ms", Long, "3600000", ClusterWide, atLeast(0), Acts,
-			"How far, in milliseconds, a CreateTime timestamp may lie ahead of the broker's clock."},
+			"Maximum milliseconds by which a CreateTime timestamp may be ahead of the broker's clock."},
 	}
 }
 
 func topicOtherRows() []row {
 	return []row{
 		{"min.insync.replicas", Int, "1", ClusterWide, atLeast(1), Acts,
-			"Replicas that must be in sync for a produce with acks=all to be accepted; capped at the number of replicas."},
+			"Minimum in-sync replicas for a produce request with acks=all, capped at the number of replicas."},
 		{"unclean.leader.election.enable", Boolean, "false", ClusterWide, nil, Acts,
 			"Whether a replica that lacks acknowledged records may become the leader."},
 		{"leader.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,

@@ -3,16 +3,16 @@ package settings
 // Unenforced says what an operator loses because firn ignores a setting. It returns "" for the settings that only tune
 // Kafka.
 func Unenforced(name string) string {
-	const classes = "firn loads no Java classes, so "
+	const classes = "firn does not load Java classes, so "
 	switch name {
 	case "create.topic.policy.class.name":
 		return classes + "every valid topic can be created; restrict that with ACLs"
 	case "alter.config.policy.class.name":
-		return classes + "every valid change of a setting is accepted; restrict that with ACLs"
+		return classes + "every valid setting change is accepted; restrict that with ACLs"
 	case "client.quota.callback.class":
 		return classes + "only the quotas that are stored in the cluster apply"
 	case "delegation.token.secret.key":
-		return "firn has no delegation tokens, so clients cannot log in with them"
+		return "firn does not support delegation tokens, so clients cannot authenticate with them"
 	}
 	return ""
 }
