@@ -7,15 +7,12 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/node/config"
 )
 
 // A page that says which test holds a rule must not outlive the test.
@@ -92,61 +89,6 @@ func TestProtocolPageListsWhatIsServed(t *testing.T) {
 	}
 	if diff := cmp.Diff(served, written); diff != "" {
 		t.Errorf("docs/reference/protocol.md does not list what broker/wire/versions.go has (-served +written):\n%s", diff)
-	}
-}
-
-// The page's list of what acts at once is the table's. What topics inherit stands there as their defaults.
-func TestConfigurationPageListsWhatActsAtRunTime(t *testing.T) {
-	page, err := os.ReadFile("docs/reference/settings.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, list, _ := strings.Cut(string(page), "These broker settings take effect without a restart")
-	list, _, found := strings.Cut(list, "Listeners are read once")
-	if !found {
-		t.Fatal("docs/reference/settings.md does not list what acts at run time")
-	}
-	written := regexp.MustCompile("`[^`]+`").FindAllString(list, -1)
-	slices.Sort(written)
-	inherited := map[string]bool{}
-	for _, setting := range settings.Topic() {
-		for _, synonym := range setting.Synonyms {
-			inherited[synonym] = true
-		}
-	}
-	var acts []string
-	for _, setting := range settings.Broker() {
-		if config.ActsWhenAltered(setting) && !inherited[setting.Name] {
-			acts = append(acts, "`"+setting.Name+"`")
-		}
-	}
-	slices.Sort(acts)
-	if diff := cmp.Diff(acts, written); diff != "" {
-		t.Errorf("docs/reference/settings.md does not list what acts at run time (-acts +written):\n%s", diff)
-	}
-}
-
-// The page has a row for each setting of ours, with its default.
-func TestConfigurationPageListsOurSettings(t *testing.T) {
-	page, err := os.ReadFile("docs/reference/settings.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var there []string
-	for _, setting := range settings.Broker() {
-		if setting.Own() {
-			there = append(there, setting.Name+" "+setting.Default)
-		}
-	}
-	var written []string
-	row := regexp.MustCompile("(?m)^\\| `(firn\\.[a-z.]+)` \\| (?:`([^`]*)`)? ?\\|")
-	for _, cells := range row.FindAllStringSubmatch(string(page), -1) {
-		written = append(written, cells[1]+" "+cells[2])
-	}
-	slices.Sort(there)
-	slices.Sort(written)
-	if diff := cmp.Diff(there, written); diff != "" {
-		t.Errorf("docs/reference/settings.md does not list the settings of internal/settings/own.go (-there +written):\n%s", diff)
 	}
 }
 

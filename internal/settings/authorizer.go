@@ -2,6 +2,7 @@ package settings
 
 import (
 	"errors"
+	"slices"
 )
 
 // StandardAuthorizer is the value of authorizer.class.name that turns ACLs on.
@@ -17,6 +18,9 @@ func authorizerClass(value string) error {
 // authorizerIndex has the settings of Kafka's authorizer, which are not among those of its broker. DescribeConfigs
 // shows them where they are set. It is made once and never changed.
 var authorizerIndex = newIndex(authorizerSettings())
+
+// Authorizer lists the settings of the authorizer, sorted by name.
+func Authorizer() []Setting { return slices.Clone(authorizerIndex.rows) }
 
 func authorizerSettings() (settings []Setting) {
 	for _, row := range []row{
