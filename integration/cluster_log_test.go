@@ -18,7 +18,7 @@ type warnings struct {
 
 // Write takes a line of one of the nodes.
 func (w *warnings) Write(line []byte) (int, error) {
-	if text := string(line); !strings.Contains(text, "level=INFO") || strings.Contains(text, "the last stop was not a clean one") {
+	if text := string(line); !strings.Contains(text, "level=INFO") || strings.Contains(text, "last shutdown was unclean") {
 		w.mu.Lock()
 		w.text.Write(line)
 		w.mu.Unlock()

@@ -160,7 +160,7 @@ func TestHistory8TransactionsEndAfterAPowerCutOfAll(t *testing.T) {
 				c.inSync("t")
 				c.produce(c.client(), &kgo.Record{Topic: "t", Value: []byte("behind")})
 				c.sleep(30 * time.Second)
-				heard.expect(t, "a transaction that no coordinator would end")
+				heard.expect(t, "partition leader is completing a hanging transaction")
 				if got := c.committed("t"); !slices.Equal(got, tc.want) {
 					t.Errorf("committed are %q, want %q", got, tc.want)
 				}

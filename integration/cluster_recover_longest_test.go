@@ -62,7 +62,7 @@ func TestRecoverFindsTheLongestLog(t *testing.T) {
 			t.Fatalf("with the directories: %+v, %v", report, err)
 		}
 		options.Directories = []string{"/mnt/none"}
-		if _, err := c.recover(4, options); err == nil || !strings.Contains(err.Error(), "no metadata in /mnt/none") {
+		if _, err := c.recover(4, options); err == nil || !strings.Contains(err.Error(), "no metadata found in /mnt/none") {
 			t.Errorf("with a wrong directory: %v", err)
 		}
 	})

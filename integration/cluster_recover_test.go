@@ -85,7 +85,7 @@ func TestTwoOfThreeAreLostForGood(t *testing.T) {
 		}
 		c.crash(loseAllUnsynced, 3)
 		report, err := c.recover(3, firn.RecoverOptions{Execute: true})
-		if err == nil || !strings.Contains(err.Error(), "leads the cluster") || report.Executed {
+		if err == nil || !strings.Contains(err.Error(), "is the controller") || report.Executed {
 			t.Errorf("a node is recovered whose cluster is alive: %+v, %v", report, err)
 		}
 		c.crash(loseAllUnsynced, 1, 2)

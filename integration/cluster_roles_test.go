@@ -172,7 +172,7 @@ func TestAControllerWithoutAQuorumIsNotReady(t *testing.T) {
 		c.crash(loseNothing, 1, 2)
 		c.within(10*time.Second, "controller 3 is not ready", func() bool {
 			status, body := c.get(3, "/readyz")
-			return status == http.StatusServiceUnavailable && strings.Contains(body, "no node leads the metadata quorum")
+			return status == http.StatusServiceUnavailable && strings.Contains(body, "the metadata quorum has no leader")
 		})
 		if status, _ := c.get(3, "/healthz"); status != http.StatusOK {
 			t.Error("it is not healthy")

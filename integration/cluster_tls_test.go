@@ -110,7 +110,7 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 	for _, test := range []struct{ protocol, mechanism, refusal string }{
 		{"SSL", "", "add its principal to super.users"},
 		{"SASL_PLAINTEXT", "PLAIN", "add its principal to super.users"},
-		{"SASL_SSL", "SCRAM-SHA-256", "has not logged in"},
+		{"SASL_SSL", "SCRAM-SHA-256", "failed to authenticate"},
 	} {
 		t.Run(test.protocol, func(t *testing.T) {
 			inGuarded(t, test.protocol, test.mechanism, func(g *guarded) {
@@ -132,7 +132,7 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 				gone := g.controller()
 				load.during("tiered", func() { g.crash(loseNothing, gone) })
 				g.sleep(10 * time.Second)
-				if _, err := g.recover(gone, firn.RecoverOptions{Execute: true}); err == nil || !strings.Contains(err.Error(), "leads the cluster") {
+				if _, err := g.recover(gone, firn.RecoverOptions{Execute: true}); err == nil || !strings.Contains(err.Error(), "is the controller") {
 					g.t.Fatalf("a recovery does not find the nodes that run: %v", err)
 				}
 				g.begin(gone)

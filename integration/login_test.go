@@ -112,7 +112,7 @@ func TestS26EveryMechanismWorksAndLeavesNoSecret(t *testing.T) {
 		described := try(json.Marshal(try(admin.DescribeBrokerConfigs(b.context(), 1)).orFail(t))).orFail(t)
 		must(t, node.Stop(b.context()))
 
-		for _, word := range []string{"User:service", "user set", "the password is wrong", "first user added"} {
+		for _, word := range []string{"User:service", "user set", "the password is wrong", "added bootstrap user"} {
 			if !strings.Contains(log.String(), word) {
 				t.Errorf("the log lacks %q", word)
 			}

@@ -485,7 +485,7 @@ func TestATopicIsAddedToANodeThatIsStopped(t *testing.T) {
 		own := s.clusterID()
 		s.stop()
 		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket); err == nil ||
-			!strings.Contains(err.Error(), "holds data") {
+			!strings.Contains(err.Error(), "contains data") {
 			t.Errorf("a whole cluster into a node that has data: %v", err)
 		}
 		if _, err := s.tryRestore(firn.RestoreOptions{Topics: []string{"wanted"}}, s.disks.Bucket); err == nil ||
@@ -503,7 +503,7 @@ func TestATopicIsAddedToANodeThatIsStopped(t *testing.T) {
 		}
 		s.stop()
 		if _, err := s.tryRestore(firn.RestoreOptions{Cluster: lost, Topics: []string{"wanted"}}, s.disks.Bucket); err == nil ||
-			!strings.Contains(err.Error(), "exists here already") {
+			!strings.Contains(err.Error(), "already exists on this node") {
 			t.Errorf("the same topic again: %v", err)
 		}
 		report = s.restore(firn.RestoreOptions{Cluster: lost, Topics: []string{"other"}}) // the claim is ours
@@ -539,7 +539,7 @@ func TestARestoreThatIsInterruptedIsBegunAgain(t *testing.T) {
 				break
 			}
 			if _, statErr := s.disks.Files.Stat(dataDir + "/metadata/restore-unfinished.json"); statErr == nil {
-				if _, err := s.tryStart(); err == nil || !strings.Contains(err.Error(), "was not finished") {
+				if _, err := s.tryStart(); err == nil || !strings.Contains(err.Error(), "was interrupted") {
 					t.Fatalf("step %d: a node starts on half of a restore: %v", step, err)
 				}
 			}

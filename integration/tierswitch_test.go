@@ -21,7 +21,7 @@ func TestRemoteStorageIsSwitchedOffAndOnAgain(t *testing.T) {
 		expectSame(t, s.read("events", 0, 0), sent)
 
 		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
-		s.eventually("the log begins where the local one does", func() bool {
+		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})
 		start := s.offsetAt("events", earliest)
@@ -119,7 +119,7 @@ func TestWhatWasSwitchedOffDoesNotComeBack(t *testing.T) {
 			return s.offsetAt("events", earliestLocal) > 500 && s.offsetAt("events", latestTiered) > 1900
 		})
 		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
-		s.eventually("the log begins where the local one does", func() bool {
+		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})
 		start := s.offsetAt("events", earliest)

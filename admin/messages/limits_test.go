@@ -24,7 +24,7 @@ func TestAPatternCountsWithItsRepetitions(t *testing.T) {
 		"(" + strings.Repeat(".?", 20) + "){1000}": false, "((" + strings.Repeat("x", 100) + "){30}){30,}": false,
 	} {
 		_, err := parseQuery("regex=true&value="+url.QueryEscape(pattern), 1, time.Now())
-		if taken != (err == nil) || !taken && !strings.Contains(err.Error(), "repeats too much") {
+		if taken != (err == nil) || !taken && !strings.Contains(err.Error(), "too many repetitions") {
 			t.Errorf("%.40s: %v", pattern, err)
 		}
 	}

@@ -171,7 +171,7 @@ func TestAWrongCommandLineIsOneLineAndStatusTwo(t *testing.T) {
 		{"group delete", "requires at least 1 arg(s)"},
 		{"group offset-delete g", "requires at least 2 arg(s)"},
 		{"group offset-delete g t:x", "is not a partition"},
-		{"group offset-delete g t t:1", "give each topic once"},
+		{"group offset-delete g t t:1", "specify each topic once"},
 		{"group seek g", "where to? give --to, --shift or --to-group"},
 		{"group seek g --to start --shift 1", "exclude each other"},
 		{"group seek g --to 1:2", "is a range"},

@@ -68,7 +68,7 @@ func testBucketSkipped(t *testing.T, s bucketShell) {
 		!strings.Contains(got.err, want) || got.out != "10,12,13,14,16,17,18,20,21,22," {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}
-	if got := s.fromBucket(t, "history -p 0 -o 3:13 -f %o,"); got.out != "10,12," || !strings.Contains(got.err, "offset 3 is no longer there") {
+	if got := s.fromBucket(t, "history -p 0 -o 3:13 -f %o,"); got.out != "10,12," || !strings.Contains(got.err, "offset 3 has been deleted") {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}
 }

@@ -39,7 +39,7 @@ func TestARecoveryIsRefusedWhereThereIsNothingToRecover(t *testing.T) {
 	expect(command+dir+" --execute", cli.ExitFailed, "", "this node is the only voter: start it")
 	expect(command+dir+" --others 7", cli.ExitUsage, "", "TERM:INDEX")
 	expect(command+dir+" --set node.id=2", cli.ExitFailed, "", "belongs to node 1, not to 2")
-	expect(command+filepath.Join(dir, "none"), cli.ExitFailed, "", "there is no metadata in")
+	expect(command+filepath.Join(dir, "none"), cli.ExitFailed, "", "no metadata found in")
 	if running, err = node.Start(t.Context(), cfg, node.Dependencies{}); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func TestARestoreSaysWhatIsWrong(t *testing.T) {
 		want   string
 	}{
 		{"restore --store " + store + " --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "no cluster found in this store"},
-		{"restore --store " + store + " --data-dir " + used, cli.ExitFailed, "holds data"},
+		{"restore --store " + store + " --data-dir " + used, cli.ExitFailed, "contains data"},
 		{"restore --store " + store + " --cluster 00112233445566778899aabbccddeeff --data-dir " + filepath.Join(dir, "new"),
 			cli.ExitFailed, "no readable checkpoint"},
 		{"restore --cluster x", cli.ExitUsage, "--cluster"},

@@ -123,8 +123,8 @@ func TestTierCopySaysWhatIsWrong(t *testing.T) {
 		{nil, cli.ExitUsage, "--to is missing"},
 		{[]string{"--to", "ftp://x"}, cli.ExitFailed, "--to: \"ftp://x\" is not an object store URL"},
 		{[]string{"--to", "file:///proc/firn"}, cli.ExitFailed, "/proc/firn"},
-		{[]string{"--to", "file://" + filepath.Join(n.dir, "bucket")}, cli.ExitFailed, "is the object store of this node already"},
-		{[]string{"--to", "file://" + t.TempDir(), "--data-dir", t.TempDir()}, cli.ExitFailed, "there is no node in"},
+		{[]string{"--to", "file://" + filepath.Join(n.dir, "bucket")}, cli.ExitFailed, "is already this node's object store"},
+		{[]string{"--to", "file://" + t.TempDir(), "--data-dir", t.TempDir()}, cli.ExitFailed, "no node found in"},
 	} {
 		got := firn(t, "", append([]string{"tier", "copy", "--data-dir", n.dir}, test.args...)...)
 		if got.status != test.status || !strings.Contains(got.err, test.want) {

@@ -207,7 +207,7 @@ func TestTheNodesSettingsAreKnownAndAct(t *testing.T) {
 func settingsAreKnownAndAct(t *testing.T, node string) {
 	cfg := configOf(t, node)
 	for _, notice := range cfg.Settings.Notices() {
-		if !strings.Contains(notice.Text, "is open to other machines") { // the engine publishes them on this one only
+		if !strings.Contains(notice.Text, "is reachable from other machines") { // the engine publishes them on this one only
 			t.Errorf("a start says %q", notice.Text)
 		}
 	}

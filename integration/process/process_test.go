@@ -134,7 +134,7 @@ func TestAStockConfigurationStartsANodeWithNotices(t *testing.T) {
 	node := Serve(t, Options{Config: file, Env: []string{
 		"FIRN_NUM_PARTITIONS=3", "KAFKA_LOG_RETENTION_HOURS=5", "FIRN_PORT=tcp://10.0.0.1:80",
 	}})
-	for _, part := range []string{"zookeeper.connect", "there is no ZooKeeper", "FIRN_PORT", `"node":7`} {
+	for _, part := range []string{"zookeeper.connect", "does not use ZooKeeper", "FIRN_PORT", `"node":7`} {
 		if !strings.Contains(node.Log(), part) {
 			t.Errorf("the log says nothing of %s", part)
 		}

@@ -72,7 +72,7 @@ func TestStoresOfOpenSSLAndKeytoolServeAfterSIGHUP(t *testing.T) {
 		}
 	}
 	node.Stop()
-	if log := node.Log(); strings.Contains(log, "hush-hush") || strings.Count(log, "are read again") < 3 {
+	if log := node.Log(); strings.Contains(log, "hush-hush") || strings.Count(log, "reloading key stores") < 3 {
 		t.Error("the log has the password, or nothing of the signal")
 	}
 }

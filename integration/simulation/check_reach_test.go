@@ -41,7 +41,7 @@ func rarePaths() []rarePath {
 		{name: "a compaction was overtaken", logs: "abandoned compaction because the log changed"},
 		{name: "a deleted topic left the bucket", logs: "deleted all objects of a deleted topic"},
 		{name: "a transaction timed out", logs: "aborting timed-out transaction"},
-		{name: "a leader ended an orphaned transaction", logs: "a transaction that no coordinator would end"},
+		{name: "a leader ended an orphaned transaction", logs: "partition leader is completing a hanging transaction"},
 		{name: "a coordinator rebuilt its view", logs: "rebuilding coordinator state from the log"},
 
 		{name: "an eligible replica was elected", changes: func(from, to placed) bool {

@@ -18,15 +18,15 @@ func TestWhatIsNoACL(t *testing.T) {
 		t.Fatal(err)
 	}
 	for words, spoil := range map[string]func(*ACL){
-		"resource type ANY":     func(a *ACL) { a.Resource.Type = AnyResource },
-		"resource type UNKNOWN": func(a *ACL) { a.Resource.Type = User + 1 },
-		"not MATCH":             func(a *ACL) { a.Pattern = Match },
-		"operation ANY":         func(a *ACL) { a.Operation = AnyOperation },
-		"ALLOW or DENY":         func(a *ACL) { a.Permission = -1 },
-		"needs the name":        func(a *ACL) { a.Resource.Name = "" },
-		ClusterName:             func(a *ACL) { a.Resource.Type = Cluster },
-		"User:NAME":             func(a *ACL) { a.Principal = "alice" },
-		"at most":               func(a *ACL) { a.Host = strings.Repeat("x", MaxNameBytes+1) },
+		"resource type ANY":        func(a *ACL) { a.Resource.Type = AnyResource },
+		"resource type UNKNOWN":    func(a *ACL) { a.Resource.Type = User + 1 },
+		"not MATCH":                func(a *ACL) { a.Pattern = Match },
+		"operation ANY":            func(a *ACL) { a.Operation = AnyOperation },
+		"ALLOW or DENY":            func(a *ACL) { a.Permission = -1 },
+		"requires a resource name": func(a *ACL) { a.Resource.Name = "" },
+		ClusterName:                func(a *ACL) { a.Resource.Type = Cluster },
+		"User:NAME":                func(a *ACL) { a.Principal = "alice" },
+		"at most":                  func(a *ACL) { a.Host = strings.Repeat("x", MaxNameBytes+1) },
 	} {
 		acl := sampleACL()
 		spoil(&acl)

@@ -20,7 +20,7 @@ func TestAClientIsToldAnAddressThatItCanReach(t *testing.T) {
 		"an address with TLS":     {Listener{Host: "fd00::1", TLS: true}, afar, Place{Address: "[fd00::1]:9644", TLS: true, ServerName: "b1"}},
 		"loopback over loopback":  {Listener{Host: "127.0.0.1"}, "::1", Place{Address: "127.0.0.1:9644"}},
 		"loopback by own address": {Listener{Host: "localhost", TLS: true}, here, Place{Address: "localhost:9644", TLS: true, ServerName: "b1"}},
-		"loopback from afar":      {Listener{Host: "127.0.0.1"}, afar, Place{Problem: "its HTTP listener 127.0.0.1:9644 is for its own machine only"}},
+		"loopback from afar":      {Listener{Host: "127.0.0.1"}, afar, Place{Problem: "its HTTP listener 127.0.0.1:9644 accepts only local connections"}},
 		"a published port":        {Listener{Host: "0.0.0.0", Advertised: ":19644"}, afar, Place{Address: "b1:19644"}},
 		"another name":            {Listener{Host: "127.0.0.1", TLS: true, Advertised: "out:1"}, afar, Place{Address: "out:1", TLS: true}},
 		"a proxy that adds TLS":   {Listener{Host: "127.0.0.1", Advertised: "https://out/"}, afar, Place{Address: "out:443", TLS: true}},

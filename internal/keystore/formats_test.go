@@ -56,9 +56,9 @@ func TestF168StoresOfOtherLibraries(t *testing.T) {
 		{"a key password that keytool has ignored", id.PKCS12("hush"), "hush", "hush2", ""},
 		{"JKS with the bytes of a password as its characters", id.JKS("hush-ä", "hush-ä"), "hush-ä", "", ""},
 		{"JKS with the characters of a password", id.JKS("hush-\xe4", "hush-\xe4"), "hush-ä", "", ""},
-		{"a wrong key password of JKS", id.JKS("hush", "hush2"), "hush", "hush3", "ssl.key.password does not open it"},
+		{"a wrong key password of JKS", id.JKS("hush", "hush2"), "hush", "hush3", "ssl.key.password does not decrypt it"},
 		{"a changed bit", tampered, "hush", "", "password is wrong"},
-		{"half of PKCS12", id.PKCS12("hush")[:300], "hush", "", "damaged"},
+		{"half of PKCS12", id.PKCS12("hush")[:300], "hush", "", "corrupt"},
 		{"JCEKS", []byte("\xce\xce\xce\xce"), "", "", "keytool -importkeystore"},
 	} {
 		own, err := decodeIdentity(test.data, test.password, test.keyPassword)

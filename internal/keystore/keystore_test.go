@@ -70,15 +70,15 @@ func TestKeyStoresAreToldByTheirContent(t *testing.T) {
 		{"PKCS12", id.PKCS12("hush"), "hush", "", ""},
 		{"JKS", id.JKS("hush", "hush"), "hush", "", ""},
 		{"JKS with two passwords", id.JKS("hush", "hush2"), "hush", "hush2", ""},
-		{"a wrong password of a key", encrypted(id, "hush"), "", "hush2", "ssl.key.password does not open it"},
+		{"a wrong password of a key", encrypted(id, "hush"), "", "hush2", "ssl.key.password does not decrypt it"},
 		{"a wrong password of PKCS12", id.PKCS12("hush"), "hush2", "", "password is wrong"},
 		{"a wrong password of JKS", id.JKS("hush", "hush"), "hush2", "hush", "password is wrong"},
 		{"an unknown cipher", pem.EncodeToMemory(&old), "", "hush", "openssl pkcs8"},
-		{"another key", append(ca.Issue("n").KeyPEM(), id.CertPEM()...), "", "", "does not belong"},
+		{"another key", append(ca.Issue("n").KeyPEM(), id.CertPEM()...), "", "", "does not match"},
 		{"no key", id.CertPEM(), "", "", "no private key"},
-		{"a trust store", ca.JKS("hush"), "hush", "", "is this the trust store"},
-		{"half a file", id.PEM()[:400], "", "", "cut off"},
-		{"half of JKS", id.JKS("hush", "hush")[:100], "hush", "", "damaged"},
+		{"a trust store", ca.JKS("hush"), "hush", "", "not the trust store"},
+		{"half a file", id.PEM()[:400], "", "", "truncated"},
+		{"half of JKS", id.JKS("hush", "hush")[:100], "hush", "", "corrupt"},
 		{"nothing", nil, "", "", "not PEM, PKCS12 or JKS"},
 	} {
 		s, err := open("keystore.location", certtest.Write(t.TempDir(), "store", test.data),
@@ -104,7 +104,7 @@ func TestTrustStoresAreToldByTheirContent(t *testing.T) {
 	}{
 		{ca.PEM(), "", ""}, {ca.Certificate.Raw, "", ""}, {ca.PKCS12("hush"), "hush", ""}, {ca.JKS("hush"), "hush", ""},
 		{ca.JKS("hush"), "", ""}, {ca.PKCS12("hush"), "", "password is wrong or missing"},
-		{append(ca.PEM(), ca.PEM()[:99]...), "", "cut off"},
+		{append(ca.PEM(), ca.PEM()[:99]...), "", "truncated"},
 	} {
 		if got, _, err := decodeTrusted(test.data, test.password); !fits(err, test.refusal) || err == nil && !got[0].Equal(ca.Certificate) {
 			t.Errorf("%d: %v", i, err)
@@ -120,12 +120,12 @@ func TestSettingsThatCannotHoldAreRefused(t *testing.T) {
 		"not yes":           {"client.auth", "yes"},
 		"must be https":     {"endpoint.identification.algorithm", "http"},
 		"either this or":    {"keystore.location", "f", "keystore.key", "hush"},
-		"look-ahead":        {"principal.mapping.rules", "RULE:(?=a)a/b/"},
+		"lookahead":         {"principal.mapping.rules", "RULE:(?=a)a/b/"},
 		"rule 2 is neither": {"principal.mapping.rules", "DEFAULT,RULE:a/b"},
 		"no group":          {"principal.mapping.rules", "RULE:a/${b}/"},
 		"none of them":      {"enabled.protocols", "TLSv1.2", "cipher.suites", "TLS_AES_128_GCM_SHA256"},
 
-		"nearest is TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384": {"cipher.suites", "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
+		"closest match is TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384": {"cipher.suites", "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
 	} {
 		if _, err := open(pairs...); !fits(err, refusal) {
 			t.Errorf("%v: %v", pairs, err)

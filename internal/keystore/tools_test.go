@@ -76,7 +76,7 @@ func TestF168EncryptedPEMKeysOfOpenSSL(t *testing.T) {
 	} {
 		w.run("openssl " + how + " -in key.pem -passout pass:hush-ä -out encrypted.pem")
 		for _, key := range []string{w.read("encrypted.pem"), strings.ReplaceAll(w.read("encrypted.pem"), "\n", "")} {
-			for password, refusal := range map[string]string{"hush-ä": "", "hush": "ssl.key.password does not open it"} {
+			for password, refusal := range map[string]string{"hush-ä": "", "hush": "ssl.key.password does not decrypt it"} {
 				_, err := open("keystore.key", key, "keystore.certificate.chain", w.read("n.pem"), "key.password", password)
 				if !fits(err, refusal) {
 					t.Errorf("%s with %s: %v", how, password, err)

@@ -28,7 +28,7 @@ func TestAPatternThatIsInvalidOrTooLargeIsRejectedWithLittleMemory(t *testing.T)
 		`a)(b`:                                "unexpected )",
 		`a\`:                                  "trailing backslash",
 		strings.Repeat("a", maxBytes+1):       "too long",
-		strings.Repeat("a{1000}", 3000):       "repeats too much",
+		strings.Repeat("a{1000}", 3000):       "too many repetitions",
 		strings.Repeat(`\pL`, 7000):           "only ASCII",
 		"(?i)" + strings.Repeat("[B-𞥂]", 200): "only ASCII",
 	} {

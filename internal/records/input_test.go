@@ -137,11 +137,11 @@ func TestTimesOfJSONRecords(t *testing.T) {
 func TestStrangeInputIsToldOnce(t *testing.T) {
 	for _, test := range []struct{ name, format, delimiter, in, want string }{
 		{"plain text", FormatText, "", "a\nb\n", ""},
-		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is no UTF-8 (byte 0xE9)"},
+		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is not UTF-8 (byte 0xE9)"},
 		{"UTF-16 without a mark", FormatText, "", "a\x00\n\x00b\x00\n\x00", "if it is UTF-16"},
 		{"lines of old Macintoshes", FormatText, "", "a\rb\r", `give --delimiter '\r'`},
 		{"any bytes with a delimiter", FormatText, ";", "a\r\n\xe9\x00;\xff;", ""},
-		{"a mark with a delimiter", FormatText, `\n`, "\ufeffa\n\ufeffb\n", "it begins with a byte order mark"},
+		{"a mark with a delimiter", FormatText, `\n`, "\ufeffa\n\ufeffb\n", "the input starts with a byte order mark"},
 		{"a layout and lines of Windows", `%v\n`, "", "a\r\nb\r\n", "the first value ends with a carriage return"},
 		{"any bytes with a layout of sizes", `%V{byte}%v`, "", "\x01\r", ""},
 	} {
@@ -168,13 +168,13 @@ func TestStrangeInputIsToldOnce(t *testing.T) {
 // TestNothingIsMisreadInSilence: what is sent is what the input says, or the user hears of it.
 func TestNothingIsMisreadInSilence(t *testing.T) {
 	for _, test := range []struct{ name, format, delimiter, in, want string }{
-		{"half of a character in JSON", FormatJSON, "", `{"value":"a\udcff"}`, `line 1: value: \udcff is half of a char`},
-		{"two first halves", FormatJSON, "", `{"key":"\uD83D\uD83D","value":""}`, `line 1: key: \uD83D is half of a char`},
+		{"half of a character in JSON", FormatJSON, "", `{"value":"a\udcff"}`, `line 1: value: \udcff is an unpaired surrogate`},
+		{"two first halves", FormatJSON, "", `{"key":"\uD83D\uD83D","value":""}`, `line 1: key: \uD83D is an unpaired surrogate`},
 		{"half of a header's key", FormatJSON, "", `{"value":"","headers":[{"key":"\ud83d"}]}`,
-			`line 1: key of a header: \ud83d is half of a character`},
+			`line 1: header key: \ud83d is an unpaired surrogate`},
 		{"whole characters in JSON", FormatJSON, "", `{"value":"\ud83d\ude00 \\udcff \u00e9\ufffd"}`,
 			"😀 \\udcff é\ufffd;EOF"},
-		{"joined files with marks", FormatText, "", "\ufeffa\r\n\ufeffb\r\n", "a;line 2 begins with a byte order mark"},
+		{"joined files with marks", FormatText, "", "\ufeffa\r\n\ufeffb\r\n", "a;line 2 starts with a byte order mark"},
 		{"a layout and any bytes", `%v\x00`, `\n`, "\xff\xfe\x01\x02\r\x00", "\xff\xfe\x01\x02\r;EOF"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

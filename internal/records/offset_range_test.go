@@ -79,19 +79,19 @@ func TestOffsetRanges(t *testing.T) {
 func TestWrongOffsetRangesSayWhatIsWrong(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"", "it is empty"},
-		{"middle", "times begin with @"},
+		{"middle", "timestamps start with @"},
 		{"1.5", "is not start, end"},
 		{"--3", "is not start, end"},
 		{"+", "is not start, end"},
 		{"9223372036854775808", "is not start, end"},
 		{"1:2:3", `"2:3" is not`},
-		{"10:5", "it ends before it begins"},
+		{"10:5", "it ends before it starts"},
 		{"@", "a time is missing"},
 		{"@tomorrow", "is not a time"},
 		{"@1h", "-1h means that long ago"},
 		{"@:1h", "must then be a time"},
-		{"@2013-01-31T10:15:00Zjunk", `"junk" follows a time`},
-		{"@2013-01-31:2013-01-30", "it ends before it begins"},
+		{"@2013-01-31T10:15:00Zjunk", `unexpected "junk" after a time`},
+		{"@2013-01-31:2013-01-30", "it ends before it starts"},
 		{"@--1h", "is not a duration"},
 		{"@2013-13-01", "is not a time"},
 	} {
@@ -147,17 +147,17 @@ func TestAnOffsetThatIsNotThereIsSaid(t *testing.T) {
 	for _, test := range []struct {
 		text, want string
 	}{
-		{"5", "offset 5 is no longer there: reading from the log start offset 12"},
-		{"25", "offset 25 is not there yet: the log ends at 20"},
+		{"5", "offset 5 has been deleted: reading from the log start offset 12"},
+		{"25", "offset 25 does not exist yet: the log ends at 20"},
 		{"20", ""},
 		{"12", ""},
 		{"-100", ""},
-		{"5:10", "nothing is left of the range: the log start offset is 12"},
-		{"5:12", "nothing is left of the range: the log start offset is 12"},
-		{":10", "nothing is left of the range: the log start offset is 12"},
-		{"5:13", "offset 5 is no longer there: reading from the log start offset 12"},
-		{"5:+3", "offset 5 is no longer there: reading from the log start offset 12"},
-		{"@2013-01-01:24h", "nothing is left of the range: the log start offset is 12"},
+		{"5:10", "the whole range has been deleted: the log start offset is 12"},
+		{"5:12", "the whole range has been deleted: the log start offset is 12"},
+		{":10", "the whole range has been deleted: the log start offset is 12"},
+		{"5:13", "offset 5 has been deleted: reading from the log start offset 12"},
+		{"5:+3", "offset 5 has been deleted: reading from the log start offset 12"},
+		{"@2013-01-01:24h", "the whole range has been deleted: the log start offset is 12"},
 		{"@2013-01-01", ""},
 		{":end", ""},
 	} {
@@ -189,7 +189,7 @@ func TestAResolvedSpanLiesWithinItsLog(t *testing.T) {
 }
 
 func TestTimesThatLookLikeSecondsAreNoted(t *testing.T) {
-	const note = "timestamps are in milliseconds, so 1700000000 is 1970-01-20; for 2023-11-14T22:13:20Z give 1700000000000"
+	const note = "timestamps are in milliseconds, so 1700000000 is 1970-01-20; for 2023-11-14T22:13:20Z use 1700000000000"
 	for text, want := range map[string]string{"@1700000000": note, "@0:1700000000": note, "@1700000000000": "", "@0": ""} {
 		parsed, err := ParseOffsetRange(text, time.Time{})
 		if got := parsed.Resolve(PartitionBorders{End: 20}).Note; err != nil || got != want {

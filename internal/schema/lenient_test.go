@@ -93,7 +93,7 @@ func TestF175MessageIndexesCountDeclaredMessages(t *testing.T) {
 	const inner = ` message Inner { string name = 1; } }`
 	for _, c := range []decoding{
 		{"after a map", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x00\x0a\x01x", `{"name":"x"}`},
-		{"past the last", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x02", "there is no message [0 1]"},
+		{"past the last", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x02", "message [0 1] does not exist"},
 		{
 			"after a declared entry", proto3 + `message M { repeated TagsEntry tags = 1;
 				message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }` + inner,
@@ -135,7 +135,7 @@ func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 			"a map in blocks with sizes, and a repeated key", `{"type":"map","values":"int"}`,
 			"\x03\x0c\x02b\x02\x02a\x04\x02\x02b\x06\x00", `{"a":2,"b":3}`,
 		},
-		{"a branch that does not exist", `["null","int"]`, "\x04", "no index 2"},
+		{"a branch that does not exist", `["null","int"]`, "\x04", "index 2 is out of range"},
 		{"a record that contains itself", avroRecord(`{"name":"a","type":"R"}`), "", "nested too deeply"},
 		{"a UUID", `{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, "0123456789abcdef", `"30313233-3435-3637-3839-616263646566"`},
 		{

@@ -86,22 +86,22 @@ func TestDecode(t *testing.T) {
 		}{
 			{framed(1, largestLong+"\x02\x04hi\x06JFK"), `avro {"z":9223372036854775807,"note":"hi","to":{"code":"JFK"}}`},
 			{framed(1, "\x01\x00\x00"), `avro {"z":-1,"note":null,"to":{"code":""}}`},
-			{framed(1, "\x01\x00\x00!"), "1 bytes are left over"},
-			{framed(1, "\x01\x02\x7e"), "it does not fit schema 1"},
-			{framed(4, largestLong), "it does not fit schema 4"},
+			{framed(1, "\x01\x00\x00!"), "1 unexpected trailing bytes"},
+			{framed(1, "\x01\x02\x7e"), "it does not match schema 1"},
+			{framed(4, largestLong), "it does not match schema 4"},
 			{framed(6, "raw"), `avro "raw"`},
 			{framed(2, "\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x12\x02\x08\x3c"), `protobuf {"id":"18446744073709551615","left_at":"1970-01-01T00:01:00Z"}`},
 			{framed(2, "\x04\x02\x00\x0a\x04\x0a\x02B7"), `protobuf {"gate":{"name":"B7"},"delay":0}`},
-			{framed(2, "\x02\x0a"), "there is no message [5]"},
+			{framed(2, "\x02\x0a"), "message [5] does not exist"},
 			{framed(2, "\x00\x48\x01"), "it has fields that Flight has not"},
 			{framed(2, "\x04\x02\x00\x0a\x02\x48\x01"), "it has fields that Gate has not"},
-			{framed(2, ""), "it does not say which message it is"},
+			{framed(2, ""), "it has no valid message index"},
 			{framed(3, `{"n":12345678901234567890}`), `json_schema {"n":12345678901234567890}`},
-			{framed(3, `{"n":`), "it does not fit schema 3"},
-			{framed(3, strings.Repeat(" ", MaxBytes)), "too much to decode"},
+			{framed(3, `{"n":`), "it does not match schema 3"},
+			{framed(3, strings.Repeat(" ", MaxBytes)), "too large to decode"},
 			{framed(5, "\x00"), "schema 5: read it"},
-			{framed(99, ""), "schema 99: the registry does not know it"},
-			{framed(0, "x"), "does not begin with the id"},
+			{framed(99, ""), "schema 99: it was not found in the registry"},
+			{framed(0, "x"), "does not start with a schema id"},
 		} {
 			decoded, err := r.Decode(t.Context(), c.data)
 			if got := string(decoded.Kind) + " " + string(decoded.JSON); got != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -126,7 +126,7 @@ func TestAnysMayBeManyButNotDeep(t *testing.T) {
 		for range 100 {
 			deep = box(deep)
 		}
-		if _, err := r.Decode(t.Context(), framed(7, "\x00"+deep)); err == nil || !strings.Contains(err.Error(), "in each other") {
+		if _, err := r.Decode(t.Context(), framed(7, "\x00"+deep)); err == nil || !strings.Contains(err.Error(), "nested google.protobuf.Any") {
 			t.Errorf("in each other: %v", err)
 		}
 	})

@@ -58,7 +58,7 @@ func TestWhatAGroupMaySetIsBoundedByTheBroker(t *testing.T) {
 		{name: "another one", group: map[string]string{"streams.assignor.name": "range"}, saying: "must be one of"},
 		{name: "a duration", group: map[string]string{"share.auto.offset.reset": "by_duration:P1DT2H3M4.5S"}},
 		{name: "no duration", group: map[string]string{"share.auto.offset.reset": "by_duration:PT"}, saying: "ISO 8601"},
-		{name: "an entry twice", group: map[string]string{"streams.rack.aware.assignment.tags": "a,b,a"}, saying: "twice"},
+		{name: "an entry twice", group: map[string]string{"streams.rack.aware.assignment.tags": "a,b,a"}, saying: "duplicate"},
 		{name: "an internal topic", group: map[string]string{"errors.deadletterqueue.topic.name": "__x"}, saying: "__"},
 	} {
 		err := CheckGroup(test.group, brokerWith(test.broker))

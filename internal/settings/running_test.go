@@ -21,7 +21,7 @@ func TestF2AChangeLeavesTheBrokerReachable(t *testing.T) {
 		want   string
 	}{
 		{"no connection for anybody", nil, perIP, "0", "lock out every client"},
-		{"too few to ask a broker", nil, perIP, "1", "at least 2 must be allowed"},
+		{"too few to ask a broker", nil, perIP, "1", "allow at least 2"},
 		{"none but for some", map[string]string{overrides: "10.0.0.1:5"}, perIP, "0", ""},
 		{"none, and none for those either", map[string]string{overrides: "10.0.0.1:0"}, perIP, "0", "lock out"},
 		{"the last exception goes", map[string]string{perIP: "0", overrides: "10.0.0.1:5"}, overrides, "", "lock out"},
@@ -29,7 +29,7 @@ func TestF2AChangeLeavesTheBrokerReachable(t *testing.T) {
 		{"double", nil, readers, "20", ""},
 		{"more than double", nil, readers, "21", "so 5 to 20"},
 		{"half", nil, readers, "5", ""},
-		{"less than half", nil, readers, "4", "go there in steps"},
+		{"less than half", nil, readers, "4", "change it in steps"},
 		{"back to the start, however far", map[string]string{readers: "80"}, readers, "", ""},
 		{"another setting while one is wrong", map[string]string{perIP: "0"}, "log.retention.ms", "5", ""},
 	} {

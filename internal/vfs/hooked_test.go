@@ -15,7 +15,7 @@ func TestFaultInEachOperationOfAnAtomicWrite(t *testing.T) {
 	kinds := map[string]func(Op) error{
 		"not performed":       func(Op) error { return ErrInjected },
 		"performed":           func(Op) error { return Afterwards(ErrInjected) },
-		"performed in part":   func(op Op) error { return ShortWrite(op.Size/2, ErrInjected) },
+		"partially performed": func(op Op) error { return ShortWrite(op.Size/2, ErrInjected) },
 		"with its own reason": func(Op) error { return fs.ErrPermission },
 	}
 	for name, fault := range kinds {

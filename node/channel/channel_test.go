@@ -122,9 +122,9 @@ func TestS21ClientCertificatesNeedATrustStore(t *testing.T) {
 	const sasl = "listeners=SASL_SSL://n:1 sasl.enabled.mechanisms=SCRAM-SHA-256 "
 	for words, want := range map[string]string{
 		"listeners=SSL://n:1":                                          "SSL listener SSL: there is no key",
-		"listeners=SSL://n:1 ssl.client.auth=required" + key:           "needs a trust store",
-		"listeners=SSL://n:1 ssl.client.auth=requested" + key:          "needs a trust store",
-		sasl + "listener.name.sasl_ssl.ssl.client.auth=required" + key: "needs a trust store",
+		"listeners=SSL://n:1 ssl.client.auth=required" + key:           "requires a trust store",
+		"listeners=SSL://n:1 ssl.client.auth=requested" + key:          "requires a trust store",
+		sasl + "listener.name.sasl_ssl.ssl.client.auth=required" + key: "requires a trust store",
 		sasl + "ssl.client.auth=required" + key:                        "",
 	} {
 		_, err := Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), must(config.Load(config.Sources{Set: strings.Fields(words)})))
@@ -158,7 +158,7 @@ func TestS22NeitherATicketNorAnOpenConnectionOutlivesItsCA(t *testing.T) {
 			if a, b, c := works(open), works(d.connect(goes)), works(stays); a || b || !c {
 				d.t.Errorf("the open connection works: %v, a new one: %v, that of the CA that stays: %v", a, b, c)
 			}
-			d.expectLines(1, "its CA has left")
+			d.expectLines(1, "its CA was removed")
 		}, "ssl.enabled.protocols="+version)
 	}
 }
@@ -183,7 +183,7 @@ func TestS23ARenewalFailsNoHandshake(t *testing.T) {
 		d.put("chain", []byte("garbage"))
 		serves("second")
 		serves("second")
-		d.expectLines(2, "cannot be used")
+		d.expectLines(2, "failed to reload")
 
 		early := certtest.Template("third", "n")
 		early.NotBefore, early.NotAfter = time.Now().Add(lookInterval), time.Now().Add(endsSoon)
@@ -206,13 +206,13 @@ func TestS24TheLogSaysOnceWhyAHandshakeFailed(t *testing.T) {
 		expired, ofServer := certtest.Template("old"), certtest.Template("web")
 		expired.NotAfter, ofServer.ExtKeyUsage = time.Now().Add(-time.Hour), []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		reasons := map[string]*tls.Config{
-			"CN=old has expired":          d.as(d.ca.Sign(expired)),
-			"CN=web lacks an extended":    d.as(d.ca.Sign(ofServer)),
-			"CN=c is signed by CN=other":  d.as(certtest.NewCA("other").Issue("c")),
-			"has sent no certificate":     d.as(nil),
-			"rules matches CN=7":          d.as(d.ca.Issue("7")),
-			`the host?" server_name=else`: {ServerName: "else", RootCAs: d.ca.Pool()},
-			"speaks Kafka without TLS":    nil,
+			"CN=old has expired":                d.as(d.ca.Sign(expired)),
+			"CN=web lacks an extended":          d.as(d.ca.Sign(ofServer)),
+			"CN=c is signed by CN=other":        d.as(certtest.NewCA("other").Issue("c")),
+			"sent no certificate":               d.as(nil),
+			"rules matches CN=7":                d.as(d.ca.Issue("7")),
+			`covers the host" server_name=else`: {ServerName: "else", RootCAs: d.ca.Pool()},
+			"uses Kafka without TLS":            nil,
 		}
 		for reason, client := range reasons {
 			for range 2 {

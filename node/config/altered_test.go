@@ -42,9 +42,9 @@ func TestAlteredSettings(t *testing.T) {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff([]string{
-		"log.cleaner.threads=0 would lock clients out or stop the broker: 1 is taken",
-		"remote.list.offsets.request.timeout.ms=soon does not fit any more and is passed over: " + noNumber,
-		"max.connections.per.ip=1 would lock every client out: 2 is taken",
+		"log.cleaner.threads=0 would lock out clients or stop the broker: using 1 instead",
+		"remote.list.offsets.request.timeout.ms=soon is no longer valid and is ignored: " + noNumber,
+		"max.connections.per.ip=1 would lock out every client: using 2 instead",
 	}, notes); diff != "" {
 		t.Error(diff)
 	}

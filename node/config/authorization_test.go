@@ -16,9 +16,9 @@ func TestS20SuperUsersAreSeparatedBySemicolons(t *testing.T) {
 		t.Errorf("%+v, %s", got, noticesOf(cfg))
 	}
 	for want, words := range map[string][]string{
-		"put ; between users":         {withAuthorizer, "super.users=User:a,User:b"},
-		"everybody may do everything": {"super.users=User:a"},
-		"nobody can create ACLs":      {withAuthorizer},
+		"separate users with ;":      {withAuthorizer, "super.users=User:a,User:b"},
+		"all operations are allowed": {"super.users=User:a"},
+		"nobody can create ACLs":     {withAuthorizer},
 	} {
 		if got := noticesOf(set(t, words...)); !strings.Contains(got, want) {
 			t.Errorf("%v: %q", words, got)
@@ -32,7 +32,7 @@ func TestNodesThatWouldRefuseEachOtherDoNotStart(t *testing.T) {
 			withAuthorizer, "super.users=" + users, "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093",
 			"controller.listener.names=CONTROLLER", "listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093",
 		}})
-		if (err == nil) != starts || err != nil && !strings.Contains(err.Error(), "refuse each other") {
+		if (err == nil) != starts || err != nil && !strings.Contains(err.Error(), "reject each other") {
 			t.Errorf("%s: %v", users, err)
 		}
 	}

@@ -89,12 +89,12 @@ func TestKafkasOwnServerPropertiesStartsANode(t *testing.T) {
 		t.Errorf("log.dirs comes from %q", got)
 	}
 	want := strings.Join([]string{
-		"accepted, without effect here: num.io.threads, num.network.threads, " +
+		"accepted, but without effect in firn: num.io.threads, num.network.threads, " +
 			"num.recovery.threads.per.data.dir, share.coordinator.state.topic.min.isr, " +
 			"share.coordinator.state.topic.replication.factor",
-		"controller listener CONTROLLER://:9093 is not opened: a single node has nobody to talk to on it",
-		"! listener PLAINTEXT://:9092 is open to other machines, and there is no authentication: anybody who reaches " +
-			"it may read, write and delete everything",
+		"controller listener CONTROLLER://:9093 is not opened: a single node does not need it",
+		"! listener PLAINTEXT://:9092 is reachable from other machines without authentication: anyone who can connect " +
+			"may read, write and delete everything",
 	}, "\n")
 	if diff := cmp.Diff(want, noticesOf(cfg)); diff != "" {
 		t.Error(diff)
@@ -108,29 +108,29 @@ func TestRefused(t *testing.T) {
 	}{
 		{"an unknown name", "num.partition=1", "--set: num.partition is not a setting; did you mean num.partitions?"},
 		{"a topic setting", "retention.ms=1", "did you mean log.retention.ms?"},
-		{"no value", "num.partitions", "KEY=VALUE is expected"},
+		{"no value", "num.partitions", "expected KEY=VALUE"},
 		{"no number", "num.partitions=x", `--set: invalid value "x" for num.partitions: must be a whole number`},
 		{"a number out of range", "fetch.max.bytes=100", "must be at least 1024"},
 		{"no retention at all", "log.retention.ms=0", "must be at least 1, or -1"},
 		{"a setting without effect is still read", "num.io.threads=many", "num.io.threads"},
 		{"two ids", "node.id=1 broker.id=2", "must have the same value (1), not 2"},
 		{"a negative id", "node.id=-1", "must be at least 0"},
-		{"an authorizer of one's own", "authorizer.class.name=com.example.Authorizer", "loads no Java classes"},
-		{"TLS by a Java class", "ssl.engine.factory.class=a.B", "ssl.engine.factory.class is refused"},
+		{"an authorizer of one's own", "authorizer.class.name=com.example.Authorizer", "does not load Java classes"},
+		{"TLS by a Java class", "ssl.engine.factory.class=a.B", "ssl.engine.factory.class is rejected"},
 		{"an unknown word for one listener", "listener.name.x.ssl.client.auth=yes", "must be one of required"},
 		{"super users", "super.users=admin", "write User:admin"},
 		{"two listeners among brokers", "security.inter.broker.protocol=SSL inter.broker.listener.name=A", "set either"},
 		{"a listener mapped to SASL", "listeners=A://:9092 listener.security.protocol.map=A:SASL_PLAINTEXT",
-			"sasl.enabled.mechanisms: listener A needs some of"},
+			"sasl.enabled.mechanisms: listener A requires one or more of"},
 		{"a listener without a protocol", "listeners=FOO://:9092", "no security protocol for FOO"},
 		{"an unknown protocol", "listener.security.protocol.map=PLAINTEXT:QUIC", `"PLAINTEXT:QUIC" is not NAME:PROTOCOL`},
-		{"no listener for clients", "listeners=C://:9093 controller.listener.names=C", "no listener for clients"},
+		{"no client listener", "listeners=C://:9093 controller.listener.names=C", "no client listener"},
 		{"a listener without a port", "listeners=PLAINTEXT://h", "is not NAME://HOST:PORT"},
 		{"a listener without a name", "listeners=h:9092", "is not NAME://HOST:PORT"},
 		{"a port too large", "listeners=PLAINTEXT://h:65536", "between 0 and 65535"},
-		{"the same listener twice", "listeners=PLAINTEXT://h:1,PLAINTEXT://h:2", "is there twice"},
+		{"the same listener twice", "listeners=PLAINTEXT://h:1,PLAINTEXT://h:2", "is listed twice"},
 		{"no listener", "listeners=", "listeners: must not be empty"},
-		{"an advertised listener that is none", "advertised.listeners=FOO://h:1", "FOO is not among the listeners"},
+		{"an advertised listener that is none", "advertised.listeners=FOO://h:1", "FOO is not in listeners"},
 		{"an upload longer than its name", "firn.tier.upload.deadline.ms=900000", "must be less than"},
 		{"more ahead than memory", "firn.tier.read.ahead.bytes=999999999999", "must not exceed"},
 		{"a heartbeat as long as a session", "group.consumer.heartbeat.interval.ms=15000 " +
@@ -144,21 +144,21 @@ func TestRefused(t *testing.T) {
 		{"no assignor", "group.consumer.assignors=", "at least one of uniform, range"},
 		{"an unknown flush policy", "firn.log.flush.policy=never", "must be one of auto, os, group"},
 		{"an HTTP listener without a port", "firn.http.listener=localhost", "firn.http.listener"},
-		{"a log directory twice", "log.dirs=/x/,/x", "/x is the place of two things"},
+		{"a log directory twice", "log.dirs=/x/,/x", "/x is used twice"},
 		{"limits of addresses", "max.connections.per.ip.overrides=x", "ADDRESS:COUNT"},
 		{"no replicas", "default.replication.factor=0", "must be between 1"},
 		{"no connections", "max.connections.per.ip=0", "no client could connect"},
 		{"no connections for the exceptions either", "max.connections.per.ip=0 max.connections.per.ip.overrides=h:0",
 			"no client could connect"},
-		{"no new connections", "max.connection.creation.rate=0", "at least one new connection a second"},
+		{"no new connections", "max.connection.creation.rate=0", "at least one new connection per second"},
 		{"requests smaller than any", "socket.request.max.bytes=100", "must be at least 1024"},
-		{"no time to ask", "connections.max.idle.ms=100", "must be above 100, or -1"},
+		{"no time to ask", "connections.max.idle.ms=100", "must be greater than 100, or -1"},
 		{"sessions that no member can have", "group.min.session.timeout.ms=6000 group.max.session.timeout.ms=5000",
 			"no consumer could join a group"},
-		{"a number in quotes", `num.partitions="3"`, "write the value without the quotes"},
-		{"a listener in quotes", `listeners='PLAINTEXT://:9092'`, "write the value without the quotes"},
-		{"an HTTP listener in quotes", `firn.http.listener="127.0.0.1:9644"`, "write the value without the quotes"},
-		{"an advertised listener in quotes", `advertised.listeners="PLAINTEXT://h:9092"`, "without the quotes"},
+		{"a number in quotes", `num.partitions="3"`, "remove the quotes"},
+		{"a listener in quotes", `listeners='PLAINTEXT://:9092'`, "remove the quotes"},
+		{"an HTTP listener in quotes", `firn.http.listener="127.0.0.1:9644"`, "remove the quotes"},
+		{"an advertised listener in quotes", `advertised.listeners="PLAINTEXT://h:9092"`, "remove the quotes"},
 		{"a host with a scheme", "firn.http.hosts=http://h", "without http://"},
 	}
 	for _, test := range tests {
@@ -232,7 +232,7 @@ func TestAccepted(t *testing.T) {
 		{"committed offsets that are kept for good", "offsets.retention.minutes=2147483647",
 			func(c Config) bool { return c.Groups.OffsetsRetention == longest }},
 		{"settings of the user's naming", "rsm.config.x=1 listener.name.a.num.network.threads=5", func(c Config) bool {
-			return noticesOf(c) == "accepted, without effect here: listener.name.a.num.network.threads, rsm.config.x"
+			return noticesOf(c) == "accepted, but without effect in firn: listener.name.a.num.network.threads, rsm.config.x"
 		}},
 		{"no connections but for some", "max.connections.per.ip=0 max.connections.per.ip.overrides=h:5",
 			func(c Config) bool { return c.Server.MaxConnectionsPerIP == 0 }},
@@ -240,18 +240,18 @@ func TestAccepted(t *testing.T) {
 			return c.Cleaner.Threads == 0 && strings.HasPrefix(noticesOf(c), "! log.cleaner.threads=0")
 		}},
 		{"a text in quotes, which belong to it", `broker.rack="a"`, func(c Config) bool {
-			return c.Rack == `"a"` && strings.Contains(noticesOf(c), "write it without them")
+			return c.Rack == `"a"` && strings.Contains(noticesOf(c), "remove them")
 		}},
 		{"settings of Kafka's topic for remote metadata, without their prefix and with it",
 			"remote.log.metadata.topic.replication.factor=1 rlmm.config.remote.log.metadata.topic.num.partitions=5",
 			func(c Config) bool {
-				return strings.Contains(noticesOf(c), "remote.log.metadata.topic.replication.factor (--set): Kafka reads it with "+
-					"the prefix rlmm.config. only") && strings.Contains(noticesOf(c),
-					"without effect here: rlmm.config.remote.log.metadata.topic.num.partitions")
+				return strings.Contains(noticesOf(c), "remote.log.metadata.topic.replication.factor (--set): Kafka reads it only with "+
+					"the prefix rlmm.config.") && strings.Contains(noticesOf(c),
+					"without effect in firn: rlmm.config.remote.log.metadata.topic.num.partitions")
 			}},
 		{"settings of ZooKeeper's time", "process.roles=broker zookeeper.connect=z:2181 inter.broker.protocol.version=3.9",
 			func(c Config) bool {
-				return strings.Count(noticesOf(c), "Kafka 4.4 no longer has it") == 2
+				return strings.Count(noticesOf(c), "Kafka 4.4 has removed it") == 2
 			}},
 	}
 	for _, test := range tests {
@@ -278,7 +278,7 @@ func TestME11UnspecifiedAddresses(t *testing.T) {
 			t.Errorf("advertised %s: %v", host, err)
 		}
 		cfg := set(t, "listeners=PLAINTEXT://"+host+":9092")
-		if cfg.Listeners[0].Advertised != nil || !strings.Contains(noticesOf(cfg), "open to other machines") {
+		if cfg.Listeners[0].Advertised != nil || !strings.Contains(noticesOf(cfg), "reachable from other machines") {
 			t.Errorf("listening on %s: advertised %v, notices %q", host, cfg.Listeners, noticesOf(cfg))
 		}
 	}

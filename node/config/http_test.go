@@ -14,13 +14,13 @@ func TestTheStartSaysWhoMayUseHTTP(t *testing.T) {
 	)
 	for _, test := range []struct{ settings, logins, said string }{
 		{"", "", ""},
-		{open, "", "is open to other machines"},
+		{open, "", "is reachable from other machines"},
 		{sasl + acls, "SASL_PLAINTEXT", ""},
 		{sasl + acls + open, "", "serves only health and metrics"},
 		{sasl + open + " firn.http.security.listener=sasl_plaintext", "SASL_PLAINTEXT", "without TLS"},
 		{"firn.http.security.listener=PLAINTEXT", "", "no listener PLAINTEXT with TLS or SASL"},
 		{sasl + " firn.http.security.listener=TYPO", "", "no listener TYPO"},
-		{"firn.http.metrics.auth=true", "", "nobody could log in"},
+		{"firn.http.metrics.auth=true", "", "nobody could authenticate"},
 	} {
 		cfg, err := Load(Sources{Set: strings.Fields(test.settings)})
 		said, logins := fmt.Sprint(err), ""

@@ -28,7 +28,7 @@ func TestAJAASFileGivesTheLogins(t *testing.T) {
 		{file: "broken", setting: plainModule + `username="n" password="p" user_a="setting";`, password: "setting"},
 		{file: "broken", refusal: "is expected in line 1"},
 		{file: "KafkaClient { " + plainModule + `user_a="x"; };`, refusal: "has no users"},
-		{file: "KafkaServer { com.example.Guard required; " + plainModule + `user_a="x"; };`, refusal: "no Java classes"},
+		{file: "KafkaServer { com.example.Guard required; " + plainModule + `user_a="x"; };`, refusal: "does not load Java classes"},
 	} {
 		sources := withSASL("sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
 			"sasl.jaas.config="+test.setting)

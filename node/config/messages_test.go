@@ -8,7 +8,7 @@ import (
 func TestWrongSettingsOfTheRegistrySayWhatToDoAndHideThePassword(t *testing.T) {
 	for setting, want := range map[string]string{
 		"url=registry:8081":         "such as http://registry:8081",
-		"url=http://me:of-a-test@r": "put that into firn.console.schema.registry.user.info",
+		"url=http://me:of-a-test@r": "put them in firn.console.schema.registry.user.info",
 		"user.info=of-a-test":       "NAME:PASSWORD",
 	} {
 		_, err := Load(Sources{Set: []string{"firn.console.schema.registry." + setting}})

@@ -66,34 +66,34 @@ func TestAQuorumOfThree(t *testing.T) {
 // last.
 func TestMistakesOfACluster(t *testing.T) {
 	for _, test := range []struct{ name, words, want string }{
-		{"a controller that does not vote", "node.id=4", "--set: controller.quorum.voters: this node has the role controller, and " +
+		{"a controller that does not vote", "node.id=4", "--set: controller.quorum.voters: this node has the controller role, but " +
 			"its node.id 4 is not among the voters: add 4@HOST:PORT on all nodes"},
-		{"a broker that votes", "process.roles=broker listeners=PLAINTEXT://:9092", "does not have the role controller: give " +
-			"it a node.id of its own"},
-		{"one id twice", "controller.quorum.voters=1@a:9093,1@b:9093", "node 1 is there twice"},
+		{"a broker that votes", "process.roles=broker listeners=PLAINTEXT://:9092", "does not have the controller role: give " +
+			"it another node.id"},
+		{"one id twice", "controller.quorum.voters=1@a:9093,1@b:9093", "node 1 is listed twice"},
 		{"a voter without an id", "controller.quorum.voters=a:9093", `"a:9093" is not ID@HOST:PORT`},
 		{"a voter without a port", "controller.quorum.voters=1@a:9093,2@b", `"2@b" is not ID@HOST:PORT`},
-		{"a voter at its port for clients", "controller.quorum.voters=1@a:9092,2@b:9093", "node 1 is at a:9092, which is its " +
-			"port for clients: give the port of its controller listener"},
-		{"a voter everywhere", "controller.quorum.voters=1@a:9093,2@0.0.0.0:9093", "no address that other nodes could " +
+		{"a voter at its port for clients", "controller.quorum.voters=1@a:9092,2@b:9093", "node 1 is listed at a:9092, which is its " +
+			"client port: use the port of its controller listener"},
+		{"a voter everywhere", "controller.quorum.voters=1@a:9093,2@0.0.0.0:9093", "other nodes cannot " +
 			"connect to"},
 		{"servers with ids", "controller.quorum.voters= controller.quorum.bootstrap.servers=1@a:9093",
 			`"1@a:9093" is not HOST:PORT`},
 		{"a controller without others", "process.roles=controller listeners=CONTROLLER://:9093 controller.quorum.voters=",
-			"a controller must know the others: set controller.quorum.voters=1@HOST:PORT"},
-		{"no controller listener", "listeners=PLAINTEXT://:9092", "CONTROLLER is not among the listeners: add " +
-			"CONTROLLER://HOST:PORT to listeners"},
-		{"one of two controller listeners", "controller.listener.names=CONTROLLER,B", "B is not among the listeners"},
+			"a controller must know the other controllers: set controller.quorum.voters=1@HOST:PORT"},
+		{"no controller listener", "listeners=PLAINTEXT://:9092", "CONTROLLER is not in listeners: add " +
+			"CONTROLLER://HOST:PORT, so that"},
+		{"one of two controller listeners", "controller.listener.names=CONTROLLER,B", "B is not in listeners"},
 		{"no name of a controller listener", "controller.listener.names= listeners=PLAINTEXT://:9092",
 			"other nodes could not reach this controller: set it to CONTROLLER"},
-		{"a broker with a controller listener", "process.roles=broker node.id=4", "CONTROLLER://:9093 is a controller's " +
-			"listener, and this node does not have the role controller: take it out"},
-		{"a controller with a listener for clients", "process.roles=controller", "serves no clients: take PLAINTEXT out"},
+		{"a broker with a controller listener", "process.roles=broker node.id=4", "CONTROLLER://:9093 is a controller " +
+			"listener, but this node does not have the controller role: remove it"},
+		{"a controller with a listener for clients", "process.roles=controller", "does not serve clients: remove PLAINTEXT"},
 		{"a controller listener with TLS and no key", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
-			"CONTROLLER is a SSL listener, and there is no key"},
+			"CONTROLLER is a SSL listener but has no key"},
 		{"a controller listener without a protocol", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT",
 			"add CONTROLLER:PLAINTEXT"},
-		{"one address for two listeners", "listeners=PLAINTEXT://:9092,CONTROLLER://:9092", "a port of its own"},
+		{"one address for two listeners", "listeners=PLAINTEXT://:9092,CONTROLLER://:9092", "its own port"},
 		{"brokers that talk over the controllers' listener", "inter.broker.listener.name=CONTROLLER",
 			"set it to one of PLAINTEXT, the same on all nodes"},
 		{"brokers without a listener of the usual name", "listeners=A://:9092,CONTROLLER://:9093 " +
@@ -105,7 +105,7 @@ func TestMistakesOfACluster(t *testing.T) {
 			if err := cfg.CheckQuorum(); err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q", err, test.want)
 			}
-			if !strings.Contains(noticesOf(cfg), "! a new node does not start with this: ") {
+			if !strings.Contains(noticesOf(cfg), "! a new node would not start with this configuration: ") {
 				t.Errorf("the notices are %s", noticesOf(cfg))
 			}
 			if apart := cfg.Apart(); !apart.Alone() || apart.CheckQuorum() != nil {

@@ -52,7 +52,7 @@ func TestEverySettingOfSASLReachesItsListener(t *testing.T) {
 		strings.Contains(said, "no authentication") {
 		t.Error(said)
 	}
-	if said := noticesOf(set(t, "sasl.enabled.mechanisms=PLAIN")); !strings.Contains(said, "no listener asks for a login") {
+	if said := noticesOf(set(t, "sasl.enabled.mechanisms=PLAIN")); !strings.Contains(said, "no listener uses SASL") {
 		t.Error(said)
 	}
 	if cfg.Listeners[0].Name = "B"; cfg.Validate() == nil {
@@ -64,16 +64,16 @@ func TestS06LoginsThatWouldNotBeCheckedRefuseTheStart(t *testing.T) {
 	const plain, oauth, scram = "sasl.enabled.mechanisms=PLAIN", "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.enabled.mechanisms=SCRAM-SHA-512"
 	cluster := []string{scram, "process.roles=broker", "controller.quorum.voters=2@n2:9093", "controller.listener.names=C"}
 	for want, settings := range map[string][]string{
-		"no Kerberos":                     nil,
-		"jwks.endpoint.url: ":             {oauth},
-		"expected.audience: ":             {oauth},
-		"expected.issuer: ":               {oauth},
-		"does the work of Kafka's own":    {scram, "sasl.server.callback.handler.class=org.example.Handler"},
-		"Kafka's own login modules":       {plain, `sasl.jaas.config=org.example.Module required user_a="secret";`},
-		"set listener.name.a.plain.sasl.": {plain, "sasl.jaas.config=" + plainModule + `password="secret";`},
-		"closing ;":                       {plain, "sasl.jaas.config=" + plainModule + `user_a="secret"`},
-		"nodes log in to each other":      cluster,
-		"no user to log in":               append(cluster, "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512"),
+		"not support Kerberos":                      nil,
+		"jwks.endpoint.url: ":                       {oauth},
+		"expected.audience: ":                       {oauth},
+		"expected.issuer: ":                         {oauth},
+		"implements only Kafka's built-in handlers": {scram, "sasl.server.callback.handler.class=org.example.Handler"},
+		"Kafka's own login modules":                 {plain, `sasl.jaas.config=org.example.Module required user_a="secret";`},
+		"set listener.name.a.plain.sasl.":           {plain, "sasl.jaas.config=" + plainModule + `password="secret";`},
+		"closing ;":                                 {plain, "sasl.jaas.config=" + plainModule + `user_a="secret"`},
+		"nodes authenticate to each other":          cluster,
+		"no credentials to authenticate":            append(cluster, "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512"),
 	} {
 		if _, err := Load(withSASL(settings...)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%v, want %q", err, want)

@@ -20,7 +20,7 @@ func expect(t *testing.T, cfg Config, root string, want ...string) {
 func TestListenersFollowFromTheAdvertisedOnes(t *testing.T) {
 	const advertised, open, closed = "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://h:1", "PLAINTEXT://0.0.0.0:1", "PLAINTEXT://127.0.0.1:9092"
 	for _, test := range []struct{ name, variables, files, want, warning string }{
-		{"a new node", advertised, "", open, "open to other machines"},
+		{"a new node", advertised, "", open, "reachable from other machines"},
 		{"an empty variable", advertised + " KAFKA_LISTENERS=", "", open, ""},
 		{"a node that began so", advertised, "metadata/meta.properties metadata/" + MarkerName, open, ""},
 		{"a node with data", advertised, "metadata/meta.properties", closed, "set KAFKA_LISTENERS=" + open},

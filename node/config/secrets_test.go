@@ -48,16 +48,16 @@ func TestS27ValuesOfFilesAndProvidersActAndAreNotShown(t *testing.T) {
 			t.Errorf("%s is shown", view.Name)
 		}
 	}
-	if said := noticesOf(cfg) + fmt.Sprint(cfg.Settings); strings.Contains(said, "hush") || !strings.Contains(said, "names no listener") {
+	if said := noticesOf(cfg) + fmt.Sprint(cfg.Settings); strings.Contains(said, "hush") || !strings.Contains(said, "does not name a listener") {
 		t.Error(said)
 	}
 }
 
 func TestWhatAProviderCannotGiveRefusesTheStart(t *testing.T) {
 	for word, want := range map[string]string{
-		"ssl.key.password=${hush:x}":               "names no config provider",
-		"ssl.key.password=${vault:x}":              "does not know com.example.Vault",
-		"ssl.key.password=${env:MY_OTHER}":         "no variable MY_OTHER",
+		"ssl.key.password=${hush:x}":               "does not name a config provider",
+		"ssl.key.password=${vault:x}":              "does not support com.example.Vault",
+		"ssl.key.password=${env:MY_OTHER}":         "MY_OTHER is not set",
 		"ssl.key.password=${env:NOT_MY_WORD}":      "allowlist.pattern does not match",
 		"ssl.key.password=${file:DIR/many:x}":      "has no key x",
 		"ssl.key.password=${file:DIR/../many:k}":   "outside of allowed.paths",

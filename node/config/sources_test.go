@@ -67,8 +67,8 @@ func TestEnvironment(t *testing.T) {
 		t.Errorf("log.retention.ms is %q", value)
 	}
 	want := strings.Join([]string{
-		"! zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT) is ignored, Kafka 4.4 no longer has it: there is no ZooKeeper: " +
-			"the metadata lies under metadata.log.dir; drop the line",
+		"! zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT) is ignored because Kafka 4.4 has removed it: firn does not use ZooKeeper, " +
+			"and stores the metadata under metadata.log.dir; remove the setting",
 		"! FIRN_LOG_DRIS is ignored: firn.log.dris is not a setting; did you mean log.dirs?",
 		"! FIRN_PORT is ignored: firn.port is not a setting",
 		"! FIRN_SERVICE_HOST is ignored: firn.service.host is not a setting",

@@ -59,7 +59,7 @@ func TestStopGoesBackTheWayOfTheStart(t *testing.T) {
 }
 
 func TestTheFirstFailureCounts(t *testing.T) {
-	for name, end := range map[string]error{"it ended by itself": nil, "the disk is gone": errors.New("the disk is gone")} {
+	for name, end := range map[string]error{"it exited unexpectedly": nil, "the disk is gone": errors.New("the disk is gone")} {
 		synctest.Test(t, func(t *testing.T) {
 			parts, stop := newParts(), make(chan struct{})
 			parts.Run("logs", func(context.Context) error {

@@ -197,17 +197,17 @@ func TestWhatCannotBeCopiedIsRefused(t *testing.T) {
 		spoil func(w *world)
 		says  string
 	}{
-		"the store of the node": {func(w *world) { w.far = w.store }, "is the object store of this node already"},
-		"the history of another cluster": {func(w *world) { w.put(w.far, stranger.Hex()+"/seg", 10) },
-			"has the history of another cluster, " + stranger.Hex()},
+		"the store of the node": {func(w *world) { w.far = w.store }, "is already this node's object store"},
+		"the data of another cluster": {func(w *world) { w.put(w.far, stranger.Hex()+"/seg", 10) },
+			"contains the data of another cluster, " + stranger.Hex()},
 		"a store that several nodes use": {func(w *world) { w.put(w.far, cluster.Hex()+"/marker", 10) },
-			"several nodes use file:///far already"},
+			"several nodes already use file:///far"},
 		"the history of several nodes": {func(w *world) { w.put(w.store, cluster.Hex()+"/marker", 10) },
-			"several nodes have their history in file:///bucket"},
+			"several nodes have data in file:///bucket"},
 		"a cluster that was taken over": {func(w *world) {
 			w.must(checkpoint.Take(t.Context(), w.store, cluster, stranger, time.Now()))
-		}, "has taken over the history of this node"},
-		"a full disk": {func(w *world) { w.otherDisk.SetFreeBytes(10_000) }, "there is no room left in file:///far"},
+		}, "has taken over this node's remote data"},
+		"a full disk": {func(w *world) { w.otherDisk.SetFreeBytes(10_000) }, "no space left in file:///far"},
 	} {
 		w := newWorld(t)
 		w.fill()
@@ -216,7 +216,7 @@ func TestWhatCannotBeCopiedIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := Open(vfs.NewMem(), config.Defaults()); err == nil || !strings.Contains(err.Error(), "there is no node in") {
+	if _, err := Open(vfs.NewMem(), config.Defaults()); err == nil || !strings.Contains(err.Error(), "no node found in") {
 		t.Errorf("no node: %v", err)
 	}
 }

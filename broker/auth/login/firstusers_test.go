@@ -60,7 +60,7 @@ func TestUsersOfAListLogIn(t *testing.T) {
 
 func TestMistakesInAListOfUsersAreToldWithoutItsText(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "no NAME:PASSWORD line", "\nsecret": "line 2: expected NAME:PASSWORD", "a:": "empty", ":secret": "name of a user",
+		"": "no NAME:PASSWORD line", "\nsecret": "line 2: expected NAME:PASSWORD", "a:": "empty", ":secret": "user name",
 		"SCRAM-SHA-1=[name=a,password=secret]":                         "SCRAM-SHA-512",
 		"SCRAM-SHA-256=[name=a,password=my,secret]":                    "quotes",
 		"SCRAM-SHA-256=[name=a,password=secret,iterations=2000000000]": "4096 to 16384",

@@ -85,12 +85,12 @@ func TestCL06ASeek(t *testing.T) {
 	for _, test := range []struct{ flag, value, want string }{
 		{"to", "start", "0 lag 10, 3 lag 5"}, {"to", "end", "10 lag 0, 8 lag 0"}, {"to", "5", "5 lag 5, 5 lag 3"},
 		{"to", "+1", "1 lag 9, 4 lag 4"}, {"to", "-2", "8 lag 2, 6 lag 2"}, {"to", "@2300-01-01", "10 lag 0, 8 lag 0"},
-		{"to", "9", "9 lag 1, 8 lag 0: offset 9 is not there yet: the log ends at 8"},
-		{"shift", "3", "7 lag 3, 7 lag 1"}, {"shift", "-3", "1 lag 9, 3 lag 5: offset 1 is no longer there: reading from " +
+		{"to", "9", "9 lag 1, 8 lag 0: offset 9 does not exist yet: the log ends at 8"},
+		{"shift", "3", "7 lag 3, 7 lag 1"}, {"shift", "-3", "1 lag 9, 3 lag 5: offset 1 has been deleted: reading from " +
 			"the log start offset 3"},
-		{"shift", "back", "0 lag 10, 3 lag 5: offset 0 is no longer there: reading from the log start offset 3"},
-		{"shift", "far", "10 lag 0: offset 4611686018427387908 is not there yet: the log ends at 10, " +
-			"8 lag 0: offset 4611686018427387908 is not there yet: the log ends at 8"},
+		{"shift", "back", "0 lag 10, 3 lag 5: offset 0 has been deleted: reading from the log start offset 3"},
+		{"shift", "far", "10 lag 0: offset 4611686018427387908 does not exist yet: the log ends at 10, " +
+			"8 lag 0: offset 4611686018427387908 does not exist yet: the log ends at 8"},
 		{"to-group", "other", "4 lag 6, 4 lag 4"},
 	} {
 		s := seekOf(t, test.flag, test.value)

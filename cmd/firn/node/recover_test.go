@@ -32,7 +32,7 @@ and records that they have acknowledged without the nodes that are left, unless 
 	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{
 		{Node: 4, Source: "/mnt/four", Position: "7:1040"}, {Node: 5, Reason: "it is not responding"},
 	}
-	refused.Refused = "the log of another node goes up to 8:1"
+	refused.Refused = "another node's log ends at 8:1"
 	executed.Executed, executed.Found = true, []firn.FoundHistory{{Topic: "events", Partition: 4, Before: 900, End: 990}}
 	executed.Moved = []firn.MovedPartition{
 		{Topic: "events", Partition: 1, Broker: 3, Tiered: true}, {Topic: "local", Partition: 12, Broker: 4},
@@ -60,7 +60,7 @@ stop it and add its directory to --dirs, or run the command there and add its po
 Then run the command again with --execute.
 `},
 		{refused, voters + `
-Do not recover this node: the log of another node goes up to 8:1.
+Do not recover this node: another node's log ends at 8:1.
 `},
 		{executed, voters + `
 The object store has another history than the log says:

@@ -56,7 +56,7 @@ func TestOutcomesOfSeveralTopics(t *testing.T) {
 	want := "TOPIC  STATUS                                    PARTITIONS  REPLICAS\n" +
 		"new    created                                   4           1\n" +
 		"old    failed: TOPIC_ALREADY_EXISTS: it is there  -           -\n" +
-		"lost   failed: the broker says nothing about it  -           -\n"
+		"lost   failed: the broker's response does not include it  -           -\n"
 	if got := singleSpaced(out.String()); got != singleSpaced(want) {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
 	}
