@@ -75,7 +75,7 @@ func TestArchitecturePageNamesEveryPackage(t *testing.T) {
 
 // The page's table of APIs is the one that is served.
 func TestProtocolPageListsWhatIsServed(t *testing.T) {
-	page, err := os.ReadFile("docs/reference/protocol.md")
+	page, err := os.ReadFile("docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestProtocolPageListsWhatIsServed(t *testing.T) {
 		written = append(written, strings.Join(cells[1:], " "))
 	}
 	if diff := cmp.Diff(served, written); diff != "" {
-		t.Errorf("docs/reference/protocol.md does not list what broker/wire/versions.go has (-served +written):\n%s", diff)
+		t.Errorf("docs/reference/compatibility.md differs from broker/wire/versions.go (-served +written):\n%s", diff)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // A broker asks another one a question of package rpc by a DescribeTransactions that names no transaction, with a
 // tagged field of firn's own. A release that does not know the field does nothing, and answers without it.
-// docs/reference/protocol.md has the layout.
+// docs/internals/format.md has the layout.
 const (
 	questionHeaderSize = 9 // kind, asker, milliseconds
 	answerHeaderSize   = 2 // error code

@@ -20,7 +20,7 @@ const together = 4
 
 // TestEachClientReadsWhatEachClientWrote has every client write the same records with every codec and one of 10 MB, and
 // every client read what every client wrote: all of it, from an offset, and from a time. What a client itself cannot do
-// is left out, as the table of clients says; what was seen to work is the matrix of the protocol page.
+// is left out, as the table of clients says; what was seen to work is the matrix of the compatibility page.
 func TestEachClientReadsWhatEachClientWrote(t *testing.T) {
 	node := process.Serve(t, process.Options{})
 	all := clients()

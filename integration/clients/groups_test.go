@@ -63,7 +63,7 @@ func serveKafka(t *testing.T) *process.Node {
 
 // TestGroupsOfEachClient has members of one client, and then members of several, share a topic: each record is read
 // once by the group, another group reads all of it again, a member without a partition takes over from one that leaves,
-// and the committed offsets are where reading has ended. What was seen to work is a table of the protocol page.
+// and the committed offsets are where reading has ended. What was seen to work is a table of the compatibility page.
 func TestGroupsOfEachClient(t *testing.T) {
 	t.Parallel()
 	node := serveGroups(t)

@@ -37,12 +37,12 @@ func guests() []guest {
 		{"kafka-clients", javaVisits, nil},
 		{"confluent-kafka", programVisitor(openPython("visits.py"), "confluent-kafka"), nil},
 		{"kcat", oneByOne(kcatVisit), map[feature]string{
-			byToken: "it has no option for a signed token", loginAgain: "the librdkafka of its package is too old",
+			byToken: "it has no option for a signed token", loginAgain: "its packaged librdkafka is too old",
 		}},
 		{"franz-go", oneByOne(franzVisit), nil},
 		{"sarama", programVisitor(openGo("sarama"), "visit", ""), nil},
 		{"segmentio", programVisitor(openGo("segmentio"), "visit", ""), map[feature]string{
-			byToken: "it does not come with this mechanism", loginAgain: "it ignores the lifetime of a session",
+			byToken: "it does not include this mechanism", loginAgain: "it ignores the session lifetime",
 		}},
 		{"kafka-python", programVisitor(openPython("visits.py"), "kafka-python"), nil},
 		{"kafkajs", programVisitor(openNode("js/visits.js")), nil},

@@ -29,7 +29,7 @@ type lack struct {
 }
 
 // onlyClassic is what clients lack that were not written for Kafka 4.
-var onlyClassic = lack{joins, []feature{feature(next)}, "it has the classic protocol only"}
+var onlyClassic = lack{joins, []feature{feature(next)}, "it supports only the classic protocol"}
 
 // clients are all of them, in the order of the page.
 func clients() []client {
@@ -41,10 +41,10 @@ func clients() []client {
 		{
 			name: "kcat", version: pin{}, open: openKcat,
 			lacks: []lack{
-				{writes, []feature{times}, "it has no option for the time of a record"},
+				{writes, []feature{times}, "it has no option for record timestamps"},
 				{writes, []feature{transaction}, "it has no option for them"},
-				{joins, []feature{feature(next)}, "the librdkafka of its package is too old"},
-				{joins, []feature{mixed}, "not tried: confluent-kafka is librdkafka too"},
+				{joins, []feature{feature(next)}, "its packaged librdkafka is too old"},
+				{joins, []feature{mixed}, "not tested, because confluent-kafka covers librdkafka"},
 			},
 		},
 		{
@@ -55,21 +55,21 @@ func clients() []client {
 			name: "kafka-python", version: pin{"requirements.txt", `kafka-python==(\S+)`},
 			open: openPython("exchange_kafka_python.py"),
 			lacks: []lack{
-				{writes, []feature{bothNull}, "it asks for a key or a value"},
-				{writes, []feature{nullHeaders}, "it asks for bytes"},
+				{writes, []feature{bothNull}, "it requires a key or a value"},
+				{writes, []feature{nullHeaders}, "it requires bytes"},
 				onlyClassic,
 			},
 		},
 		{
 			name: "aiokafka", version: pin{"requirements.txt", `aiokafka==(\S+)`},
 			open:  openPython("exchange_aiokafka.py"),
-			lacks: []lack{{writes, []feature{bothNull}, "it asks for a key or a value"}, onlyClassic},
+			lacks: []lack{{writes, []feature{bothNull}, "it requires a key or a value"}, onlyClassic},
 		},
 		{
 			name: "kafkajs", version: pin{"js/package.json", `"kafkajs": "(.+)"`}, open: openNode("js/exchange.js"),
 			lacks: []lack{
-				{writes, []feature{nullHeaders}, "it takes the length of null"},
-				onlyClassic, {joins, []feature{mixed}, "its assignor is its own"},
+				{writes, []feature{nullHeaders}, "it fails on the length of a null value"},
+				onlyClassic, {joins, []feature{mixed}, "it has its own assignor"},
 			},
 		},
 		{
@@ -85,10 +85,10 @@ func clients() []client {
 		{
 			name: "segmentio", version: pin{"gopeers/go.mod", `segmentio/kafka-go v(\S+)`}, open: openGo("segmentio"),
 			lacks: []lack{
-				{reads, []feature{empties}, "its reader tells what is empty as null"}, onlyClassic,
-				{writes, []feature{transaction}, "it has their requests, but no producer that uses them"},
-				{reads, []feature{committedOnly}, "it does not leave out what was aborted, nor the markers"},
-				{joins, []feature{mixed}, "Java's leaders cannot read its subscription, which is shorter than its version says"},
+				{reads, []feature{empties}, "it returns empty keys and values as null"}, onlyClassic,
+				{writes, []feature{transaction}, "it has no transactional producer"},
+				{reads, []feature{committedOnly}, "it returns aborted records and markers"},
+				{joins, []feature{mixed}, "Java group leaders cannot parse its incomplete subscription"},
 			},
 		},
 	}

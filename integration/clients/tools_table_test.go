@@ -43,11 +43,11 @@ var toolClasses = map[string]string{
 
 // Why commands do not do what they are asked to.
 const (
-	forShares   = "waits for share groups"
-	noTokens    = "(there are no delegation tokens)"
-	noACLs      = "(this node has no authorizer: see [security](#security))"
-	fixedLevels = "(the levels come with what they are levels of)"
-	noMetrics   = "(there are no client metrics to be configured)"
+	forShares   = "(share groups are not supported)"
+	noTokens    = "(delegation tokens are not supported)"
+	noACLs      = "(only without an authorizer; see [security](#security))"
+	fixedLevels = "(the release fixes Kafka's feature levels)"
+	noMetrics   = "(client metrics are not supported)"
 )
 
 // unsupported is what a client says of an API that is not advertised.
@@ -251,7 +251,7 @@ func clusterCommands() []toolCommand {
 		{tool: cluster, command: "list-endpoints", more: broker + "--include-fenced-brokers",
 			wants: `^ID +HOST .*\n1 +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n$`},
 		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is running`,
-			lacks: "(the only broker is never forgotten)"},
+			lacks: "(the only broker cannot be unregistered)"},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 2\s+` +
 			`FinalizedVersionLevel: 2\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
 			`Feature: metadata\.version\s+SupportedMinVersion: 4\.2-IV1\s+SupportedMaxVersion: 4\.2-IV1\s+` +
@@ -275,7 +275,7 @@ func quorumCommands() []toolCommand {
 			wants: `(?s)^ClusterId: +[\w-]{22}\nLeaderId: +1\n.*CurrentVoters: +\[\{"id": 1, .*CurrentObservers: +\[\]\n$`},
 		{tool: tool, command: "describe --replication", wants: `^NodeId\t.*\n1 +\t[\w-]{22}\t\d+ *\t0 .*\tLeader\t\n$`},
 		{tool: tool, command: "describe --replication --human-readable", wants: ` ms ago +\tLeader\t\n$`},
-		{tool: tool, command: "remove-controller", lacks: "(the metadata quorum is this node)",
+		{tool: tool, command: "remove-controller", lacks: "(the only voter cannot be removed)",
 			more:  "--controller-id 2 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAQ",
 			wants: `UnsupportedVersionException: this node is standalone`},
 	}

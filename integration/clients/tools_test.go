@@ -24,8 +24,8 @@ import (
 	"github.com/firnlog/firn/integration/process"
 )
 
-// TestKafkasCommandLineToolsWork runs Kafka's tools one after the other against one node. What works and what does not
-// yet is a table of the protocol page.
+// TestKafkasCommandLineToolsWork runs Kafka's tools one after the other against one node. The results are a table of
+// the compatibility page.
 func TestKafkasCommandLineToolsWork(t *testing.T) {
 	t.Parallel()
 	node := process.Serve(t, process.Options{
@@ -231,7 +231,7 @@ func toolsTable() string {
 		}
 	}
 	var rows strings.Builder
-	rows.WriteString("| tool | works | answers an error |\n|---|---|---|\n")
+	rows.WriteString("| Tool | Works | Returns an error |\n|---|---|---|\n")
 	for _, tool := range tools {
 		fmt.Fprintf(&rows, "| %s | %s | %s |\n", tool, strings.Join(works[tool], ", "), strings.Join(lacks[tool], ", "))
 	}

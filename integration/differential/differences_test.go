@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of differences into the protocol page")
+var rewrite = flag.Bool("rewrite", false, "write the table of differences into the compatibility page")
 
 // difference is a way in which an answer may differ from Apache Kafka's. In patterns * stands for anything.
 type difference struct {
@@ -99,7 +99,7 @@ func TestDifferencesAreOnTheirPage(t *testing.T) {
 // differencesTable is the table as the page shows it.
 func differencesTable() string {
 	var page strings.Builder
-	page.WriteString("| request | field | Kafka 4.4 | firn | reason |\n|---|---|---|---|---|\n")
+	page.WriteString("| Request | Field | Kafka 4.4 | firn | Reason |\n|---|---|---|---|---|\n")
 	for _, d := range differences() {
 		fmt.Fprintf(&page, "| %s | `%s` | %s | %s | %s |\n",
 			strings.ReplaceAll(d.request, "*", `\*`), d.field, shown(d.kafka), shown(d.firn), d.reason)
