@@ -258,7 +258,7 @@ bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/fir
 	@mkdir -p $(CACHE)/bench
 	taskset --cpu-list 1 $(BIN)/bench -rows '$(ROWS)' -effort $(EFFORT) -blocks $(BLOCKS) -scratch $(SCRATCH) \
 	  $(if $(BASE),-earlier $(CACHE)/release/$(BASE)/firn) \
-	  $(if $(BASE)$(filter quick,$(EFFORT)),-results $(BENCH_RESULTS).json -page $(BENCH_RESULTS).md)
+	  $(if $(BASE)$(filter quick,$(EFFORT)),-results $(BENCH_RESULTS).json -page $(BENCH_RESULTS).md -summary '')
 
 # That of Debian 12.
 RDKAFKA_VERSION ?= 2.0.2-1
@@ -277,7 +277,7 @@ $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 	  usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c librdkafka.so.1 -Wl,-rpath,'$$ORIGIN'
 
 .PHONY: bench-page
-bench-page: ## docs/benchmarks.md from docs/benchmarks.json
+bench-page: ## both benchmark pages from docs/internals/benchmarks.json
 	$(GO) run ./integration/bench -rows none
 
 .PHONY: lint

@@ -57,20 +57,36 @@ func TestRowsHaveNamesGoalsOfWhatTheyMeasureAndTimeEnough(t *testing.T) {
 
 // The page says what its results say: whoever changes one of the two, or a row, makes it anew.
 func TestThePageIsMadeOfItsResults(t *testing.T) {
-	file, err := report.Load("../../docs/benchmarks.json")
+	file, err := report.Load("../../docs/internals/benchmarks.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/benchmarks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(page) != file.Page(rows()) {
-		t.Error("docs/benchmarks.md is not what its results say: `make bench-page`")
+	for name, want := range map[string]string{
+		"docs/benchmarks.md":                  file.Summary(rows(), headlines()),
+		"docs/internals/benchmark-results.md": file.Page(rows()),
+	} {
+		page, err := os.ReadFile("../../" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(page) != want {
+			t.Errorf("%s is out of date: run `make bench-page`", name)
+		}
 	}
 	for name := range file.Results {
 		if entryOf(table(), name).run == nil {
-			t.Errorf("docs/benchmarks.json has a result of %q, which is no row any more", name)
+			t.Errorf("benchmarks.json has a result of %q, which is no row any more", name)
+		}
+	}
+}
+
+// The summary labels its columns firn and Kafka, whatever a row compares.
+func TestHeadlinesCompareFirnWithKafka(t *testing.T) {
+	all := table()
+	for _, h := range headlines() {
+		row := entryOf(all, h.Row).Row
+		if row.Subject != "firn" || row.Base != "Kafka" || !slices.Contains(row.Metrics, h.Metric) {
+			t.Errorf("row %s does not compare %q of firn and Kafka", h.Row, h.Metric)
 		}
 	}
 }

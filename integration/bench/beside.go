@@ -28,7 +28,7 @@ type variant struct {
 }
 
 func besideRows() []entry {
-	const replays = "four consumers read as fast as they can from an S3 server"
+	const replays = "four consumers read from an S3 server at full speed"
 	var entries []entry
 	for _, c := range []struct {
 		name, while string
@@ -39,36 +39,35 @@ func besideRows() []entry {
 		{"hot-beside-replay", replays, 1.2, false, replayScene(storeIs{})},
 		{"hot-beside-slow-replay", replays + " " + slowStoreIs, 1.1, false, replayScene(storeIs{slow: true})},
 		{
-			"catchup-8", "eight consumers read as fast as they can what is on the local disk and not in the page cache",
+			"catchup-8", "eight consumers read at full speed from the local disk, missing the page cache",
 			1.2, false, (*bench).catchUpScene,
 		},
 		{
-			"produce-while-cleaning", "the log cleaner works on another partition as fast as it can",
+			"produce-while-cleaning", "the log cleaner compacts another partition at full speed",
 			1.1, false, (*bench).cleaningScene,
 		},
 		{
-			"hot-beside-search", "the console searches the values of a whole topic, which is in the page cache, for a word",
+			"hot-beside-search", "the console searches all values of a topic in the page cache for a word",
 			1.1, true, (*bench).searchScene,
 		},
 		{
-			"hot-beside-upload", "a backlog of four partitions, in segments of 16 MiB, is copied to an S3 server",
+			"hot-beside-upload", "a backlog of four partitions in 16 MiB segments is uploaded to an S3 server",
 			1.2, true, (*bench).uploadScene,
 		},
 		{
-			"hot-beside-follower", "one of three nodes has been started again and copies what it has missed of another " +
-				"topic from the same leader. The followers run where the heavy consumers of other rows do, but their time " +
-				"counts as the broker's",
+			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +
+				"followers run on the client's core, but their CPU time counts as the broker's",
 			1.2, true, (*bench).followerScene,
 		},
 	} {
 		for _, v := range []variant{
 			{},
-			{suffix: "-procs2", what: "; the broker has GOMAXPROCS=2 on its one processor", env: []string{"GOMAXPROCS=2"}},
-			{suffix: "-echo", what: "; the requests go to the echo server, so the broker sees none", echoed: true},
+			{suffix: "-procs2", what: "; the broker has GOMAXPROCS=2 on its single core", env: []string{"GOMAXPROCS=2"}},
+			{suffix: "-echo", what: "; the requests go to the echo server instead of the broker", echoed: true},
 		} {
 			row := report.Row{
-				Name: c.name + v.suffix, Section: "Beside heavy work", Class: "A", Subject: "with", Base: "without",
-				What: "Requests of 16 KiB at 10 MB/s, acks=1, while " + c.while + v.what, ByName: true, Seconds: 160,
+				Name: c.name + v.suffix, Section: "During background work", Class: "A", Subject: "with", Base: "without",
+				What: "16 KiB requests at 10 MB/s with acks=1, while " + c.while + v.what, ByName: true, Seconds: 160,
 				Metrics: append(latencyMetrics(), report.HeavyRate, report.HeavyBusy),
 			}
 			if v.suffix == "" {

@@ -23,11 +23,10 @@ func brokerRows() []entry {
 	return []entry{{
 		Row: report.Row{
 			Name: "brokers-100", Section: "Many brokers", Class: "–", Subject: "100 brokers", Base: "10 brokers",
-			What: "Whole brokers in one process, three of them controllers, with their data and their network in memory. " +
-				"They start at once, get 10 000 topics of one partition with one replica, a hundred a request, and then 50 more " +
-				"one by one, each of which is awaited until every broker tells of it. At the end one more broker joins. " +
-				"Messages and bytes are what brokers write to each other over the controllers' listeners; those of a change " +
-				"and of the one more broker are counted above those of an idle cluster",
+			What: "Complete brokers run in one process with in-memory disks and network, three of them as controllers. They " +
+				"start together and create 10 000 topics of one partition and one replica, 100 per request. Then 50 more are " +
+				"created one at a time, each awaited on every broker, and one more broker joins. Messages and bytes count the " +
+				"controller listeners' traffic, net of idle traffic for a change and for the added broker",
 			Metrics: []report.Metric{
 				report.Joined, report.StartCPU, report.BrokerMemory, report.FullBrokerMemory, report.IdleCPU,
 				report.QuietMessages, report.QuietBytes, report.Created, report.CreateCPU, report.Answered,

@@ -34,22 +34,22 @@ func clientRows() []entry {
 		}, run: run}
 	}
 	return []entry{
-		row("kgo-in", "franz-go produces records of 200 B to 1 partition, acks=1, its defaults",
+		row("kgo-in", "franz-go produces 200 B records to one partition with acks=1 and otherwise its defaults",
 			[]report.Goal{
 				{Metric: report.Messages, Absolute: true, Value: 250_000}, {Metric: report.Messages, Value: 1},
 			},
 			func(ctx context.Context, b *bench) (report.Result, error) { return b.clientRow(ctx, kgoIn) }),
-		row("kgo-out", "franz-go consumes records of 200 B from 1 partition, its defaults",
+		row("kgo-out", "franz-go consumes 200 B records from one partition with its defaults",
 			[]report.Goal{
 				{Metric: report.Messages, Absolute: true, Value: 550_000}, {Metric: report.Messages, Value: 1},
 			},
 			func(ctx context.Context, b *bench) (report.Result, error) { return b.clientRow(ctx, kgoOut) }),
 		row("kafka-producer-perf",
-			"Kafka's own ProducerPerformance: records of 1 KiB, acks=1, batch.size=131072, linger.ms=5",
+			"Kafka's ProducerPerformance with 1 KiB records, acks=1, batch.size=131072 and linger.ms=5",
 			nil, func(ctx context.Context, b *bench) (report.Result, error) {
 				return b.clientRow(ctx, producerPerformance)
 			}),
-		row("kafka-consumer-perf", "Kafka's own ConsumerPerformance in a group of one, records of 200 B",
+		row("kafka-consumer-perf", "Kafka's ConsumerPerformance with 200 B records, in a group of one",
 			nil, func(ctx context.Context, b *bench) (report.Result, error) {
 				return b.clientRow(ctx, consumerPerformance)
 			}),

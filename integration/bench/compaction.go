@@ -30,9 +30,9 @@ func compactionRows() []entry {
 		{
 			Row: report.Row{
 				Name: "compaction", Section: section, Class: "–", Seconds: 300, ByName: true,
-				What: "The log cleaner, one thread and 128 MiB for keys, on a partition of 10 GB: 20 M records of 500 B with " +
-					"10 M keys at random, in batches of 128 KiB and segments of 64 MiB; the size of the log over the time until " +
-					"all but the active segment is clean",
+				What: "The log cleaner, with one thread and a 128 MiB key map, compacts a 10 GB partition: 20 M records of 500 B " +
+					"with 10 M random keys, in 128 KiB batches and 64 MiB segments. The rate is the log size divided by the time " +
+					"until all sealed segments are clean",
 				Subject: "firn", Base: "Kafka",
 				Metrics: []report.Metric{report.RateOfCore, report.Rate, report.Busy, report.Resident},
 				Goals:   []report.Goal{{Metric: report.RateOfCore, Value: 1.5}},

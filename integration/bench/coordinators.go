@@ -48,10 +48,10 @@ func coordinatorRows() []entry {
 				},
 			})
 		}
-		row("commits", fmt.Sprintf("%d clients commit the offset of one partition each, one request at a time, outside of "+
-			"a generation", committers), report.Commits, commitLoad())
-		row("transactions", fmt.Sprintf("%d franz-go producers, each of which begins a transaction, produces a record of "+
-			"1 KiB with acks=all, and commits", transactioners), report.Transactions, transactionLoad())
+		row("commits", fmt.Sprintf("%d clients each commit the offset of one partition, one request at a time, without "+
+			"group membership", committers), report.Commits, commitLoad())
+		row("transactions", fmt.Sprintf("%d franz-go producers each begin a transaction, produce a 1 KiB record with "+
+			"acks=all, and commit", transactioners), report.Transactions, transactionLoad())
 	}
 	return rows
 }

@@ -36,8 +36,8 @@ func endToEndRows() []entry {
 	} {
 		row := report.Row{
 			Name: fmt.Sprintf("endtoend-%dMBs", load.megabytesPerSecond), Section: "Latency at a fixed rate", Class: load.class,
-			What: load.what() + fmt.Sprintf(", at %d MB/s whoever is late; from when a request was due until a consumer of its "+
-				"partition had it", load.megabytesPerSecond),
+			What: load.what() + fmt.Sprintf(", at a fixed %d MB/s. Latency runs from a request's scheduled time until a "+
+				"consumer receives it", load.megabytesPerSecond),
 			Subject: "firn", Base: "Kafka", Metrics: latencyMetrics(), Seconds: 220,
 			Goals: []report.Goal{
 				{Metric: report.P50, AtMost: true, Value: 0.5}, {Metric: report.P999, AtMost: true, Value: 0.3},
@@ -46,8 +46,8 @@ func endToEndRows() []entry {
 		switch {
 		case !load.consumed:
 			row.Name = fmt.Sprintf("groupcommit-%dMBs", load.megabytesPerSecond)
-			row.What = load.what() + fmt.Sprintf(", at %d MB/s whoever is late; from when a request was due until it was "+
-				"acknowledged", load.megabytesPerSecond)
+			row.What = load.what() + fmt.Sprintf(", at a fixed %d MB/s. Latency runs from a request's scheduled time until "+
+				"its acknowledgement", load.megabytesPerSecond)
 			row.Goals = []report.Goal{{Metric: report.P99, Absolute: true, AtMost: true, Value: 10}}
 		case load.class == "B":
 			row.Name += "-fsync"

@@ -41,7 +41,8 @@ func exportRows() (entries []entry) {
 	add := func(name, base, what string, load exportLoad, goals ...report.Goal) {
 		entries = append(entries, entry{Row: report.Row{
 			Name: "export-" + name, Section: "Tables", Class: "–", Subject: "firn export", Base: base, Goals: goals,
-			What:    what + ". The whole command, from lz4 in a folder bucket to zstd in a folder; MB are of values",
+			What: what + ". The whole command is timed, from lz4 in a file:// bucket to zstd in a directory. MB count " +
+				"record values",
 			Metrics: []report.Metric{report.Rate, report.RateOfCore, report.Resident}, ByName: true, Seconds: 120,
 		}, run: func(ctx context.Context, b *bench) (report.Result, error) { return b.exportRow(ctx, load, base) }})
 	}
@@ -50,15 +51,17 @@ func exportRows() (entries []entry) {
 		if size == 1<<10 {
 			goals = append(goals, report.Goal{Metric: report.Rate, Absolute: true, Value: 100 * mebibyte})
 		}
-		add(sizeName(size), bareWriter, "Records of "+sizeName(size)+" on one processor, beside parquet-go writing the "+
-			"same rows from memory to nowhere", exportLoad{size, 1, 1, nil}, goals...)
+		add(sizeName(size), bareWriter, "Records of "+sizeName(size)+" on one core, compared with parquet-go encoding the "+
+			"same rows from memory and discarding them", exportLoad{size, 1, 1, nil}, goals...)
 	}
-	add("typed", "", "Flights of 10 fields with `--schema infer`", exportLoad{0, 1, 1, []string{"--schema", "infer"}},
+	add("typed", "", "Flight records of 10 fields with `--schema infer`",
+		exportLoad{0, 1, 1, []string{"--schema", "infer"}},
 		report.Goal{Metric: report.RateOfCore, Absolute: true, Value: 60 * mebibyte})
-	add("2000-days", "", "One split whose records of 200 B belong to 2 000 days in turn, with `--partition-by day`",
+	add("2000-days", "", "One split whose 200 B records cycle through 2 000 days, with `--partition-by day`",
 		exportLoad{200, 1, 2000, []string{"--partition-by", "day"}},
 		report.Goal{Metric: report.Resident, Absolute: true, AtMost: true, Value: 300})
-	add("p16", oneJob, "16 partitions with records of 1KiB on all processors, beside one", exportLoad{1 << 10, 16, 1, nil})
+	add("p16", oneJob, "16 partitions of 1 KiB records on all cores, compared with one job",
+		exportLoad{1 << 10, 16, 1, nil})
 	return entries
 }
 

@@ -33,11 +33,12 @@ func failoverRows() []entry {
 	row := func(name, who string, on sideOn) entry {
 		return entry{
 			Row: report.Row{
-				Name: name, Section: "Fail-over", Class: "A", Subject: "firn", Base: "Kafka",
-				What: fmt.Sprintf("Of three nodes %s leads 1 000 partitions and gets kill −9. With %s its session of %v ends "+
-					"%v later at the earliest. Timed from then until both others name a new leader for every partition; and from "+
-					"the kill until franz-go, which tries again every %v, has a record acknowledged by each with acks=all. "+
-					"No side is warmed", who, heartbeats, sessionTimeout, sessionTimeout-heartbeatInterval, retryPause),
+				Name: name, Section: "Failover", Class: "A", Subject: "firn", Base: "Kafka",
+				What: fmt.Sprintf("In a cluster of three, %s leads 1 000 partitions and gets `kill -9`. With %s, its session of "+
+					"%v expires at least %v later. Elections are timed from then until both survivors report a new leader for every "+
+					"partition. Produce is timed from the kill until franz-go, retrying every %v, has an acks=all acknowledgement "+
+					"from each. Neither side is warmed up",
+					who, heartbeats, sessionTimeout, sessionTimeout-heartbeatInterval, retryPause),
 				Metrics: []report.Metric{report.NewLeaders, report.ProduceGoesOn},
 				Goals: []report.Goal{
 					{Metric: report.NewLeaders, Absolute: true, AtMost: true, Value: allowed.Seconds()},
@@ -51,7 +52,7 @@ func failoverRows() []entry {
 		}
 	}
 	return []entry{
-		row("failover-broker", "one that is not the controller", killing(false)),
+		row("failover-broker", "a node other than the controller", killing(false)),
 		row("failover-controller", "the controller", killing(true)),
 	}
 }

@@ -31,8 +31,8 @@ func localLogRows() []entry {
 		{
 			Row: report.Row{
 				Name: "segments-10000", Section: section, Class: "A", Seconds: 150,
-				What: "Append with requests of 16 KiB, then 16 KiB from random offsets, in a log of 10 000 segments and in " +
-					"one of 10 of the same size",
+				What: "16 KiB appends, then 16 KiB fetches from random offsets, in logs of equal size with 10 000 and with 10 " +
+					"segments",
 				Subject: "10 000 segments", Base: "10 segments",
 				Metrics: []report.Metric{report.Rate, report.P50, report.P99},
 				Goals: []report.Goal{
@@ -44,7 +44,7 @@ func localLogRows() []entry {
 		{
 			Row: report.Row{
 				Name: "append-raw", Section: section, Class: "A", Seconds: 50,
-				What:    "Batches of 1 MiB appended to a log, without a broker around it, and the same bytes written to a file",
+				What:    "1 MiB batches are appended to a log without a broker, and the same bytes are written to a file",
 				Subject: "append to a log", Base: "sequential write", Metrics: []report.Metric{report.Rate},
 				Goals: []report.Goal{{Metric: report.Rate, Value: 0.8}},
 			},

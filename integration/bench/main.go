@@ -44,6 +44,7 @@ func main() {
 // options are what the command line says.
 type options struct {
 	rows, results, page string
+	summary             string // "" writes none
 	events              string
 	firn, kafkaLib      string
 	earlier             string // the firn that takes Kafka's place; "" is none
@@ -97,8 +98,9 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.SetOutput(out)
 	flags.StringVar(&o.rows, "rows", "goals",
 		"rows by name, with * and ?: goals, all, or some of them; list names them, none makes the page only")
-	flags.StringVar(&o.results, "results", "docs/benchmarks.json", "file that keeps the results")
-	flags.StringVar(&o.page, "page", "docs/benchmarks.md", "page to make of them")
+	flags.StringVar(&o.results, "results", "docs/internals/benchmarks.json", "file that stores the results")
+	flags.StringVar(&o.page, "page", "docs/internals/benchmark-results.md", "page with all results")
+	flags.StringVar(&o.summary, "summary", "docs/benchmarks.md", "page with the summary; empty to write none")
 	flags.StringVar(&o.events, "events", "cmd/firn/demo/data/flights-2013-01.jsonl.gz",
 		"lines to make records of, gzipped")
 	flags.StringVar(&o.firn, "firn", os.Getenv("FIRN_BIN"), "the built firn")
@@ -148,7 +150,10 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if o.rows == "none" { // the page only: somebody has written a cause, or changed a row
 		file, err := report.Load(o.results)
-		return errors.Join(err, file.WritePage(o.page, rows))
+		if err != nil {
+			return err
+		}
+		return writePages(o, file, rows)
 	}
 	if o.earlier != "" {
 		for i := range rows {
@@ -185,12 +190,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		}
 		result.Commit, result.Kernel, result.Effort = commit, file.Machine.Kernel, o.effort.name
 		file.Results[row.Name] = result
-		if err := errors.Join(file.Save(o.results), file.WritePage(o.page, rows)); err != nil {
+		if err := errors.Join(file.Save(o.results), writePages(o, file, rows)); err != nil {
 			return err
 		}
 		show(out, row, result)
 	}
 	return nil
+}
+
+func writePages(o options, file *report.File, rows []report.Row) error {
+	if err := file.WritePage(o.page, rows); err != nil || o.summary == "" {
+		return err
+	}
+	return file.WriteSummary(o.summary, rows, headlines())
 }
 
 func list(out io.Writer, rows []report.Row) {

@@ -32,11 +32,10 @@ func moveRow() entry {
 	return entry{
 		Row: report.Row{
 			Name: "scale-move", Section: scaleSection, Class: "–", Subject: "tiered", Base: "untiered",
-			What: "The one replica of a partition moves to another of three nodes, without a throttle or clients: from the " +
-				"request until the move has ended. The tiered one stands for 1 TB with 931 segments in the bucket, a folder, " +
-				"and half a segment of 1 GiB on the disk. Simulated: the segments in the bucket have one record each, not " +
-				"1 GiB. The untiered one has what is copied, and its time for 1 TB is computed from that. The nodes " +
-				"share a processor and a disk, and copy over loopback",
+			What: "A partition's only replica is reassigned within three nodes, without a throttle or clients, and timed from " +
+				"request to completion. The tiered partition simulates 1 TB: 931 segments in a file:// bucket, each with one " +
+				"record instead of 1 GiB, and half a 1 GiB segment on disk. The untiered time for 1 TB is extrapolated from the " +
+				"bytes copied. The nodes share a core and a disk, and replicate over loopback",
 			Metrics: []report.Metric{report.MoveTime, report.Copied, report.TerabyteMove}, ByName: true, Seconds: 80,
 		},
 		run: moves,

@@ -17,7 +17,7 @@ func rdkafkaRows() []entry {
 	row := func(name, what string, work client) entry {
 		return entry{
 			Row: report.Row{
-				Name: name, Section: "Real clients", Class: "A", What: "librdkafka's own rdkafka_performance " + what,
+				Name: name, Section: "Real clients", Class: "A", What: "librdkafka's rdkafka_performance " + what,
 				Subject: "firn", Base: "Kafka", ByName: true, Seconds: 150,
 				Metrics: []report.Metric{report.Messages, report.Rate, report.CPUPerGB, report.Busy},
 			},
@@ -27,11 +27,11 @@ func rdkafkaRows() []entry {
 		}
 	}
 	return []entry{
-		row("rdkafka-producer-perf", "produces records of 1 KiB to 1 partition: acks=1, batch.size=131072, linger.ms=5",
+		row("rdkafka-producer-perf", "produces 1 KiB records to one partition with acks=1, batch.size=131072 and linger.ms=5",
 			rdkafka(client{}, "-P", "-s", strconv.Itoa(rdkafkaRecordBytes), "-a", "1",
 				"-X", "batch.size=131072", "-X", "linger.ms=5")),
 		// With a full queue it would rest for a second.
-		row("rdkafka-consumer-perf", "consumes records of 1 KiB from 1 partition: queued.max.messages.kbytes=2097151",
+		row("rdkafka-consumer-perf", "consumes 1 KiB records from one partition with queued.max.messages.kbytes=2097151",
 			rdkafka(client{reads: true}, "-C", "-o", "beginning", "-X", "queued.max.messages.kbytes=2097151")),
 	}
 }

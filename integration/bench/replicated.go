@@ -44,8 +44,8 @@ func replicatedRows() []entry {
 				return b.produceOn(r, load, batch), err
 			}))
 	}
-	what := fmt.Sprintf("franz-go produces records of 1KiB to %d partitions, idempotent, acks=all, codec none, else its "+
-		"defaults; from when a record is handed to it until it is acknowledged", replicatedPartitions)
+	what := fmt.Sprintf("franz-go produces uncompressed 1 KiB records to %d partitions with idempotence, acks=all and "+
+		"otherwise its defaults. Latency runs from the produce call until the acknowledgement", replicatedPartitions)
 	return append(entries, row("kgo", what, func(ctx context.Context, b *bench, r *running) (*side, error) {
 		work := kgoProducer(b, 1<<10)
 		work.partitions = replicatedPartitions

@@ -17,7 +17,7 @@ import (
 
 func resourceRows() []entry {
 	row := func(r report.Row, one func(*bench) alone) entry {
-		r.Section, r.Subject, r.Base = "Memory and idleness", "firn", "Kafka"
+		r.Section, r.Subject, r.Base = "Memory and idle cost", "firn", "Kafka"
 		return entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.eachAlone(ctx, b.options.effort.startRepeats, one(b))
 		}}
@@ -25,19 +25,19 @@ func resourceRows() []entry {
 	return []entry{
 		row(report.Row{
 			Name: "memory", Class: "A", Seconds: 280,
-			What:    "Resident memory 10 s after the start, and after 10 GB in requests of 1 MiB, 128 KiB and 16 KiB",
+			What:    "Resident memory 10 s after startup, and after 10 GB in requests of 1 MiB, 128 KiB and 16 KiB",
 			Metrics: []report.Metric{report.Idle, report.Loaded},
 			Goals: []report.Goal{
 				{Metric: report.Idle, AtMost: true, Value: 0.1}, {Metric: report.Loaded, AtMost: true, Value: 0.15},
 			},
 		}, memory),
 		row(report.Row{
-			Name: "idle", Class: "–", Seconds: 170, What: "Processor time in 12 s without a client, 10 s after the start",
+			Name: "idle", Class: "–", Seconds: 170, What: "CPU time over 12 s without clients, from 10 s after startup",
 			Metrics: []report.Metric{report.IdleCPU},
 		}, idleCPU),
 		row(report.Row{
 			Name: "connections-10000", Class: "–", Seconds: 110,
-			What:    "Resident memory of the process for each of 10 000 connections that have asked for ApiVersions once",
+			What:    "Resident memory per connection, with 10 000 connections that have each sent one ApiVersions request",
 			Metrics: []report.Metric{report.PerConnected},
 			Goals:   []report.Goal{{Metric: report.PerConnected, Absolute: true, AtMost: true, Value: 5}},
 		}, idleConnections),

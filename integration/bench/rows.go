@@ -81,8 +81,8 @@ func (l produceLoad) metrics(some ...report.Metric) []report.Metric {
 }
 
 func (l produceLoad) what() string {
-	return fmt.Sprintf("Records of %s in requests of %s to %d partitions in turn, acks=%s, codec %s, %d connections with "+
-		"%d requests in flight", sizeName(l.shape.RecordBytes), sizeName(l.shape.RequestBytes), l.partitions, l.acks,
+	return fmt.Sprintf("%s records, %s requests, partitions: %d (round-robin), acks=%s, compression: %s, connections: "+
+		"%d with %d requests in flight", sizeName(l.shape.RecordBytes), sizeName(l.shape.RequestBytes), l.partitions, l.acks,
 		l.shape.Codec, l.connections, l.inFlight)
 }
 
@@ -155,7 +155,7 @@ func consumeRows() []entry {
 		entries = append(entries, entry{
 			Row: report.Row{
 				Name: fmt.Sprintf("consume-hot-%d", c.consumers), Section: "Consume", Class: "–",
-				What: fmt.Sprintf("%d consumers, each reading a partition of its own from the page cache, 1 MiB a fetch",
+				What: fmt.Sprintf("Consumers: %d, each reading its own partition from the page cache in 1 MiB fetches",
 					c.consumers),
 				Subject: "firn", Base: "Kafka",
 				Metrics: append([]report.Metric{

@@ -26,18 +26,17 @@ func scaleRows() []entry {
 	return []entry{{
 		Row: report.Row{
 			Name: "scale-failover", Section: scaleSection, Class: "A", Subject: "firn",
-			What: "As `failover-controller`, but the controller leads 10 000 partitions, of which each of the three nodes has " +
-				"a replica. Each run has a new cluster",
+			What: "Like `failover-controller`, but the controller leads 10 000 partitions, each replicated on all three " +
+				"nodes. Each run uses a new cluster",
 			Metrics: []report.Metric{report.NewLeaders, report.ProduceGoesOn}, ByName: true, Seconds: 150,
 		},
 		run: largeFailover,
 	}, {
 		Row: report.Row{
 			Name: "scale-start", Section: scaleSection, Class: "A", Subject: "100 000 topics", Base: "one topic",
-			What: "From the start of the process of a node that is controller and broker, and has the metadata of 100 000 " +
-				"partitions with three replicas and ten tiered segments each. Simulated: these lie on 100 brokers that are " +
-				"registered and do not run, and no segment has an object. The node itself has one log; `start-10000` tells " +
-				"what logs add",
+			What: "Startup of a combined controller and broker with the metadata of 100 000 partitions, each with three " +
+				"replicas and ten remote segments. The partitions are simulated: they belong to 100 registered brokers that do " +
+				"not run, and the segments have no objects. The node has one log; `start-10000` shows the cost of more",
 			Metrics: []report.Metric{report.StartTime, report.StartCPU, report.Resident}, ByName: true, Seconds: 80,
 		},
 		run: crowdedStarts,

@@ -39,8 +39,8 @@ func steadyRows() []entry {
 		}
 		entries = append(entries, entry{
 			Row: report.Row{
-				Name: "steady-" + c.name, Section: "Produce to a log in its steady state", Class: load.class,
-				What: load.what() + "; the log has segments of 256 MB and keeps 1.5 GB", Subject: "firn", Base: "Kafka",
+				Name: "steady-" + c.name, Section: "Produce with retention running", Class: load.class,
+				What: load.what() + ". The log has 256 MB segments and retains 1.5 GB", Subject: "firn", Base: "Kafka",
 				Metrics: load.metrics(report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy),
 				Goals:   produceGoals()[load.name()], Seconds: 150,
 			},

@@ -32,16 +32,18 @@ func tableRows() []entry {
 	metrics := []report.Metric{report.Rate, report.RateOfCore}
 	entries := []entry{{Row: report.Row{
 		Name: "export-spark", Section: "Tables", Class: "–", Subject: "firn export", Base: "Spark",
-		What: "Both read the same topic from Kafka, flights of 190 B in 4 partitions, and write Parquet with the fastest " +
-			"level of zstd. Spark 4.3 is one session that has done the job three times before; firn's time includes its " +
-			"start. MB are of values, and the core is the client's",
+		What: "Both read the same Kafka topic, with 190 B flight records in 4 partitions, and write Parquet at the fastest " +
+			"zstd level. Spark 4.3 reuses a session that has run the job three times, while firn's time includes its startup. " +
+			"MB count record values, and the core is the client's",
 		Metrics: []report.Metric{report.RateOfCore}, ByName: true, Seconds: 400,
 	}, run: exportBesideSpark}}
 	for _, format := range []string{"jsonl", "csv"} {
 		entries = append(entries, entry{Row: report.Row{
 			Name: "import-" + format, Section: "Tables", Class: "B", Subject: "firn import", Base: "firn bench produce",
-			What: "Flights of 10 fields and 190 B, from a " + format + " file to 1 partition, beside as many records of that " +
-				"size from memory, in the same batches. Whole commands are timed. MB are of values, and the core is the client's",
+			What: "190 B flight records of 10 fields are imported from " +
+				"a " + format + " file to one partition, compared with producing as " +
+				"many records of that size from memory in the same batches. Whole commands are timed. MB count record values, " +
+				"and the core is the client's",
 			Metrics: metrics, Goals: []report.Goal{{Metric: report.Rate, Value: 1}}, ByName: true, Seconds: 90,
 		}, run: func(ctx context.Context, b *bench) (report.Result, error) { return b.importRow(ctx, format) }})
 	}

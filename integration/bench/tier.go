@@ -25,59 +25,57 @@ const firnTiered brokerKind = "firn-tiered"
 
 func tierRows() []entry {
 	row := func(r report.Row, store storeIs, run func(*bench, context.Context, *tier) (report.Result, error)) entry {
-		r.Section, r.Class = "History", "A"
+		r.Section, r.Class = "Tiered storage", "A"
 		return entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.onTier(ctx, store, func(t *tier) (report.Result, error) { return run(b, ctx, t) })
 		}}
 	}
-	const bulkIs = "A topic of one partition is read in bulk, eight splits of 8 MiB at a time, from an S3 server"
+	const bulkIs = "A bulk read of one partition, eight 8 MiB splits at a time, from an S3 server"
 	entries := []entry{
 		row(report.Row{
 			Name: "bulk-1", Seconds: 100, ByName: true, // here the processor is the limit
-			What: bulkIs + "; the same server is read with ranges of 8 MiB by eight readers. Both are on the broker's " +
-				"processor",
+			What:    bulkIs + ". The base is eight readers of 8 MiB ranges. Both run on the broker's core",
 			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 		}, storeIs{partitions: 1}, (*bench).bulkRow),
 		row(report.Row{
 			Name: "bulk-slow-1", Seconds: 100,
-			What: bulkIs + " " + slowStoreIs + "; the same server is read with ranges of 8 MiB by eight readers. Both are " +
-				"on the broker's processor",
+			What:    bulkIs + " " + slowStoreIs + ". The base is eight readers of 8 MiB ranges. Both run on the broker's core",
 			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
 		}, storeIs{slow: true, partitions: 1}, (*bench).bulkRow),
 		row(report.Row{
 			Name: "cold-replay", Seconds: 120,
-			What: "Four consumers read partitions that lie in an S3 server only; the same server is read with ranges of " +
-				"4 MiB by four readers on the broker's processor",
+			What: "Four consumers read remote segments from an S3 server. The base is four readers of 4 MiB ranges on the " +
+				"broker's core",
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 		}, storeIs{partitions: tierPartitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
 			return b.coldRow(ctx, t, tierPartitions)
 		}),
 		row(report.Row{
 			Name: "upload", Seconds: 200, ByName: true, // here the broker's processor is the limit
-			What: "Segments of 64 MiB of four partitions are copied to an S3 server; objects of 64 MiB are put into the " +
-				"same server, four at a time, from the broker's processor",
+			What: "Four partitions upload 64 MiB segments to an S3 server. The base is four concurrent 64 MiB PUTs from the " +
+				"broker's core",
 			Subject: "upload", Base: "raw PUT", Metrics: []report.Metric{report.Rate},
 		}, storeIs{}, (*bench).uploadRow),
 		row(report.Row{
 			Name: "slow-upload", Seconds: 200,
-			What: "Segments of 64 MiB of four partitions are copied to an S3 server " + slowStoreIs + "; objects of 64 MiB " +
-				"are put into the same server, four at a time, from the broker's processor",
+			What: "Four partitions upload 64 MiB segments to an S3 server " + slowStoreIs + ". The base is four " +
+				"concurrent 64 MiB PUTs from the broker's core",
 			Subject: "upload", Base: "raw PUT", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
 		}, storeIs{slow: true}, (*bench).uploadRow),
 		row(report.Row{
 			Name: "cold-first-byte", Seconds: 60,
-			What: "One consumer fetches 128 KiB from a place that was not read before, again and again, from an S3 server " +
-				slowStoreIs + "; one reader gets a range of 4 MiB of it at a time, on the broker's processor",
+			What: "One consumer repeatedly fetches 128 KiB at an unread offset from an S3 server " +
+				slowStoreIs + ". The base is one reader of 4 MiB ranges on the broker's core",
 			Subject: "fetch", Base: "raw GET", Metrics: []report.Metric{report.P50, report.P99},
 		}, storeIs{slow: true, partitions: 1}, (*bench).firstByteRow),
 	}
 	for _, partitions := range []int{1, 4, 16} {
 		entries = append(entries, row(report.Row{
 			Name: fmt.Sprintf("cold-slow-replay-%d", partitions), Seconds: 100,
-			What: fmt.Sprintf("A consumer for each of %d partitions that lie only in an S3 server %s; the same server is read "+
-				"with ranges of 4 MiB by as many readers as the broker has (%d), on its processor", partitions, slowStoreIs,
+			What: fmt.Sprintf("One consumer per partition (%d) reads remote segments from an S3 server %s. The base is as "+
+				"many readers of 4 MiB ranges as the broker has (%d), on its core", partitions, slowStoreIs,
 				tierReaders),
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
@@ -89,7 +87,7 @@ func tierRows() []entry {
 }
 
 // slowStoreIs says in words what a slowStore is.
-const slowStoreIs = "that answers each request 30 ms later and all of them with 200 MB/s"
+const slowStoreIs = "with 30 ms of added latency and 200 MB/s of total bandwidth"
 
 // storeIs is how the object store of a row is started.
 type storeIs struct {

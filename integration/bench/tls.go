@@ -36,7 +36,7 @@ func tlsRows() []entry {
 		Row: row("tls-produce", load.class, load.what()),
 		run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceOverTLS(ctx, load) },
 	}, {
-		Row: row("tls-consume", "–", fmt.Sprintf("As consume-hot-%d", consumers)),
+		Row: row("tls-consume", "–", fmt.Sprintf("Like `consume-hot-%d`", consumers)),
 		run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.consumeRow(ctx, consumers, b.brokerWithTLS)
 		},

@@ -1,3 +1,3 @@
-// Package report keeps measured results and writes docs/benchmarks.md from them: medians of ratios with their ranges,
-// goals, and which results miss them. It has values and text only. integration/bench measures and uses it.
+// Package report stores benchmark results and renders two pages from them: the summary, docs/benchmarks.md, and the
+// full results with ratios, ranges and goals, docs/internals/benchmark-results.md. integration/bench measures.
 package report

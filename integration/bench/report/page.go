@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	_ "embed" // for the method
 	"fmt"
 	"math"
@@ -20,13 +21,13 @@ func (f *File) WritePage(name string, rows []Row) error {
 	return replace(name, []byte(f.Page(rows)))
 }
 
-// Page is the text of docs/benchmarks.md.
+// Page returns the text of docs/internals/benchmark-results.md.
 func (f *File) Page(rows []Row) string {
 	var p page
-	p.line("# Benchmarks")
+	p.line("# Benchmark results")
 	p.line("")
-	p.line("Made by `make bench-kafka` from [benchmarks.json](benchmarks.json); do not edit. firn beside Apache Kafka " +
-		"on one machine, in one run, losing rows included.")
+	p.line("Every measured row with its internal goal. [Benchmarks](../benchmarks.md) is the summary. " +
+		"`make bench-page` generates both from [benchmarks.json](benchmarks.json); do not edit them.")
 	p.machine(f.Machine)
 	p.line("")
 	p.line(strings.TrimSpace(method))
@@ -50,20 +51,20 @@ func (p *page) line(format string, args ...any) {
 func (p *page) machine(m Machine) {
 	p.line("")
 	if m.Processor == "" {
-		p.line("Nothing was measured yet.")
+		p.line("Nothing has been measured yet.")
 		return
 	}
 	p.line("| | |\n|---|---|")
-	p.line("| machine | %s, %d processors, %d GB of memory, Linux %s, %s |", m.Processor, m.Processors, m.MemoryGB,
+	p.line("| Machine | %s, %d cores, %d GB of memory, Linux %s, %s |", m.Processor, m.Processors, m.MemoryGB,
 		m.Kernel, m.FileSystem)
-	p.line("| versions | Apache Kafka %s on Java %s; firn at the commits below, %s |", m.Kafka, m.Java, m.Go)
+	p.line("| Versions | Apache Kafka %s on Java %s; firn at each row's commit, %s |", m.Kafka, m.Java, m.Go)
 }
 
 func (p *page) section(name string, rows []Row, results map[string]Result) {
 	p.line("")
 	p.line("## %s", name)
 	p.line("")
-	p.line("| row | class | | subject | base | default | ratio (range) | goal | |")
+	p.line("| Row | Class | Metric | Subject | Base | Default | Ratio (range) | Goal | Verdict |")
 	p.line("|---|---|---|---|---|---|---|---|---|")
 	left := 0
 	var notes []string
@@ -83,8 +84,7 @@ func (p *page) section(name string, rows []Row, results map[string]Result) {
 		}
 	}
 	if left > 0 {
-		notes = append(notes, fmt.Sprintf("Not run: %d more that run only when they are named; `make bench-kafka ROWS=list` "+
-			"tells their names.", left))
+		notes = append(notes, fmt.Sprintf("Optional rows not run: %d. `make bench-kafka ROWS=list` lists them.", left))
 	}
 	if len(notes) > 0 {
 		p.line("")
@@ -100,7 +100,10 @@ func note(row Row, result Result) string {
 	if row.Base != "" {
 		text += " ÷ " + row.Base
 	}
-	text += fmt.Sprintf("; %s, %s, %d blocks, %.0f s", result.Taken, result.Commit, len(result.Blocks), result.Seconds)
+	if row.kafkaFlushes() {
+		text += " with `flush.messages=1`"
+	}
+	text += fmt.Sprintf("; %s, %s, blocks: %d, %.0f s", result.Taken, result.Commit, len(result.Blocks), result.Seconds)
 	if result.Kernel != "" {
 		text += ", Linux " + result.Kernel
 	}
@@ -108,15 +111,15 @@ func note(row Row, result Result) string {
 		text += ", `EFFORT=" + result.Effort + "`"
 	}
 	if result.WarmUp > 0 {
-		text += fmt.Sprintf(", after %s GB", number(result.WarmUp))
+		text += fmt.Sprintf(", %s GB of warm-up", number(result.WarmUp))
 	}
 	if result.Unsteady {
-		text += ", before three runs agreed"
+		text += ", warm-up did not converge"
 	}
 	if row.ByName {
 		text += fmt.Sprintf(", `make bench-kafka ROWS=%s`", row.Name)
 	}
-	return text + fmt.Sprintf(", others used %.0f %% of the machine.", 100*result.Foreign)
+	return text + fmt.Sprintf(", other load %.0f %%.", 100*result.Foreign)
 }
 
 // without is a row that has no numbers.
@@ -174,7 +177,7 @@ const (
 
 func (v verdict) String() string {
 	return [...]string{
-		"met", "met by the floor only", "**not met**", "no number", "not judged: the machine was disturbed",
+		"met", "met by the floor only", "**not met**", "no result", "not judged: other load",
 	}[v]
 }
 
@@ -197,33 +200,40 @@ func (r Result) verdict(goal Goal) verdict {
 	return missed
 }
 
-// short lists what falls short.
+// short lists the rows that miss a goal, with their causes.
 func (p *page) short(rows []Row, f *File) {
 	p.line("")
-	p.line("## What falls short")
+	p.line("## Missed goals")
 	p.line("")
-	any := false
+	found := false
 	for _, row := range rows {
-		result, ran := f.Results[row.Name]
-		for _, goal := range row.Goals {
-			if !ran || result.verdict(goal) != missed {
-				continue
-			}
-			value, _ := result.Ratio(goal.Metric)
-			if goal.Absolute {
-				value, _ = result.Subject(goal.Metric)
-			}
-			cause := f.Causes[row.Name]
-			if cause == "" {
-				cause = "the cause is not known yet."
-			}
-			p.line("- `%s`, %s: %s, wanted %s: %s", row.Name, goal.Metric, number(value.Median), goal, cause)
-			any = true
+		if misses := f.Results[row.Name].misses(row.Goals); len(misses) > 0 {
+			p.line("- `%s` (%s). %s", row.Name, strings.Join(misses, "; "),
+				cmp.Or(f.Causes[row.Name], "The cause is not known yet."))
+			found = true
 		}
 	}
-	if !any {
-		p.line("No row that was run and judged misses its goal.")
+	if !found {
+		p.line("No judged row misses its goal.")
 	}
+}
+
+// misses describes each goal that the result misses.
+func (r Result) misses(goals []Goal) []string {
+	var misses []string
+	for _, goal := range goals {
+		if r.verdict(goal) != missed {
+			continue
+		}
+		value, _ := r.Ratio(goal.Metric)
+		kind := "ratio "
+		if goal.Absolute {
+			value, _ = r.Subject(goal.Metric)
+			kind = ""
+		}
+		misses = append(misses, fmt.Sprintf("%s: %s%s, goal %s", goal.Metric, kind, number(value.Median), goal))
+	}
+	return misses
 }
 
 // number has three digits.

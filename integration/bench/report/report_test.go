@@ -74,7 +74,7 @@ func testFile() *File {
 			},
 			"broken": {Failed: "the broker\nhas | ended"},
 		},
-		Causes: map[string]string{"groups": "the disk is slow."},
+		Causes: map[string]string{"groups": "The disk is slow."},
 	}
 }
 
@@ -92,6 +92,38 @@ func TestPage(t *testing.T) {
 	}
 	if diff := cmp.Diff(string(want), got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
+	file := testFile()
+	file.Results["flushed"] = Result{
+		Commit: "def", Effort: "brief", Kernel: "6.2",
+		Blocks: []Block{{Subject: []Values{{Rate: 1, P99: 9}}, Base: []Values{{Rate: 2, P99: 3}}}},
+	}
+	rows := append(testRows(), Row{Name: "flushed", Class: "B", Subject: "firn", Base: "Kafka"})
+	rest := file.Summary(rows, []Headline{
+		{Row: "flushed", Metric: Rate, Title: "Rate", Unit: "MB/s"},
+		{Row: "flushed", Metric: P99, Title: "Tail", Unit: "ms"},
+		{Row: "produce-large", Metric: Rate, Title: "Large", Unit: "MB/s"},
+		{Row: "produce-large", Metric: CPUPerGB, Title: "CPU", Unit: "s"},
+		{Row: "broken", Metric: P99, Title: "Broken", Unit: "ms"},
+	})
+	for _, want := range []string{
+		"## Kafka at its defaults",
+		"| Large | **995 MB/s** | 500 MB/s | `produce-large` | abc |",
+		"| CPU | **0.5 s** | 2 s |",
+		"| Broken | not measured |",
+		"## Kafka with `flush.messages=1`",
+		"| Rate (Kafka with `flush.messages=1`) | 1 MB/s | **2 MB/s** | `flushed` | def, brief |",
+		"| Tail (Kafka with `flush.messages=1`) | 9 ms | **3 ms** |",
+		"Linux 6.2,",
+	} {
+		_, after, found := strings.Cut(rest, want)
+		if !found {
+			t.Fatalf("%q is missing or out of order; the remaining text is:\n%s", want, rest)
+		}
+		rest = after
 	}
 }
 

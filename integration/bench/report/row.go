@@ -27,13 +27,16 @@ type Row struct {
 	ByName bool
 }
 
+// kafkaFlushes reports whether the row compares with Kafka at flush.messages=1.
+func (r Row) kafkaFlushes() bool { return r.Class == "B" && r.Base == "Kafka" }
+
 // Metric names one number of a run, with its unit.
 type Metric string
 
 // What is measured. A MB is 10⁶ bytes, a GB 10⁹; megabytes and gigabytes are of record batches as they are sent.
 const (
 	Rate         Metric = "MB/s"
-	RateOfCore   Metric = "MB/s of a core"
+	RateOfCore   Metric = "MB/s per core"
 	Messages     Metric = "messages/s"
 	Commits      Metric = "commits/s"
 	Transactions Metric = "transactions/s"
@@ -49,40 +52,40 @@ const (
 	Switches     Metric = "context switches/GB"
 	Calls        Metric = "read and write calls/GB"
 	StartTime    Metric = "start to first acknowledgement, ms"
-	StartCPU     Metric = "CPU-s until then"
+	StartCPU     Metric = "startup CPU-s"
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
 	BareRate     Metric = "bare server: MB/s"
 	BareCPUPerGB Metric = "bare server: CPU-s/GB"
 
-	HeavyRate     Metric = "heavy work, MB/s"
-	HeavyBusy     Metric = "heavy work on the client's core, %"
+	HeavyRate     Metric = "background work, MB/s"
+	HeavyBusy     Metric = "background work on the client's core, %"
 	FloorP50      Metric = "floor: p50, ms"
 	FloorP99      Metric = "floor: p99, ms"
-	BurntAtBroker Metric = "floor: burnt of the broker's core, %"
-	BurntAtClient Metric = "floor: burnt of the client's core, %"
+	BurntAtBroker Metric = "floor: load on the broker's core, %"
+	BurntAtClient Metric = "floor: load on the client's core, %"
 
-	NewLeaders    Metric = "new leaders after the session, s"
-	ProduceGoesOn Metric = "produce goes on after the kill, s"
+	NewLeaders    Metric = "new leaders after session expiry, s"
+	ProduceGoesOn Metric = "produce resumes after the kill, s"
 
-	MoveTime     Metric = "move, s"
+	MoveTime     Metric = "reassignment, s"
 	Copied       Metric = "copied, MB"
-	TerabyteMove Metric = "move of 1 TB, s"
+	TerabyteMove Metric = "reassignment of 1 TB, s"
 
-	Joined           Metric = "all serve after, s"
-	Created          Metric = "all know all topics after, s"
-	CreateCPU        Metric = "… which takes, CPU-s"
-	Answered         Metric = "a topic is created, ms"
-	KnownEverywhere  Metric = "… and known everywhere, ms"
+	Joined           Metric = "all brokers ready, s"
+	Created          Metric = "all topics on all brokers, s"
+	CreateCPU        Metric = "topic creation, CPU-s"
+	Answered         Metric = "one topic created, ms"
+	KnownEverywhere  Metric = "one topic on all brokers, ms"
 	MessagesOfChange Metric = "messages/change"
 	BytesOfChange    Metric = "KB/change"
-	OneMore          Metric = "one more serves after, s"
-	BytesOfOneMore   Metric = "… and is sent, KB"
+	OneMore          Metric = "added broker ready, s"
+	BytesOfOneMore   Metric = "sent to the added broker, KB"
 	QuietMessages    Metric = "idle, messages/s"
 	QuietBytes       Metric = "idle, KB/s"
 	BrokerMemory     Metric = "resident, MB/broker"
-	FullBrokerMemory Metric = "… with all topics, MB/broker"
+	FullBrokerMemory Metric = "resident with all topics, MB/broker"
 )
 
 // Goal is what a row should reach: of the ratio, or of the subject's own number.

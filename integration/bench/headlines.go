@@ -1,0 +1,31 @@
+//go:build linux
+
+package main
+
+import "github.com/firnlog/firn/integration/bench/report"
+
+// headlines returns the lines of docs/benchmarks.md. Keep those that Kafka wins, and those that the README quotes.
+func headlines() []report.Headline {
+	line := func(row string, metric report.Metric, unit, title string) report.Headline {
+		return report.Headline{Row: row, Metric: metric, Unit: unit, Title: title}
+	}
+	const small = "produce-1KiB-16KiB-p1-acks1-none"
+	return []report.Headline{
+		line(small, report.Rate, "MB/s", "Produce, `acks=1`, 16 KiB requests"),
+		line(small, report.P99, "ms", "The same, p99 latency"),
+		line("produce-1KiB-1MiB-p1-acks1-none", report.Rate, "MB/s", "Produce, `acks=1`, 1 MiB requests"),
+		line("steady-1MiB-lz4", report.Rate, "MB/s", "The same with lz4, while retention deletes segments"),
+		line("replicated-1MiB", report.Rate, "MB/s", "Three nodes: produce, `acks=all`, 1 MiB requests"),
+		line("consume-hot-1", report.Rate, "MB/s", "One consumer, from the page cache"),
+		line("consume-hot-8", report.Rate, "MB/s", "Eight consumers, from the page cache"),
+		line("consume-hot-8", report.P99, "ms", "The same, p99 latency"),
+		line("endtoend-10MBs", report.P99, "ms", "End-to-end p99 latency at 10 MB/s"),
+		line("failover-broker", report.ProduceGoesOn, "s", "Three nodes: produce resumes after `kill -9` of a broker"),
+		line("start-empty", report.StartTime, "ms", "Startup until the first acknowledgement"),
+		line("memory", report.Idle, "MB", "Resident memory when idle"),
+		line("connections-10000", report.PerConnected, "KiB", "Memory per idle connection"),
+		line("produce-1KiB-16KiB-p16-acksall-none-fsync", report.Rate, "MB/s",
+			"Produce, `acks=all`, 16 KiB requests, 16 partitions"),
+		line("groupcommit-10MBs", report.P99, "ms", "Produce p99 latency at 10 MB/s, `acks=all`"),
+	}
+}

@@ -1,0 +1,104 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Headline is one line of the summary: one metric of a row that compares firn with Kafka.
+type Headline struct {
+	Row    string
+	Metric Metric
+	Title  string
+	Unit   string
+}
+
+// The texts of the summary. They hold no figures, which change with each run.
+const (
+	summaryIntro = `# Benchmarks
+
+firn and Apache Kafka run side by side on one machine, each pinned to one CPU core, with the client on another.
+Records are 1 KiB and uncompressed unless a row says otherwise. Figures are medians, and the better one is bold.
+The [full results](internals/benchmark-results.md) have the method, ranges and all other rows.`
+
+	atDefaults = `## Kafka at its defaults
+
+Neither broker waits for the disk. A single firn node would [by default](reference/guarantees.md#durability), so it
+runs with ` + "`firn.log.flush.policy=os`" + `. Three nodes run with firn's defaults. They share one core and one disk,
+and Kafka's JIT compilers had not finished warming up, which favours firn.`
+
+	withFlush = "## Kafka with `flush.messages=1`" + `
+
+Both brokers flush before they acknowledge. That is the default for a single firn node, but not for Kafka.`
+
+	reproduce = "To repeat a row, run `make bench-kafka ROWS=NAME`, which regenerates this page. Add `EFFORT=brief`\n" +
+		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka. `-dirty` marks a commit with\n" +
+		"local changes. Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
+		"by default. In the `kill -9` row, both have `broker.heartbeat.interval.ms=250`. The machine is virtual and its\n" +
+		"timings vary, so compare figures only within a row."
+)
+
+// WriteSummary writes the summary to a file.
+func (f *File) WriteSummary(name string, rows []Row, headlines []Headline) error {
+	return replace(name, []byte(f.Summary(rows, headlines)))
+}
+
+// Summary returns the text of docs/benchmarks.md. Rows in which Kafka flushes every message come last, in their own
+// table.
+func (f *File) Summary(rows []Row, headlines []Headline) string {
+	var standard, flushed, kernels []string
+	for _, h := range headlines {
+		result := f.Results[h.Row]
+		if slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.kafkaFlushes() }) {
+			flushed = append(flushed, h.line(result, " (Kafka with `flush.messages=1`)"))
+		} else {
+			standard = append(standard, h.line(result, ""))
+		}
+		if result.Kernel != "" {
+			kernels = append(kernels, result.Kernel)
+		}
+	}
+	var p page
+	p.text.WriteString(summaryIntro + "\n")
+	p.headlines(atDefaults, standard)
+	p.headlines(withFlush, flushed)
+	p.line("\n## Machine and command")
+	machine := f.Machine
+	if slices.Sort(kernels); len(kernels) > 0 {
+		machine.Kernel = strings.Join(slices.Compact(kernels), " or ")
+	}
+	p.machine(machine)
+	p.line("\n%s", reproduce)
+	return p.text.String()
+}
+
+func (p *page) headlines(intro string, lines []string) {
+	p.line("\n%s\n", intro)
+	p.line("| Workload | firn | Kafka | Row | Commit |\n|---|---|---|---|---|")
+	for _, line := range lines {
+		p.line("%s", line)
+	}
+}
+
+func (h Headline) line(result Result, remark string) string {
+	firn, hasFirn := result.Subject(h.Metric)
+	kafka, hasKafka := result.Base(h.Metric)
+	if !hasFirn || !hasKafka {
+		return fmt.Sprintf("| %s%s | not measured | | `%s` | |", h.Title, remark, h.Row)
+	}
+	ours, theirs := number(firn.Median)+" "+h.Unit, number(kafka.Median)+" "+h.Unit
+	higherIsBetter := h.Metric == Rate
+	switch {
+	case ours == theirs:
+	case (firn.Median > kafka.Median) == higherIsBetter:
+		ours = "**" + ours + "**"
+	default:
+		theirs = "**" + theirs + "**"
+	}
+	commit := result.Commit
+	if result.Effort != "" {
+		commit += ", " + result.Effort
+	}
+	return fmt.Sprintf("| %s%s | %s | %s | `%s` | %s |", h.Title, remark, ours, theirs, h.Row, commit)
+}
