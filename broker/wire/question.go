@@ -75,7 +75,7 @@ func AnswerIn(response *kmsg.DescribeTransactionsResponse) ([]byte, error) {
 	case code == kafka.None:
 		return rest, nil
 	case string(rest) == rpc.ErrTooLarge.Error():
-		return nil, fmt.Errorf("the answer: %w", rpc.ErrTooLarge)
+		return nil, fmt.Errorf("the response: %w", rpc.ErrTooLarge)
 	}
 	return nil, &toldError{text: string(rest), code: code}
 }

@@ -1,5 +1,5 @@
-// Package compose has the configuration around the nodes in docker-compose.yml: Prometheus with its alerts, and Grafana
-// with the dashboard. The tests run without a container engine. So they read the files as strictly as an engine, and
-// compare them with firn's settings and metrics. Under the build tag integration they also start the same configuration
-// as processes and use it through both listeners. No package imports it.
+// Package compose holds the configuration of the services beside the nodes in docker-compose.yml: Prometheus with its
+// alerts, and Grafana with its dashboard. The tests need no container engine. They parse the files as strictly as an
+// engine would, and compare them with firn's settings and metrics. With the build tag integration they also run the
+// same configuration as processes and use it through both listeners. No package imports it.
 package compose

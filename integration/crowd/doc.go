@@ -1,4 +1,4 @@
-// Package crowd makes up the metadata of a large cluster: brokers that are registered and do not run, and tiered
-// partitions on them whose segments are listed and do not exist. A real node beside them takes in every change as it
-// would in that cluster. Tests and benchmarks of what a change and a start cost use it; nothing of the product does.
+// Package crowd generates the metadata of a large cluster: registered brokers that are not running, and tiered
+// partitions whose segments are listed but do not exist. A real node beside them processes every change as it would in
+// such a cluster. Tests and benchmarks of metadata changes and startup use it; the product does not.
 package crowd

@@ -1,6 +1,6 @@
-// Package launch starts brokers as separate programs: the built firn, Apache Kafka from its jars, and an S3 server. It
-// pins them to a processor, waits until they serve, and stops or kills them.
+// Package launch starts servers as separate processes: the built firn, Apache Kafka from its jars, and an S3 server. It
+// pins them to a CPU core, waits until they are ready, and stops or kills them.
 //
-// integration/bench, integration/differential and integration/clients use it. It keeps the defaults of a broker, so
-// that users can compare the results; only its callers set something else.
+// integration/bench, integration/differential and integration/clients use it. It keeps each broker's defaults so that
+// results are comparable. Only its callers change settings.
 package launch

@@ -24,7 +24,7 @@ func TestTheSecondOfTwoExportsSaysNo(t *testing.T) {
 	s.flights("")
 	first, _ := s.start("firn export flights --to out --limit 1kB/s")
 	s.await("a plan", func() bool { return len(must(filepath.Glob(s.dir+"/out/_firn/[0-9]*.json"))) > 0 })
-	if said := s.sh("! firn export flights --to out 2>&1"); !strings.Contains(said, "another export is at work") {
+	if said := s.sh("! firn export flights --to out 2>&1"); !strings.Contains(said, "another export is running") {
 		t.Error(said)
 	}
 	first.Process.Kill()

@@ -30,7 +30,7 @@ func Fault(text []byte) error {
 	}
 	const around = 12
 	at := int(syntax.Offset)
-	return fmt.Errorf("invalid JSON near %#q: %w", text[max(at-around, 0):min(at+around, len(text))], syntax)
+	return fmt.Errorf("not JSON near %#q: %w", text[max(at-around, 0):min(at+around, len(text))], syntax)
 }
 
 // SkipValue passes any value.

@@ -248,9 +248,9 @@ func TestDeclaredTypesOverrideTheSample(t *testing.T) {
 		{table, "n=double", "n has the type long, not double", nil},
 		{table, "l[].x.y=long", "l[].x has the type long, so it has no column l[].x.y", nil},
 		{nil, "a=long,a.b=long", "a has the type long, so it has no column a.b", nil},
-		{nil, "a.a.a.a.a.a.a.a.a.a=long", "a.a.a.a.a.a.a.a.a.a is nested in more than 8 levels", nil},
+		{nil, "a.a.a.a.a.a.a.a.a.a=long", "a.a.a.a.a.a.a.a.a.a is nested more than 8 levels deep", nil},
 		{nil, "a=long,a=double", "field a has two types", nil},
-		{nil, "double", `"double" is not FIELD=TYPE with boolean, long, double, timestamp, text or json`, nil},
+		{nil, "double", `"double" is not FIELD=TYPE with the type boolean, long, double, timestamp, text or json`, nil},
 	} {
 		if c.schema == nil {
 			c.schema = Typed(String)

@@ -22,7 +22,7 @@ func ParseTypes(list []string) (map[string]Type, error) {
 		field, kind := strings.TrimSpace(item[:max(at, 0)]), known[strings.ToLower(strings.TrimSpace(item[at+1:]))]
 		switch {
 		case field == "" || kind == "":
-			return nil, fmt.Errorf("%q is not FIELD=TYPE with boolean, long, double, timestamp, text or json", item)
+			return nil, fmt.Errorf("%q is not FIELD=TYPE with the type boolean, long, double, timestamp, text or json", item)
 		case cmp.Or(types[field], kind) != kind:
 			return nil, fmt.Errorf("field %s has two types", field)
 		case types == nil:
@@ -48,7 +48,7 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 			return false, fmt.Errorf("%s has the type %s, so it has no column %s", field[:len(field)-len(rest)], has, field)
 		}
 		if depth > maxDepth {
-			return false, fmt.Errorf("%s is nested in more than %d levels", field, maxDepth)
+			return false, fmt.Errorf("%s is nested more than %d levels deep", field, maxDepth)
 		}
 		var at int // of the child's column
 		if place.declared = container; container == List {
@@ -72,7 +72,7 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 	}
 	if place.declared == "" {
 		if s.newLeaves++; max(schema.leaves()-Typed(Binary).leaves(), 0)+s.newLeaves > maxLeaves {
-			return false, fmt.Errorf("there is no room for %s: a table has at most %d columns of fields", field, maxLeaves)
+			return false, fmt.Errorf("cannot add %s: a table can have at most %d field columns", field, maxLeaves)
 		}
 	}
 	place.declared = kind

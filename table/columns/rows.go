@@ -72,8 +72,8 @@ const (
 
 var (
 	errKeyNotText    = errors.New("the key is not UTF-8")
-	errHeaderNotText = errors.New("the name of a header is not UTF-8")
-	errTimestamp     = errors.New("the timestamp does not fit into microseconds")
+	errHeaderNotText = errors.New("a header key is not UTF-8")
+	errTimestamp     = errors.New("the timestamp is out of range for microseconds")
 )
 
 // NewRows makes rows of a schema that passes Check.

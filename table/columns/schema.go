@@ -117,7 +117,7 @@ func (s Schema) Check() error {
 	first := max(slices.IndexFunc(s, func(c Column) bool { return c.Holds != "" }), 0)
 	typed := s[first : first+len(parts)].equal(Typed(bytes(Key)))
 	if !typed && !s.equal(Raw(bytes(Key), bytes(Value))) || fields.leaves() > maxLeaves {
-		return fmt.Errorf("its %d columns are not those of an export", len(s))
+		return fmt.Errorf("its %d columns do not match an export", len(s))
 	}
 	return s.checkFields(0)
 }
@@ -136,7 +136,7 @@ func (s Schema) checkFields(depth int) error {
 		}
 		isPart := depth == 0 && c.Holds != ""
 		if names[c.Name] || !isPart && (!sound || c.Required || c.Holds != "" || depth > maxDepth) {
-			return fmt.Errorf("column %q of type %q is not one of an export", c.Name, c.Type)
+			return fmt.Errorf("column %q of type %q is not an export column", c.Name, c.Type)
 		}
 		if names[c.Name] = true; isPart {
 			continue

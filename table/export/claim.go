@@ -22,7 +22,7 @@ const (
 )
 
 // ErrBusy says that the destination is being written.
-var ErrBusy = errors.New("another export is at work")
+var ErrBusy = errors.New("another export is running")
 
 // Runner is a process that exports.
 type Runner struct {
@@ -74,7 +74,7 @@ func (l Ledger) claim(ctx context.Context, self Runner, dead func(Runner) bool) 
 		case first == Runner{}:
 			first = other
 		case other != first:
-			return fmt.Errorf("%w: process %d on %s, since %s; wait for it to end", ErrBusy, other.PID, other.Host,
+			return fmt.Errorf("%w: process %d on %s, since %s; wait for it to finish", ErrBusy, other.PID, other.Host,
 				other.Since)
 		}
 		if retry.Sleep(ctx, beatLook) != nil {

@@ -131,7 +131,7 @@ func TestASecondRunNamesTheFirstOrTakesOverFromADeadOne(t *testing.T) {
 			_, err := second(false)
 			return err
 		})
-		refused(t, err, "another export is at work: process 7 on a")
+		refused(t, err, "another export is running: process 7 on a")
 		if waited, err := second(false); waited != 0 || err != nil {
 			t.Errorf("after the end of the first: %v, %v", waited, err)
 		}
@@ -148,10 +148,10 @@ func TestALedgerThatCannotBeTrustedIsRefused(t *testing.T) {
 	for _, test := range []struct{ old, new, want string }{
 		{`"version":1`, `"version":2`, "has version 2"},
 		{`"next"`, `"other"`, "no positions"},
-		{`"from":0`, `"from":99`, "cannot be"},
-		{`"holds":"offset"`, `"holds":"key"`, "not those of an export"},
+		{`"from":0`, `"from":99`, "invalid range"},
+		{`"holds":"offset"`, `"holds":"key"`, "do not match an export"},
 		{`"type":"long"`, `"type":"list"`, `column "n"`},
-		{`}`, ``, "is damaged"},
+		{`}`, ``, "is corrupt"},
 	} {
 		w := busyWorld(t)
 		w.begin()
@@ -165,7 +165,7 @@ func TestALedgerThatCannotBeTrustedIsRefused(t *testing.T) {
 	if left := slices.Collect(maps.Keys(w.files(".json"))); len(left) != 1 {
 		t.Errorf("the commit has left %v", left)
 	}
-	for _, step := range [][2]string{{planKey(1), "does not have the plan"}, {doneKey(1), "would be there twice"}} {
+	for _, step := range [][2]string{{planKey(1), "is missing from the destination"}, {doneKey(1), "would be exported twice"}} {
 		must(t, w.bucket.Delete(t.Context(), step[0]))
 		_, err := w.try(w.bucket)
 		refused(t, err, step[1])

@@ -45,7 +45,7 @@ func splitBytesFor(partitions [][]Range, jobs int) int64 {
 // begins a large one when the others are done.
 func cut(partitions [][]Range, size int64) ([]Split, error) {
 	if total := sumBytes(slices.Concat(partitions...)); total/size > maxRanges {
-		return nil, fmt.Errorf("%d bytes make more than %d splits: give a larger --split-size", total, maxRanges)
+		return nil, fmt.Errorf("%d bytes would need more than %d splits: use a larger --split-size", total, maxRanges)
 	}
 	var ranges []Range
 	for _, parts := range partitions {

@@ -98,7 +98,7 @@ func TestEX07RecordsComeOutAsTheyWentIn(t *testing.T) {
 		}
 		for _, file := range w.files(".jsonl") {
 			_, rest, _ := strings.Cut(string(file), `"timestamp":`)
-			same(t, rest, `9223372036854775807,"timestamp_type":"LogAppendTime","key":null,"value":"/w==","value_encoding":"base64","headers":[],"reason":"the timestamp does not fit into microseconds"}`+"\n")
+			same(t, rest, `9223372036854775807,"timestamp_type":"LogAppendTime","key":null,"value":"/w==","value_encoding":"base64","headers":[],"reason":"the timestamp is out of range for microseconds"}`+"\n")
 		}
 		w.checkEachOnce()
 	}

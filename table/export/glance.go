@@ -28,7 +28,7 @@ type glance struct {
 	stored, offsets int64
 }
 
-var errEnough = errors.New("enough records are read")
+var errEnough = errors.New("enough records have been read")
 
 // glanceAt reads the sample of some ranges.
 func glanceAt(ctx context.Context, source Source, ranges []Range) ([]glance, error) {

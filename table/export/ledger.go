@@ -57,10 +57,10 @@ func (l Ledger) Plan(ctx context.Context, number int) (*Plan, error) {
 	case err != nil:
 		return nil, err
 	case !found || plan.Number != number:
-		return nil, fmt.Errorf("the destination does not have the plan %s", planKey(number))
+		return nil, fmt.Errorf("plan %s is missing from the destination", planKey(number))
 	}
 	if err := plan.check(); err != nil {
-		return nil, fmt.Errorf("the plan %s cannot be used: %w", planKey(number), err)
+		return nil, fmt.Errorf("plan %s is unusable: %w", planKey(number), err)
 	}
 	return &plan, nil
 }
@@ -97,8 +97,8 @@ func (l Ledger) checkNoFiles(ctx context.Context, topicID string) error {
 	return l.Bucket.List(ctx, "", "", func(info objectstore.ObjectInfo) error {
 		folder, name := path.Split(info.Key)
 		if strings.HasPrefix(name, topicID+"-") && (folder == "" || strings.HasPrefix(folder, ByDay+"=")) {
-			return fmt.Errorf("the destination has %s but no plan in %s/, so records would be there twice: put %[2]s/ back, "+
-				"or export to an empty folder", info.Key, LedgerFolder)
+			return fmt.Errorf("the destination has %s but no plan in %s/, so records would be exported twice: restore %[2]s/, "+
+				"or export to an empty directory", info.Key, LedgerFolder)
 		}
 		if seen++; seen == maxStrangers {
 			return fs.SkipAll
@@ -125,7 +125,7 @@ func (l Ledger) read(ctx context.Context, key string, into any) (found bool, err
 	return true, nil
 }
 
-var errDamaged = errors.New("damaged")
+var errDamaged = errors.New("corrupt")
 
 func (l Ledger) write(ctx context.Context, key string, document any) error {
 	data, err := json.Marshal(document)

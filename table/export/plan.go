@@ -80,14 +80,14 @@ func (p *Plan) Ranges() (ranges []Range) {
 
 func (p *Plan) check() error {
 	if p.Version != Version {
-		return fmt.Errorf("it has version %d, and this firn knows version %d", p.Version, Version)
+		return fmt.Errorf("it has version %d, but this release supports version %d", p.Version, Version)
 	}
 	if p.Next[p.TopicID] == nil {
 		return errors.New("it has no positions")
 	}
 	for _, r := range p.Ranges() {
 		if r.From < 0 || r.From >= r.To || r.To > p.Next[p.TopicID][r.Partition] {
-			return fmt.Errorf("it has %s, which cannot be", r)
+			return fmt.Errorf("it has an invalid range: %s", r)
 		}
 	}
 	if len(p.Splits) == 0 && len(p.Columns) == 0 {

@@ -98,16 +98,16 @@ func (l Layout) or(before Layout) Layout {
 
 // Accepts tells why a topic in a layout does not belong into the table of a plan.
 func (p *Plan) Accepts(topic string, layout Layout) error {
-	const advice = "leave the flag out, or export to another folder"
+	const advice = "omit the flag, or export to another directory"
 	switch layout = layout.or(p.Layout); {
 	case topic != p.Topic:
-		return fmt.Errorf("the destination holds topic %s: export %s to another folder", p.Topic, topic)
+		return fmt.Errorf("the destination contains topic %s: export %s to another directory", p.Topic, topic)
 	case layout.Schema != p.Layout.Schema:
-		return fmt.Errorf("the table was begun with --schema %s: %s", p.Layout.Schema, advice)
+		return fmt.Errorf("the table was created with --schema %s: %s", p.Layout.Schema, advice)
 	case layout.PartitionBy != p.Layout.PartitionBy:
-		return fmt.Errorf("the table was begun with --partition-by %s: %s", p.Layout.PartitionBy, advice)
+		return fmt.Errorf("the table was created with --partition-by %s: %s", p.Layout.PartitionBy, advice)
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
-		return errors.New("--types needs a table with --schema infer")
+		return errors.New("--types requires a table with --schema infer")
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
 		if has := p.Columns.TypeOf(part); has != "" && layout.Bytes != "" && has != layout.Bytes {
@@ -151,7 +151,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 		r.From = request.Start(p, wanted)
 		if wanted.LogEnd >= 0 && r.From > wanted.LogEnd {
 			return nil, nil, fmt.Errorf("partition %d ends at offset %d, but the table has it up to %d: the log has lost "+
-				"records and will use their offsets again; export to another folder", r.Partition, wanted.LogEnd, r.From)
+				"records and will reuse their offsets; export to another directory", r.Partition, wanted.LogEnd, r.From)
 		}
 		if r.From < wanted.LogStart {
 			plan.Gaps = append(plan.Gaps, Range{Partition: r.Partition, From: r.From, To: wanted.LogStart})
@@ -183,8 +183,8 @@ func (p *Plan) settleColumns(glances []glance) (err error) {
 	}
 	if len(p.Columns) == 0 {
 		if err := sample.Fault(); err != nil {
-			return fmt.Errorf("--schema infer needs JSON objects, and no sampled value is one (the first: %w); "+
-				"--schema raw exports values as they are", err)
+			return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
+				"raw exports values unchanged", err)
 		}
 		key, value := sample.Types()
 		key, value = cmp.Or(p.Layout.Bytes, key), cmp.Or(p.Layout.Bytes, value)

@@ -26,7 +26,7 @@ type Reading struct {
 // GapError says that everything before From was read, and that the log goes on at To.
 type GapError struct{ Range }
 
-func (e *GapError) Error() string { return fmt.Sprintf("%s are deleted", e.Range) }
+func (e *GapError) Error() string { return fmt.Sprintf("%s have been deleted", e.Range) }
 
 // readPastGaps reads what there is of a range. visit is told which offsets of the batch are wanted.
 func readPastGaps(ctx context.Context, source Source, r Reading, visit func(record.Batch, Range) error) (

@@ -25,7 +25,7 @@ func (s *spool) Write(data []byte) (n int, err error) {
 		n, err = s.file.WriteAt(data, s.size)
 	}
 	if s.size += int64(n); err != nil {
-		return n, fmt.Errorf("write a scratch file: %w; --scratch names another folder", err)
+		return n, fmt.Errorf("write a scratch file: %w; choose another directory with --scratch", err)
 	}
 	return n, nil
 }

@@ -113,7 +113,7 @@ func (r *Reader) prepareConstants() {
 		case given.Type == Number || given.Type == Boolean:
 			given.Text = nil
 		default:
-			r.note(fmt.Sprintf("the directory %s=%s gives the text %[2]q; if it means null, rename it to %[1]s=%[3]s",
+			r.note(fmt.Sprintf("the directory %s=%s is read as the text %[2]q; if it means null, rename it to %[1]s=%[3]s",
 				given.Name, nullWord, nullDirectory))
 		}
 		c.Constant, c.quoted, c.value = given, appendString(nil, []byte(given.Name)), appendString(nil, given.Text)
@@ -131,8 +131,8 @@ func (r *Reader) prepareConstants() {
 			}
 		}
 		c.lost.column = c.Name
-		c.lost.reason = fmt.Sprintf("a row that is no object, or has another value of %q, does not get the directory's; "+
-			"--no-directory-fields ignores directories", c.Name)
+		c.lost.reason = fmt.Sprintf("a row that is not an object, or has its own value for %q, does not get the "+
+			"directory's value; --no-directory-fields ignores directories", c.Name)
 	}
 }
 

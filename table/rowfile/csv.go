@@ -64,7 +64,7 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 		return nil
 	case len(names) > 0 && r.options.HeaderLine == 0:
 	case len(rows) == 0:
-		return fmt.Errorf("there is no header from line %d on: check its quotes, --delimiter and --header-line", from)
+		return fmt.Errorf("no header found at or after line %d: check its quotes, --delimiter and --header-line", from)
 	default:
 		at, err := t.chooseHeader(rows)
 		if err != nil {
@@ -100,11 +100,12 @@ func (t *table) chooseHeader(rows []sampleRow) (at int, err error) {
 		return 0, nil
 	}
 	if at, err = findHeader(rows); rows[at].line > 1 {
-		t.reader.note(fmt.Sprintf("the header is line %d, and the lines above it are left out; --header-line names another",
+		t.reader.note(fmt.Sprintf("the header is line %d, and the lines above it are skipped; choose another with "+
+			"--header-line",
 			rows[at].line))
 	}
 	if len(rows[at].cells) == 1 && t.reader.options.Delimiter == 0 {
-		t.reader.note(fmt.Sprintf("it has one column, %.60q; if it has more, give --delimiter", rows[at].text))
+		t.reader.note(fmt.Sprintf("it has one column, %.60q; if it has more, use --delimiter", rows[at].text))
 	}
 	return at, err
 }
@@ -126,7 +127,7 @@ func (t *table) nameColumns(given []string) []string {
 		uses[c.name]++
 		names[i], c.label = c.name, append(appendString(nil, []byte(c.name)), ':')
 		c.misfits.column = c.name
-		c.misfits.reason = fmt.Sprintf("values that do not have the type of column %q stay text; see --types and --decimal",
+		c.misfits.reason = fmt.Sprintf("values that do not match the type of column %q stay text; see --types and --decimal",
 			c.name)
 	}
 	return names
@@ -139,7 +140,7 @@ func (t *table) findColumn(names []string, wanted string) (int, error) {
 		at = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
 	}
 	if at == noColumn && !t.reader.options.hasConstant(wanted) {
-		return 0, fmt.Errorf("there is no column %q: it has %.500s", wanted, strings.Join(names, ", "))
+		return 0, fmt.Errorf("column %q does not exist: the columns are %.500s", wanted, strings.Join(names, ", "))
 	}
 	return at, nil
 }
@@ -174,7 +175,7 @@ func (t *table) check(raw *rawRow, cells []cell) error {
 		if t.escapes.reason != "" && bytes.IndexByte(raw.text, '\\') >= 0 {
 			hint = "; " + t.escapes.reason
 		}
-		return fmt.Errorf("the table has %d columns, and this row has %d (delimiter %q)%s",
+		return fmt.Errorf("the table has %d columns, but this row has %d (delimiter %q)%s",
 			len(t.columns), len(cells), t.delimiter, hint)
 	case raw.number == t.unitsLine:
 		return errors.New("it looks like a row of units")

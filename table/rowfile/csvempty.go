@@ -29,9 +29,9 @@ func (t *table) splitRows(headerEnd int64) func(text []byte, whole bool) cut {
 	choice := t.reader.options.EmptyRows
 	e := &emptyRows{table: t, headerEnd: headerEnd, guess: choice == "" && t.escape != EscapePostgres}
 	e.keep = choice == KeepEmptyRows || choice == "" && (t.escape == EscapePostgres || len(t.columns) == 1)
-	e.doubt.reason = "a row whose cells are all empty makes no record; give --empty-rows keep or --empty-rows skip"
+	e.doubt.reason = "a row whose cells are all empty produces no record; use --empty-rows keep or --empty-rows skip"
 	if e.keep {
-		e.doubt.reason = "in a table of one column an empty line is a row with null; give --empty-rows keep or " +
+		e.doubt.reason = "in a table with one column, an empty line is a row with null; use --empty-rows keep or " +
 			"--empty-rows skip"
 	}
 	return e.split

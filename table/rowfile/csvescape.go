@@ -29,7 +29,7 @@ const (
 )
 
 var errBackslashQuote = errors.New(`it has \" within quotes: if that is a quote, as Spark writes it, ` +
-	"give --escape backslash")
+	"use --escape backslash")
 
 // dialect returns how the sample is cut with a delimiter.
 func (s sample) dialect(delimiter byte, options *Options) dialect {
@@ -169,8 +169,8 @@ func (t *table) countEscapes(p *Piece, raw *rawRow) {
 // Writers that quote every text also quote the header.
 func (t *table) watchQuotes() {
 	if t.reader.options.Escape == "" && t.delimiter == '\t' && bytes.IndexByte(t.header, '"') < 0 {
-		t.quotes.reason = "the quotes around a value are dropped; if they belong to it, as in a file of PostgreSQL or " +
-			"MySQL, give --escape postgres, else --escape none"
+		t.quotes.reason = "the quotes around a value are removed; if they are part of it, as in a PostgreSQL or MySQL " +
+			"file, use --escape postgres, otherwise --escape none"
 	}
 }
 
@@ -212,15 +212,15 @@ func (t *table) escapeAdvice(rows []sampleRow) string {
 	doubled := slices.ContainsFunc(rows, func(row sampleRow) bool {
 		return slices.ContainsFunc(row.cells, func(c cell) bool { return c.quoted && indexUnescaped(c.text, '"') >= 0 })
 	})
-	const kept = "backslashes are kept as they are; "
+	const kept = "backslashes are kept unchanged; "
 	switch given := t.reader.options.Escape; {
 	case given == "" && t.delimiter == '\t':
-		return kept + "for a file of PostgreSQL, MySQL or Spark give --escape backslash, else --escape none"
+		return kept + "for a PostgreSQL, MySQL or Spark file use --escape backslash, otherwise --escape none"
 	case given == "" && !doubled:
-		return kept + "for a file of Spark give --escape backslash, for PostgreSQL's text format --escape postgres, " +
-			"else --escape none"
+		return kept + "for a Spark file use --escape backslash, for PostgreSQL's text format --escape postgres, otherwise " +
+			"--escape none"
 	case given == EscapeBackslash && t.escape == EscapeSpark:
-		return "outside quotes, " + kept + "give --escape spark for that, or --escape postgres"
+		return "outside quotes, " + kept + "use --escape spark for that, or --escape postgres"
 	}
 	return ""
 }

@@ -119,8 +119,8 @@ func findHeader(rows []sampleRow) (int, error) {
 		at = complete
 	}
 	if header := rows[at]; header.hasData() {
-		return 0, fmt.Errorf("line %d (%.60q) looks like data, not like a header: name the columns with --columns A,B,…, "+
-			"or give the header's line, as in --header-line %[1]d", header.line, header.text)
+		return 0, fmt.Errorf("line %d (%.60q) looks like data, not a header: name the columns with --columns A,B,…, or "+
+			"specify the header's line, as in --header-line %[1]d", header.line, header.text)
 	}
 	return at, nil
 }

@@ -119,8 +119,8 @@ func (t *table) chooseTypes(sample *tableSample) {
 			c.kind = c.given
 		case seen.values == 0:
 		case seen.numbers == seen.values && openMark && sample.commas && seen.thousands > 0:
-			note("column %q stays text: its points may mark decimals or thousands; "+
-				"give --decimal point or --decimal comma", c.name)
+			note("column %q stays text: its points could be decimal points or thousands separators; use --decimal point or "+
+				"--decimal comma", c.name)
 		case seen.numbers == seen.values:
 			c.kind, c.noThousands = Number, openMark && sample.commas
 			t.watchCommas = t.watchCommas || openMark && seen.thousands > 0

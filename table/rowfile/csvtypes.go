@@ -27,7 +27,7 @@ func ParseTypes(list []string) (map[string]Type, error) {
 		at := strings.LastIndexByte(item, '=')
 		kind, known := map[string]Type{"text": Text, "number": Number, "boolean": Boolean}[item[at+1:]]
 		if !known {
-			return nil, fmt.Errorf("unknown type %q: text, number and boolean are known", item[at+1:])
+			return nil, fmt.Errorf("unknown type %q: use text, number or boolean", item[at+1:])
 		}
 		types[item[:max(at, 0)]] = kind
 	}
@@ -51,8 +51,8 @@ func (t *table) settleTypes(names []string, rows []sampleRow) error {
 			t.columns[at].given = kind
 		}
 	}
-	t.commas.reason = "this may be a decimal comma, but numbers such as 1.500 are read as 1.5; " +
-		"give --decimal point or --decimal comma"
+	t.commas.reason = "this may be a decimal comma, but numbers such as 1.500 are read as 1.5; use --decimal point or " +
+		"--decimal comma"
 	t.takeSample(rows)
 	t.chooseTypes(&t.sample)
 	return nil

@@ -142,7 +142,7 @@ func (d *day) open() (err error) {
 		return err
 	}
 	if d.rows, err = newParquetFile(io.NewSectionReader(d.file, 0, info.Size())); err == nil && d.rows.exported == nil {
-		return errors.New("it has the name of a file of firn export, but not the columns")
+		return errors.New("it is named like a firn export file, but has different columns")
 	}
 	return err
 }

@@ -20,7 +20,7 @@ const spoolHeaderBytes = 16
 func temporaryFile() (*os.File, error) {
 	file, err := os.CreateTemp("", "firn-import-")
 	if err != nil {
-		return nil, fmt.Errorf("%w; TMPDIR names another directory", err)
+		return nil, fmt.Errorf("%w; set TMPDIR to use another directory", err)
 	}
 	_ = os.Remove(file.Name())
 	return file, nil
@@ -51,7 +51,7 @@ func (s *spool) add(rows *parquetFile) (_ *spooledDay, err error) {
 		return nil, err
 	}
 	if err := out.Flush(); err != nil {
-		return nil, fmt.Errorf("%w; TMPDIR names another directory", err)
+		return nil, fmt.Errorf("%w; set TMPDIR to use another directory", err)
 	}
 	return &spooledDay{in: bufio.NewReader(io.NewSectionReader(s.file, start, s.size-start))}, nil
 }

@@ -27,7 +27,7 @@ func TestBackslashesAreReadOrReported(t *testing.T) {
 
 		"no flag for PostgreSQL": {content: "a\tb\nx\ty\\n\n", rows: `{"a":"x","b":"y\\n"}`, told: "--escape backslash"},
 		"only a null shows it":   {content: "a\tb\n\t\\N\n", rows: `{"a":null,"b":null}`, told: "--escape backslash"},
-		"no flag for Spark":      {content: spark, rows: `{"a":"","b":"C:\\data"}`, told: "give --escape backslash"},
+		"no flag for Spark":      {content: spark, rows: `{"a":"","b":"C:\\data"}`, told: "use --escape backslash"},
 		"a quote and a comma":    {content: "a,b\nx,y\n\"p\\\",q\",z\n", rows: `{"a":"x","b":"y"}`, told: "--escape backslash"},
 		"a doubled backslash":    {content: "a,b\nx,\"p,\\\\\"\n", rows: `{"a":"x","b":"p,\\\\"}`, told: "--escape backslash"},
 		"the other dialect":      {content: "a|b\nx|y\\n\n", options: backslash, rows: `{"a":"x","b":"y\\n"}`, told: "--escape postgres"},
@@ -54,7 +54,7 @@ func TestEscapedRowsCrossTheBordersOfPieces(t *testing.T) {
 func TestEmptyRowsAreKeptOrReported(t *testing.T) {
 	const column, table = "note\n\"\"\n\n\"\"\"q\"\"\"\n", "a,b\n1,2\n,\n\n3,4\n"
 	for name, c := range map[string]textCase{
-		"one column":           {content: column, rows: `{"note":""}` + "\n" + `{"note":null}` + "\n" + `{"note":"\"q\""}`, told: "line 3: in a table of one column"},
+		"one column":           {content: column, rows: `{"note":""}` + "\n" + `{"note":null}` + "\n" + `{"note":"\"q\""}`, told: "line 3: in a table with one column"},
 		"one column, skipped":  {content: column, options: Options{Delimiter: ',', EmptyRows: SkipEmptyRows}, rows: `{"note":""}` + "\n" + `{"note":"\"q\""}`},
 		"one column of COPY":   {content: "n\nx\n\n\\N\n", options: Options{Delimiter: '\t', Escape: EscapeBackslash}, rows: `{"n":"x"}` + "\n" + `{"n":""}` + "\n" + `{"n":null}`},
 		"above the header":     {content: "\nn\n1\n", rows: `{"n":1}`, told: "header is line 2"},
@@ -110,8 +110,8 @@ func TestDirectoriesGiveFields(t *testing.T) {
 		"JSON Lines":     {content: `{ }` + "\n" + `{"o":{"zip":1} }`, options: first, rows: `{` + fields + "\n" + `{"o":{"zip":1},` + fields},
 		"null":           {content: `{}`, options: second, rows: `{"year":null,"zip":"01569","n":"2"}`},
 		"in the row too": {content: `{"zip":"01569","year":null}`, options: second, rows: `{"zip":"01569","year":null,"n":"2"}`},
-		"another value":  {content: `{"n":3}`, options: second, rows: `{"n":3,"year":null,"zip":"01569"}`, told: `another value of "n"`},
-		"no object":      {content: "[1]\n[2]", options: second, rows: "[1]\n[2]", told: "no object"},
+		"another value":  {content: `{"n":3}`, options: second, rows: `{"n":3,"year":null,"zip":"01569"}`, told: `its own value for "n"`},
+		"no object":      {content: "[1]\n[2]", options: second, rows: "[1]\n[2]", told: "not an object"},
 		"picked":         {content: "x,y\n1,2\n3,4\n", options: Options{Constants: constants[0], Fields: []string{"Zip", "y"}}, rows: `["10001" "2"]` + "\n" + `["10001" "4"]`},
 	} {
 		t.Run(name, c.run)

@@ -74,7 +74,7 @@ func (r *Reader) openJSON(head []byte, c *cutter) ([]byte, error) {
 		found = found && enterField(decoder, name)
 	}
 	if token, _ := decoder.Token(); !found || token != json.Delim('[') {
-		return nil, fmt.Errorf("--rows: no array %q begins in the first %d MiB", r.options.Array, sampleBytes>>20)
+		return nil, fmt.Errorf("--rows: no array %q starts in the first %d MiB", r.options.Array, sampleBytes>>20)
 	}
 	return head[decoder.InputOffset()-1:], nil
 }
@@ -127,7 +127,8 @@ func (r *Reader) noteOuterObject(text []byte) {
 	jsonscan.Members(text, func(name, value []byte) {
 		if value[0] == '[' && jsonscan.ByteAt(value, jsonscan.SkipSpace(value, 1)) == '{' {
 			hasRows = true
-			r.note(fmt.Sprintf("it is one object, so one record; --rows %s makes one of each element of that field", name))
+			r.note(fmt.Sprintf("it is one object, so it becomes one record; --rows %s makes a record of each element of that "+
+				"field", name))
 		}
 		if value[0] == '[' && (string(name) == `"columns"` || string(name) == `"data"`) {
 			split++
@@ -182,7 +183,7 @@ func (j *jsonValues) split(text []byte, whole bool) cut {
 	size := valueEnd(text)
 	if size == 0 && whole {
 		j.inArray = false // the row says it
-		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends before this value does")}
+		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends in the middle of this value")}
 	}
 	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}
 }

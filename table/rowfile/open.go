@@ -73,12 +73,12 @@ func (r *Reader) open(in io.Reader) error {
 			return fmt.Errorf("unpack: %w", err)
 		}
 	}
-	return fmt.Errorf("it is packed more than %d times: unpack it first", maxPackings)
+	return fmt.Errorf("it is compressed or archived more than %d times: unpack it first", maxPackings)
 }
 
 func damaged(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("the file is cut off: %w", err)
+		return fmt.Errorf("the file is truncated: %w", err)
 	}
 	return err
 }
@@ -91,10 +91,10 @@ func foreignFormat(head string) error {
 	lower := strings.ToLower(strings.TrimSpace(head))
 	switch {
 	case begins("\xfd7zXZ"):
-		return errors.New("it is packed with xz: unpack it first, with xz -d")
+		return errors.New("it is compressed with xz: decompress it first with xz -d")
 	case begins("7z\xbc\xaf"), begins("Rar!\x1a"),
 		strings.LastIndex(head, "\x00"+tarMagic) == tarMagicAt-1:
-		return errors.New("it is a tar, 7z or rar archive: unpack it, and import the folder")
+		return errors.New("it is a tar, 7z or rar archive: unpack it, and import the directory")
 	case begins("PARE") && strings.ContainsFunc(head, func(r rune) bool { return r < '\t' }): // not PARENT_ID,…
 		return errEncrypted
 	case begins("\xd0\xcf\x11\xe0"):
@@ -136,7 +136,7 @@ func (r *Reader) unpackZip(in, buffered io.Reader) (io.Reader, error) {
 		}
 	}
 	if len(members) != 1 {
-		return nil, fmt.Errorf("the archive has %d files: unzip it, and import the folder", len(members))
+		return nil, fmt.Errorf("the archive has %d files: unzip it, and import the directory", len(members))
 	}
 	member, err := members[0].Open()
 	if err == nil {

@@ -35,7 +35,7 @@ type parquetFile struct {
 // catchDamage turns a panic into an error. The library trusts lengths and levels in a file, and so does node.
 func catchDamage(err *error) {
 	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("the Parquet file is damaged: %v", cause)
+		*err = fmt.Errorf("the Parquet file is corrupt: %v", cause)
 	}
 }
 
@@ -46,7 +46,7 @@ func newParquetFile(in *io.SectionReader) (f *parquetFile, err error) {
 		return nil, errEncrypted
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the Parquet file is cut off or damaged: %w", err)
+		return nil, fmt.Errorf("the Parquet file is truncated or corrupt: %w", err)
 	}
 	f = &parquetFile{root: newNode(file.Root()), groups: file.RowGroups(), left: file.NumRows(), ended: true}
 	f.schema = file.Metadata().Schema
@@ -62,7 +62,7 @@ func (f *parquetFile) advance() error {
 		if f.ended {
 			_ = f.Close()
 			if len(f.groups) == 0 && f.left > 0 {
-				return fmt.Errorf("the Parquet file is damaged: %d rows are missing", f.left)
+				return fmt.Errorf("the Parquet file is corrupt: %d rows are missing", f.left)
 			}
 			if len(f.groups) == 0 {
 				return io.EOF
@@ -71,7 +71,7 @@ func (f *parquetFile) advance() error {
 		}
 		n, err := f.rows.ReadRows(f.buffer)
 		if errors.Is(err, parquet.ErrCorrupted) {
-			return fmt.Errorf("the Parquet file is damaged: %w", err)
+			return fmt.Errorf("the Parquet file is corrupt: %w", err)
 		}
 		if f.ended = errors.Is(err, io.EOF) || n == 0; err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("read Parquet: %w", err)
@@ -118,7 +118,7 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 	})
 	if r.Exported = file.exported != nil; r.Exported {
 		if foreign := file.exported.foreign; len(foreign) > 0 {
-			r.note(fmt.Sprintf("it has the columns of exported records, so %.60q are left out; without the column "+
+			r.note(fmt.Sprintf("it has the columns of exported records, so %.60q are omitted; without the column "+
 				"timestampType, whole rows are imported", foreign))
 		}
 		return nil
@@ -134,7 +134,7 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 	r.decode = func(p *Piece, raw *rawRow, row *Row) error {
 		err := fields.decodeLine(p, raw, row)
 		if err == errNotUTF8 {
-			return errors.New("a column of text has bytes that are not UTF-8")
+			return errors.New("a text column has bytes that are not UTF-8")
 		}
 		for _, i := range binary {
 			if err == nil && len(row.Fields[i]) > 0 {
@@ -159,8 +159,8 @@ func (r *Reader) countUnknownTypes(file *parquetFile) {
 		if leaf.binary {
 			form = "bytes, in base64"
 		}
-		unknown := &doubt{column: path, reason: fmt.Sprintf("the Parquet type %s is not understood, so values are "+
-			"imported as the stored %s; cast the column to text when you write the file",
+		unknown := &doubt{column: path, reason: fmt.Sprintf("the Parquet type %s is not supported, so values are imported "+
+			"as the stored %s; cast the column to text when you write the file",
 			annotationOf(&leaves[leaf.firstLeaf]), form)}
 		leaf.write = func(dst []byte, value parquet.Value) []byte {
 			r.count(nil, unknown, 1, func() string { return fmt.Sprintf("column %q", path) })

@@ -39,7 +39,7 @@ func TestParquetRowsBecomeJSON(t *testing.T) {
 		"plain":         {content: file, rows: rows},
 		"packed":        {content: packed(gzip.NewWriter, file), rows: rows},
 		"binary fields": {content: file, options: Options{Fields: []string{"id"}}, rows: `["\xff"]` + "\n" + `[""]`},
-		"cut off":       {content: file[:len(file)-9], told: "cut off or damaged"},
+		"cut off":       {content: file[:len(file)-9], told: "truncated or corrupt"},
 		"damaged":       {content: file[:4] + strings.Repeat("\x00", 40) + file[44:], told: "Parquet"},
 	} {
 		t.Run(name, c.run)
@@ -60,7 +60,7 @@ func TestColumnsThatWereAddedToRecordsAreNamed(t *testing.T) {
 	if err := parquet.Write(&out, []scored{{Value: []byte("v")}}); err != nil {
 		t.Fatal(err)
 	}
-	textCase{content: out.String(), rows: "v", told: `["score"] are left out`}.run(t)
+	textCase{content: out.String(), rows: "v", told: `["score"] are omitted`}.run(t)
 }
 
 func parquetOf[T any](t *testing.T, rows []T, options ...parquet.WriterOption) string {
@@ -78,7 +78,7 @@ func TestTheChecksumOfADictionaryIsVerified(t *testing.T) {
 	}
 	file := parquetOf(t, []row{{"Oslo"}})
 	textCase{content: file, rows: `{"city":"Oslo"}`}.run(t)
-	textCase{content: strings.Replace(file, "Oslo", "Osla", 1), told: "damaged: crc32 checksum mismatch"}.run(t)
+	textCase{content: strings.Replace(file, "Oslo", "Osla", 1), told: "corrupt: crc32 checksum mismatch"}.run(t)
 }
 
 // sparing writes no bytes for an empty page, as some versions of parquet-java do.
@@ -115,7 +115,7 @@ func TestUnknownParquetTypesAreNamed(t *testing.T) {
 	}
 	schema := parquet.NewSchema("", parquet.Group{"n": parquet.Int(8), "o": parquet.Group{"document": parquet.BSON()}})
 	textCase{content: parquetOf(t, []row{{1, inner{[]byte{5}}}}, schema), rows: `{"n":1,"o":{"document":"BQ=="}}`,
-		told: `column "o.document": the Parquet type BSON is not understood`}.run(t)
+		told: `column "o.document": the Parquet type BSON is not supported`}.run(t)
 }
 
 // integration/tables has shredded variants.
@@ -135,7 +135,7 @@ func TestVariantsBecomeJSON(t *testing.T) {
 	}
 	textCase{content: file(value), rows: `{"v":{"a":[null,true,-1,0.1,-0.05,25.7,"é\"","/w==","1970-01-02","00:00:01.5",` +
 		`"1969-12-31T23:59:59.999999Z","1970-01-01T00:00:00.000000001"]}}`}.run(t)
-	textCase{content: file(value[:9]), told: "damaged"}.run(t)
+	textCase{content: file(value[:9]), told: "corrupt"}.run(t)
 
 	shredded, _ := parquet.ShreddedVariant(parquet.Int(32))
 	var out bytes.Buffer

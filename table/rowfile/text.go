@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	errNotUTF8  = errors.New("it is not UTF-8: name the file's encoding, such as --encoding windows-1252")
-	errEncoding = errors.New("it has bytes that are no letters of its encoding: check --encoding")
+	errNotUTF8  = errors.New("it is not UTF-8: specify the file's encoding, such as --encoding windows-1252")
+	errEncoding = errors.New("it has bytes that are invalid in its encoding: check --encoding")
 )
 
 // replacement is what a decoder writes for bytes that it cannot read.
@@ -109,7 +109,7 @@ func checkEncoding(head []byte) error {
 	}
 	switch {
 	case control > len(head)/100:
-		return errors.New("it is neither text nor Parquet; if it is UTF-16, give --encoding utf-16le")
+		return errors.New("it is neither text nor Parquet; if it is UTF-16, use --encoding utf-16le")
 	case 2*bad > good:
 		return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows",
 			1+countLines(head[:textfile.NotUTF8(head)]), errNotUTF8)
@@ -165,7 +165,7 @@ func (c *cutter) fill(p *Piece) error {
 		used := c.cutRows(p)
 		for used == 0 && (c.err == nil || len(p.text) < len(c.rest)) {
 			if len(p.text) > MaxRowBytes {
-				return fmt.Errorf("%s %d has more than %d MiB; if it is an object that holds the rows, give --rows FIELD",
+				return fmt.Errorf("%s %d is larger than %d MiB; if it is an object that contains the rows, use --rows FIELD",
 					c.unit, c.count+1, MaxRowBytes>>20)
 			}
 			c.read(p, min(2*len(p.text), MaxRowBytes+1))

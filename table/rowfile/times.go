@@ -37,7 +37,8 @@ func NewTimes(format string, zone *time.Location) (Times, error) {
 		"%a", "Mon", "%A", "Monday", "%H", "15", "%I", "3", "%M", "04", "%S", "05", "%p", "PM", "%z", "Z0700",
 		"%F", time.DateOnly, "%T", time.TimeOnly).Replace(format)
 	if strings.Contains(t.layout, "%") || !strings.Contains(t.layout, "06") || strings.ContainsAny(format, "0123456789") {
-		return t, fmt.Errorf("%q is not a format: give unix, unix-ms, unix-us, unix-ns, excel, or one with a year made of %s",
+		return t, fmt.Errorf("invalid format %q: use unix, unix-ms, unix-us, unix-ns, excel, or a pattern with a year, "+
+			"made of %s",
 			format, "%Y %y %m %b %B %d %e %j %a %A %H %I %p %M %S .%f %z %F %T")
 	}
 	return t, nil
@@ -63,12 +64,12 @@ func (t *Times) Parse(text []byte) (time.Time, error) {
 	case err == nil:
 		return moment, nil
 	case t.format != "":
-		return moment, fmt.Errorf("%.60q does not fit --time-format '%s'", text, t.format)
+		return moment, fmt.Errorf("%.60q does not match --time-format '%s'", text, t.format)
 	}
 	return moment, fmt.Errorf("%.60q %w", text, err)
 }
 
-var errNoTime = errors.New("is not a time of a known form: describe it, as in --time-format '%d.%m.%y %H:%M'")
+var errNoTime = errors.New("is not a time in a known format: describe it, as in --time-format '%d.%m.%y %H:%M'")
 
 func (t *Times) parseNumber(text string) (time.Time, error) {
 	number, err := strconv.ParseFloat(text, 64)
@@ -84,7 +85,7 @@ func (t *Times) parseNumber(text string) (time.Time, error) {
 			}
 		}
 		if number < 1e8 {
-			return time.Time{}, errors.New("may count days or seconds: give --time-format excel, unix or unix-ms")
+			return time.Time{}, errors.New("could be days or seconds: use --time-format excel, unix or unix-ms")
 		}
 		unit = time.Second
 		for limit := 1e11; number >= limit && unit > time.Nanosecond; limit *= 1000 {
@@ -126,8 +127,8 @@ func (t *Times) parseAny(text string) (time.Time, error) {
 		return time.ParseInLocation(layout, text, zone)
 	}
 	if at := strings.IndexAny(text, "/-"); (at == 1 || at == 2) && len(text) > at+1 && isDigit(text[at+1]) {
-		return moment, errors.New(strings.ReplaceAll("is of a form that has the day first in some countries and the month "+
-			"in others: give --time-format, such as '%d/%m/%Y' or '%m/%d/%Y %H:%M'", "/", text[at:at+1]))
+		return moment, errors.New(strings.ReplaceAll("is ambiguous, because some countries write the day first and others "+
+			"the month: use --time-format, such as '%d/%m/%Y' or '%m/%d/%Y %H:%M'", "/", text[at:at+1]))
 	}
 	return moment, errNoTime
 }

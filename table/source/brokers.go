@@ -38,8 +38,8 @@ type Brokers struct {
 }
 
 var (
-	errMadeAnew = errors.New("the topic was deleted, and made anew")
-	errNothing  = errors.New("the leader sends no records")
+	errMadeAnew = errors.New("the topic was deleted and recreated")
+	errNothing  = errors.New("the leader returns no records")
 )
 
 // read visits the batches of a range. Unless it is a glance, the next fetch is under way meanwhile.

@@ -129,7 +129,7 @@ func (t *Topic) Read(ctx context.Context, wanted export.Reading, visit func(reco
 		case r.From < start:
 			err = &export.GapError{Range: export.Range{Partition: r.Partition, From: r.From, To: start}}
 		default:
-			err = fmt.Errorf("%s are not in the bucket: they need a broker", r.Range)
+			err = fmt.Errorf("%s are not in the bucket and must be read from a broker", r.Range)
 		}
 	}
 	return err
@@ -159,7 +159,7 @@ func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64
 		return errors.Join(gone, err)
 	}
 	if newer.TopicID != h.snapshot.TopicID {
-		return fmt.Errorf("%w: topic %s was deleted, and made anew", gone, newer.Topic)
+		return fmt.Errorf("%w: topic %s was deleted and recreated", gone, newer.Topic)
 	}
 	r.From, r.gone = max(r.From, gone.Next), gone.Key
 	t.Use(h.bucket, newer)

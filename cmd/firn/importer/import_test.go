@@ -106,7 +106,7 @@ func TestMistakesEndTheImportBeforeTheFirstRecord(t *testing.T) {
 		"t new.csv --time at":           "message.timestamp.after.max.ms",
 		"t old.jsonl --time us":         "--time-format",
 		"t old.jsonl --key tail":        `has a field "tail"`,
-		"t old.jsonl new.csv --key us":  `new.csv: there is no column "us"`,
+		"t old.jsonl new.csv --key us":  `new.csv: column "us" does not exist`,
 		"t old.jsonl --partition n":     "no partition 7",
 		"t old.jsonl gone.csv":          "no such file",
 		"t *.tsv":                       "no files",

@@ -1,4 +1,4 @@
-// Package bare is the yardstick of the export's speed: the Parquet library's quickest writer, fed from memory, with the
+// Package bare is the baseline for the export's speed: the Parquet library's fastest writer, fed from memory, with the
 // columns, encodings and codec of a raw export. Only benchmarks use it.
 package bare
 

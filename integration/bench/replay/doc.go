@@ -1,9 +1,9 @@
 //go:build linux
 
-// Package replay is a client that needs very little processor time, so that on two cores the broker is the limit. It
-// sends Produce requests that it has encoded before, and a Fetch loop that drops the answers. It works with any broker
-// of the Kafka protocol, and with Echo, a server that does nothing but answer.
+// Package replay is a client that uses very little CPU, so that the broker is the bottleneck on two cores. It sends
+// pre-encoded Produce requests, and runs a Fetch loop that discards the responses. It works with any Kafka-protocol
+// broker, and with Echo, a server that only responds.
 //
-// integration/bench uses it. It is not a client library: it knows one broker, no retries and no groups, and any error
-// ends the run.
+// integration/bench uses it. It is not a client library: it knows one broker, has no retries or groups, and stops at
+// any error.
 package replay

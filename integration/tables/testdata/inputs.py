@@ -69,7 +69,7 @@ def imported(topic, arguments, columns, want, *says, status=0):
 
 def imports():
     firn("import delta delta-table --create", "Delta Lake", status=1)
-    firn("import damaged dictionary-damaged.parquet --create", "damaged", status=1)
+    firn("import damaged dictionary-damaged.parquet --create", "corrupt", status=1)
 
     imported("countries", "by-country --key country", "n, country, kafka_key", [(1, "NO", "NO"), (2, "PT", "PT")])
 
