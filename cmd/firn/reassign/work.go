@@ -61,7 +61,7 @@ func Plan(s *Survey, wish Wish) (*Work, error) {
 		work.elect = append(work.elect, move.Partition)
 	}
 	for _, p := range s.Partitions { // an earlier command may not have got to them
-		if wish.Even && (len(chosen) == 0 || chosen[p.ID.Topic]) && p.Leader != p.Replicas[0] {
+		if wish.Even && (len(chosen) == 0 || chosen[p.ID.Topic]) && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
 			work.elect = append(work.elect, p.ID)
 		}
 	}
