@@ -14,10 +14,10 @@ import (
 func (s *Settings) Ignored() []string { return slices.Clone(s.ignored) }
 
 // unknown decides on a name that is no setting.
-func (s *Settings) unknown(a assignment) error {
+func (s *Settings) unknown(a assignment, all []assignment) error {
 	unsafe := settings.UnsafeTypo(a.name)
 	reason := a.name + " is not a setting"
-	if meant := cmp.Or(unsafe, settings.Nearest(a.name)); meant != "" {
+	if meant := cmp.Or(unsafe, settings.Nearest(a.name)); meant != "" && (unsafe != "" || !overridden(meant, all)) {
 		reason += "; did you mean " + meant + "?"
 	}
 	switch {
@@ -35,6 +35,16 @@ func (s *Settings) unknown(a assignment) error {
 	}
 	s.warn("%s is ignored: %s", a.origin, reason)
 	return nil
+}
+
+// overridden reports whether a setting would have no effect, because one that takes precedence over it is set.
+func overridden(name string, all []assignment) bool {
+	setting, _ := settings.LookupBroker(name)
+	stronger := setting.Synonyms[:max(slices.Index(setting.Synonyms, name), 0)]
+	if name == "log.dir" {
+		stronger = []string{"log.dirs"}
+	}
+	return slices.ContainsFunc(all, func(a assignment) bool { return slices.Contains(stronger, a.name) })
 }
 
 func looksLikeSetting(name string) bool {

@@ -24,6 +24,20 @@ func TestAnUnknownNameInAFileIsAWarning(t *testing.T) {
 	}
 }
 
+func TestASettingThatWouldBeOverriddenIsNotSuggested(t *testing.T) {
+	for _, test := range []struct{ typo, other, suggested string }{
+		{"logs.dir", "num.partitions=1", "log.dir?"},
+		{"logs.dir", "log.dirs=/a", ""},
+		{"log.roll.hour", "log.roll.ms=1000", ""},
+		{"log.roll.mss", "log.roll.hours=1", "log.roll.ms?"},
+	} {
+		said := noticesOf(load(t, fromText(test.typo+"=1", test.other)))
+		if _, got, _ := strings.Cut(said, "did you mean "); got != test.suggested || !strings.Contains(said, test.typo) {
+			t.Errorf("%s with %s: %q", test.typo, test.other, said)
+		}
+	}
+}
+
 func TestATypoThatIsUnsafeToIgnoreStopsTheStart(t *testing.T) {
 	for name, meant := range map[string]string{
 		"firn.objectstore": "firn.object.store", "firn.something.else.entirely": "", "fern.object.store": "firn.object.store",

@@ -98,11 +98,11 @@ func named(name string) func(settings.Setting) bool {
 
 // accept takes a word on a setting; a later one overrules it. Only the name is judged, since a value that is overruled
 // does no harm.
-func (s *Settings) accept(a assignment) error {
+func (s *Settings) accept(a assignment, all []assignment) error {
 	setting, known := settings.LookupBroker(a.name)
 	switch {
 	case !known:
-		return s.unknown(a)
+		return s.unknown(a, all)
 	case setting.Effect == settings.Removed:
 		if strings.HasPrefix(a.name, "zookeeper.") && strings.TrimSpace(a.value) != "" {
 			s.zooKeeper = append(s.zooKeeper, a)

@@ -69,8 +69,9 @@ func readSources(sources Sources) (*Settings, error) {
 	}
 	settings := &Settings{values: map[string]settingValue{}, defaults: map[string]string{}}
 	var errs []error
-	for _, a := range slices.Concat(file, parseEnvironment(sources.container().variables), flags) {
-		if err := settings.accept(a); err != nil {
+	all := slices.Concat(file, parseEnvironment(sources.container().variables), flags)
+	for _, a := range all {
+		if err := settings.accept(a, all); err != nil {
 			errs = append(errs, err)
 		}
 	}
