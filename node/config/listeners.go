@@ -88,6 +88,7 @@ func (r *reader) noteListeners(cfg *Config, clients, controllers []endpoint, pro
 		case listener == nil:
 			r.settings.note("controller listener %s is not opened: a single node does not need it", controller)
 		case listener.Name == controller.name:
+			controller.host = hostOf(listener.Address)
 			opened = append(opened, controller)
 		default:
 			r.settings.note("controller listener %s is not opened: nodes use %s", controller, listener.Name)

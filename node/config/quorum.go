@@ -129,8 +129,8 @@ func (c Config) leadsHere(server string) bool {
 }
 
 // ControllerListener is the listener to open for the controllers and brokers of other nodes; nil if none can come. A
-// node that is Alone opens it where its settings tell other machines an address of its controller: brokers may join. It
-// does not need it, though, and starts also if the port is taken.
+// node that is Alone opens it where its settings tell other machines an address of its controller, or name it as the
+// voter on loopback: brokers may join. It does not need it, though, and starts also if the port is taken.
 func (c Config) ControllerListener() (listener *Listener, needed bool) {
 	listener = c.Quorum.Listener
 	switch {
@@ -138,10 +138,26 @@ func (c Config) ControllerListener() (listener *Listener, needed bool) {
 		return nil, false
 	case !c.Alone():
 		return listener, true
-	case listener.Advertised == nil, loopback(listener.Advertised.Host):
+	case listener.Advertised == nil:
+		return nil, false
+	case !loopback(listener.Advertised.Host):
+		return listener, false
+	case len(c.Quorum.Voters) == 0, len(c.Settings.mistakes) > 0:
 		return nil, false
 	}
-	return listener, false
+	return listener.onLoopback(), false
+}
+
+// onLoopback restricts a listener that is advertised on loopback to that interface, since other machines are not
+// expected to connect. It returns nil if the listener is bound to another interface.
+func (l Listener) onLoopback() *Listener {
+	switch host := hostOf(l.Address); {
+	case host == "" || unspecified(host):
+		l.Address = net.JoinHostPort(l.Advertised.Host, portOf(l.Address))
+	case !loopback(host):
+		return nil
+	}
+	return &l
 }
 
 func hostOf(address string) string {

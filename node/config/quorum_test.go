@@ -125,7 +125,7 @@ func TestASingleNodeNeedsNoQuorum(t *testing.T) {
 	}{
 		{"no settings", "", true, ""},
 		{"a broker that names no controller", "process.roles=broker", true, ""},
-		{"itself on this machine", stock + "controller.quorum.voters=1@localhost:9093", true, ""},
+		{"itself on this machine", stock + "controller.quorum.voters=1@localhost:9093", true, "localhost:9093"},
 		{"itself, as other machines see it", stock + "controller.quorum.voters=1@a:9093", true, "a:9093"},
 		{"itself without a controller listener", "controller.quorum.voters=1@a:9093", true, ""},
 		{"itself at no address", stock + "controller.quorum.voters=1@0.0.0.0:0", true, ""},
@@ -150,6 +150,26 @@ func TestASingleNodeNeedsNoQuorum(t *testing.T) {
 		}
 		if cfg.Alone() != test.alone || opens != test.opens || needed == test.alone {
 			t.Errorf("%s: alone %v, opens %q, needs it %v", test.name, cfg.Alone(), opens, needed)
+		}
+	}
+}
+
+func TestASingleVoterOnLoopbackListensOnlyThere(t *testing.T) {
+	for listeners, want := range map[string]string{
+		"C://:9093":          "localhost:9093",
+		"C://0.0.0.0:9093":   "localhost:9093",
+		"C://127.0.0.1:9093": "127.0.0.1:9093",
+		"C://a:9093":         "", // no node that connects to localhost would reach it
+		"C://localhost:9092": "", // the port of the clients
+	} {
+		cfg := set(t, "controller.quorum.voters=1@localhost:9093", "controller.listener.names=C",
+			"listeners=PLAINTEXT://localhost:9092,"+listeners)
+		got := ""
+		if listener, _ := cfg.ControllerListener(); listener != nil {
+			got = listener.Address
+		}
+		if said := noticesOf(cfg); got != want || strings.Contains(said, "!") {
+			t.Errorf("%s: listens on %q, want %q; notices: %s", listeners, got, want, said)
 		}
 	}
 }
