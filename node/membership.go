@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"net"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/cluster/registration"
@@ -24,7 +26,10 @@ type membership struct {
 	registrar *registration.Registrar
 	member    *registration.Member
 	link      registration.Link  // to the registrar of whichever node leads the quorum
+	listening []net.Addr         // of the listeners; set before the broker joins
 	listeners []command.Endpoint // what clients are told; set before the broker joins
+	// hostless is set while a listener is registered without a host, which works only for a single broker.
+	hostless atomic.Bool
 }
 
 func newMembership(b *base.Base) *membership {
@@ -58,7 +63,7 @@ func newMembership(b *base.Base) *membership {
 	m.member = registration.NewMember(registration.MemberOptions{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Incarnation: kafka.NewUUID(), Image: b.Meta.Image,
 		Latest: b.Meta.Latest, Told: b.Meta.Told, Controller: m.link,
-		Registration:      func() (controller.Registration, error) { return b.Registration(m.listeners) },
+		Registration:      m.describe,
 		HeartbeatInterval: b.Config.Quorum.HeartbeatInterval, MayBeLed: b.Meta.MayBeLed,
 		Registered: func(epoch int64) { b.Logs.SetBrokerEpoch(epoch) },
 		LogEnd: func(tp kafka.TopicPartition) (epoch kafka.LeaderEpoch, offset int64, found bool) {
@@ -105,6 +110,11 @@ func (m *membership) control(parts *lifecycle.Parts) {
 	view := metastore.ControllerView{Store: m.base.Meta}
 	view.Watch(m.registrar.Apply)
 	view.Watch(m.member.FollowController)
+	view.Watch(func(img *image.Image, _ image.Delta) {
+		if len(img.Brokers) > 1 && m.hostless.Load() {
+			m.member.Changed()
+		}
+	})
 	parts.Run("registrations", m.registrar.Run)
 }
 
@@ -164,23 +174,49 @@ func (m *membership) say(ctx context.Context, farewell func(context.Context) err
 
 // join registers the broker and keeps it registered. A controller only is no broker.
 func (m *membership) join(ctx context.Context, parts *lifecycle.Parts, listening []net.Addr) error {
-	cfg := &m.base.Config
-	if !isBroker(cfg) {
+	if !isBroker(&m.base.Config) {
 		return nil
 	}
-	machine := func() (string, error) { return machineName(ctx) }
-	told, err := cfg.Endpoints(listening, len(m.base.Meta.Image().Brokers) > 1, machine)
-	if err != nil {
+	m.listening = listening
+	if err := m.findEndpoints(ctx); err != nil {
 		return err
-	}
-	for i, listener := range cfg.Listeners {
-		m.listeners = append(m.listeners, command.Endpoint{
-			Name: listener.Name, Host: told[i].Host, Port: told[i].Port, Protocol: listener.Protocol(),
-		})
 	}
 	if err := m.member.Join(ctx); err != nil {
 		return err
 	}
 	parts.Run("registration", m.member.Run)
 	return nil
+}
+
+// findEndpoints determines the advertised address of each listener.
+func (m *membership) findEndpoints(ctx context.Context) error {
+	cfg := &m.base.Config
+	machine := func() (string, error) { return machineName(ctx) }
+	told, err := cfg.Endpoints(m.listening, len(m.base.Meta.Latest().Brokers) > 1, machine)
+	if err != nil {
+		return err
+	}
+	m.listeners = nil
+	for i, listener := range cfg.Listeners {
+		m.listeners = append(m.listeners, command.Endpoint{
+			Name: listener.Name, Host: told[i].Host, Port: told[i].Port, Protocol: listener.Protocol(),
+		})
+	}
+	m.hostless.Store(slices.ContainsFunc(told, func(at config.HostPort) bool { return at.Host == "" }))
+	return nil
+}
+
+// lookupTimeout bounds the lookup of the machine's name in a running broker, since a shutdown waits for it.
+const lookupTimeout = 10 * time.Second
+
+// describe returns the broker's registration. Once a second broker has joined, it has a host for every listener.
+func (m *membership) describe() (controller.Registration, error) {
+	if len(m.base.Meta.Latest().Brokers) > 1 && m.hostless.Swap(false) {
+		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+		defer cancel()
+		if err := m.findEndpoints(ctx); err != nil {
+			m.base.Logger.Error("other brokers cannot connect to this one", "err", err)
+		}
+	}
+	return m.base.Registration(m.listeners)
 }
