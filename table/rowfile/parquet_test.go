@@ -118,6 +118,15 @@ func TestUnknownParquetTypesAreNamed(t *testing.T) {
 		told: `column "o.document": the Parquet type BSON is not supported`}.run(t)
 }
 
+func TestTheEndOfADayIsNotItsStart(t *testing.T) {
+	type row struct {
+		At int64 `parquet:"at"`
+	}
+	schema := parquet.NewSchema("", parquet.Group{"at": parquet.Time(parquet.Microsecond)})
+	textCase{content: parquetOf(t, []row{{0}, {secondsPerDay * 1e6}}, schema),
+		rows: `{"at":"00:00:00"}` + "\n" + `{"at":"24:00:00"}`}.run(t)
+}
+
 // integration/tables has shredded variants.
 func TestVariantsBecomeJSON(t *testing.T) {
 	var names variant.MetadataBuilder

@@ -188,6 +188,9 @@ func moments(layout string, moment func(parquet.Value) time.Time) scalar {
 }
 
 func appendMoment(dst []byte, moment time.Time, layout string) []byte {
+	if layout == timeOfDay && moment.Equal(time.Unix(secondsPerDay, 0)) { // PostgreSQL and DuckDB allow the end of the day
+		return append(dst, `"24:00:00"`...)
+	}
 	return append(moment.UTC().AppendFormat(append(dst, '"'), layout), '"')
 }
 
