@@ -22,11 +22,11 @@ func TestTimesAreReadOrTheDoubtIsNamed(t *testing.T) {
 			"--time-format excel":      {"41337", "0"},
 			"not a time":               {"2013-02-30", "2013-03-04 15:04:05 CST", "soon", "1e99", " "},
 		},
-		"%d/%m/%Y":             {day: {"04/03/2013", "4/3/2013"}, "does not fit": {"1/31/2013"}},
+		"%d/%m/%Y":             {day: {"04/03/2013", "4/3/2013"}, "does not match": {"1/31/2013"}},
 		"%m/%d/%y %I:%M:%S %p": {moment: {"3/4/13 4:04:05 PM"}},
 		"%Y%m%d %T.%f%z":       {moment: {"20130304 17:04:05.000+02:00", "20130304 17:04:05+0200"}},
 		"excel":                {day: {"41337"}, moment: {"41337.669502315"}},
-		"unix-ms":              {"1969-12-31T23:59:59Z": {"-1000"}, "does not fit": {"NaN"}},
+		"unix-ms":              {"1969-12-31T23:59:59Z": {"-1000"}, "does not match": {"NaN"}},
 	} {
 		times, err := NewTimes(format, zone)
 		if err != nil {
