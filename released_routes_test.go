@@ -56,5 +56,5 @@ func hasHandler(t *testing.T, client *http.Client, method, url string) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return response.StatusCode != http.StatusMethodNotAllowed && !strings.Contains(string(body), "there is nothing at")
+	return response.StatusCode != http.StatusMethodNotAllowed && !strings.Contains(string(body), "no such route")
 }

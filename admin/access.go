@@ -86,8 +86,8 @@ func (a *Access) readOnly() string {
 	if !a.ReadOnly || a.NeedsLogin() {
 		return ""
 	}
-	return "this listener is open to other machines and has no login, so it changes nothing: set " +
-		"firn.http.security.listener on the node, or firn.http.write=true if all who reach it may"
+	return "this listener is read-only, because it accepts remote connections without authentication: set " +
+		"firn.http.security.listener on the node, or firn.http.write=true if everyone who can reach it is trusted"
 }
 
 // cutText bounds what a caller can put into a line of the audit log.
@@ -121,12 +121,12 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 		who.Principal, who.holds = ticket.Principal, ticket.Holds
 		return who, refusedLogin(err, refusedToken)
 	case a.Logins != nil:
-		err = errors.New("this needs a login: a user's name and password, or a bearer token")
+		err = errors.New("authentication required: send a user name and password, or a bearer token")
 	case hasCertificate(r):
 		who.Principal, err = a.TLS.Principal(*r.TLS)
 	default:
-		err = errors.New("this needs a login, by the users or client certificates of the listener that the node's " +
-			"firn.http.security.listener names")
+		err = errors.New("authentication required: use a user or client certificate of the listener named by the node's " +
+			"firn.http.security.listener")
 	}
 	if err != nil {
 		a.Audit.LoginFailed(who.Who, auditName, "", err.Error())
@@ -139,8 +139,8 @@ const auditName = "HTTP"
 
 //nolint:gosec // sentences, not secrets
 const (
-	refusedPassword = "the login is refused: check the name and the password"
-	refusedToken    = "the token is refused: check its issuer, audience and expiry"
+	refusedPassword = "authentication failed: check the name and the password"
+	refusedToken    = "authentication failed: check the token's issuer, audience and expiry"
 )
 
 // refusedLogin has one text for all causes, so that a caller cannot tell which users there are.

@@ -106,7 +106,7 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) { writeText(w, 
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	replicas, inSync := r.URL.Query()["replicas"]
 	if inSync && (len(replicas) > 1 || replicas[0] != "in-sync") {
-		writeText(w, http.StatusBadRequest, "the only value of replicas is in-sync")
+		writeText(w, http.StatusBadRequest, "the only valid value of replicas is in-sync")
 		return
 	}
 	err := s.options.Ready()
@@ -130,7 +130,7 @@ func (s *Server) write(w http.ResponseWriter, status int, document any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	if err := json.NewEncoder(w).Encode(document); err != nil {
-		s.options.Logger.Debug("HTTP answer not sent", "err", err)
+		s.options.Logger.Debug("failed to send HTTP response", "err", err)
 	}
 }
 

@@ -78,7 +78,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if surplus != conn {
 			return conn, nil
 		}
-		l.logRejection(conn.address, errors.New("the address has too many connections"))
+		l.logRejection(conn.address, errors.New("too many connections from this address"))
 	}
 }
 

@@ -17,7 +17,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	for _, host := range s.options.Sites {
 		for _, scheme := range []string{"http://", "https://"} {
 			if err := protection.AddTrustedOrigin(scheme + host); err != nil {
-				s.options.Logger.Warn("pages of a host of firn.http.hosts cannot be trusted", "host", host, "err", err)
+				s.options.Logger.Warn("failed to add a host of firn.http.hosts as a trusted origin", "host", host, "err", err)
 			}
 		}
 	}
@@ -31,12 +31,12 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			if _, host, found := strings.Cut(site, "://"); found {
 				site = host
 			}
-			s.fail(w, http.StatusForbidden, fmt.Errorf("pages of other sites may not change anything here; if %q is yours, set "+
+			s.fail(w, http.StatusForbidden, fmt.Errorf("cross-origin requests cannot make changes; if %q is your site, set "+
 				"firn.http.hosts=%s", site, site))
 			return
 		}
 		if host := hostOf(r.Host); !forEverybody(r.URL.Path) && !s.knows(host) {
-			s.fail(w, http.StatusForbidden, fmt.Errorf("%q is not known as a name of this node: ask by its address, or set "+
+			s.fail(w, http.StatusForbidden, fmt.Errorf("%q is not a known host name of this node: use its IP address, or set "+
 				"firn.http.hosts=%s", host, host))
 			return
 		}

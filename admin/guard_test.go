@@ -26,7 +26,7 @@ func TestF14PagesOfOtherSitesCannotUseTheListener(t *testing.T) {
 		{"a page of a proxy", http.MethodPost, "127.0.0.1:9644", "/nowhere",
 			map[string]string{"Origin": "https://proxy.example:8443", "Sec-Fetch-Site": "cross-site"}, ""},
 		{"one of an old browser", http.MethodDelete, "127.0.0.1:9644", view.PathPins + "/1",
-			map[string]string{"Origin": "http://pages.example"}, "other sites"},
+			map[string]string{"Origin": "http://pages.example"}, "cross-origin"},
 		{"a page that only looks", http.MethodGet, "127.0.0.1:9644", view.PathTier, foreign, ""},
 		{"our own page", http.MethodPost, "127.0.0.1:9644", "/nowhere",
 			map[string]string{"Origin": "http://127.0.0.1:9644", "Sec-Fetch-Site": "same-origin"}, ""},

@@ -67,13 +67,13 @@ func (s *Server) noLogin(r *http.Request) string {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
 	switch a := &s.options.Access; {
 	case !a.NeedsLogin():
-		return "this listener asks for no login"
+		return "this listener does not require authentication"
 	case a.Logins == nil:
-		return "this listener takes no password and no token: use a client certificate if it takes those, or have " +
-			"firn.http.security.listener name a listener with SASL"
+		return "this listener does not accept passwords or tokens: use a client certificate if it accepts those, or set " +
+			"firn.http.security.listener to a SASL listener"
 	case r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
-		return "a login from another machine needs TLS: have firn.http.security.listener name a listener with " +
-			"SASL_SSL, or come through a tunnel to 127.0.0.1"
+		return "logging in from another machine requires TLS: set firn.http.security.listener to a SASL_SSL listener, or " +
+			"connect through a tunnel to 127.0.0.1"
 	}
 	return ""
 }

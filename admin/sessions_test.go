@@ -70,8 +70,8 @@ func withSessions() Access { return Access{Logins: everyone{}, Closed: true} }
 func TestASessionLastsFromLoginToLogout(t *testing.T) {
 	p := newPage(t, withSessions())
 	p.expect("GET /session", "", 200, `"needs_login":true,"no_login":""`)
-	p.expect("GET /me", "", 401, "needs a login")
-	p.expect("POST /session", `{"name":"alice","password":"guess"}`, 401, "refused")
+	p.expect("GET /me", "", 401, "authentication required")
+	p.expect("POST /session", `{"name":"alice","password":"guess"}`, 401, "authentication failed")
 	p.expect("POST /session", `{"password":7}`, 400, "a login is")
 	p.expect("POST /session", alicesLogin, 200, `"principal":"User:alice","by":"session"`)
 	kept := p.cookie
@@ -108,8 +108,8 @@ func TestASessionEndsAfterTwelveHoursOrWithItsToken(t *testing.T) {
 func TestALoginFromAnotherMachineNeedsTLS(t *testing.T) {
 	p := newPage(t, withSessions())
 	p.change = func(r *http.Request) { r.RemoteAddr = "192.0.2.1:5000" }
-	p.expect("GET /session", "", 200, "needs TLS")
-	p.expect("POST /session", alicesLogin, 409, "needs TLS")
+	p.expect("GET /session", "", 200, "requires TLS")
+	p.expect("POST /session", alicesLogin, 409, "requires TLS")
 	p.change = func(r *http.Request) { r.RemoteAddr, r.TLS = "192.0.2.1:5000", &tls.ConnectionState{} }
 	p.expect("POST /session", alicesLogin, 200, "User:alice")
 }
@@ -119,10 +119,10 @@ func TestASessionIsOfNoUseToOtherSites(t *testing.T) {
 	p.expect("POST /session", alicesLogin, 200, "User:alice")
 	p.change = func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "same-site") } // another port of this machine
 	for _, route := range []string{"POST /me", "POST /session", "DELETE /session"} {
-		p.expect(route, alicesLogin, 403, "other sites")
+		p.expect(route, alicesLogin, 403, "cross-origin")
 	}
 	p.change = func(r *http.Request) { r.Host = "elsewhere.example" }
-	p.expect("GET /me", "", 403, "not known as a name")
+	p.expect("GET /me", "", 403, "not a known host name")
 }
 
 func TestAnOpenListenerWithoutLoginsOnlyReads(t *testing.T) {

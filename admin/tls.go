@@ -40,7 +40,7 @@ func (s *Server) checkCertificate(r *http.Request) error {
 	case hasCertificate(r):
 		return store.TrustsClient(*r.TLS)
 	case store.RequiresClientCertificate():
-		return errors.New("this needs a client certificate")
+		return errors.New("a client certificate is required")
 	}
 	return nil
 }

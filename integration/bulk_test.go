@@ -212,15 +212,15 @@ func TestPinsThatAreRefused(t *testing.T) {
 			status int
 			want   string
 		}{
-			{`{"topic":"nothing"}`, http.StatusNotFound, "there is no topic"},
-			{`{"topic":"local"}`, http.StatusConflict, "remote.storage.enable=true puts it there"},
+			{`{"topic":"nothing"}`, http.StatusNotFound, "does not exist"},
+			{`{"topic":"local"}`, http.StatusConflict, "set remote.storage.enable=true"},
 			{`{"topic":"events","lease_ms":-1}`, http.StatusBadRequest, "seven days"},
 			{`{"topic":"events","lease_ms":604800001}`, http.StatusBadRequest, "seven days"},
 			{`{"topic":"events","partitions":[{"partition":2}]}`, http.StatusBadRequest, "no partition 2"},
-			{`{"topic":"events","partitions":[{"from":7,"to":6}]}`, http.StatusBadRequest, "is no range"},
+			{`{"topic":"events","partitions":[{"from":7,"to":6}]}`, http.StatusBadRequest, "invalid range"},
 			{`{"topic":"events","partitions":[{"partition":1},{"partition":1}]}`, http.StatusBadRequest, "twice"},
 			{`{"topic":"events","lease":1}`, http.StatusBadRequest, "unknown field"},
-			{`events`, http.StatusBadRequest, "which is JSON as"},
+			{`events`, http.StatusBadRequest, "invalid request body"},
 		} {
 			if status, answer := s.send(http.MethodPost, view.PathPins, test.body); status != test.status ||
 				!strings.Contains(answer, test.want) {

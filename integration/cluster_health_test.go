@@ -85,7 +85,7 @@ func TestHealthNoticesWhatStandsStill(t *testing.T) {
 		c.expectHealth(1, "bucket_silent")
 		c.sleep(11 * time.Minute)
 		said := c.expectHealth(1, "bucket_silent", "checkpoints_old", "uploads_behind", "groups_stuck")
-		if !strings.Contains(said, "Group stuck has members") || !strings.Contains(said, "645 records to read") {
+		if !strings.Contains(said, "Group stuck has members") || !strings.Contains(said, "645 records of lag") {
 			t.Error(said)
 		}
 
@@ -109,7 +109,7 @@ func TestHealthNoticesAMoveThatDoesNotGetOn(t *testing.T) {
 		c.member(3).disks.Files.SetFreeBytes(0)
 		c.sleep(20 * time.Minute)
 		if said := fmt.Sprint(shown[view.Health](c, 2, view.PathHealth)); !strings.Contains(said,
-			"1 new replica of topic t on broker 3 has copied nothing") {
+			"1 new replica of topic t on broker 3 has made no progress") {
 			t.Error(said)
 		}
 		c.member(3).disks.Files.SetFreeBytes(1 << 30)

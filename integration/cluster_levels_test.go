@@ -187,7 +187,7 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 		c.members[3].features = nil
 		c.restart(3)
 		c.sleep(5 * time.Second)
-		expect("all its brokers know level 2")
+		expect("all its brokers support level 2")
 		c.raiseLevel(command.Level2)
 		c.expectHealth(1)
 	})

@@ -77,7 +77,7 @@ func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
 			}
 		}
 		expectEqual(t, "what is missing", sees[view.Topic](alice, "/topics/open").Actions.Delete,
-			view.Action{Why: "User:alice may not DELETE TOPIC:open: `firn acl add` gives the right"})
+			view.Action{Why: "User:alice is not authorized to DELETE TOPIC:open: grant the permission with `firn acl add`"})
 		plan := sees[view.ResetPlan](alice, "/groups/ours/reset?to=end")
 		reset, rule := view.Reset{Partitions: plan.Partitions}, view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "topic", "open")}}
 		for route, document := range map[string]any{
@@ -167,7 +167,7 @@ func TestUsersACLsAndQuotasAreKeptByTheAPI(t *testing.T) {
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allow, deny, allowing("carol", "read", "group", "g")}}, 200)
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("bob", "peek", "topic", "t")}}, 400, "READ")
 		expectEqual(t, "the ACLs of bob", sees[view.ACLs](root, "/acls?principal=bob").ACLs, []view.ACL{deny, allow})
-		root.calls("GET /topics/orders/acls", nil, 200, "the name begins with or", "it is for all topics")
+		root.calls("GET /topics/orders/acls", nil, 200, "the name starts with or", "it applies to all topics")
 		const check = "/acls/check?principal=bob&resource_type=topic&resource=orders&operation="
 		for query, want := range map[string]*view.ACL{"write&host=10.0.0.8": &allow, "write&host=10.0.0.7": &deny, "all&host=10.0.0.7": &deny} {
 			if got := sees[view.ACLDecision](root, check+query); got.Allowed != (want == &allow) || *got.Rule != *want {

@@ -33,7 +33,7 @@ func TestALiveSearchWithBasicAuthenticationEndsWithItsPassword(t *testing.T) {
 			request.SetBasicAuth("alice", "hush-a")
 			response := try(transport.RoundTrip(request)).orFail(g.t)
 			root.calls(route, document, 200)
-			if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), "the login has ended") {
+			if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), "the credentials have expired") {
 				g.t.Errorf("after %s: %s, %v", route, body, err)
 			}
 			_ = response.Body.Close()

@@ -240,7 +240,7 @@ func TestCN11AResetDoesWhatItHasShown(t *testing.T) {
 		c.batches("orders", 0, 10, 7) // the end moves on, and the plan does not
 		v.calls("POST "+path+"/reset", view.Reset{Partitions: plan.Partitions}, 200)
 		expectEqual(t, "lag after the reset", sees[view.Group](v, path).Summary.Lag, 7)
-		v.calls("POST "+path+"/reset", view.Reset{Partitions: plan.Partitions}, 409, "plan again")
+		v.calls("POST "+path+"/reset", view.Reset{Partitions: plan.Partitions}, 409, "create a new plan")
 		v.calls("POST "+path+"/reset", `{"partitions":[{"topic":"none","committed":"-1","offset":"0"}]}`, 404, "none")
 		v.calls("POST "+path+"/reset", `{"partitions":[{"topic":"orders","committed":"10","offset":"9007199254740993"}]}`, 200)
 		v.calls("GET "+path, nil, 200, `"committed":"9007199254740993"`)

@@ -216,7 +216,7 @@ func TestALiveSearchFollowsAllBrokersAndEndsWithItsNode(t *testing.T) {
 			rows += len(line.Messages)
 			newest = newest || slices.ContainsFunc(line.Messages, func(m view.Message) bool { return m.Value.Text == "v291" })
 		}
-		if rows < 5 || !newest || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node stops") || time.Since(began) > 5*time.Second {
+		if rows < 5 || !newest || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node is shutting down") || time.Since(began) > 5*time.Second {
 			c.t.Errorf("%d rows in %d lines, and after %s: %+v", rows, len(lines), time.Since(began), last)
 		}
 	})

@@ -75,7 +75,7 @@ func TestBrokersAskEachOther(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if got := told(); got != "1 to 1: hi (<nil>), 2 to 1: hi (<nil>),  (broker 3: it is fenced)" {
+		if got := told(); got != "1 to 1: hi (<nil>), 2 to 1: hi (<nil>),  (broker 3: the broker is fenced)" {
 			t.Error(got)
 		}
 	})

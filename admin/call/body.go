@@ -49,7 +49,7 @@ func Read(r *http.Request, document any) error {
 
 // ReadUpTo is Read with other limits.
 func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) error {
-	const malformed = "read the request, which is JSON as in docs/reference/http-api.md: %w"
+	const malformed = "invalid request body (see docs/reference/http-api.md for the JSON format): %w"
 	body := &meteredBody{request: r, body: http.MaxBytesReader(nil, r.Body, maxBytes)}
 	text, err := io.ReadAll(body)
 	if body.rejected != nil {
@@ -72,7 +72,7 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 		return Refuse(http.StatusBadRequest, malformed, err)
 	}
 	if decoder.More() {
-		return Refuse(http.StatusBadRequest, "the request goes on after its document: send one")
+		return Refuse(http.StatusBadRequest, "the request has data after its JSON document: send only one document")
 	}
 	return nil
 }

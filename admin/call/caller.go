@@ -45,7 +45,7 @@ func NewCaller(who audit.Who, rules Rules, route string, holds func() bool) *Cal
 // Valid refuses a caller whose login has ended. A call that takes long asks now and then.
 func (c *Caller) Valid() error {
 	if c.holds != nil && !c.holds() {
-		return Refuse(http.StatusUnauthorized, "the login has ended: log in again")
+		return Refuse(http.StatusUnauthorized, "the credentials have expired or were revoked: log in again")
 	}
 	return nil
 }
@@ -70,7 +70,8 @@ func (c *Caller) Need(operation access.Operation, resource access.Resource) erro
 }
 
 func (c *Caller) lacks(operation access.Operation, resource access.Resource) string {
-	return fmt.Sprintf("%s may not %s %s: `firn acl add` gives the right", c.Who.Principal, operation, resource)
+	return fmt.Sprintf("%s is not authorized to %s %s: grant the permission with `firn acl add`",
+		c.Who.Principal, operation, resource)
 }
 
 // Look says whether the caller may do what changes nothing.
@@ -142,7 +143,7 @@ func (c *Caller) Here() kafka.BrokerID { return c.rules.NodeID }
 // Only is the answer about the one thing that a request has named.
 func Only[T any](answers []T) (answer T, err error) {
 	if len(answers) != 1 {
-		return answer, fmt.Errorf("the broker has given %d answers in place of one: %w", len(answers), kafka.RequestTimedOut)
+		return answer, fmt.Errorf("the broker returned %d results instead of one: %w", len(answers), kafka.RequestTimedOut)
 	}
 	return answers[0], nil
 }

@@ -1,4 +1,5 @@
-// Package call is what the handlers of the JSON API have in common: who calls, with which rights, its way to Kafka's
-// handlers, and how documents, pages and errors go in and out. admin makes a Caller for each request; the
-// packages beside this one serve routes with it. It knows no route and checks no login.
+// Package call has the code that the handlers of the JSON API share: the route table's types, the caller with its
+// permissions and its access to the Kafka handlers, and the encoding of documents, pages and errors. Package admin
+// creates a Caller for each request, and the packages beside this one use it to serve their routes. It defines no
+// routes and does not authenticate.
 package call

@@ -87,7 +87,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	found, err := form()
 	if err != nil {
-		http.Error(w, fmt.Sprintf("%v: `go generate ./admin/console` makes the files", err), http.StatusInternalServerError)
+		http.Error(w, fmt.Sprintf("%v: run `go generate ./admin/console` to build the files",
+			err), http.StatusInternalServerError)
 		return
 	}
 	if gzipped {

@@ -50,13 +50,13 @@ func coordinatorOf(c *call.Caller, img *image.Image, group string, needed access
 	}
 	leader := journals.Partitions[kafka.CoordinatorPartition(group, int32(len(journals.Partitions)))].Leader
 	if leader == kafka.NoBroker {
-		return leader, fmt.Errorf("no broker coordinates group %q at the moment: %w", group, kafka.CoordinatorNotAvailable)
+		return leader, fmt.Errorf("no coordinator is available for group %q: %w", group, kafka.CoordinatorNotAvailable)
 	}
 	return leader, nil
 }
 
 func noGroup(name string) error {
-	return call.Refuse(http.StatusNotFound, "there is no group %q", name)
+	return call.Refuse(http.StatusNotFound, "group %q does not exist", name)
 }
 
 func describe(ctx context.Context, c *call.Caller, img *image.Image, name string) (*described, error) {
@@ -167,7 +167,7 @@ func (g *described) ifEmpty(action view.Action) view.Action {
 	return call.Unless(action, len(g.members) > 0, hasMembers)
 }
 
-const hasMembers = "the group has members: stop them first"
+const hasMembers = "the group has active members: stop them first"
 
 func comparePartitions(a, b kafka.TopicPartition) int {
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

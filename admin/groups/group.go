@@ -74,7 +74,7 @@ func (a *API) remove(r *http.Request, c *call.Caller) (done view.Done, err error
 	default:
 		return done, err
 	}
-	return call.Done("Group %s is deleted.", name)
+	return call.Done("Deleted group %s.", name)
 }
 
 // choiceOf reads the partitions that a request names.
@@ -95,7 +95,7 @@ func (o offsets) chosen(choice records.PartitionChoice) []kafka.TopicPartition {
 func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	choice, err := choiceOf(r)
 	if err == nil && len(choice) == 0 {
-		err = call.Refuse(http.StatusBadRequest, "of which topic? give ?topic=NAME or NAME:PARTITION,…")
+		err = call.Refuse(http.StatusBadRequest, "no topic given: pass ?topic=NAME or NAME:PARTITION,…")
 	}
 	if err != nil {
 		return done, err
@@ -114,7 +114,7 @@ func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, er
 			return done, err
 		}
 		if len(topic.Partitions) < max(len(choice[name]), 1) {
-			return done, call.Refuse(http.StatusNotFound, "group %q has no such offset in topic %q", g.name, name)
+			return done, call.Refuse(http.StatusNotFound, "group %q has no matching committed offset in topic %q", g.name, name)
 		}
 		request.Topics = append(request.Topics, topic)
 	}
@@ -131,7 +131,7 @@ func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, er
 	if err := result.settle(c, "offsets deleted", g.name); err != nil {
 		return done, err
 	}
-	return call.Done("Offsets of group %s deleted: %d.", g.name, result.changed)
+	return call.Done("Offsets deleted from group %s: %d.", g.name, result.changed)
 }
 
 // outcome is what a coordinator has done with some partitions.
@@ -151,7 +151,7 @@ func (o *outcome) note(topic string, partition int32, code int16) {
 	case kafka.UnknownMemberID: // what a coordinator answers whoever commits from outside of a live group
 		err = fmt.Errorf(hasMembers+": %w", err)
 	case kafka.GroupSubscribedToTopic:
-		err = fmt.Errorf("members of the group read the topic: stop them first: %w", err)
+		err = fmt.Errorf("the group is subscribed to the topic: stop its members first: %w", err)
 	}
 	o.failure = cmp.Or(o.failure, fmt.Errorf("%s partition %d: %w", topic, partition, err))
 }
@@ -163,7 +163,7 @@ func (o *outcome) settle(c *call.Caller, what, group string) error {
 	}
 	c.Audit(what, "group", group, "topics", o.topics, "partitions", o.changed)
 	if o.failure != nil {
-		return fmt.Errorf("it is done in %d partitions, but not in %w", o.changed, o.failure)
+		return fmt.Errorf("succeeded for %d partitions, but failed for %w", o.changed, o.failure)
 	}
 	return nil
 }

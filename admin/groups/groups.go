@@ -1,6 +1,6 @@
-// Package groups answers the JSON API about consumer groups: how far they are behind, who their members are, and where
-// a reset would move them. Their coordinators describe and change them as the caller. A node adds the routes to
-// admin. It moves no group that has members.
+// Package groups serves the routes about consumer groups: their lag, members and offset resets. The group coordinators
+// describe and change them with the caller's permissions. A node adds the routes to its HTTP listener. It never resets
+// the offsets of a group that has members.
 package groups
 
 import (

@@ -32,7 +32,7 @@ type destination struct {
 func parseDestination(query url.Values, now time.Time) (d destination, err error) {
 	given := slices.DeleteFunc([]string{"to", "shift", "group"}, func(name string) bool { return query.Get(name) == "" })
 	if len(given) != 1 {
-		return d, call.Refuse(http.StatusBadRequest, "where to? give one of ?to=, ?shift= and ?group=")
+		return d, call.Refuse(http.StatusBadRequest, "the reset needs exactly one target: pass ?to=, ?shift= or ?group=")
 	}
 	switch text := query.Get(given[0]); given[0] {
 	case "group":
@@ -47,9 +47,11 @@ func parseDestination(query url.Values, now time.Time) (d destination, err error
 		case err != nil:
 			return d, call.Refuse(http.StatusBadRequest, "%w", err)
 		case to.Bounded:
-			return d, call.Refuse(http.StatusBadRequest, "to=%q is a range: give the one place where the group goes on", text)
+			return d, call.Refuse(http.StatusBadRequest, "to=%q is a range: pass the single position at which the group "+
+				"should resume", text)
 		case to.From.Kind == records.AtTimestamp && to.From.Value < 0:
-			return d, call.Refuse(http.StatusBadRequest, "no index has times before 1970: `firn group seek` looks for them")
+			return d, call.Refuse(http.StatusBadRequest, "times before 1970 are not indexed: use `firn group seek`, which "+
+				"scans for them")
 		}
 		d.to = &to
 	}
@@ -78,7 +80,7 @@ func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err er
 		}
 	}
 	if len(targets) == 0 {
-		return plan, call.Refuse(http.StatusConflict, "group %q has committed no offset there: give ?topic=", model.name)
+		return plan, call.Refuse(http.StatusConflict, "group %q has no matching committed offsets: pass ?topic=", model.name)
 	}
 	borders, err := bordersOf(ctx, c, img, targets, where.to)
 	if err != nil {
@@ -89,7 +91,7 @@ func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err er
 		to := where.to
 		if to == nil {
 			if model.committed.of(tp) < 0 {
-				return plan, call.Refuse(http.StatusConflict, "the group has no offset in %s to shift: give ?to=", tp)
+				return plan, call.Refuse(http.StatusConflict, "the group has no committed offset in %s to shift: pass ?to=", tp)
 			}
 			to = new(records.Shifted(model.committed.of(tp), where.shift))
 		}
@@ -137,7 +139,7 @@ func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions
 	for _, tp := range partitions {
 		p, found := img.Partition(tp)
 		if !found {
-			return nil, call.Refuse(http.StatusNotFound, "there is no partition %s", tp)
+			return nil, call.Refuse(http.StatusNotFound, "partition %s does not exist", tp)
 		}
 		led[p.Leader] = append(led[p.Leader], tp)
 	}
@@ -157,7 +159,7 @@ func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions
 	for _, tp := range partitions {
 		found := &records.PartitionBorders{End: listed[0].of(tp), LogStart: listed[1].of(tp), FromTime: listed[2].of(tp)}
 		if found.End < 0 || found.LogStart < 0 {
-			return nil, fmt.Errorf("the leader of %s does not know its offsets: %w", tp, kafka.OffsetNotAvailable)
+			return nil, fmt.Errorf("the leader of %s does not know its offsets yet: %w", tp, kafka.OffsetNotAvailable)
 		}
 		if found.FromTime < 0 { // no record is as young
 			found.FromTime = found.End

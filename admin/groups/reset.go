@@ -23,7 +23,7 @@ func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error)
 		return done, err
 	}
 	if len(asked.Partitions) == 0 {
-		return done, call.Refuse(http.StatusBadRequest, "the request has no partitions: send those of a plan")
+		return done, call.Refuse(http.StatusBadRequest, "the request has no partitions: send the partitions of a reset plan")
 	}
 	img := a.Cluster.Image()
 	g, err := describe(r.Context(), c, img, r.PathValue("group"))
@@ -57,7 +57,7 @@ func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error)
 	if err := result.settle(c, "offsets reset", g.name); err != nil {
 		return done, err
 	}
-	return call.Done("Offsets of group %s moved: %d.", g.name, result.changed)
+	return call.Done("Offsets reset for group %s: %d.", g.name, result.changed)
 }
 
 // checkPlan refuses a plan that does not fit the group as it is.
@@ -70,13 +70,14 @@ func (g *described) checkPlan(c *call.Caller, img *image.Image, moves []view.Pla
 		case err != nil:
 			return err
 		case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
-			return call.Refuse(http.StatusNotFound, "there is no partition %s", tp)
+			return call.Refuse(http.StatusNotFound, "partition %s does not exist", tp)
 		case move.Offset < 0 || seen[tp]:
-			return call.Refuse(http.StatusBadRequest, "%s needs one offset, from 0 up", tp)
+			return call.Refuse(http.StatusBadRequest, "%s needs exactly one offset, which must not be negative", tp)
 		case len(g.members) > 0:
 			return call.Refuse(http.StatusConflict, hasMembers)
 		case move.Committed != g.committed.of(tp):
-			return call.Refuse(http.StatusConflict, "the group stands at %d in %s, not at %d as in the plan: plan again",
+			return call.Refuse(http.StatusConflict, "the group's committed offset is %d in %s, but the plan expects %d: "+
+				"create a new plan",
 				g.committed.of(tp), tp, move.Committed)
 		}
 		seen[tp] = true

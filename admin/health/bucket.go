@@ -9,33 +9,34 @@ import (
 func (j *judge) bucket() {
 	s, _ := j.nodesWith(func(r *Report) bool { return r.Bucket.Superseded })
 	j.find("bucket_taken_over", view.Critical, s,
-		"Another cluster was restored from this cluster's part of the bucket, so nothing is uploaded any more.",
+		"Another cluster was restored from this cluster's prefix in the bucket, so this cluster has stopped uploading.",
 		"Stop this cluster and use the other one.")
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Error != "" }); first != nil {
 		j.find("bucket_silent", view.Warning, s,
-			"The object store does not answer "+ids("node", s.brokers)+because(first.Bucket.Error)+
-				". Records on disk are served; older ones are not, and uploads wait.",
-			"Check the store, the network to it and the credentials. Nodes keep trying, and their disks fill meanwhile.")
+			"The object store is not responding to "+ids("node", s.brokers)+because(first.Bucket.Error)+
+				". Local records are still served; reads of remote segments fail, and uploads are delayed.",
+			"Check the object store, the network and the credentials. The nodes keep retrying, and their disks fill in the "+
+				"meantime.")
 	}
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.CheckpointsLate > 0 }); first != nil {
 		j.find("checkpoints_old", view.Warning, s,
 			"Checkpoints have not succeeded on "+ids("node", s.brokers)+" for "+span(first.Bucket.CheckpointsLate)+
-				": a restore from the bucket would lack the topics, settings and committed offsets since then.",
-			"The log of {that node|those nodes} says why. Checkpoints need the object store and the metadata quorum.")
+				": a restore from the bucket would lose the changes to topics, settings and committed offsets since then.",
+			"Check the log of {that node|those nodes} for the cause. Checkpoints need the object store and the metadata quorum.")
 	}
 	s, _ = j.nodesWith(func(r *Report) bool { return r.Bucket.Missing })
 	j.find("bucket_missing", view.Notice, s,
-		"The cluster has no object store, so topics cannot be tiered, and there is nothing to restore it from.",
-		"Give all nodes the same `firn.object.store`.")
+		"The cluster has no object store, so it cannot use tiered storage and cannot be restored from a bucket.",
+		"Set `firn.object.store` to the same value on all nodes.")
 }
 
 func (j *judge) uploads() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Uploads })
 	j.find("uploads_behind", view.Warning, s,
-		"Uploads of "+s.of("partition")+" are "+span(s.longest)+" behind: "+size(s.amount)+" wait on "+
-			ids("broker", s.brokers)+", and stay on disk.",
-		"`firn tier status` shows what waits. Check the object store, and whether "+
-			"`remote.log.manager.copy.max.bytes.per.second` is below what producers write.")
+		"Uploads of "+s.of("partition")+" are "+span(s.longest)+" behind: "+size(s.amount)+" pending on "+
+			ids("broker", s.brokers)+", which cannot be deleted from disk until uploaded.",
+		"`firn tier status` shows the pending uploads. Check the object store, and whether "+
+			"`remote.log.manager.copy.max.bytes.per.second` is below the produce rate.")
 }
 
 // verification leaves out what a later and no less thorough one, on whichever node, has not found again.
@@ -53,13 +54,13 @@ func (j *judge) verification() {
 		return r.Verified.Bad
 	})
 	j.find("objects_damaged", view.Critical, s,
-		"A verification has found "+s.of("object")+" missing or damaged in the bucket.",
-		"`firn tier verify` lists {it|them}. Put {it|them} back from a copy or an earlier version in the store, and verify "+
+		"Verification found "+s.of("object")+" missing or corrupt in the bucket.",
+		"`firn tier verify` lists {it|them}. Restore {it|them} from a backup or from an earlier object version, and verify "+
 			"again.")
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Verified.Stray > 0 && holds(r) }); first != nil {
 		s.count = first.Verified.Stray
 		j.find("objects_unknown", view.Notice, s,
-			"A verification has found "+counted(s.count, "object")+" in the bucket that {belongs|belong} to no log.",
-			"`firn tier verify` lists {it|them}. firn does not delete what it does not know.")
+			"Verification found "+counted(s.count, "object")+" in the bucket that {belongs|belong} to no partition.",
+			"`firn tier verify` lists {it|them}. firn does not delete unknown objects.")
 	}
 }

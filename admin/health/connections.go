@@ -125,8 +125,8 @@ func (j *judge) fetches() {
 	}{
 		{WrongBroker, "The leader's address leads to another broker: check its `advertised.listeners`, and what the host " +
 			"name resolves to. Followers reconnect automatically."},
-		{Unreachable, "Check that the leader runs, the network and firewalls between the brokers, and the TLS and SASL " +
-			"settings of `inter.broker.listener.name`. Followers reconnect automatically."},
+		{Unreachable, "Check that the leader is running, the network and firewalls between the brokers, and the TLS and " +
+			"SASL settings of `inter.broker.listener.name`. Followers reconnect automatically."},
 		{PartitionError, "Check the logs and the disks of these brokers. Followers retry automatically."},
 	} {
 		s, leaders := j.failing(kind.cause)

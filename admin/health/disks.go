@@ -57,8 +57,8 @@ func (d *Disk) secondsLeft() float64 { return float64(d.Free-d.Reserve) / d.Grow
 
 // disks puts each disk into the first finding that fits it.
 func (j *judge) disks() {
-	const relief = "Shorten `retention.ms` or `local.retention.ms` of large topics, add disk space, or move partitions " +
-		"to other brokers with `firn reassign plan`."
+	const relief = "Reduce `retention.ms` or `local.retention.ms` of large topics, add disk space, or reassign " +
+		"partitions to other brokers with `firn reassign plan`."
 	taken := map[*Disk]bool{}
 	for _, check := range []struct {
 		name, severity string
@@ -68,19 +68,19 @@ func (j *judge) disks() {
 	}{
 		{"directories_failed", view.Warning, func(d *Disk) bool { return d.Failed },
 			func(d *Disk) string { return "has failed" + because(d.Reason) },
-			"Repair or replace the disk, then restart the broker. Its log says what has happened."},
+			"Repair or replace the disk, then restart the broker. The broker's log has the details."},
 		{"disks_full", view.Critical, func(d *Disk) bool { return d.Total > 0 && d.Free < d.Reserve+largeBatch },
-			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: producers are refused" },
-			"Free space on that disk or enlarge it. If firn's own logs fill it, shorten `retention.ms` or " +
-				"`local.retention.ms` of large topics."},
+			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: produce requests are rejected" },
+			"Free space on that disk or enlarge it. If partition logs fill it, reduce `retention.ms` or `local.retention.ms` " +
+				"of large topics."},
 		{"disks_nearly_full", view.Warning, func(d *Disk) bool { return d.Total > 0 && d.Free < 2*d.Reserve },
 			func(d *Disk) string {
-				return "has " + size(d.Free) + " free, and at " + size(d.Reserve) + " producers are refused"
+				return "has " + size(d.Free) + " free; at " + size(d.Reserve) + ", produce requests will be rejected"
 			}, relief},
 		{"disks_filling", view.Warning,
 			func(d *Disk) bool { return d.Total > 0 && d.Growth > 0 && d.secondsLeft() < fillingWithin.Seconds() },
 			func(d *Disk) string {
-				return fmt.Sprintf("is full in %s, if it goes on as in the last %s (%s are free)",
+				return fmt.Sprintf("will be full in %s at the growth rate of the last %s (%s free)",
 					span(time.Duration(d.secondsLeft())*time.Second), span(d.Watched), size(d.Free))
 			}, relief},
 	} {
@@ -112,14 +112,15 @@ func (j *judge) disks() {
 func (j *judge) logs() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Offline })
 	j.find("logs_offline", view.Warning, s,
-		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or damaged"+because(s.example.Reason)+".",
-		"A replica is copied anew where another one leads. If it is the only one, `firn log verify PATH` says what is wrong.")
+		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or corrupt"+because(s.example.Reason)+".",
+		"If another replica is the leader, the log is re-replicated automatically. If this is the only replica, run `firn "+
+			"log verify PATH` to find the problem.")
 }
 
 func (j *judge) cleaner() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.SetAside })
 	j.find("logs_set_aside", view.Warning, s,
-		"The log cleaner has set aside "+s.of("log")+" on "+ids("broker", s.brokers)+because(s.example.Reason)+
-			": {it grows|they grow} without being compacted.",
-		"Remove the cause, then run `firn topic compact "+s.topics.first("TOPIC")+"`.")
+		"The log cleaner has marked "+s.of("log")+" on "+ids("broker", s.brokers)+" as uncleanable"+
+			because(s.example.Reason)+": {it grows|they grow} without being compacted.",
+		"Fix the cause, then run `firn topic compact "+s.topics.first("TOPIC")+"`.")
 }

@@ -1,5 +1,6 @@
-// Package health says in sentences what is not well in a cluster, and what to do. Judge is a pure function over Facts:
-// the metadata, the quorum, and a Report of each node. admin/overview gathers them; the HTTP API and
-// `firn cluster health` show the result. It asks nobody, has no clock and changes nothing.
-// docs/guides/monitoring.md lists the checks.
+// Package health describes the problems of a cluster and how to fix them. Judge is a pure function over Facts: the
+// metadata, the quorum, and a Report from each node.
+//
+// admin/overview collects the facts; the HTTP API and `firn cluster health` show the result. The package sends no
+// requests, reads no clock and changes nothing. docs/guides/monitoring.md lists the checks.
 package health

@@ -11,10 +11,10 @@ func (j *judge) groups() {
 		where = " in topic " + topic
 	}
 	j.find("groups_stuck", view.Warning, s,
-		s.groups.text("group")+" {has|have} members, but {has|have} not moved"+where+" for "+span(s.longest)+", with "+
-			counted(int(s.amount), "record")+" to read.",
-		"`firn group describe "+s.groups.first("GROUP")+"` shows the partitions and who has them. Look at the log of that "+
-			"consumer, and for an open transaction with `firn txn list`.")
+		s.groups.text("group")+" {has|have} members, but {has|have} made no progress"+where+" for "+span(s.longest)+", with "+
+			counted(int(s.amount), "record")+" of lag.",
+		"`firn group describe "+s.groups.first("GROUP")+"` shows the partitions and their consumers. Check the log of that "+
+			"consumer, and look for an open transaction with `firn txn list`.")
 	s = j.groupsWith(func(r *Report) []Trouble { return r.Rebalancing })
 	j.find("groups_rebalancing", view.Warning, s,
 		s.groups.text("group")+" {has|have} been rebalancing for "+span(s.longest)+".",

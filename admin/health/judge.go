@@ -64,11 +64,11 @@ func (j *judge) summary(health *view.Health) string {
 	}
 	switch health.Status {
 	case view.Critical:
-		return fmt.Sprintf("The cluster is in trouble, with %s (%s).", counted(worst, "critical finding"), size)
+		return fmt.Sprintf("The cluster is unhealthy, with %s (%s).", counted(worst, "critical finding"), size)
 	case view.Warning:
-		return fmt.Sprintf("The cluster works, with %s (%s).", counted(worst, "warning"), size)
+		return fmt.Sprintf("The cluster is available, with %s (%s).", counted(worst, "warning"), size)
 	}
-	return fmt.Sprintf("All is well (%s).", size)
+	return fmt.Sprintf("The cluster is healthy (%s).", size)
 }
 
 // maxListed bounds the lists of a finding, and maxSpoken the names in a sentence.

@@ -72,11 +72,11 @@ func TestWhatIsSaid(t *testing.T) {
 		found  string // severity and check of each finding
 		says   string
 	}{
-		{func(*Facts) {}, "", "All is well (3 of 3 brokers, 1 topic, 3 partitions)."},
+		{func(*Facts) {}, "", "The cluster is healthy (3 of 3 brokers, 1 topic, 3 partitions)."},
 		{func(f *Facts) { f.Quorum.Leader = kafka.NoBroker }, "critical quorum_without_leader", "Start a majority of the voters 1, 2 and 3,"},
 		{func(f *Facts) { f.Quorum.Nodes[2].HeardMs = 0 }, "warning voters_missing",
-			"does not hear from voter 3. The quorum does not survive the loss of another voter. Start it. If a node is gone for good, run `firn cluster remove-voter 3`."},
-		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4, Wanted: true}) }, "warning voters_missing", "survives the loss of 1 more voter"},
+			"has lost contact with voter 3. The quorum cannot tolerate the loss of another voter. Start it. If a node is permanently lost, run `firn cluster remove-voter 3`."},
+		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4, Wanted: true}) }, "warning voters_missing", "can tolerate the loss of 1 more voter"},
 		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4}) }, "", ""}, // an observer
 		{func(f *Facts) { f.Quorum.Nodes[1].CaughtUpMs -= 11_000 }, "warning voters_behind", "Voter 2 has not caught up"},
 		{func(f *Facts) { f.Reports[1].IgnoredSettings = []string{"logs.dir"} }, "notice settings_ignored",
@@ -86,38 +86,38 @@ func TestWhatIsSaid(t *testing.T) {
 			f.broker(3, fence)
 			f.topic("orders", 3, func(p *image.Partition) { p.ISR = brokers{1, 2} })
 		}, "warning brokers_fenced, warning partitions_under_replicated",
-			"3 partitions of topic orders have replicas that are not in sync, on broker 3. Start broker 3."},
+			"3 partitions of topic orders are under-replicated, with out-of-sync replicas on broker 3. Start broker 3."},
 		{func(f *Facts) { f.Silent = map[kafka.BrokerID]string{2: "refused", 3: "late"} }, "warning brokers_silent",
-			"Brokers 2 and 3 do not answer node 1 (refused), so their disks"},
-		{func(f *Facts) { f.topic("a", 1, leaderless) }, "critical partitions_offline", "1 partition of topic a has no leader: nobody can read or write it."},
+			"Brokers 2 and 3 are not responding to node 1 (refused), so their disks"},
+		{func(f *Facts) { f.topic("a", 1, leaderless) }, "critical partitions_offline", "1 partition of topic a has no leader: clients cannot produce to or consume from it."},
 		{func(f *Facts) { f.topic("a", 1, func(p *image.Partition) { p.ISR = brokers{1} }) }, "critical partitions_below_min_isr",
 			"`firn topic describe a` shows their lag. If it does not shrink"},
 		{func(f *Facts) { f.Reports[1].Unwritable = "no space" }, "critical metadata_unwritable", "Node 2 cannot write the metadata to disk (no space)."},
 		{func(f *Facts) { f.Reports[1].Disks[0] = Disk{Path: "/d", Failed: true, Reason: "I/O"} }, "warning directories_failed", "Directory /d on node 2 has failed (I/O)."},
 		{func(f *Facts) { f.Reports[0].Disks[0].Free, f.Reports[2].Disks[0].Free = 1<<30+9, 1<<20 }, "critical disks_full",
-			"Directory /data on node 3 is full, with 1024 KiB free: producers are refused. It is one of 2 such directories, on nodes 1 and 3."},
+			"Directory /data on node 3 is full, with 1024 KiB free: produce requests are rejected. It is one of 2 such directories, on nodes 1 and 3."},
 		{func(f *Facts) {
 			f.Reports[2].Disks[0].Free, f.Reports[2].Self.Sickness = 1<<20, image.FullDisk
 			f.topic("orders", 3, func(p *image.Partition) { p.Leader = 1 })
-		}, "warning nodes_disk_full", "It leads no partitions meanwhile."},
-		{func(f *Facts) { f.Reports[0].Disks[0].Free = 3 << 29 }, "warning disks_nearly_full", "has 1536 MiB free, and at 1024 MiB"},
+		}, "warning nodes_disk_full", "It leads no partitions in the meantime."},
+		{func(f *Facts) { f.Reports[0].Disks[0].Free = 3 << 29 }, "warning disks_nearly_full", "has 1536 MiB free; at 1024 MiB, produce"},
 		{func(f *Facts) {
 			f.Reports[0].Disks[0].Growth, f.Reports[0].Disks[0].Watched = 30<<30/day.Seconds(), day
 		}, "warning disks_filling",
-			"is full in 3 days, if it goes on as in the last 24 hours"},
+			"will be full in 3 days at the growth rate of the last 24 hours"},
 		{func(f *Facts) { f.Reports[0].Disks[0].Growth = 1e-9 }, "", ""},
 		{func(f *Facts) { f.Reports[1].Offline = trouble("orders") }, "warning logs_offline", "2 logs of topic orders on broker 2 are offline"},
 		{func(f *Facts) { f.Reports[1].SetAside = trouble("orders") }, "warning logs_set_aside", "`firn topic compact orders`"},
-		{func(f *Facts) { f.Reports[1].Bucket.Error = "refused" }, "warning bucket_silent", "does not answer node 2 (refused)"},
+		{func(f *Facts) { f.Reports[1].Bucket.Error = "refused" }, "warning bucket_silent", "is not responding to node 2 (refused)"},
 		{func(f *Facts) { f.Reports[1].Bucket.Superseded = true }, "critical bucket_taken_over", "Stop this cluster"},
 		{func(f *Facts) { f.Reports[1].Bucket.Missing = true }, "notice bucket_missing", "`firn.object.store`"},
 		{func(f *Facts) { f.Reports[0].Bucket.CheckpointsLate = 3 * time.Hour }, "warning checkpoints_old", "on node 1 for 3 hours"},
 		{func(f *Facts) { f.Reports[0].Uploads, f.Reports[1].Uploads = trouble("a"), trouble("b") }, "warning uploads_behind",
-			"Uploads of 4 partitions of topics a and b are 12 minutes behind: 60 MiB wait on brokers 1 and 2"},
+			"Uploads of 4 partitions of topics a and b are 12 minutes behind: 60 MiB pending on brokers 1 and 2"},
 		{func(f *Facts) {
 			f.Reports[0].Verified = Verified{StartedAt: 1, Depth: 2, Bad: trouble("a"), Stray: 1}
 			f.Reports[1].Verified = Verified{StartedAt: 2, Depth: 1, Whole: true}
-		}, "critical objects_damaged, notice objects_unknown", "2 objects of topic a missing or damaged"},
+		}, "critical objects_damaged, notice objects_unknown", "2 objects of topic a missing or corrupt"},
 		{func(f *Facts) {
 			f.Reports[0].Verified = Verified{StartedAt: 1, Depth: 1, Bad: trouble("a"), Stray: 1}
 			f.Reports[1].Verified = Verified{StartedAt: 2, Depth: 1, Whole: true}
@@ -126,16 +126,16 @@ func TestWhatIsSaid(t *testing.T) {
 			for i, left := range []time.Duration{20 * day, 3 * day, -3 * time.Hour} {
 				f.Reports[i].Certificates[0].EndsAt = f.Now.Add(left)
 			}
-		}, "critical certificates_ending, warning certificates_ending, notice certificates_ending", "listener SSL on node 2 ends in 3 days."},
+		}, "critical certificates_ending, warning certificates_ending, notice certificates_ending", "listener SSL on node 2 expires in 3 days."},
 		{func(f *Facts) {
 			f.Reports[0].StuckGroups = []Trouble{{Name: "billing", Topic: "orders", Count: 2, Amount: 7, For: time.Hour}}
 		},
-			"warning groups_stuck", "Group billing has members, but has not moved in topic orders for 60 minutes, with 7 records to read."},
+			"warning groups_stuck", "Group billing has members, but has made no progress in topic orders for 60 minutes, with 7 records of lag."},
 		{func(f *Facts) { f.Reports[0].Rebalancing = trouble("a`;\x1b[2J{b") }, "warning groups_rebalancing",
 			"Group \"a'; [2J(b\" has been rebalancing for 12 minutes. `firn group describe GROUP`"},
-		{func(f *Facts) { f.broker(4, func(*image.Broker) {}); throttle(f); f.topic("a", 2, toFourth) }, "notice moves", "2 partitions of topic a are moving"},
-		{func(f *Facts) { f.broker(4, fence); f.topic("a", 1, toFourth) }, "warning brokers_fenced, warning moves_stuck, notice moves", "Start broker 4. Else `firn reassign cancel`"},
-		{func(f *Facts) { f.Reports[2].StuckMoves = trouble("a") }, "warning moves_stuck", "2 new replicas of topic a on broker 3 have copied nothing for 12 minutes."},
+		{func(f *Facts) { f.broker(4, func(*image.Broker) {}); throttle(f); f.topic("a", 2, toFourth) }, "notice moves", "2 partitions of topic a are being reassigned"},
+		{func(f *Facts) { f.broker(4, fence); f.topic("a", 1, toFourth) }, "warning brokers_fenced, warning moves_stuck, notice moves", "Start broker 4. Alternatively, `firn reassign cancel`"},
+		{func(f *Facts) { f.Reports[2].StuckMoves = trouble("a") }, "warning moves_stuck", "2 new replicas of topic a on broker 3 have made no progress for 12 minutes."},
 		{throttle, "notice throttles_left", "`firn topic alter orders --delete leader.replication.throttled.replicas"},
 		{func(f *Facts) {
 			f.broker(1, rack("a"))
@@ -157,7 +157,7 @@ func TestWhatIsSaid(t *testing.T) {
 		}, "", ""},
 		{func(f *Facts) { f.topic("a", 9, func(p *image.Partition) { p.Leader = 2 }) }, "notice load_uneven", "broker 2 leads 10 partitions"},
 		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50 GiB on disk"},
-		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older one on node 3; v2 on nodes 1 and 2."},
+		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older release on node 3; v2 on nodes 1 and 2."},
 		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, 0) }, "notice feature_level", "--feature firn.version=1`"},
 	} {
 		facts := well()
@@ -187,7 +187,7 @@ func TestWhatACallerMayNotSeeIsCountedAndNotNamed(t *testing.T) {
 	sees := func(name string) bool { return name != "secret" }
 	health := Judge(facts, Sight{sees, sees})
 	if text := fmt.Sprint(health); health.Status != view.Critical || health.Topics != 1 || len(health.Findings) != 5 ||
-		strings.Contains(text, "secret") || !strings.Contains(text, "2 partitions of 1 topic that you may not describe have no leader") {
+		strings.Contains(text, "secret") || !strings.Contains(text, "2 partitions of 1 topic that you are not authorized to describe have no leader") {
 		t.Error(text)
 	}
 }

@@ -26,10 +26,11 @@ func (j *judge) featureLevel() {
 			older = append(older, broker.ID)
 		}
 	}
-	what := fmt.Sprintf("The cluster is at feature level %d, and all its brokers know level %d.", level, highest)
+	what := fmt.Sprintf("The cluster is at feature level %d, and all its brokers support level %d.", level, highest)
 	advice := "When you no longer need to downgrade to the older release, raise it: "
 	if len(older) > 0 {
-		what = fmt.Sprintf("The cluster is at feature level %d, and only some of its brokers know level %d.", level, highest)
+		what = fmt.Sprintf("The cluster is at feature level %d, and only some of its brokers support level %d.",
+			level, highest)
 		advice = "Upgrade " + ids("broker", older) + ". " + advice
 	}
 	var risks []string

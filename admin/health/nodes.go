@@ -41,23 +41,24 @@ func (j *judge) quorum() {
 	}
 	if !led {
 		j.find("quorum_without_leader", view.Critical, &subject{count: 1, brokers: voters},
-			fmt.Sprintf("Node %d finds no leader of the metadata quorum: topics cannot be changed, and no partition gets a "+
-				"new leader. What follows is what this node knew last%s.", j.Node, j.ownMetadataAge()),
-			fmt.Sprintf("Start a majority of the %s, and check that this node reaches them. If most are lost for good, "+
-				"`firn cluster recover` goes on with the others.", ids("voter", voters)))
+			fmt.Sprintf("Node %d finds no leader of the metadata quorum: topics cannot be changed, and no partition leader "+
+				"can be elected. The other findings are based on this node's last known metadata%s.", j.Node, j.ownMetadataAge()),
+			fmt.Sprintf("Start a majority of the %s, and check that this node can reach them. If a majority is permanently "+
+				"lost, run `firn cluster recover` to continue with the rest.", ids("voter", voters)))
 		return
 	}
-	margin := "The quorum does not survive the loss of another voter."
+	margin := "The quorum cannot tolerate the loss of another voter."
 	if spare -= len(voters)/2 + 1; spare > 0 {
-		margin = "The quorum survives the loss of " + counted(spare, "more voter") + "."
+		margin = "The quorum can tolerate the loss of " + counted(spare, "more voter") + "."
 	}
 	s := about(missing)
 	j.find("voters_missing", view.Warning, s,
-		"The leader of the metadata quorum does not hear from "+ids("voter", missing)+". "+margin,
-		"Start {it|them}. If a node is gone for good, run `firn cluster remove-voter "+s.id()+"`.")
+		"The leader of the metadata quorum has lost contact with "+ids("voter", missing)+". "+margin,
+		"Start {it|them}. If a node is permanently lost, run `firn cluster remove-voter "+s.id()+"`.")
 	j.find("voters_behind", view.Warning, about(behind),
 		ids("voter", behind)+" {has|have} not caught up with the metadata.",
-		"`firn cluster status` shows the lag. If it does not shrink, look at the disk and the network there.")
+		"`firn cluster status` shows the lag. If it does not shrink, check the disk and the network of {that node|those "+
+			"nodes}.")
 }
 
 func (j *judge) brokers() {
@@ -71,17 +72,18 @@ func (j *judge) brokers() {
 	}
 	s := about(fenced)
 	j.find("brokers_fenced", view.Warning, s,
-		ids("broker", fenced)+" {is|are} down: the controller does not hear from {it|them}.",
-		"Start {it|them}. If a broker will not come back, `firn broker drain "+s.id()+"` copies its replicas to others.")
+		ids("broker", fenced)+" {is|are} down: the controller receives no heartbeats from {it|them}.",
+		"Start {it|them}. If a broker is permanently lost, `firn broker drain "+s.id()+"` reassigns its replicas to other "+
+			"brokers.")
 	s = about(empty)
 	j.find("brokers_unused", view.Notice, s, ids("broker", empty)+" {is|are} down, and {has|have} no replicas.",
-		"Start {it|them}, or forget a broker with `firn broker unregister "+s.id()+"`.")
+		"Start {it|them}, or remove a broker with `firn broker unregister "+s.id()+"`.")
 	if silent := slices.Sorted(maps.Keys(j.Silent)); len(silent) > 0 {
 		j.find("brokers_silent", view.Warning, about(silent),
-			fmt.Sprintf("%s {does|do} not answer node %d%s, so {its|their} disks, uploads and groups are not checked.",
+			fmt.Sprintf("%s {is|are} not responding to node %d%s, so {its|their} disks, uploads and groups are not checked.",
 				ids("broker", silent), j.Node, because(j.Silent[silent[0]])),
-			"If {it has|they have} just died, others take over in a few seconds. Else check the network between the nodes, "+
-				"and `inter.broker.listener.name`.")
+			"If {it has|they have} just failed, other brokers take over in a few seconds. Otherwise check the network between "+
+				"the nodes, and `inter.broker.listener.name`.")
 	}
 	j.staleMetadata()
 	j.addresses()
@@ -92,7 +94,7 @@ func (j *judge) metadata() {
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Unwritable != "" }); first != nil {
 		j.find("metadata_unwritable", view.Critical, s,
 			ids("node", s.brokers)+" cannot write the metadata to disk"+because(first.Unwritable)+".",
-			"Free space in `metadata.log.dir`, or raise the limit that the node's log names.")
+			"Free space in `metadata.log.dir`, or raise the limit named in the node's log.")
 	}
 }
 
@@ -118,15 +120,17 @@ func (j *judge) certificates() {
 				}
 			}
 		}
-		what := "The certificate of " + where + " ends in " + span(soonest) + "."
+		what := "The certificate of " + where + " expires in " + span(soonest) + "."
 		if soonest <= 0 {
-			what = "The certificate of " + where + " ended " + span(-soonest) + " ago: new connections fail."
+			what = "The certificate of " + where + " expired " + span(-soonest) + " ago: new connections fail."
 		}
 		if s.count > 1 {
-			what += fmt.Sprintf(" In all %d end within %s, on %s.", s.count, span(level.until), ids("node", s.brokers))
+			what += fmt.Sprintf(" In total, %d certificates expire within %s, on %s.",
+				s.count, span(level.until), ids("node", s.brokers))
 		}
 		j.find("certificates_ending", level.severity, s, what,
-			"Put a new one in the place of the key store's file. A node reads it within 10 seconds, without a restart.")
+			"Replace the key store file with one that has a new certificate. A node reloads it within 10 seconds, without a "+
+				"restart.")
 	}
 }
 
@@ -136,9 +140,9 @@ func (j *judge) releases() {
 		release := foreign(j.Reports[i].Release)
 		running[release] = append(running[release], j.Reports[i].Node)
 	}
-	advice := "Upgrade the others, one node at a time."
+	advice := "Upgrade the remaining nodes, one at a time."
 	if len(j.Older) > 0 {
-		running["an older one"] = j.Older
+		running["an older release"] = j.Older
 		advice += " Until then, disks, uploads and groups of " + ids("node", j.Older) + " are not checked."
 	}
 	if len(running) > 1 {

@@ -25,7 +25,7 @@ func (j *judge) offlineAdvice(offline *subject) string {
 	if found.count > 0 {
 		return "Do not run an unclean election yet: records of " + found.topics.text("topic") + " are on the disks of " +
 			ids("broker", found.brokers) + " and are not served" + because(found.example.Reason) +
-			". The broker's log says why, and `firn log verify PATH` checks them. To give them up, " + lost
+			". The broker's log has the cause, and `firn log verify PATH` checks them. To discard them, " + lost
 	}
 	unsearched := slices.DeleteFunc(slices.Clone(offline.brokers), func(id kafka.BrokerID) bool {
 		return slices.ContainsFunc(j.Reports, func(r Report) bool {
@@ -33,11 +33,11 @@ func (j *judge) offlineAdvice(offline *subject) string {
 		})
 	})
 	if len(unsearched) > 0 {
-		return "Start or repair " + ids("broker", unsearched) + ", whose disks may hold the only copy of some records. " +
-			"If these disks are lost for good, " + lost
+		return "Start or repair " + ids("broker", unsearched) + ", whose disks may hold the only copy of some records. If " +
+			"these disks are permanently lost, " + lost
 	}
-	return "Check that no disk of " + ids("broker", offline.brokers) + " is unmounted or missing from `log.dirs`: " +
-		"their log directories hold no other copy. If the records are lost for good, `firn topic alter " +
-		offline.topics.first("TOPIC") + " -c unclean.leader.election.enable=true` lets another replica lead, and " +
-		"gives up what it lacks."
+	return "Check that no disk of " + ids("broker", offline.brokers) + " is unmounted or missing from `log.dirs`: their " +
+		"log directories hold no other copy. If the records are permanently lost, `firn topic alter " +
+		offline.topics.first("TOPIC") + " -c unclean.leader.election.enable=true` elects another replica, and discards the " +
+		"records that it lacks."
 }

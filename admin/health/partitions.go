@@ -106,16 +106,17 @@ func (s *survey) inOneRack(replicas []kafka.BrokerID) bool {
 func (j *judge) partitions() {
 	s := &j.survey.offline
 	j.find("partitions_offline", view.Critical, s,
-		s.of("partition")+" {has|have} no leader: nobody can read or write {it|them}.", j.offlineAdvice(s))
+		s.of("partition")+" {has|have} no leader: clients cannot produce to or consume from {it|them}.", j.offlineAdvice(s))
 	s = &j.survey.belowMinimum
 	j.find("partitions_below_min_isr", view.Critical, s,
-		s.of("partition")+" {has|have} fewer replicas in sync than `min.insync.replicas`: acks=all is refused, and "+
-			"consumers get no new records.",
+		s.of("partition")+" {has|have} fewer in-sync replicas than `min.insync.replicas`: writes with acks=all are "+
+			"rejected, and consumers get no new records.",
 		j.bringBack(s)+" To accept fewer copies, run `firn topic alter "+s.topics.first("TOPIC")+
 			" -c min.insync.replicas=N`.")
 	s = &j.survey.underReplicated
 	j.find("partitions_under_replicated", view.Warning, s,
-		s.of("partition")+" {has|have} replicas that are not in sync, on "+ids("broker", s.brokers)+".", j.bringBack(s))
+		s.of("partition")+" {is|are} under-replicated, with out-of-sync replicas "+
+			"on "+ids("broker", s.brokers)+".", j.bringBack(s))
 	j.stalledReplication()
 	j.stalls()
 }
@@ -136,17 +137,17 @@ const (
 )
 
 func (j *judge) moves() {
-	const giveUp = "`firn reassign cancel` takes the moves back."
+	const giveUp = "`firn reassign cancel` reverts the reassignments."
 	s := &j.survey.blocked
 	j.find("moves_stuck", view.Warning, s,
-		s.of("partition")+" cannot finish moving, since a new replica is on a broker that is down.",
-		"Start "+ids("broker", s.brokers)+". Else "+giveUp)
+		s.of("partition")+" cannot complete {its|their} reassignment, because a new replica is on a broker that is down.",
+		"Start "+ids("broker", s.brokers)+". Alternatively, "+giveUp)
 	s = j.topicsWith(func(r *Report) []Trouble { return r.StuckMoves })
 	j.find("moves_stuck", view.Warning, s,
-		s.of("new replica")+" on "+ids("broker", s.brokers)+" {has|have} copied nothing for "+span(s.longest)+".",
-		"Look at the throttle with `firn reassign status`, and at the broker's log. "+giveUp)
+		s.of("new replica")+" on "+ids("broker", s.brokers)+" {has|have} made no progress for "+span(s.longest)+".",
+		"Check the throttle with `firn reassign status`, and the broker's log. "+giveUp)
 	s = &j.survey.moving
-	j.find("moves", view.Notice, s, s.of("partition")+" {is|are} moving to other brokers.",
+	j.find("moves", view.Notice, s, s.of("partition")+" {is|are} being reassigned to other brokers.",
 		"`firn reassign status` shows the progress.")
 	if !slices.ContainsFunc(j.Image.BrokerConfigNames(), func(name string) bool {
 		configs := j.Image.BrokerConfig(name)
@@ -156,21 +157,21 @@ func (j *judge) moves() {
 	}
 	s = &j.survey.throttled
 	j.find("throttles_left", view.Notice, s,
-		"No partition moves, but replication is throttled for "+s.topics.text("topic")+
+		"No reassignment is in progress, but replication is throttled for "+s.topics.text("topic")+
 			": a replica that falls behind catches up slowly.",
-		"Unless you want that, run `firn topic alter "+s.topics.first("TOPIC")+" --delete "+leaderReplicas+" --delete "+
-			followerReplicas+"`{| for each}.")
+		"If that is not intended, run `firn topic alter "+s.topics.first("TOPIC")+" --delete "+leaderReplicas+" --delete "+
+			followerReplicas+"`{| for each topic}.")
 }
 
 func (j *judge) placement() {
 	s := &j.survey.oneRack
 	j.find("replicas_in_one_rack", view.Warning, s,
-		s.of("partition")+" {has|have} all replicas in one rack, and {goes|go} offline with it.",
-		"`firn reassign plan` shows how to spread them over the racks, and `firn reassign execute` does it.")
+		s.of("partition")+" {has|have} all replicas in one rack, and {goes|go} offline if that rack fails.",
+		"`firn reassign plan` shows how to spread the replicas over the racks, and `firn reassign execute` applies the plan.")
 	s = &j.survey.single
 	j.find("single_replicas", view.Notice, s,
-		s.of("partition")+" {has|have} one replica, and {goes|go} offline with {its broker|their brokers}.",
-		fmt.Sprintf("`firn reassign execute %s --replicas %d` adds more.", s.topics.first("TOPIC"),
+		s.of("partition")+" {has|have} only one replica, and {goes|go} offline with {its broker|their brokers}.",
+		fmt.Sprintf("`firn reassign execute %s --replicas %d` adds replicas.", s.topics.first("TOPIC"),
 			min(3, len(j.Image.Brokers))))
 }
 
@@ -205,7 +206,7 @@ func (j *judge) load() {
 			j.find("load_uneven", view.Notice, about([]kafka.BrokerID{low, high}),
 				fmt.Sprintf("The load is uneven: broker %d %s, and broker %d %s.", high, measure.text(measure.of[high]), low,
 					measure.text(measure.of[low])),
-				"`firn reassign plan` shows what would even it out, and `firn reassign execute` does it.")
+				"`firn reassign plan` shows how to balance it, and `firn reassign execute` applies the plan.")
 			return
 		}
 	}

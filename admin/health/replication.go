@@ -34,7 +34,7 @@ func (j *judge) staleMetadata() {
 		j.find("metadata_stale", view.Warning, s,
 			ids("node", s.brokers)+" {has|have} not heard from the controller for "+span(first.MetadataAge)+
 				": the leaders and ISRs that {it reports|they report} may be out of date.",
-			"Check that the controller can connect to the controller listener there, and ask another node meanwhile.")
+			"Check that the controller can connect to the controller listener there. In the meantime, query another node.")
 	}
 }
 
@@ -65,8 +65,9 @@ func (j *judge) stalledReplication() {
 	advice := "The leader removes them from the ISR after `replica.lag.time.max.ms`, if it reaches the controller. " +
 		"Check the network between " + ids("broker", leaders) + " and " + ids("broker", s.brokers) + ", and their disks."
 	j.find("replication_stalled", view.Critical, s,
-		fmt.Sprintf("%s on %s {has|have} fetched nothing from %s for %s, and {lacks|lack} %s: acks=all waits, and "+
-			"consumers get no new records.", s.of("in-sync replica"), ids("broker", s.brokers), ids("leader", leaders),
+		fmt.Sprintf("%s on %s {has|have} fetched nothing from %s for %s, and {is|are} %s behind: writes with acks=all are "+
+			"blocked, and consumers get no new records.",
+			s.of("in-sync replica"), ids("broker", s.brokers), ids("leader", leaders),
 			span(s.longest), counted(int(s.amount), "record")), advice)
 }
 
@@ -106,7 +107,8 @@ func (j *judge) catchUpAdvice(s *subject) string {
 	case len(advancing.brokers) == len(s.brokers) && len(s.brokers) > 0:
 		return "Wait while they catch up: " + lag + ". If it grows, raise `num.replica.fetchers` or the throttle."
 	case waiting > 0:
-		return "They have caught up, and the controller has not added them to the ISR yet. If that lasts, check the log of " +
+		return "They have caught up, but the controller has not added them to the ISR yet. If this persists, check the log " +
+			"of " +
 			ids("broker", s.brokers) + " and of the leaders."
 	}
 	return lag + ". If it does not shrink, check the log of " + ids("broker", s.brokers) + "."

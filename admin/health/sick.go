@@ -36,25 +36,26 @@ func (j *judge) sickNodes() {
 	severity, effect := j.sickEffect(s.brokers)
 	j.find("nodes_disk_slow", severity, s,
 		"A disk of "+ids("node", s.brokers)+" hangs or is very slow"+details[image.SlowDisk]+". "+effect,
-		"Check the disk, its volume and the kernel log there. A node returns automatically when its disk responds again. "+
-			"Do not restart or wipe other nodes meanwhile.")
+		"Check the disk, its volume and the kernel log there. A node recovers automatically when its disk responds again. "+
+			"Do not restart or wipe other nodes in the meantime.")
 	s = sick[image.FullDisk]
 	severity, effect = j.sickEffect(s.brokers)
 	j.find("nodes_disk_full", severity, s,
 		"A disk of "+ids("node", s.brokers)+" is full"+details[image.FullDisk]+". "+effect,
-		"Free space there or enlarge the volume; do not delete firn's files. A node returns automatically when it has space.")
+		"Free space there or enlarge the volume; do not delete firn's files. A node recovers automatically when it has "+
+			"space.")
 	s = sick[image.Unreachable]
 	severity, effect = j.sickEffect(s.brokers)
 	j.find("brokers_unreachable", severity, s,
-		"Other brokers cannot connect to "+ids("broker", s.brokers)+", although the controller gets {its|their} "+
+		"Other brokers cannot connect to "+ids("broker", s.brokers)+", although the controller receives {its|their} "+
 			"heartbeats. "+effect,
-		"Check firewalls, routes and the advertised address of the listener `inter.broker.listener.name`. A broker returns "+
-			"automatically when all others reach it.")
+		"Check firewalls, routes and the advertised address of the listener `inter.broker.listener.name`. A broker "+
+			"recovers automatically when all other brokers can reach it.")
 	s, _ = j.nodesWith(func(r *Report) bool { return r.Self.Isolated })
 	j.find("brokers_isolated", view.Critical, s,
-		ids("broker", s.brokers)+" {reaches|reach} neither the controller nor any other broker, and {rejects|reject} "+
-			"acks=all for replicated partitions.",
-		"Check the network there, and whether the other nodes run. Ask one of them for the health of the cluster.")
+		ids("broker", s.brokers)+" can reach neither the controller nor any other broker, and {rejects|reject} writes with "+
+			"acks=all to replicated partitions.",
+		"Check the network there, and whether the other nodes are running. Query one of them for the health of the cluster.")
 }
 
 // handedOverFullDisk reports whether a node with a full disk leads nothing, so that it rejects no producer.
@@ -82,10 +83,10 @@ func (j *judge) sickEffect(nodes []kafka.BrokerID) (severity, effect string) {
 	led := j.ledBy(nodes...)
 	switch {
 	case led == 0:
-		return view.Warning, "{It leads|They lead} no partitions meanwhile."
+		return view.Warning, "{It leads|They lead} no partitions in the meantime."
 	case j.Image.FeatureLevel(command.Feature) < command.Level2:
-		return view.Critical, fmt.Sprintf("{It still leads|They still lead} %s: below feature level %d nobody takes over "+
-			"until a broker is stopped.", counted(led, "partition"), command.Level2)
+		return view.Critical, fmt.Sprintf("{It still leads|They still lead} %s: below feature level %d, leadership moves "+
+			"only when the broker is stopped.", counted(led, "partition"), command.Level2)
 	}
 	return view.Critical, "{It still leads|They still lead} " + counted(led, "partition") +
 		" without a healthy in-sync replica."

@@ -97,7 +97,7 @@ func named(noun string, items []string, total int) string {
 
 func (n *names) text(noun string) string {
 	if len(n.shown) == 0 {
-		return counted(len(n.all), noun) + " that you may not describe"
+		return counted(len(n.all), noun) + " that you are not authorized to describe"
 	}
 	texts := make([]string, len(n.shown))
 	for i, name := range n.shown {

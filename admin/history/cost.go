@@ -92,7 +92,7 @@ func retentions(r *http.Request, present int64) ([]view.Saving, error) {
 	if text := r.URL.Query().Get("retention.ms"); text != "" {
 		ms, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || ms < 0 {
-			return nil, call.Refuse(http.StatusBadRequest, "retention.ms=%q is not a number from 0 up", text)
+			return nil, call.Refuse(http.StatusBadRequest, "retention.ms=%q is not a non-negative integer", text)
 		}
 		all = append(all, ms)
 	}

@@ -34,7 +34,7 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 	}
 	if err != nil {
 		return shown, call.Refuse(http.StatusServiceUnavailable,
-			"ask the controller what is to be deleted from the bucket: %w", err)
+			"request the garbage report from the controller: %w", err)
 	}
 	return shown, nil
 }
@@ -42,7 +42,7 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 // ownGarbage handles rpc.Garbage while this one is the controller.
 func (t *Tier) ownGarbage(_ context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 	if len(request) != 2 || request[0] != garbageVersion {
-		return nil, fmt.Errorf("a question about garbage is not known to this program: %w", kafka.UnsupportedVersion)
+		return nil, fmt.Errorf("unsupported garbage collection request: %w", kafka.UnsupportedVersion)
 	}
 	if request[1] == 1 {
 		t.Manager.Collect()

@@ -135,7 +135,7 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	}
 	last, err := a.Tier.verification(ctx, kafka.NoBroker)
 	if err != nil {
-		return 0, fmt.Errorf("ask for the last verification: %w", err)
+		return 0, fmt.Errorf("request the last verification: %w", err)
 	}
 	if !last.Running && last.Error == "" && last.Objects > 0 {
 		verifiedAt = last.EndedAt
@@ -181,7 +181,7 @@ func actions(c *call.Caller) view.HistoryActions {
 	return view.HistoryActions{Seal: change, Verify: change}
 }
 
-const notTiered = "nothing of the topic goes to the bucket: remote.storage.enable=true puts it there"
+const notTiered = "the topic does not use tiered storage: set remote.storage.enable=true"
 
 func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
@@ -199,7 +199,7 @@ func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	case !config.RemoteStorageEnable:
 		return done, call.Refuse(http.StatusConflict, notTiered)
 	case config.RemoteCopyDisable:
-		return done, call.Refuse(http.StatusConflict, "nothing is uploaded while remote.log.copy.disable is true")
+		return done, call.Refuse(http.StatusConflict, "uploads are disabled because remote.log.copy.disable is true")
 	}
 	sealed, err := look.Seal(r.Context(), topic)
 	c.Audit("segments sealed", "topic", topic.Name, "segments", sealed)
@@ -207,7 +207,7 @@ func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) 
 		err = kafka.LeaderNotAvailable
 	}
 	if err != nil {
-		return done, fmt.Errorf("%d segments are sealed, but not those of all partitions: %w", sealed, err)
+		return done, fmt.Errorf("sealed %d segments, but failed for some partitions: %w", sealed, err)
 	}
-	return call.Done("Segments of topic %s sealed for the bucket: %d.", topic.Name, sealed)
+	return call.Done("Segments of topic %s sealed for upload: %d.", topic.Name, sealed)
 }

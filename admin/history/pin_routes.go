@@ -94,7 +94,7 @@ func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (wish pinWish, err er
 	}
 	if !isTiered(topic) {
 		return wish, call.Refuse(http.StatusConflict,
-			"nothing of topic %s is in the bucket: remote.storage.enable=true puts it there", topic.Name)
+			"topic %s does not use tiered storage: set remote.storage.enable=true", topic.Name)
 	}
 	wish.topic = topic
 	wish.ranges, err = pinRanges(topic, request.Partitions)
@@ -108,7 +108,7 @@ func leaseOf(leaseMs int64) (time.Duration, error) {
 		return defaultLease, nil
 	case leaseMs < 0 || leaseMs > maxLease.Milliseconds():
 		return 0, call.Refuse(http.StatusBadRequest,
-			"a lease of %d ms is none: it has 1 to %d ms (seven days), and can be extended", leaseMs,
+			"invalid lease of %d ms: a lease lasts 1 to %d ms (seven days), and can be extended", leaseMs,
 			maxLease.Milliseconds())
 	}
 	return lease, nil
@@ -126,7 +126,7 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 			to = math.MaxInt64
 		}
 		if part.From < 0 || to < part.From {
-			return nil, call.Refuse(http.StatusBadRequest, "[%d, %d) of partition %d is no range", part.From, part.To,
+			return nil, call.Refuse(http.StatusBadRequest, "invalid range [%d, %d) for partition %d", part.From, part.To,
 				part.Partition)
 		}
 		ranges = append(ranges, command.PartitionRange{Partition: part.Partition, From: part.From, To: to})
@@ -134,7 +134,7 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	slices.SortFunc(ranges, func(a, b command.PartitionRange) int { return cmp.Compare(a.Partition, b.Partition) })
 	for i := 1; i < len(ranges); i++ {
 		if ranges[i].Partition == ranges[i-1].Partition {
-			return nil, call.Refuse(http.StatusBadRequest, "partition %d is there twice", ranges[i].Partition)
+			return nil, call.Refuse(http.StatusBadRequest, "partition %d is listed twice", ranges[i].Partition)
 		}
 	}
 	return ranges, nil
@@ -172,7 +172,7 @@ func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error
 		text := r.URL.Query().Get("lease.ms")
 		leaseMs, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
 		if err != nil {
-			return shown, call.Refuse(http.StatusBadRequest, "lease.ms=%s is no number", text)
+			return shown, call.Refuse(http.StatusBadRequest, "lease.ms=%s is not a number", text)
 		}
 		lease, err := leaseOf(leaseMs)
 		if err == nil {
@@ -205,7 +205,7 @@ func (p *Pins) changePin(r *http.Request, c *call.Caller,
 	text := r.PathValue("id")
 	data, err := hex.DecodeString(text)
 	if err != nil || len(data) != len(kafka.UUID{}) {
-		return shown, call.Refuse(http.StatusBadRequest, "%q is not the id of a pin, which has 32 hexadecimal digits", text)
+		return shown, call.Refuse(http.StatusBadRequest, "invalid pin id %q: expected 32 hexadecimal digits", text)
 	}
 	if err = p.authorizePin(c, kafka.UUID(data)); err == nil {
 		shown, err = change(ctx, kafka.UUID(data))
@@ -232,10 +232,11 @@ func (p *Pins) authorizePin(c *call.Caller, id kafka.UUID) error {
 	case pin.Topic == "":
 		return c.Need(access.Alter, acl.Cluster())
 	case c.Need(access.Read, acl.Topic(pin.Topic)) != nil:
-		return call.Refuse(http.StatusForbidden, "%s may not READ its topic", c.Who.Principal) // nor learn the name
+		return call.Refuse(http.StatusForbidden, "%s is not authorized to READ the pin's topic",
+			c.Who.Principal) // nor learn the name
 	case belongsToAnother(id, c.Who.Principal):
 		if err := c.Need(access.Alter, acl.Cluster()); err != nil {
-			return fmt.Errorf("it belongs to another user: %w", err)
+			return fmt.Errorf("the pin belongs to another user: %w", err)
 		}
 	}
 	return nil

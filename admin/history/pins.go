@@ -71,7 +71,7 @@ func (p *Pins) create(ctx context.Context, id kafka.UUID, topic *image.Topic, ra
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unpinTimeout)
 	defer cancel()
 	if err := p.unpin(ctx, pin.ID); err != nil {
-		p.Logger.Warn("a pin that nobody uses is kept until its lease ends", "pin", pin.ID.Hex(), "err", err)
+		p.Logger.Warn("failed to end an unused pin; it remains until its lease expires", "pin", pin.ID.Hex(), "err", err)
 	}
 	return view.Pin{}, err
 }

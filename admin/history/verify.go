@@ -23,7 +23,7 @@ func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verificati
 	if text := r.URL.Query().Get("broker"); text != "" {
 		id, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return view.Verification{}, call.Refuse(http.StatusBadRequest, "broker=%s is not the id of a broker", text)
+			return view.Verification{}, call.Refuse(http.StatusBadRequest, "broker=%s is not a broker id", text)
 		}
 		of = kafka.BrokerID(id)
 	}
@@ -64,7 +64,7 @@ func (t *Tier) verification(ctx context.Context, of kafka.BrokerID) (view.Verifi
 	if of != kafka.NoBroker {
 		shown, err := verifyRPC.Call(ctx, t.Nodes.Brokers, of, false)
 		if err != nil {
-			return shown, fmt.Errorf("ask broker %d for its verification: %w", of, err)
+			return shown, fmt.Errorf("request the verification of broker %d: %w", of, err)
 		}
 		return shown, nil
 	}

@@ -93,9 +93,9 @@ func (v viewer) content(ctx context.Context, data []byte) view.Content {
 	}
 	switch {
 	case !utf8.ValidString(content.Text):
-		content.Text, content.Note = strings.ToValidUTF8(content.Text, "\uFFFD"), "Some bytes are no text in UTF-8."
+		content.Text, content.Note = strings.ToValidUTF8(content.Text, "\uFFFD"), "Some bytes are not valid UTF-8."
 	case v.format == view.FormatJSON && content.Note == "":
-		content.Note = "It is not JSON."
+		content.Note = "Not valid JSON."
 	}
 	return content
 }
@@ -103,12 +103,12 @@ func (v viewer) content(ctx context.Context, data []byte) view.Content {
 // decode says in a sentence why it cannot.
 func (v viewer) decode(ctx context.Context, id int32, data []byte) (decoded schema.Decoded, note string) {
 	if v.registry == nil {
-		return decoded, fmt.Sprintf("If it was written with schema %d of a registry, the node needs "+
-			"firn.console.schema.registry.url to decode it.", id)
+		return decoded, fmt.Sprintf("If this was written with schema %d of a schema registry, set "+
+			"firn.console.schema.registry.url on the node to decode it.", id)
 	}
 	decoded, err := v.decodePermitted(ctx, id, data)
 	if err != nil {
-		return decoded, fmt.Sprintf("It is not decoded: %v.", err)
+		return decoded, fmt.Sprintf("Failed to decode: %v.", err)
 	}
 	return decoded, ""
 }

@@ -22,12 +22,12 @@ func TestCN01EveryKindOfBytesIsToldApart(t *testing.T) {
 		{data: []byte("42"), format: "text", text: "42"},
 		{data: []byte("42"), asked: "json", format: "json", text: "42"},
 		{data: []byte(` {"n": 12345678901234567890}`), format: "json", text: ` {"n": 12345678901234567890}`},
-		{data: []byte(`{"n":`), asked: "json", format: "text", text: `{"n":`, note: "not JSON"},
+		{data: []byte(`{"n":`), asked: "json", format: "text", text: `{"n":`, note: "Not valid JSON"},
 		{data: []byte("{}"), asked: "hex", format: "hex", text: "7b7d"},
 		{data: []byte("a\x00"), format: "hex", text: "6100"},
 		{data: []byte("\xed\xa0\x80"), format: "hex", text: "eda080"},
 		{data: []byte("[\"\xff\"]"), format: "hex", text: "5b22ff225d"},
-		{data: []byte("a\xff"), asked: "text", format: "text", text: "a\uFFFD", note: "no text in UTF-8"},
+		{data: []byte("a\xff"), asked: "text", format: "text", text: "a\uFFFD", note: "not valid UTF-8"},
 		{data: []byte("\x00\x00\x00\x00\x07!"), format: "hex", text: "000000000721", note: "schema 7"},
 	} {
 		got := viewer{format: c.asked, limit: rowBytes, schemas: true}.content(t.Context(), c.data)
@@ -63,20 +63,20 @@ func TestJSONIsLaidOutAsTheLibraryDoesButWithinALimit(t *testing.T) {
 
 func TestWrongQueriesSayWhatToDo(t *testing.T) {
 	for raw, want := range map[string]string{
-		"start=first":                         "take one of newest, oldest, offset, time, live",
-		"start=offset":                        "offset: it goes with start=offset",
-		"time=-2h":                            "time: it goes with start=time",
+		"start=first":                         "use one of newest, oldest, offset, time, live",
+		"start=offset":                        "offset: required with start=offset",
+		"time=-2h":                            "time: required with start=time",
 		"start=offset&offset=-1":              "not a number from 0",
 		"start=time&time=noon":                "try 1357035300000",
 		"start=time&time=1969-12-31":          "before 1970",
-		"start=time&time=-1h&until=-2h":       "ends before it begins",
-		"start=live&until=now":                "no end",
+		"start=time&time=-1h&until=-2h":       "is before its start",
+		"start=live&until=now":                "cannot have an end",
 		"partition=4":                         "from 0 to 3",
 		"limit=501":                           "from 1 to 500",
 		"value=(&regex=true":                  "missing closing )",
-		"header==x":                           "has no name",
+		"header==x":                           "has no header name",
 		"key=a&key=b":                         "once",
-		"keys=a":                              `"keys": there is no such parameter`,
+		"keys=a":                              `"keys": unknown parameter`,
 		"key=%zz":                             "not URL-encoded",
 		"value=" + strings.Repeat("x", 1<<11): "too long",
 	} {

@@ -1,6 +1,6 @@
-// Package messages serves the calls of the JSON API that read and write records: searches as a stream of lines, single
-// records, downloads, replays and produce.
+// Package messages serves the routes that read and write records: streaming searches, single records, downloads,
+// replays and produce.
 //
-// node hands its routes to admin. It reads and writes through admin/search, as the caller. Filters are RE2 and
-// never code, and the only address that it connects to is the schema registry of the node's settings.
+// A node adds the routes to its HTTP listener. It reads and writes through admin/search, with the caller's permissions.
+// Filters are RE2 expressions and never code, and it connects to no address but the configured schema registry.
 package messages

@@ -93,7 +93,7 @@ func (s *service) message(r *http.Request, c *call.Caller) (view.Message, error)
 func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
 	field := r.PathValue("field")
 	if field != "key" && field != "value" {
-		return call.Refuse(http.StatusNotFound, "a message has a key and a value, and no %q", field)
+		return call.Refuse(http.StatusNotFound, "unknown message field %q: use key or value", field)
 	}
 	found, _, err := s.record(r, c)
 	if err != nil {

@@ -57,8 +57,9 @@ func Routes(options Options) []call.Route {
 // open finds a topic for a caller that has a right to it. Others do not learn whether it exists.
 func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
 	if s.Withheld {
-		return nil, call.Refuse(http.StatusForbidden, "clients of this node log in and callers of this listener do not, so "+
-			"it shows no records: set firn.http.security.listener on the node, or firn.http.write=true if all who reach it may")
+		return nil, call.Refuse(http.StatusForbidden, "this listener does not show records, because it has no "+
+			"authentication while the node's Kafka clients do: set firn.http.security.listener on the node, or "+
+			"firn.http.write=true if everyone who can reach it is trusted")
 	}
 	topic, err := c.Topic(s.Image(), name, operation)
 	if err != nil {
@@ -79,7 +80,7 @@ func (s *service) checkStop(r *http.Request) error {
 	}
 	select {
 	case <-s.stopping:
-		return call.Refuse(http.StatusServiceUnavailable, "this node stops: ask another one, or this one later")
+		return call.Refuse(http.StatusServiceUnavailable, "this node is shutting down: use another node, or retry later")
 	default:
 		return nil
 	}

@@ -72,5 +72,5 @@ func bytesOf(text *string, encoding string) ([]byte, error) {
 	case "base64":
 		return base64.StdEncoding.DecodeString(strings.Join(strings.Fields(*text), ""))
 	}
-	return nil, fmt.Errorf("the encoding %q is not known: take text, hex or base64", encoding)
+	return nil, fmt.Errorf("unknown encoding %q: use text, hex or base64", encoding)
 }

@@ -73,7 +73,7 @@ func (p *parameters) all(name string) []string {
 func (p *parameters) text(name string) string {
 	all := p.all(name)
 	if len(all) > 1 {
-		p.fail(name, "give it once")
+		p.fail(name, "the parameter is given more than once")
 	}
 	return cmp.Or(all...)
 }
@@ -82,7 +82,7 @@ func (p *parameters) text(name string) string {
 func (p *parameters) choice(name string, choices ...string) string {
 	chosen := cmp.Or(p.text(name), choices[0])
 	if !slices.Contains(choices, chosen) {
-		p.fail(name, "%q is not known: take one of %s", chosen, strings.Join(choices, ", "))
+		p.fail(name, "unknown value %q: use one of %s", chosen, strings.Join(choices, ", "))
 	}
 	return chosen
 }
@@ -108,7 +108,7 @@ func (p *parameters) format() string {
 func (p *parameters) finish() error {
 	for name := range p.values {
 		if !slices.Contains(p.known, name) {
-			p.fail(strconv.Quote(name), "there is no such parameter: take %s", strings.Join(p.known, ", "))
+			p.fail(strconv.Quote(name), "unknown parameter: use one of %s", strings.Join(p.known, ", "))
 		}
 	}
 	return p.err
@@ -132,7 +132,7 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 	slices.Sort(q.partitions)
 	q.partitions = slices.Compact(q.partitions)
 	if cmp.Or(len(q.partitions), partitions) > maxPartitions {
-		p.fail("partition", "a search reads %d partitions at most: name some", maxPartitions)
+		p.fail("partition", "a search reads at most %d partitions: select fewer", maxPartitions)
 	}
 	return q, p.finish()
 }
@@ -142,9 +142,9 @@ func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
 	offset, from, until := p.text("offset"), p.text("time"), p.text("until")
 	switch {
 	case (offset != "") != (start == startOffset):
-		p.fail("offset", "it goes with start=offset, which needs it")
+		p.fail("offset", "required with start=offset, and not allowed otherwise")
 	case (from != "") != (start == startTime):
-		p.fail("time", "it goes with start=time, which needs it")
+		p.fail("time", "required with start=time, and not allowed otherwise")
 	case start == startOffset:
 		offsets.From = records.Border{Kind: records.AtOffset, Value: p.number("offset", offset, 0, 1<<62)}
 	case start == startTime:
@@ -157,10 +157,10 @@ func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
 	}
 	offsets.To, offsets.Bounded = p.moment("until", until, now), true
 	if start == startLive {
-		p.fail("until", "a live search has no end")
+		p.fail("until", "a live search cannot have an end")
 	}
 	if start == startTime && offsets.To.Value < offsets.From.Value {
-		p.fail("until", "the search ends before it begins")
+		p.fail("until", "the end of the search is before its start")
 	}
 	return offsets
 }
@@ -172,7 +172,7 @@ func (p *parameters) moment(name, text string, now time.Time) records.Border {
 	case err != nil || parsed.Bounded || parsed.From.Kind != records.AtTimestamp:
 		p.fail(name, "%q is not a time: try 1357035300000, 2013-01-31, 2013-01-31T10:00:00Z or -2h", text)
 	case parsed.From.Value < 0:
-		p.fail(name, "logs cannot be searched for times before 1970: start at the oldest records")
+		p.fail(name, "times before 1970 are not indexed: start at the oldest records instead")
 	}
 	return parsed.From
 }
@@ -189,13 +189,13 @@ func (p *parameters) filter() (filter records.Filter) {
 	filter.Key, filter.Value = parse("key", p.text("key")), parse("value", p.text("value"))
 	headers := p.all("header")
 	if len(headers) > maxHeaderFilters {
-		p.fail("header", "a search has %d of them at most", maxHeaderFilters)
+		p.fail("header", "a search can have at most %d header filters", maxHeaderFilters)
 		return filter
 	}
 	for _, text := range headers {
 		key, value, _ := strings.Cut(text, "=")
 		if key == "" {
-			p.fail("header", "%q has no name: give NAME or NAME=TEXT", text)
+			p.fail("header", "%q has no header name: use NAME or NAME=TEXT", text)
 		}
 		filter.Headers = append(filter.Headers, records.HeaderFilter{Key: key, Value: parse("header", value)})
 	}
@@ -208,7 +208,7 @@ func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 	case text == "":
 		return nil, nil
 	case len(text) > maxPatternBytes:
-		return nil, errors.New("it is too long: look for 1024 bytes at most")
+		return nil, errors.New("the search text is too long: the limit is 1024 bytes")
 	case !regex:
 		text = regexp.QuoteMeta(text)
 	}

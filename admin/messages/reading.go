@@ -107,7 +107,8 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 		}
 		if !noted {
 			noted = true
-			r.notes = append(r.notes, "Filters have seen the bytes of records that are not decoded: "+err.Error()+".")
+			r.notes = append(r.notes, "Filters were applied to the raw bytes of records that could not be "+
+				"decoded: "+err.Error()+".")
 		}
 		return data
 	}
@@ -123,7 +124,7 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 	if r.cursor != "" {
 		if spans, err = search.ParseCursor(r.cursor, r.topic.ID, len(r.topic.Partitions)); err != nil {
-			return nil, call.Refuse(http.StatusBadRequest, "where to go on: %w", err)
+			return nil, call.Refuse(http.StatusBadRequest, "invalid cursor: %w", err)
 		}
 	} else {
 		partitions := r.partitions
@@ -143,7 +144,7 @@ func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 // whole is spans for a call that takes all matches: a partition that is left out is an error there.
 func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
 	if r.start == startLive {
-		return nil, call.Refuse(http.StatusBadRequest, "start: a live search has no end: take another start")
+		return nil, call.Refuse(http.StatusBadRequest, "start: a live search never ends: use another start")
 	}
 	r.search.Whole = true
 	return r.spans(ctx)

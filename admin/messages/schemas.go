@@ -15,10 +15,11 @@ func (v viewer) decodePermitted(ctx context.Context, id int32, data []byte) (sch
 	if v.mayRead != nil {
 		subjects, err := v.registry.Subjects(ctx, id)
 		if err != nil {
-			return schema.Decoded{}, fmt.Errorf("the subjects of schema %d: %w", id, err)
+			return schema.Decoded{}, fmt.Errorf("look up the subjects of schema %d: %w", id, err)
 		}
 		if !slices.ContainsFunc(subjects, func(subject string) bool { return v.mayRead(topicOf(subject)) }) {
-			return schema.Decoded{}, fmt.Errorf("the registry has no usable schema %d for a topic that you may read", id)
+			return schema.Decoded{}, fmt.Errorf("the registry has no usable schema %d for a topic that you are authorized to "+
+				"read", id)
 		}
 	}
 	return v.registry.Decode(ctx, data)

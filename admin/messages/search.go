@@ -22,7 +22,7 @@ const (
 	quietEvery = 10 * time.Second
 )
 
-var errBudget = errors.New("the call has had its share")
+var errBudget = errors.New("the request has reached its scan limit")
 
 // results is the answer to a search.
 type results struct {

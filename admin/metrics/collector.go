@@ -79,14 +79,15 @@ func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeri
 	}
 	return &Collector{
 		groups: groups, partitions: partitions, leaders: leaders, maxSeries: maxSeries,
-		members:   description("members", "Members of the group."),
-		offset:    description("current_offset", "Offset that the group has committed.", "topic", "partition"),
-		offsetSum: description("current_offset_sum", "Sum of the offsets over the topic's partitions.", "topic"),
-		lag:       description("lag", "Offsets between the committed one and the high watermark.", "topic", "partition"),
+		members:   description("members", "Number of members in the group."),
+		offset:    description("current_offset", "Committed offset of the group.", "topic", "partition"),
+		offsetSum: description("current_offset_sum", "Sum of the committed offsets over the topic's partitions.", "topic"),
+		lag:       description("lag", "Consumer lag: the high watermark minus the committed offset.", "topic", "partition"),
 		lagSum:    description("lag_sum", "Sum of the lag over the topic's partitions.", "topic"),
-		seconds: description("lag_seconds", "Age, by its own timestamp, of the first record that the group has to read.",
+		seconds: description("lag_seconds", "Age of the first record that the group has not consumed, based on the "+
+			"record's timestamp.",
 			"topic", "partition"),
-		maxSeconds: description("lag_seconds_max", "Largest age over the topic's partitions.", "topic"),
+		maxSeconds: description("lag_seconds_max", "Largest lag in seconds over the topic's partitions.", "topic"),
 	}
 }
 

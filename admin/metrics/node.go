@@ -42,20 +42,22 @@ func NewNodeCollector(node kafka.BrokerID, img func() *image.Image, state func()
 	return &NodeCollector{
 		node: node, image: img, state: state,
 		brokerState: prometheus.NewDesc("kafka_server_kafkaserver_brokerstate",
-			"1 while the broker starts, 3 while it runs, 6 while it stops.", nil, nil),
-		activeController: controller("activecontrollercount", "1 on the broker that is the controller."),
-		topics:           controller("globaltopiccount", "Topics of the cluster."),
-		partitions:       controller("globalpartitioncount", "Partitions of the cluster."),
-		offline:          controller("offlinepartitionscount", "Partitions that nobody leads."),
-		imbalance:        controller("preferredreplicaimbalancecount", "Partitions not led by their first replica."),
-		brokers:          controller("activebrokercount", "Brokers that serve."),
-		fenced:           controller("fencedbrokercount", "Registered brokers that do not serve."),
+			"Broker state: 1 starting, 3 running, 6 shutting down.", nil, nil),
+		activeController: controller("activecontrollercount", "1 if this node is the active controller, otherwise 0."),
+		topics:           controller("globaltopiccount", "Number of topics in the cluster."),
+		partitions:       controller("globalpartitioncount", "Number of partitions in the cluster."),
+		offline:          controller("offlinepartitionscount", "Number of partitions without a leader."),
+		imbalance: controller("preferredreplicaimbalancecount", "Number of partitions whose leader is not the "+
+			"preferred replica."),
+		brokers: controller("activebrokercount", "Number of active brokers."),
+		fenced:  controller("fencedbrokercount", "Number of registered brokers that are fenced."),
 		elected: prometheus.NewDesc("kafka_controller_controllerstats_leaderelectionrateandtimems_count",
-			"How often a partition has got another leader.", nil, nil),
+			"Number of partition leader elections.", nil, nil),
 		eligible: prometheus.NewDesc("kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total",
-			"Leaders elected that were not in sync, and had all that was committed.", nil, nil),
+			"Elections of a leader from the eligible leader replicas, which are outside the ISR but have all committed records.",
+			nil, nil),
 		unclean: prometheus.NewDesc("kafka_controller_controllerstats_uncleanleaderelections_total",
-			"Leaders elected that were not in sync, so that records may be lost.", nil, nil),
+			"Unclean leader elections, which may lose committed records.", nil, nil),
 	}
 }
 

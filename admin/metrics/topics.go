@@ -33,12 +33,13 @@ func NewTopicCollector(
 	partition := []string{"topic", "partition"}
 	return &TopicCollector{
 		node: node, image: img, replicas: replicas, maxSeries: maxSeries,
-		brokers:        prometheus.NewDesc("kafka_brokers", "Brokers that clients are told of.", nil, nil),
-		partitionCount: prometheus.NewDesc("kafka_topic_partitions", "Partitions of the topic.", []string{"topic"}, nil),
+		brokers: prometheus.NewDesc("kafka_brokers", "Number of brokers in metadata responses.", nil, nil),
+		partitionCount: prometheus.NewDesc("kafka_topic_partitions", "Number of partitions in the topic.",
+			[]string{"topic"}, nil),
 		current: prometheus.NewDesc("kafka_topic_partition_current_offset",
-			"High watermark: the offset that consumers will read next at the end.", partition, nil),
+			"High watermark of the partition.", partition, nil),
 		oldest: prometheus.NewDesc("kafka_topic_partition_oldest_offset",
-			"Log start offset: the first one that consumers can read.", partition, nil),
+			"Log start offset of the partition.", partition, nil),
 	}
 }
 

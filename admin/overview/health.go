@@ -69,7 +69,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 			facts.Older = append(facts.Older, answer.Broker)
 		case !alive || errors.Is(err, rpc.ErrFenced):
 		case errors.Is(err, context.DeadlineExceeded):
-			facts.Silent[answer.Broker] = "nothing came within " + rpc.DefaultTimeout.String()
+			facts.Silent[answer.Broker] = "no response within " + rpc.DefaultTimeout.String()
 		case errors.Is(err, kafka.ClusterAuthorizationFailed):
 			facts.Silent[answer.Broker], facts.Rejecting = err.Error(), append(facts.Rejecting, answer.Broker)
 		default:

@@ -1,5 +1,5 @@
-// Package restore answers the JSON API with what `firn restore` would bring back, by the very plan that the command
-// makes, and with what would be lost. A node adds its route to admin. It writes nothing.
+// Package restore serves a preview of `firn restore`: which data a restore would recover, and which would be lost. It
+// computes the same plan as the command. A node adds the route to its HTTP listener. It writes nothing.
 package restore
 
 import (
@@ -114,13 +114,13 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string) (*rea
 	}
 	switch {
 	case errors.Is(err, checkpoint.ErrNone) && len(read.checkpoints) == 0:
-		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes one each " +
-			"firn.tier.checkpoint.interval.ms if anything has changed, and all nodes have the same firn.object.store."
+		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes one every " +
+			"firn.tier.checkpoint.interval.ms if anything has changed, provided that all nodes have the same firn.object.store."
 	case errors.Is(err, checkpoint.ErrNone), errors.Is(err, planning.ErrNoTopic):
 		read.impossible = err.Error()
 	case err != nil && ctx.Err() != nil:
 		return nil, call.Refuse(http.StatusServiceUnavailable,
-			"the bucket is not read in time: name some topics, or use `firn restore --dry-run`: %w", err)
+			"timed out reading the bucket: select fewer topics, or use `firn restore --dry-run`: %w", err)
 	case err != nil:
 		return nil, call.Refuse(http.StatusServiceUnavailable, "read the bucket: %w", err)
 	}

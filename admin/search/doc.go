@@ -1,6 +1,6 @@
-// Package search reads a topic for people: a page of the records that match a filter, merged by time and forwards or
-// backwards; all of them, partition by partition; or those that arrive. It also writes what was found to a topic.
+// Package search reads the records of a topic that match a filter: one page, merged by timestamp in either direction;
+// all of them, partition by partition; or new ones as they arrive. It can also produce the results to a topic.
 //
-// The console's messages use it. It reaches logs only by Kafka's requests in the name of its caller, so rights and
-// quotas are those of any client. It is heavy work, and knows neither HTTP nor how records are shown.
+// admin/messages uses it. It accesses logs only through Kafka requests on behalf of its caller, so ACLs and quotas
+// apply as for any client. Searches run as background work. It knows nothing of HTTP or of how records are displayed.
 package search

@@ -81,7 +81,7 @@ func (l *Leaders) atLeaders(partitions []int32, ask func(kafka.BrokerID, places)
 		requests.Go(func() error {
 			err := ask(leader, asked)
 			if err == nil {
-				err = errors.New("its answer leaves the partition out")
+				err = errors.New("the response does not include the partition")
 			}
 			for _, i := range asked {
 				fail(i, fmt.Errorf("%w: broker %d: %w", ErrNoLeader, leader, err))

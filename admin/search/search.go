@@ -50,7 +50,7 @@ func (c *Chunk) hasBatch() bool {
 }
 
 // ErrNoLeader is in the errors of a Log that may go away by themselves.
-var ErrNoLeader = errors.New("it has no leader that answers")
+var ErrNoLeader = errors.New("the partition's leader is not available")
 
 // Aborted is a transaction whose records are left out.
 type Aborted = record.AbortedTransaction
@@ -131,7 +131,7 @@ func (s *Search) note(format string, args ...any) {
 	case s.noted[format] < maxNotes:
 		s.notes = append(s.notes, fmt.Sprintf(format, args...))
 	case s.noted[format] == maxNotes:
-		s.notes = append(s.notes, "More notes like these are left out.")
+		s.notes = append(s.notes, "Further notes are omitted.")
 	}
 }
 
@@ -173,7 +173,7 @@ func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, err
 			span.End = span.Start
 		}
 		if chunk.Err == nil && time.Since(began) > patience {
-			chunk.Err = errors.New("no records come: see whether the object store answers")
+			chunk.Err = errors.New("timed out waiting for records: check that the object store is responding")
 		}
 		if chunk.Err != nil {
 			return Chunk{}, fmt.Errorf("read partition %d at offset %d: %w", span.Partition, span.Start, chunk.Err)
@@ -228,7 +228,7 @@ func (s *Search) Each(ctx context.Context, spans []Span, deliver func(Hit) error
 }
 
 // ErrNoRecord is an offset that has none.
-var ErrNoRecord = errors.New("there is no record: it is not written, or it was deleted or compacted away")
+var ErrNoRecord = errors.New("record not found: it has not been written yet, or was deleted or removed by compaction")
 
 // Record reads the record at an offset, whatever the search looks for. The caller owns it.
 func (s *Search) Record(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {

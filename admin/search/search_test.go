@@ -279,7 +279,7 @@ func TestATailHandsOverTheLastMatchesAndJumpsWhenItCannotKeepUp(t *testing.T) {
 				t.Fatal(polls, err)
 			}
 		}
-		if notes := s.TakeNotes(); len(notes) != 1 || !strings.Contains(notes[0], "were not looked at") {
+		if notes := s.TakeNotes(); len(notes) != 1 || !strings.Contains(notes[0], "were skipped") {
 			t.Errorf("notes %q", notes)
 		}
 	})

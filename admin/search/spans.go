@@ -47,7 +47,7 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 		borders, err := bordersOf(starts[i], ends[i], from[i], to[i])
 		if err != nil {
 			failure = fmt.Errorf("partition %d: %w", partition, err)
-			s.note("Partition %d is left out: %v.", partition, err)
+			s.note("Partition %d was skipped: %v.", partition, err)
 			continue
 		}
 		resolved := wanted.Resolve(borders)
@@ -93,13 +93,13 @@ func Cursor(topic kafka.TopicID, spans []Span) string {
 
 // ParseCursor reads what Cursor has written for a topic with so many partitions.
 func ParseCursor(text string, topic kafka.TopicID, partitions int) ([]Span, error) {
-	damaged := errors.New("it is not as an answer had it: begin the search again")
+	damaged := errors.New("it does not match a cursor from a response: restart the search")
 	data, err := base64.RawURLEncoding.DecodeString(strings.TrimSpace(text))
 	if err != nil || len(data) <= len(topic) {
 		return nil, damaged
 	}
 	if string(data[:len(topic)]) != string(topic[:]) {
-		return nil, errors.New("it is of another topic, or of an earlier one of this name: begin the search again")
+		return nil, errors.New("it belongs to another topic, or to a deleted topic with the same name: restart the search")
 	}
 	count, size := binary.Uvarint(data[len(topic):])
 	if size <= 0 || count > uint64(partitions) {

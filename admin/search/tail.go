@@ -71,7 +71,7 @@ func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit)) (behind,
 		behind, moved = behind || next < chunk.End, moved || next != from.Start
 	}
 	if left > 0 {
-		s.note("The topic is written faster than this search reads: %d offsets were not looked at.", left)
+		s.note("The topic is written faster than this search can read: %d offsets were skipped.", left)
 	}
 	return behind, moved, nil
 }
@@ -94,7 +94,7 @@ func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(H
 	}
 	if errors.Is(err, ErrNoLeader) {
 		if !t.silent[from.Partition] {
-			s.note("Partition %d does not answer: its records come when it does.", from.Partition)
+			s.note("Partition %d is not responding: its records will appear when it recovers.", from.Partition)
 		}
 		t.silent[from.Partition] = true
 		return from.Start, nil

@@ -78,8 +78,8 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 			continue
 		}
 		if count := w.records.Record().HeaderCount(); count > maxHeaders {
-			return w.records.Offset(), false, fmt.Errorf("the record has %d headers, and a search takes %d at most: "+
-				"start behind it", count, maxHeaders)
+			return w.records.Offset(), false, fmt.Errorf("the record has %d headers, but a search supports at most %d: start "+
+				"after this record", count, maxHeaders)
 		}
 		current := w.take()
 		s.progress.At = w.records.Timestamp()

@@ -98,7 +98,8 @@ func (a *API) acls(r *http.Request, c *call.Caller) (shown view.ACLs, err error)
 	return shown, err
 }
 
-const noAuthorizer = "There is no authorizer, so everybody may do everything: authorizer.class.name turns ACLs on."
+const noAuthorizer = "No authorizer is configured, so all operations are allowed: set authorizer.class.name to " +
+	"enable ACLs."
 
 // maxTopicACLs bounds an answer that has no pages.
 const maxTopicACLs = 1000
@@ -109,21 +110,22 @@ func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicACLs, error) {
 	}
 	shown := view.TopicACLs{Authorizer: a.Authorizer != nil, ACLs: []view.TopicACL{}}
 	for rule := range a.Cluster.Image().FindACLs(touching(acl.Topic(r.PathValue("topic")))) {
-		why := "it names the topic"
+		why := "it matches the topic's name"
 		if rule.Pattern == access.Prefixed {
-			why = "the name begins with " + rule.Resource.Name
+			why = "the name starts with " + rule.Resource.Name
 		} else if rule.Resource.Name == access.Wildcard {
-			why = "it is for all topics"
+			why = "it applies to all topics"
 		}
 		shown.ACLs = append(shown.ACLs, view.TopicACL{ACL: shownACL(rule), Why: why})
 	}
-	switch shown.Otherwise = "Whoever no ACL allows is refused, but for super users."; {
+	switch shown.Otherwise = "Access is denied unless an ACL allows it, except for super users."; {
 	case a.Authorizer == nil:
 		shown.Otherwise = noAuthorizer
 	case len(shown.ACLs) == 0 && a.Authorizer.Policy().AllowWithoutACL:
-		shown.Otherwise = "Everybody may use the topic until its first ACL: allow.everyone.if.no.acl.found is true."
+		shown.Otherwise = "All users can access the topic until it has an ACL, because allow.everyone.if.no.acl.found is " +
+			"true."
 	case len(shown.ACLs) > maxTopicACLs:
-		shown.Otherwise += fmt.Sprintf(" These are %d of %d ACLs: the list of all has the others.", maxTopicACLs,
+		shown.Otherwise += fmt.Sprintf(" Showing %d of %d ACLs: see the full list for the rest.", maxTopicACLs,
 			len(shown.ACLs))
 	}
 	shown.ACLs = shown.ACLs[:min(len(shown.ACLs), maxTopicACLs)]
@@ -145,7 +147,7 @@ func (a *API) check(r *http.Request, c *call.Caller) (shown view.ACLDecision, er
 	}
 	address, err := netip.ParseAddr(query.Get("host"))
 	if host := query.Get("host"); err != nil && host != "" {
-		return shown, call.Refuse(http.StatusBadRequest, "host=%q is no IP address", host)
+		return shown, call.Refuse(http.StatusBadRequest, "host=%q is not an IP address", host)
 	}
 	operations := []access.Operation{asked.Operation}
 	if parts := access.OperationsOn(asked.Resource.Type); asked.Operation == access.All && parts != nil {
@@ -238,7 +240,7 @@ func removeACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
 		}
 	}
 	if err == nil && removed == 0 {
-		err = call.Refuse(http.StatusNotFound, "there is no such ACL: name it as the list does")
+		err = call.Refuse(http.StatusNotFound, "no such ACL: specify it exactly as it is listed")
 	}
 	if err != nil {
 		return done, err

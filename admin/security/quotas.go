@@ -84,7 +84,7 @@ func setQuota(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	case err != nil:
 		return done, err
 	case asked.Value == 0:
-		return call.Done("The quota %s is removed.", asked.Key)
+		return call.Done("Removed quota %s.", asked.Key)
 	}
-	return call.Done("The quota %s is set.", asked.Key)
+	return call.Done("Set quota %s.", asked.Key)
 }

@@ -1,6 +1,6 @@
-// Package security answers the JSON API about who may do what: users, ACLs, quotas and the latest refusals. Kafka's
-// handlers carry out the changes, as the caller, and audit them. A node adds the routes to admin. No answer has
-// a password, or anything that was made of one.
+// Package security serves the routes about users, ACLs, quotas and recent denials. The Kafka handlers make and audit
+// the changes, with the caller's permissions. A node adds the routes to its HTTP listener. No response contains a
+// password or anything derived from one.
 package security
 
 import (

@@ -80,9 +80,9 @@ func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err erro
 	}
 	others := slices.DeleteFunc(a.stored(name), func(m access.Mechanism) bool { return slices.Contains(wanted, m) })
 	if len(others) > 0 {
-		return call.Done("User %s has its password. For %s the old one still holds.", name, others[0])
+		return call.Done("Set the password of user %s. The old password is still valid for %s.", name, others[0])
 	}
-	return call.Done("User %s has its password.", name)
+	return call.Done("Set the password of user %s.", name)
 }
 
 // stored are the mechanisms for which the cluster has a password of a user.
@@ -100,12 +100,12 @@ func (a *API) removeUser(r *http.Request, c *call.Caller) (done view.Done, err e
 		return done, err
 	}
 	stored, plain := a.stored(name), slices.Contains(a.PlainUsers, name)
-	const inSettings = "it stands in sasl.jaas.config of the nodes: take it out there, and restart them"
+	const inSettings = "it is defined in the nodes' sasl.jaas.config: remove it there, and restart them"
 	switch {
 	case len(stored) == 0 && plain:
 		return done, call.Refuse(http.StatusConflict, "user %q cannot be deleted here: "+inSettings, name)
 	case len(stored) == 0:
-		return done, call.Refuse(http.StatusNotFound, "there is no user %q", name)
+		return done, call.Refuse(http.StatusNotFound, "user %q does not exist", name)
 	}
 	for _, mechanism := range stored {
 		request := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
@@ -115,9 +115,9 @@ func (a *API) removeUser(r *http.Request, c *call.Caller) (done view.Done, err e
 		}
 	}
 	if plain {
-		return call.Done("User %s can still log in by PLAIN, since "+inSettings+".", name)
+		return call.Done("User %s can still authenticate with PLAIN, because "+inSettings+".", name)
 	}
-	return call.Done("User %s is deleted. Its ACLs and quotas stay.", name)
+	return call.Done("Deleted user %s. Its ACLs and quotas remain.", name)
 }
 
 func alterUser(r *http.Request, c *call.Caller, request kmsg.Request) error {

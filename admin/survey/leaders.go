@@ -97,7 +97,7 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 		asking.Go(func() {
 			logs, err := l.ask(ctx, leader, partitions, detail)
 			if err != nil {
-				l.Logger.Warn("a broker does not tell of the logs that it leads", "broker", leader, "err", err)
+				l.Logger.Warn("failed to get log offsets and sizes from leader", "broker", leader, "err", err)
 				return
 			}
 			mu.Lock()

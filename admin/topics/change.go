@@ -42,7 +42,7 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	return call.Done("Topic %s is created.", asked.Name)
+	return call.Done("Created topic %s.", asked.Name)
 }
 
 // notInternal keeps the topics of the coordinators from a slip of the hand.
@@ -67,7 +67,7 @@ func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	return call.Done("Topic %s is deleted.", name)
+	return call.Done("Deleted topic %s.", name)
 }
 
 func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) {
@@ -89,5 +89,5 @@ func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
 		return done, err
 	}
-	return call.Done("Topic %s has %d partitions.", name, asked.Total)
+	return call.Done("Topic %s now has %d partitions.", name, asked.Total)
 }

@@ -149,9 +149,9 @@ func (a replicaAnswers) ofLeader(topic *image.Topic, partition int32) replicaCom
 	told := a[leader][partition]
 	switch {
 	case leader == kafka.NoBroker:
-		told.silence = errors.New("it has no leader; `firn cluster health` says why")
+		told.silence = errors.New("it has no leader; run `firn cluster health` to see why")
 	case errors.Is(told.silence, rpc.ErrUnsupported):
-		told.silence = fmt.Errorf("its leader, broker %d, runs an older release; ask that broker itself, with --http "+
+		told.silence = fmt.Errorf("its leader, broker %d, runs an older release; query that broker directly, with --http "+
 			"HOST:PORT and -p", leader)
 	}
 	return told

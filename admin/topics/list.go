@@ -29,7 +29,7 @@ type row struct {
 func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 	look, fits, internal := a.Cluster.Look(), call.Search(r), r.URL.Query().Get("internal")
 	if internal != "" && internal != "true" && internal != "false" {
-		return view.Topics{}, call.Refuse(http.StatusBadRequest, "internal=%q is neither true nor false", internal)
+		return view.Topics{}, call.Refuse(http.StatusBadRequest, "internal=%q must be true or false", internal)
 	}
 	shown := view.Topics{Topics: []view.TopicRow{}, Create: c.ChangeSome(access.Create, access.Topic)}
 	var topics []*image.Topic

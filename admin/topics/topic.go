@@ -69,7 +69,7 @@ func numbers(brokers []kafka.BrokerID) []int32 {
 	return ids
 }
 
-const internalTopic = "the brokers keep groups or transactions in this topic, and look after it themselves"
+const internalTopic = "this is an internal topic, in which the brokers store groups or transactions"
 
 func actions(c *call.Caller, topic *view.TopicRow, deletable bool) view.TopicActions {
 	it := acl.Topic(topic.Name)
@@ -85,7 +85,7 @@ func actions(c *call.Caller, topic *view.TopicRow, deletable bool) view.TopicAct
 		AddPartitions: call.Unless(c.Change(access.Alter, it), topic.Internal, internalTopic),
 		Delete:        call.Unless(deletion, topic.Internal, internalTopic),
 		Compact: call.Unless(c.Change(access.Alter, acl.Cluster()), !topic.Compacted,
-			"cleanup.policy of the topic does not have compact"),
+			"the topic's cleanup.policy does not include compact"),
 	}
 }
 

@@ -1,5 +1,7 @@
-// Package view defines the JSON documents of firn's HTTP API. admin writes them; the command line and other
-// programs read them. It has types only: no I/O, no decisions, and no import of another package of firn. Later versions
-// add fields and never rename one. Offsets are Kafka's, ranges exclude their end, and times are Unix milliseconds; −1
-// is unknown. A field with the option `string` has its digits in a JSON string: browsers round numbers above 2⁵³.
+// Package view defines the JSON documents of firn's HTTP API. The packages in admin write them; the command line and
+// other programs read them. The comments in this package are published in docs/reference/http-api.md.
+//
+// It contains only types: no I/O, no logic, and no import of another firn package. Later versions add fields and never
+// rename one. Offsets are Kafka offsets, ranges exclude their end, times are Unix milliseconds, and -1 means unknown. A
+// field with the option `string` is encoded as a JSON string, because browsers round numbers above 2⁵³.
 package view

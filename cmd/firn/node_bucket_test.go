@@ -394,7 +394,7 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 		line   string
 		want   string
 	}{
-		{cli.ExitFailed, "missing --from-bucket", `there is no topic "missing"`},
+		{cli.ExitFailed, "missing --from-bucket", `topic "missing" does not exist`},
 		{cli.ExitFailed, "local --from-bucket", "remote.storage.enable"},
 		{cli.ExitFailed, "history --from-bucket -p 5", "has no partition 5"},
 		{cli.ExitFailed, "history --from-bucket --lease 9999h", "lease"},

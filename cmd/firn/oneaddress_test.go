@@ -36,7 +36,7 @@ func TestOneAddressIsEnough(t *testing.T) {
 	expect(t, 0, "group list"+b, "readers") // it waits until others coordinate
 	expect(t, 0, "topic describe keys"+b, "3:?")
 	t.Setenv("FIRN_BROKERS", s.broker)
-	expect(t, cli.ExitPartial, "cluster health", "The cluster works", "WARNING Broker 3 is down", "`firn broker drain 3`")
+	expect(t, cli.ExitPartial, "cluster health", "The cluster is available", "WARNING Broker 3 is down", "`firn broker drain 3`")
 }
 
 func TestGroupsWithoutACoordinatorAreNotLeftOutSilently(t *testing.T) {
@@ -57,9 +57,9 @@ func TestGroupsWithoutACoordinatorAreNotLeftOutSilently(t *testing.T) {
 
 func TestAListenerOfAnotherClusterIsNotTakenForTheOneThatIsMeant(t *testing.T) {
 	own, other := startNode(t)
-	expect(t, 0, "cluster health -b "+own, "All is well (1 of 1 broker")
+	expect(t, 0, "cluster health -b "+own, "The cluster is healthy (1 of 1 broker")
 	broker, _ := startNode(t, "firn.http.advertised.listener="+other)
-	expect(t, cli.ExitFailed, "tier gc --now -b "+broker, "belongs to another cluster")
+	expect(t, cli.ExitFailed, "tier gc --now -b "+broker, "belongs to a different cluster")
 	expect(t, 0, "tier pins -b "+broker+" --http "+other)
 	broker, _ = startNode(t, "firn.http.advertised.listener="+closedPort(t))
 	expect(t, cli.ExitFailed, "tier pins -b "+broker, "which a broker names", "firn.http.advertised.listener")

@@ -158,7 +158,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 	expect(t, 0, "export run plan.json --split 0")
 	expect(t, 0, "export commit plan.json --command-config admin")
 	expect(t, 0, "healthcheck"+wrong, "ready")
-	expect(t, 0, "cluster health"+s.properties("found", "http.url="), "All is well")
+	expect(t, 0, "cluster health"+s.properties("found", "http.url="), "The cluster is healthy")
 	expect(t, 0, "healthcheck --http "+s.http+" --command-config "+os.DevNull, "ready")
 	t.Setenv("FIRN_COMMAND_CONFIG", "wrong")
 	expect(t, 0, "__complete topic describe --command-config admin c", "completed")
@@ -208,7 +208,7 @@ func (s secured) refusals(t *testing.T) {
 		{list + s.saslTLS, token + "missing", 1, "no token from"},
 		{"tier pins", "security.protocol=PLAINTEXT", 1, "give --http https://"},
 		{"tier pins", "security.protocol=SSL", 4, "--command-config FILE says who you are"},
-		{"tier pins", token + "bad-token", 4, "the token is refused"},
+		{"tier pins", token + "bad-token", 4, "check the token's issuer"},
 		{"healthcheck", "ssl.truststore.location=other.pem", 1, "its CA as ssl.truststore.location"},
 	} {
 		expect(t, test.status, test.line+s.properties("client", strings.Fields(test.changed)...), test.want)
@@ -226,7 +226,7 @@ func (s secured) users(t *testing.T) {
 	expect(t, 0, "topic list"+carol)
 	expect(t, 0, "user delete carol -f json", `"mechanism": "SCRAM-SHA-256"`)
 	expect(t, cli.ExitDenied, "topic list"+carol, "refuses the login")
-	expect(t, cli.ExitDenied, "tier pins"+carol, "the login is refused")
+	expect(t, cli.ExitDenied, "tier pins"+carol, "authentication failed")
 	expect(t, 0, "user add admin", "admin SCRAM-SHA-256 4096 admin SCRAM-SHA-512") // one's own password
 	expect(t, cli.ExitUsage, "user add carol password")
 	expect(t, cli.ExitFailed, "user add carol --password-file "+os.DevNull, "empty")

@@ -15,7 +15,7 @@ import (
 
 func TestTheCommandsOfTheSecurityPage(t *testing.T) {
 	run := runPage(t, securityScript(t), nil, "openssl", "curl")
-	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice may not ALTER", "this needs a login"} {
+	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice is not authorized to ALTER", "authentication required"} {
 		if !strings.Contains(run.printed, want) {
 			t.Errorf("the commands do not print %q", want)
 		}

@@ -246,14 +246,14 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 		f.replace(l, *clusterBinary, 3)
 	}
 	f.expectHealth(l.user, 1, "Upgrade broker 3.")
-	f.expectHealth(l.user, 3, "All is well")
+	f.expectHealth(l.user, 3, "The cluster is healthy")
 	f.moveBetweenDirectories(l, 1)
 	l.move(1, 2)
 	l.move(3, 1)
 	l.move(2, 1)
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
-	f.expectHealth(l.user, 3, "all its brokers know level 2")
+	f.expectHealth(l.user, 3, "all its brokers support level 2")
 	l.alter("firn.rebalance", "true") // which 765d2a5 does not know
 	f.replace(l, *clusterBinary, 3, 1, 2)
 	l.alter("log.retention.ms", "86400000")

@@ -23,9 +23,9 @@ const (
 
 var (
 	// ErrUnsupported is returned for a broker that has no handler for the kind, such as one of an older release.
-	ErrUnsupported = errors.New("the question is not known: the broker runs another release")
+	ErrUnsupported = errors.New("unsupported RPC: the broker runs a different release")
 	// ErrFenced is returned for a broker that was not called because it is fenced.
-	ErrFenced = errors.New("it is fenced")
+	ErrFenced = errors.New("the broker is fenced")
 	// ErrWrongBroker means that a broker's address leads to another broker, or to another cluster.
 	ErrWrongBroker = errors.New("connected to the wrong broker")
 	// ErrTooLarge means that a request or a response exceeds its limit. Nodes compare this text: do not change it.

@@ -24,7 +24,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) != 2 {
-		return errors.New("name the folder of a Go package and the file to write")
+		return errors.New("expected two arguments: the directory of a Go package and the output file")
 	}
 	text, err := translate(args[0])
 	if err != nil {
@@ -123,7 +123,7 @@ func (w *writer) typeOf(expression ast.Expr) string {
 			return known
 		}
 	}
-	w.err = fmt.Errorf("TypeScript has no type for %v: teach it to admin/console/typegen", expression)
+	w.err = fmt.Errorf("no TypeScript type for %v: add one to admin/console/typegen", expression)
 	return ""
 }
 
@@ -142,7 +142,7 @@ func (w *writer) object(structure *ast.StructType) string {
 			embedded.WriteString(w.typeOf(field.Type) + " & ")
 			continue
 		case name == "":
-			w.err = fmt.Errorf("the field %s has no name in JSON", field.Names[0])
+			w.err = fmt.Errorf("field %s has no JSON name", field.Names[0])
 		case strings.Contains(options, "omit"):
 			name += "?"
 		}

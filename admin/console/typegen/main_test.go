@@ -27,8 +27,8 @@ func TestTypesAreWhatJSONMakesOfThem(t *testing.T) {
 		"type A struct { B; C []byte `json:\"c\"` }":          "A = B & {\n  c: string;",
 		"type A map[int32][]B":                                "A = Record<string, B[]>;",
 		"type A struct { B chan int `json:\"-\"`; c func() }": "A = {\n};",
-		"type A struct { B chan int `json:\"b\"` }":           "no type for",
-		"type A struct { B int }":                             "B has no name",
+		"type A struct { B chan int `json:\"b\"` }":           "no TypeScript type for",
+		"type A struct { B int }":                             "B has no JSON name",
 	} {
 		folder := t.TempDir()
 		os.WriteFile(filepath.Join(folder, "a.go"), []byte("package a\n"+source), 0o600)
