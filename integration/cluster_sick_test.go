@@ -330,7 +330,7 @@ func TestALeaderThatIsCutOffSendsProducersElsewhere(t *testing.T) {
 					if err := producer.produce("alone"); err != nil {
 						t.Errorf("a partition with one replica: %v", err)
 					}
-					c.expectReadyz(lost, "", http.StatusServiceUnavailable, "cut off")
+					c.expectReadyz(lost, "", http.StatusServiceUnavailable, "isolated")
 					c.expectFinding(lost, "brokers_isolated", lost)
 					c.heal()
 					c.expectSameLogs("t", 1)
