@@ -25,7 +25,7 @@ func brokerNetworkRows() []row {
 			"SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", PerBroker, nil, Acts,
 			"The security protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
 		{"listeners", List, "PLAINTEXT://:9092", PerBroker, nil, Acts,
-			"The addresses that the node listens on. A standalone node does not open controller listeners."},
+			"The addresses that the node listens on. Controller listeners are opened only if other nodes can join."},
 		{"max.connection.creation.rate", Int, "2147483647", ClusterWide, atLeast(0), Acts,
 			"Maximum new connections per second. Further ones wait to be accepted."},
 		{"max.connections", Int, "2147483647", ClusterWide, atLeast(0), Acts,
