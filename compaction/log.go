@@ -56,6 +56,8 @@ type LogState struct {
 	// coordinators; math.MaxInt64 where this is the only one. A tombstone above it stays: what it deletes may still be in
 	// another copy, which would bring it back.
 	CleanedElsewhere int64
+	// Replicated is set if other replicas may build their producer state from the batches of this copy.
+	Replicated bool
 	// Awaited says that more of what is sealed may be cleaned in a moment: who asks for a pass waits for that.
 	Awaited  bool
 	Settings Settings

@@ -15,15 +15,16 @@ var errCrash = errors.New("the power goes")
 
 // memLog is a log in memory, of which any step may be the last.
 type memLog struct {
-	segments  []memSegment // the last is active
-	cleaned   int64
-	left      storage.Leftovers
-	other     *memLog // another copy of it, if there is one
-	stable    int64
-	producers map[int64]storage.LastRecord
-	settings  Settings
-	steps     int // until the crash; negative is never
-	replaced  int // segments of the largest replacement
+	segments   []memSegment // the last is active
+	cleaned    int64
+	left       storage.Leftovers
+	other      *memLog // another copy of it, if there is one
+	stable     int64
+	producers  map[int64]storage.LastRecord
+	settings   Settings
+	replicated bool
+	steps      int // until the crash; negative is never
+	replaced   int // segments of the largest replacement
 }
 
 type memSegment struct {
@@ -43,7 +44,7 @@ func (l *memLog) step() error {
 func (l *memLog) State() (LogState, error) {
 	state := LogState{
 		LastStable: l.stable, Cleaned: storage.Cleaned{Offset: l.cleaned, Left: l.left}, Settings: l.settings,
-		CleanedElsewhere: math.MaxInt64,
+		CleanedElsewhere: math.MaxInt64, Replicated: l.replicated,
 	}
 	if l.other != nil {
 		state.CleanedElsewhere = max(l.other.cleaned, l.other.segments[0].BaseOffset)

@@ -97,6 +97,9 @@ func (p *pass) filterBatch(ctx context.Context, b record.Batch) error {
 	if err != nil {
 		return err
 	}
+	retryEnd, retriable := p.retriableUntil(b)
+	retriable = retriable && !opts.RetainEmpty
+	opts.RetainEmpty = opts.RetainEmpty || retriable
 	before := len(p.out)
 	out, filtered, err := p.filter.Append(p.out, b, opts)
 	if err != nil {
@@ -105,6 +108,8 @@ func (p *pass) filterBatch(ctx context.Context, b record.Batch) error {
 	p.out = out
 	if filtered.Records > 0 {
 		p.noteLeft(record.Batch(out[before:]))
+	} else if retriable {
+		p.writing.noteDue(retryEnd)
 	}
 	p.stats.BytesRead += int64(len(b))
 	p.stats.RecordsRead += int64(b.Count())
@@ -129,11 +134,34 @@ func (p *pass) noteLeft(b record.Batch) {
 	case b.NextOffset() > p.state.CleanedElsewhere:
 		w.left.Held = min(w.left.Held, b.NextOffset())
 	case due == math.MaxInt64: // it is kept for ever
-	case w.left.FirstDue == math.MaxInt64:
-		w.left.FirstDue, w.left.LastDue = due, due
 	default:
-		w.left.FirstDue, w.left.LastDue = min(w.left.FirstDue, due), max(w.left.LastDue, due)
+		w.noteDue(due)
 	}
+}
+
+// noteDue records a time from which a later pass can remove something.
+func (w *writing) noteDue(due int64) {
+	if w.left.FirstDue == math.MaxInt64 {
+		w.left.FirstDue, w.left.LastDue = due, due
+		return
+	}
+	w.left.FirstDue, w.left.LastDue = min(w.left.FirstDue, due), max(w.left.LastDue, due)
+}
+
+// retryWindowMs covers the default delivery timeouts of the Java client and of librdkafka. It is no longer, because
+// some consumers do not get past an empty batch.
+const retryWindowMs = 5 * 60 * 1000
+
+// retriableUntil reports whether a batch's producer may still retry it, and until when. A replica that copies the log
+// needs its header: it would reject the retry as out of order, and the producer would send all later batches again.
+// Transactional batches are cleaned only after their marker, which ends all retries.
+func (p *pass) retriableUntil(b record.Batch) (until int64, retriable bool) {
+	if !p.state.Replicated || !b.HasProducerID() || b.IsTransactional() {
+		return 0, false
+	}
+	last, known := p.writing.producers[b.ProducerID()]
+	until = last.AppendedAt + retryWindowMs
+	return until, known && last.LastDataOffset >= 0 && b.BaseOffset() >= last.FirstDataOffset && p.opts.Now < until
 }
 
 // judge tells what becomes of a batch as a whole. A marker whose transaction has no records left stays for

@@ -148,6 +148,9 @@ func parseOldCleaned(data []byte) (int64, error) {
 type LastRecord struct {
 	LastDataOffset int64 // of its last record; −1 if only its epoch is known
 	Epoch          int16
+	// If LastDataOffset is set:
+	FirstDataOffset int64 // of the oldest batch whose retry the log recognises
+	AppendedAt      int64 // broker time in ms
 }
 
 // LastRecordsOfProducers are those of the producers that are remembered, by producer id: the cleaner leaves their
@@ -159,7 +162,8 @@ func (l *Log) LastRecordsOfProducers() map[int64]LastRecord {
 	for id, p := range l.producers.producers {
 		last := LastRecord{LastDataOffset: -1, Epoch: p.epoch}
 		if p.count > 0 {
-			last.LastDataOffset = p.batches[p.count-1].lastOffset
+			last.FirstDataOffset, last.LastDataOffset = p.batches[0].baseOffset(), p.batches[p.count-1].lastOffset
+			last.AppendedAt = p.appendedAt
 		}
 		records[id] = last
 	}

@@ -213,3 +213,17 @@ func TestLogStartWithinASegmentKeepsIdleProducers(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCleanerLearnsWhichBatchesAProducerMayRetry(t *testing.T) {
+	m, l := newDisk().open(t, Config{})
+	for i := range int32(7) {
+		appendBatch(t, l, produced(1, 0, 2*i, 2), 0, 5000)
+	}
+	want := LastRecord{FirstDataOffset: 4, LastDataOffset: 13, AppendedAt: 5000}
+	if got := l.LastRecordsOfProducers()[1]; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"math"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -31,6 +32,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 		LastStable: min(l.LastStableOffset(), l.FlushedOffset()), Cleaned: l.Cleaned(storage.LocalCopy),
 		CleanedElsewhere: l.partition.CleanedElsewhere(), Settings: cleanedBy(l.partition.Config()),
 	}
+	state.Replicated = state.CleanedElsewhere != math.MaxInt64
 	segments := l.Segments()
 	if l.tiered {
 		state.CleanedElsewhere = min(state.CleanedElsewhere, l.remoteCleaned.Offset)
