@@ -70,15 +70,15 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## bin/firn, one static binary
+build: ## build bin/firn, a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/firn ./cmd/firn
 
 .PHONY: test
-test: ## unit, golden, data-driven, property and in-process cluster tests; needs nothing but Go
+test: ## run the tests that need only Go
 	$(GO) test ./...
 
 .PHONY: integration
-integration: build versitygw gopeers ## the built binary, an S3 server and other people's clients (FIRN_CI=1: none may miss)
+integration: build versitygw gopeers ## test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 25m $(TAGGED)
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
@@ -86,68 +86,68 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 
 # The test judges how long writes pause, so nothing else runs beside it.
 .PHONY: faults
-faults: build python ## three processes and librdkafka under packet loss, SIGSTOP, hung and full disks; needs root, ip, strace
+faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
 LONG_PARTS := long-upgrades long-kills long-faults long-tables long-packaging long-configs long-console long-breakages long-seeds \
 	long-race long-fuzz
 
 .PHONY: integration-long $(LONG_PARTS)
-integration-long: ## all long-* targets: what takes too long for CI. Each of them takes at most 40 minutes on 2 cores
+integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
 	@for part in $(LONG_PARTS); do $(MAKE) $$part; done
 
-long-upgrades: upgrades ## rolling upgrades from the releases under load, and back
+long-upgrades: upgrades ## same as upgrades
 
-long-kills: build versitygw ## three processes under kill -9 and cut connections, ten minutes each
+long-kills: build versitygw ## test three processes under kill -9 and dropped connections, ten minutes each
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 
-long-faults: build python ## each fault of `make faults` and three more, twice on a broker and twice on the controller
+long-faults: build python ## inject every fault of `make faults` and three more, twice on a broker and twice on the controller
 	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2
 
-long-tables: build versitygw python kafka-lib spark ## fifty kills each of export and import; Spark with HDFS
+long-tables: build versitygw python kafka-lib spark ## kill export and import fifty times each; test Spark with HDFS
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
 
-long-packaging: ## the Helm chart and the packages
+long-packaging: ## run test-chart and test-packages
 	$(MAKE) test-chart test-packages
 
-long-configs: kafka-lib ## Apache Kafka with the configurations of other projects that firn is tested with; needs root
+long-configs: kafka-lib ## check that Apache Kafka advertises the same listeners with other projects' configurations; needs root
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/compose -run ^TestLong
 
-long-console: ## ten minutes of live messages in the console
+long-console: ## same as console-long, but a missing browser is a failure
 	FIRN_CI=1 $(MAKE) console-long
 
-long-breakages: breakages ## the simulation notices each broken rule of replication
+long-breakages: breakages ## same as breakages
 
-long-seeds: ## 25 minutes of the simulation, which must reach each rare path and the floor of coverage
+long-seeds: ## simulate for 25 minutes, and require every rare path and the minimum coverage
 	$(MAKE) simulate FOR=25m REACH=true COVER=true
 
-long-race: ## the race detector on its slowest packages
+long-race: ## run the race detector on the slowest packages
 	$(MAKE) race RACE="$(RACE_LONG)"
 
 # A number of runs: with a duration go test fails now and then as its own time ends.
-long-fuzz: ## 2 000 runs of each fuzz target
+long-fuzz: ## run each fuzz target 2,000 times
 	$(MAKE) fuzz FUZZTIME=2000x
 
 .PHONY: upgrades
-upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## earlier releases are upgraded under load, and go back
+upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## upgrade earlier releases under load, and downgrade again (RELEASE=commit CLUSTER_RELEASE=commit)
 	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args \
 	  -release $(CACHE)/release/$(RELEASE)/firn -cluster-release $(CACHE)/release/$(CLUSTER_RELEASE)/firn
 
 RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(BIN)/tools/nfpm
 
 .PHONY: release
-release: $(BIN)/tools/helm $(BIN)/tools/nfpm ## archives, .deb, .rpm, the chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
+release: $(BIN)/tools/helm $(BIN)/tools/nfpm ## build archives, .deb, .rpm, the Helm chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
 	rm -rf $(BIN)/release
 	$(RELEASE_TOOLS) packaging/release.sh $(BIN)/release $(TARGETS)
 
 .PHONY: test-chart
-test-chart: build versitygw $(BIN)/tools/helm ## the chart under Helm and Kubernetes' types; its pods as processes
+test-chart: build versitygw $(BIN)/tools/helm ## validate the Helm chart, and run its pods as processes
 	CGO_ENABLED=0 $(GO) -C integration/tools/helm test -count=1 ./...
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 ./integration/packaging -run ^TestLongThePods
 
 .PHONY: test-packages
-test-packages: release versitygw ## the release, and its packages in clean root file systems; needs root on Debian, debootstrap, rpm, systemd
+test-packages: release versitygw ## test the release packages in clean root file systems; needs root on Debian, debootstrap, rpm and systemd
 	$(RELEASE_TOOLS) FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/packaging \
 	  -run ^TestLong -skip ^TestLongThePods -args -targets '$(TARGETS)'
 
@@ -159,7 +159,7 @@ PRETTIER := $(CACHE)/console/node_modules/.bin/prettier --print-width 120 --obje
 JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=spec
 
 .PHONY: console
-console: build console-tools ## the console: its bundle, its types, and journeys in Chromium (FIRN_CHROMIUM=program)
+console: build console-tools ## check the console's bundle and types, and run its browser tests (FIRN_CHROMIUM=program)
 	$(GO) -C $(BUNDLER) test -count=1 .
 	$(PRETTIER) --check || { echo "make console-format lays them out"; exit 1; }
 	$(TSC) --noEmit -p admin/console/source
@@ -168,20 +168,20 @@ console: build console-tools ## the console: its bundle, its types, and journeys
 	$(JOURNEYS) integration/console/figures.js
 
 .PHONY: console-format
-console-format: console-tools ## lays out the console's sources, and bundles them
+console-format: console-tools ## format and bundle the console's sources
 	$(PRETTIER) --write
 	$(GO) generate ./admin/console
 
 .PHONY: console-long
-console-long: build console-tools ## the console's heap after ten minutes of live messages
+console-long: build console-tools ## check the console's heap after ten minutes of live messages
 	FIRN_TAIL_SECONDS=600 $(JOURNEYS) integration/console/heap.test.js
 
 .PHONY: console-picture
-console-picture: build console-tools ## docs/console.png, as the newcomer's journey sees it
+console-picture: build console-tools ## regenerate docs/console.png
 	FIRN_PICTURE=$(CURDIR)/docs/console.png $(JOURNEYS) integration/console/demo.test.js
 
 .PHONY: released-data
-released-data: $(CACHE)/release/$(RELEASE)/firn ## what a release stores, for the tests of upgrades (RELEASE=commit)
+released-data: $(CACHE)/release/$(RELEASE)/firn ## archive a release's stored data for the upgrade tests (RELEASE=commit)
 	$(GO) test -tags release -count=1 ./integration/upgrade -run ^TestMakeTheArchivesOf \
 	  -args -release $< -make $(RELEASE)
 
@@ -200,7 +200,7 @@ RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground|Tes
 # With several processors the detector of Go 1.26 crashes: two of them may fire timers of one synctest bubble at once, and
 # share the detector's state for that. It finds races with one processor, too.
 .PHONY: race
-race: ## the tests under the race detector (RACE=packages TESTS=names); needs a C compiler
+race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C compiler
 	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' \
 	  -run "$$(tr -s ' ' '|' <<<'$(TESTS)')" $(RACE)
 
@@ -213,24 +213,24 @@ SIMULATE = $(GO) run ./integration/simulation/runner -go $(GO) \
 	$(foreach pair,$(SIMULATE_FLAGS),$(call simulate-flag,$(subst :, ,$(pair))))
 
 .PHONY: simulate
-simulate: ## a cluster under random faults (SEEDS=count or FOR=5m, FIRST=seed, TRACE=file; see docs/internals/testing.md)
+simulate: ## simulate a cluster under random faults (SEEDS=count or FOR=5m, FIRST=seed, TRACE=file; see docs/internals/testing.md)
 	$(if $(filter-out $(BREAKAGES),$(BREAK)),$(error BREAK must be one of: $(BREAKAGES)))
 	@$(SIMULATE) -- $(ARGS)
 
 .PHONY: breakages
 breakages: FOR ?= 5m
-breakages: ## breaks each rule of replication in turn: some seed of the simulation must notice
+breakages: ## break each replication rule in turn, and check that the simulation detects it
 	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))'
 
 .PHONY: invariants
-invariants: ## the tests with the expensive assertions
+invariants: ## run the tests with expensive assertions enabled
 	$(GO) test -tags invariants ./...
 
 FUZZER := $(CACHE)/fuzz/test
 
 # Go runs one fuzz target of one package at a time. The targets of a package share one build.
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME
+fuzz: ## run each fuzz target for FUZZTIME (20s)
 	@for package in $$(git grep -lE '^func Fuzz' -- '*_test.go' | xargs -n 1 dirname | sort -u); do \
 	  CGO_ENABLED=0 $(GO) test -c -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
 	  for target in $$(cd $$package && $(FUZZER) -test.list '^Fuzz' | grep '^Fuzz'); do \
@@ -241,7 +241,7 @@ fuzz: ## every fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: $(BIN)/tools/benchstat ## benchmarks of the hot path beside a saved run (BENCH=pattern BENCHTIME= COUNT= SAVE=1)
+bench: $(BIN)/tools/benchstat ## run the hot path benchmarks and compare with a saved run (BENCH=pattern BENCHTIME= COUNT= SAVE=1)
 	@mkdir -p $(CACHE)/bench
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime $(BENCHTIME) -count $(COUNT) -benchmem $(BENCH_PACKAGES) \
 	  | tee $(CACHE)/bench/new.txt
@@ -253,7 +253,7 @@ bench: $(BIN)/tools/benchstat ## benchmarks of the hot path beside a saved run (
 .PHONY: bench-kafka
 bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
 bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)
-bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## firn beside Apache Kafka: docs/benchmarks.md (ROWS=list|goals|all|names EFFORT=quick BLOCKS= BASE=commit)
+bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## benchmark against Apache Kafka (ROWS=list|goals|all|names EFFORT=brief|quick BLOCKS= BASE=commit)
 	CGO_ENABLED=0 $(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench
 	taskset --cpu-list 1 $(BIN)/bench -rows '$(ROWS)' -effort $(EFFORT) -blocks $(BLOCKS) -scratch $(SCRATCH) \
@@ -265,7 +265,7 @@ RDKAFKA_VERSION ?= 2.0.2-1
 export FIRN_RDKAFKA_PERFORMANCE ?= $(CACHE)/rdkafka/rdkafka_performance
 
 .PHONY: rdkafka
-rdkafka: $(CACHE)/rdkafka/rdkafka_performance ## librdkafka's own benchmark, from Debian's packages, for ROWS='rdkafka-*'
+rdkafka: $(CACHE)/rdkafka/rdkafka_performance ## build librdkafka's benchmark from Debian's packages, for ROWS='rdkafka-*'
 
 $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 	rm -rf $(@D)
@@ -277,11 +277,11 @@ $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 	  usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c librdkafka.so.1 -Wl,-rpath,'$$ORIGIN'
 
 .PHONY: bench-page
-bench-page: ## both benchmark pages from docs/internals/benchmarks.json
+bench-page: ## regenerate both benchmark pages from docs/internals/benchmarks.json
 	$(GO) run ./integration/bench -rows none
 
 .PHONY: lint
-lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
+lint: $(BIN)/tools/golangci-lint ## run gofmt, go vet and golangci-lint
 	@unformatted=$$(git ls-files -z --cached --others --exclude-standard '*.go' | xargs -0 gofmt -l); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) -C $(GOPEERS) vet ./...
@@ -290,7 +290,7 @@ lint: $(BIN)/tools/golangci-lint ## gofmt, and golangci-lint with all of go vet
 	$(BIN)/tools/golangci-lint run --build-tags integration,release,long ./...
 
 .PHONY: ci
-ci: ## all that CI runs besides `make test`
+ci: ## run everything that CI runs after `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
@@ -301,13 +301,13 @@ ci: ## all that CI runs besides `make test`
 	FIRN_CI=1 $(MAKE) console
 
 .PHONY: clean
-clean: ## remove what was built and downloaded here
+clean: ## remove bin and .cache
 	rm -rf $(BIN) $(CACHE)
 
 # Tools. Each is a module of its own, so that its dependencies stay out of firn's.
 
 .PHONY: versitygw
-versitygw: $(BIN)/tools/versitygw ## the S3 server of the tests
+versitygw: $(BIN)/tools/versitygw ## build the S3 server for the tests
 
 $(BIN)/tools/versitygw: integration/tools/go.mod integration/tools/go.sum
 	$(GO) -C integration/tools build -o $@ github.com/versity/versitygw/cmd/versitygw
@@ -318,7 +318,7 @@ GOPEERS := integration/clients/gopeers
 PROMQL := integration/tools/promql
 
 .PHONY: gopeers
-gopeers: $(BIN)/tools/gopeers ## programs of the client tests with other Go clients
+gopeers: $(BIN)/tools/gopeers ## build the test programs that use other Go clients
 
 $(BIN)/tools/gopeers: $(GOPEERS)/go.mod $(GOPEERS)/go.sum $(wildcard $(GOPEERS)/*.go)
 	CGO_ENABLED=0 $(GO) -C $(GOPEERS) build -o $@ .
@@ -341,7 +341,7 @@ $(BIN)/tools/benchstat: integration/tools/benchstat/go.mod integration/tools/ben
 	@touch $@
 
 .PHONY: python
-python: $(CACHE)/python/.installed ## a virtual environment with the Python clients
+python: $(CACHE)/python/.installed ## install the Python clients in a virtual environment
 
 $(CACHE)/python/.installed: integration/clients/requirements.txt
 	$(PYTHON) -m venv --clear $(CACHE)/python
@@ -349,7 +349,7 @@ $(CACHE)/python/.installed: integration/clients/requirements.txt
 	@touch $@
 
 .PHONY: spark
-spark: $(CACHE)/spark/.installed ## PySpark with its Kafka source and the servers of HDFS
+spark: $(CACHE)/spark/.installed ## install PySpark, its Kafka source and HDFS
 
 $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
 	$(PYTHON) -m venv --clear $(CACHE)/spark
@@ -366,21 +366,21 @@ $(NPM) ci --loglevel=error --prefix $(@D)
 endef
 
 .PHONY: node
-node: $(CACHE)/node/.installed ## kafkajs and its codecs
+node: $(CACHE)/node/.installed ## install kafkajs and its codecs
 
 $(CACHE)/node/.installed: integration/clients/js/package.json integration/clients/js/package-lock.json \
 		integration/clients/js/.npmrc
 	$(NPM_INSTALL)
 
 .PHONY: console-tools
-console-tools: $(CACHE)/console/.installed ## TypeScript, Prettier, Playwright and axe, for `make console`
+console-tools: $(CACHE)/console/.installed ## install TypeScript, Prettier, Playwright and axe
 
 $(CACHE)/console/.installed: integration/console/package.json integration/console/package-lock.json \
 		integration/console/.npmrc
 	$(NPM_INSTALL)
 
 .PHONY: kafka-lib
-kafka-lib: $(CACHE)/kafka/.installed ## Kafka's own jars
+kafka-lib: $(CACHE)/kafka/.installed ## download Apache Kafka's jars
 
 $(CACHE)/kafka/.installed: integration/clients/pom.xml integration/clients/mirror/pom.xml
 	rm -rf $(CACHE)/kafka
@@ -390,7 +390,7 @@ $(CACHE)/kafka/.installed: integration/clients/pom.xml integration/clients/mirro
 	@touch $@
 
 .PHONY: java
-java: $(CACHE)/java/.installed ## programs of the client tests with Java clients
+java: $(CACHE)/java/.installed ## compile the test programs that use Java clients
 
 $(CACHE)/java/.installed: $(CACHE)/kafka/.installed $(wildcard integration/clients/java/*.java)
 	rm -rf $(CACHE)/java
