@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn"
 )
 
-// A program runs a broker of its own, here on free ports and in a directory that goes with it. Tests have it in one
-// line, from the package firntest.
+// This example runs a broker on free ports and in a temporary directory. In tests, package firntest does the same in
+// one line.
 func Example() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "firn-example-")

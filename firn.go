@@ -9,123 +9,123 @@ import (
 	"github.com/firnlog/firn/node/restore"
 )
 
-// A broker, and what it touches.
+// A broker and its dependencies.
 type (
-	// Node is one running broker.
+	// Node is a running broker.
 	Node = node.Node
-	// Dependencies are what a node touches of the world around it. The zero value is the real thing.
+	// Dependencies are the external resources that a node uses, such as its logger, file system and network. The zero
+	// value selects the real ones.
 	Dependencies = node.Dependencies
 )
 
-// Start makes each part of a broker, hands it what it needs and runs it. It returns when the broker serves; ctx bounds
-// the start only. What was started is stopped again when something fails.
+// Start starts a node and returns once it serves clients. ctx limits only the startup; call Node.Stop to stop the node.
+// If startup fails, Start stops everything that it has started.
 func Start(ctx context.Context, cfg Config, deps Dependencies) (*Node, error) {
 	return node.Start(ctx, cfg, deps)
 }
 
-// What brings a node back from the object store alone.
+// The options and results of Restore.
 type (
-	// RestoreOptions say what Restore brings back.
+	// RestoreOptions select the cluster and topics to restore.
 	RestoreOptions = restore.RestoreOptions
-	// RestoreReport is what was restored, or would be.
+	// RestoreReport describes what was restored, or what a dry run would restore.
 	RestoreReport = restore.RestoreReport
-	// RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.
+	// RestoredTopic is a restored topic. A topic that is not tiered is restored empty, with its settings.
 	RestoredTopic = restore.RestoredTopic
-	// RestoredPartition is a partition that comes back with the offsets from Start up to, and without, End.
+	// RestoredPartition is a restored partition, with the offsets from Start (inclusive) to End (exclusive).
 	RestoredPartition = restore.RestoredPartition
-	// RestoreClamp is a committed offset that is moved back, since what comes back ends before it.
+	// RestoreClamp is a committed offset that the restore moved back.
 	RestoreClamp = restore.RestoreClamp
 )
 
-// Restore makes the directories of a node from the bucket alone. The node that is then started on them is a new
-// cluster, and the owner of what the old one has in the bucket. Directories that hold data are refused, unless single
-// topics are restored: then those of a node that is stopped are added to. A restore that was interrupted is begun again
-// by calling it again.
+// Restore creates a node's directories from the bucket alone. A node started on them forms a new cluster, which takes
+// ownership of the old cluster's objects. Directories that contain data are rejected, except when individual topics are
+// restored: these are added to a stopped node. To retry an interrupted restore, call Restore again.
 func Restore(ctx context.Context, cfg Config, deps Dependencies, options RestoreOptions) (*RestoreReport, error) {
 	return restore.Restore(ctx, cfg, deps, options)
 }
 
-// What makes a node the beginning of a new quorum.
+// The options and results of Recover.
 type (
-	// RecoverOptions say how Recover goes about it.
+	// RecoverOptions name the lost and surviving nodes, and select between a dry run and execution.
 	RecoverOptions = restore.RecoverOptions
-	// RecoverReport is how a stopped node stands that may become the beginning of a new quorum.
+	// RecoverReport describes a stopped node's metadata log and the effects of recovering from it.
 	RecoverReport = restore.RecoverReport
-	// VoterState is a node that votes by the metadata log of the stopped one.
+	// VoterState is the state of a voter listed in the stopped node's metadata log.
 	VoterState = restore.VoterState
-	// MetadataLog is the end of the metadata log of another node that is left.
+	// MetadataLog is the end position of another surviving node's metadata log.
 	MetadataLog = restore.MetadataLog
-	// MovedPartition is a partition that was on lost nodes only, and goes on elsewhere.
+	// MovedPartition is a partition that had replicas only on lost nodes and is assigned to a surviving broker.
 	MovedPartition = restore.MovedPartition
-	// BehindPartition is a partition whose replicas in sync were all on lost nodes.
+	// BehindPartition is a partition whose in-sync replicas were all on lost nodes.
 	BehindPartition = restore.BehindPartition
-	// FoundHistory is a partition of which the bucket has other segments than the metadata log says.
+	// FoundHistory is a partition whose remote segments in the bucket differ from those in the metadata log.
 	FoundHistory = restore.FoundHistory
 )
 
-// Recover makes a stopped node the only voter of a cluster that has lost the majority of its voters for good. It must
-// be the node whose metadata log goes furthest of all that are left.
+// Recover makes a stopped node the only voter of a cluster that has permanently lost the majority of its voters. The
+// node must have the longest metadata log of all surviving nodes.
 func Recover(ctx context.Context, cfg Config, deps Dependencies, options RecoverOptions) (*RecoverReport, error) {
 	return restore.Recover(ctx, cfg, deps, options)
 }
 
-// ParseClusterID reads the id of a cluster, in hexadecimal as in the bucket's keys, or as Kafka prints it.
+// ParseClusterID parses a cluster id, either in hexadecimal as in the bucket's keys, or in Kafka's format.
 func ParseClusterID(text string) (kafka.UUID, error) { return restore.ParseClusterID(text) }
 
-// What a node is started with. The package node/config describes each field.
+// The configuration of a node. Package node/config documents each field.
 type (
-	// Config is what a node is started with. LoadConfig makes it from files, environment and flags; Defaults is a node
-	// without any settings.
+	// Config is the configuration of a node. LoadConfig builds it from files, the environment and flags; Defaults
+	// returns the default.
 	Config = config.Config
-	// Sources is where settings come from.
+	// Sources lists where LoadConfig reads settings from.
 	Sources = config.Sources
-	// Quorum says which nodes agree on the metadata of the cluster, and what part this one has in it.
+	// Quorum describes the controller quorum and this node's roles in it.
 	Quorum = config.Quorum
-	// Roles are the parts that a node can have in a cluster.
+	// Roles are the roles that a node can have in a cluster.
 	Roles = config.Roles
-	// Voter is a node that votes on the metadata.
+	// Voter is a voting member of the controller quorum.
 	Voter = config.Voter
-	// Listener is an address that is listened on.
+	// Listener is an address that the node listens on.
 	Listener = config.Listener
-	// HostPort is an address that clients are told.
+	// HostPort is an address advertised to clients.
 	HostPort = config.HostPort
-	// LogConfig is how logs are kept.
+	// LogConfig configures log storage.
 	LogConfig = config.LogConfig
-	// FlushPolicy says when an append with acks=all is safe.
+	// FlushPolicy determines when an append with acks=all counts as durable.
 	FlushPolicy = config.FlushPolicy
 	// TopicsConfig holds the defaults of new topics.
 	TopicsConfig = config.TopicsConfig
-	// InternalTopicConfig is how a topic of a coordinator is made.
+	// InternalTopicConfig configures the creation of a coordinator's internal topic.
 	InternalTopicConfig = config.InternalTopicConfig
-	// GroupIntervals are the intervals of groups that have none of their own, and the bounds of all.
+	// GroupIntervals are the default intervals of consumer groups, and the bounds for per-group overrides.
 	GroupIntervals = config.GroupIntervals
-	// FetchConfig bounds fetch requests.
+	// FetchConfig limits fetch requests.
 	FetchConfig = config.FetchConfig
-	// TierConfig is how history goes to the object store and comes back.
+	// TierConfig configures tiered storage.
 	TierConfig = config.TierConfig
-	// MetricsConfig says how much /metrics shows.
+	// MetricsConfig sets the level of detail of /metrics.
 	MetricsConfig = config.MetricsConfig
-	// Settings is every broker setting of a node with where it was set.
+	// Settings holds every broker setting of a node, with its source.
 	Settings = config.Settings
-	// SettingView is a setting with its value, for people.
+	// SettingView is a setting and its value, formatted for display.
 	SettingView = config.SettingView
-	// Notice is something to say at start that does not keep the node from running.
+	// Notice is a startup message about the configuration that does not prevent the node from running.
 	Notice = config.Notice
 )
 
 // The flush policies of firn.log.flush.policy.
 const (
-	FlushAuto  = config.FlushAuto  // group while the replicas in sync are in one place, else within a second
-	FlushOS    = config.FlushOS    // once it is written
-	FlushGroup = config.FlushGroup // once it is on the disk, by a flush that it shares with others
+	FlushAuto  = config.FlushAuto  // FlushGroup while the ISR is on one broker or rack, else flush within a second
+	FlushOS    = config.FlushOS    // acknowledge after the write to the page cache
+	FlushGroup = config.FlushGroup // acknowledge after an fsync, which concurrent appends share
 )
 
 // OriginDefault is the origin of a value that no source sets.
 const OriginDefault = config.OriginDefault
 
-// Defaults is a node without any settings.
+// Defaults returns the configuration of a node without any settings.
 func Defaults() Config { return config.Defaults() }
 
-// LoadConfig makes a Config of what files, environment and flags say, the strongest word for each setting. Its error
-// names every setting that is wrong, with where it was set; Settings.Notices tells what else is worth saying.
+// LoadConfig builds a Config from files, the environment and flags. For each setting, the source with the highest
+// precedence wins. The error lists every invalid setting with its source; Settings.Notices returns non-fatal messages.
 func LoadConfig(sources Sources) (Config, error) { return config.Load(sources) }

@@ -1,9 +1,10 @@
-// Package firntest gives the tests of a Go program a broker in one line:
+// Package firntest starts a Kafka-compatible broker for Go tests in one line:
 //
 //	broker := firntest.Start(t)
 //	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()))
 //
-// It is a whole one, which any client of Kafka talks to, on a free port of this machine.
+// The broker is a complete firn node in the test process. It listens on a free loopback port and works with any Kafka
+// client.
 package firntest
 
 import (
@@ -21,8 +22,8 @@ var settings = []string{
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 }
 
-// Start runs a broker that stops with the test and leaves nothing behind. Settings are NAME=VALUE with Kafka's names,
-// such as "num.partitions=3". What the broker has to complain of goes to the output of the test.
+// Start starts a broker, and stops it and deletes its data when the test ends. Each setting is NAME=VALUE with Kafka's
+// names, such as "num.partitions=3". The broker's warnings and errors go to the test's output.
 func Start(t testing.TB, with ...string) *firn.Node {
 	t.Helper()
 	cfg, err := firn.LoadConfig(firn.Sources{DataDir: t.TempDir(), Set: slices.Concat(settings, with)})
