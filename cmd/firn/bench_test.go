@@ -86,15 +86,15 @@ func testBenchText(t *testing.T, s shell) {
 	s.ok(t, "a\nb\n", "produce read")
 	for line, want := range map[string]string{
 		"bench produce -n 300 --warm-up 0s": `^records of 1024 B, 1 partition, 1 client, acks all, compression none, ` +
-			`batches of 1048588 B or 5 ms, as fast as it goes\nproduced 300 records \(300.0 KiB\) in \d+\.\d\d s: ` +
+			`batches of 1048588 B or 5 ms, unlimited rate\nproduced 300 records \(300.0 KiB\) in \d+\.\d\d s: ` +
 			`\d+ records/s, \d+\.\d\d MB/s\nMS +P50 +P90 +P99 +P99.9 +MAX\n` +
 			`call to acknowledged \(closed loop\)( +\d+\.\d{3}){5}\n$`,
 		"bench produce -n 30 --rate 1k --warm-up 0s": `, 1000 records/s due \(1.02 MB/s\)\nproduced 30 records (.|\n)*\n` +
 			`due to acknowledged( +\d+\.\d{3}){5}\ndue to sent( +\d+\.\d{3}){5}\n$`,
 		"bench e2e -n 30 --warm-up 0s": `\nreceived 30 records .*\n30 acknowledged, 0 lost, 0 duplicates\nMS .*\n` +
 			`due to received .*\ndue to acknowledged .*\ndue to sent .*\n$`,
-		"bench consume read": `^1 partition of read from start, 1 client, fetches of up to 50.0 MiB, 1.0 MiB of a partition\n` +
-			`consumed 2 records \(2 B\) in .*\nthe first record after \d+\.\d{3} ms\n$`,
+		"bench consume read": `^1 partition of read from start, 1 client, fetches of up to 50.0 MiB, 1.0 MiB per partition\n` +
+			`consumed 2 records \(2 B\) in .*\nfirst record after \d+\.\d{3} ms\n$`,
 	} {
 		if got := s.ok(t, "", line); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("firn %s prints\n%s", line, got)
@@ -176,11 +176,11 @@ func testBenchFailures(t *testing.T, s shell) {
 		"bench produce missing":                           "UNKNOWN_TOPIC_OR_PARTITION",
 		"bench consume missing":                           "UNKNOWN_TOPIC_OR_PARTITION",
 		"bench consume narrow -p 4":                       "has no partition 4",
-		"bench produce narrow -s 2k":                      "--record-size 2048: MESSAGE_TOO_LARGE: it has 2048 bytes, and the topic takes",
-		"bench produce narrow -s 600 --batch-size 600":    "--record-size 600: it has 600 bytes, and --batch-size is 600",
-		"bench produce narrow -s 600 --buffer-memory 512": "--record-size 600: it has 600 bytes, and --buffer-memory is 512",
-		"bench produce keyed -n 10 --warm-up 0s":          "10 records failed, the first with: INVALID_RECORD",
-		"bench e2e keyed -n 10 --warm-up 0s":              "10 records failed, the first with: INVALID_RECORD",
+		"bench produce narrow -s 2k":                      "--record-size 2048: MESSAGE_TOO_LARGE: it has 2048 bytes, and the topic accepts",
+		"bench produce narrow -s 600 --batch-size 600":    "--record-size 600: it has 600 bytes, but --batch-size is 600",
+		"bench produce narrow -s 600 --buffer-memory 512": "--record-size 600: it has 600 bytes, but --buffer-memory is 512",
+		"bench produce keyed -n 10 --warm-up 0s":          "10 records failed, first error: INVALID_RECORD",
+		"bench e2e keyed -n 10 --warm-up 0s":              "10 records failed, first error: INVALID_RECORD",
 		"bench produce -c nonsense=1":                     "INVALID_CONFIG",
 	} {
 		if got := s.fails(t, "", line); !strings.Contains(got, want) || strings.Count(got, "\n") != 1 {

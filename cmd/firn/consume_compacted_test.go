@@ -53,12 +53,12 @@ func TestCN04TheNewestRecordsOfATopicWithHoles(t *testing.T) {
 		says    string
 	}{
 		{"compacted -o -10", 10, ""},
-		{"compacted -o -50", 10, "40 of these 50 offsets hold no record"},
+		{"compacted -o -50", 10, "40 of these 50 offsets have no record"},
 		{"compacted -o -50 -n 3", 3, ""},
-		{"compacted -o -50 --filter-key 1", 1, "40 of these 50 offsets hold no record"},
+		{"compacted -o -50 --filter-key 1", 1, "40 of these 50 offsets have no record"},
 		{"compacted -o 900", 10, ""}, // offsets, which nobody takes for a number of records
-		{"transactions -o -10 --isolation read_committed", 4, "6 of these 10 offsets hold no record"},
-		{"transactions -o -10 --isolation read_uncommitted", 7, "3 of these 10 offsets hold no record"},
+		{"transactions -o -10 --isolation read_committed", 4, "6 of these 10 offsets have no record"},
+		{"transactions -o -10 --isolation read_uncommitted", 7, "3 of these 10 offsets have no record"},
 		{"transactions -o -10 --isolation read_uncommitted --print-control-records", 10, ""},
 	} {
 		got := firn(t, "", s.args("consume "+c.line+" --no-progress")...)

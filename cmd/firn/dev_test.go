@@ -145,7 +145,7 @@ func TestDevRefusesWhatIsNoCluster(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"--brokers 0", 2, "--brokers"}, {"--brokers 10", 2, "1 to 9"}, {"--port 65500", 2, "--port"},
+		{"--brokers 0", 2, "--brokers"}, {"--brokers 10", 2, "between 1 and 9"}, {"--port 65500", 2, "--port"},
 		{"--http-port 0", 2, "--http-port"}, {"--http-port 9094", 2, "--http-port"}, {"--http-port 9191", 2, "--http-port"},
 		{"--set num.partitions=many", 1, "num.partitions"},
 		{"--set node.id=7", 2, "node.id"}, {"--format xml", 2, "xml"}, {"here", 2, "here"},

@@ -1,8 +1,7 @@
-// Command firn is the one binary: it runs a node (serve), shows the main job on real events (demo), and is a client of
-// firn and of any other Kafka cluster (topic, produce, consume, group, txn, cluster, bench) and of firn's own storage
-// (tier, log).
+// Command firn is the firn binary. It runs a node (serve, dev, demo), is a client for firn and other Kafka clusters
+// (topic, produce, consume, group, txn, cluster, bench and others), and inspects firn's storage (tier, log).
 //
-// Every command takes --format json. Results go to stdout; errors go to stderr, in one line that says what to do. The
-// exit status is 0 on success only: 1 something failed, 2 the command line was wrong, 3 some of several things failed,
-// 4 the cluster does not allow it.
+// Every command takes --format json. Results go to stdout. An error is one line on stderr that says what to do. The
+// exit status is 0 for success, 1 for failure, 2 for an invalid command line, 3 for partial success, and 4 for failed
+// authentication or authorization. docs/reference/cli.md is generated from the commands' help.
 package main

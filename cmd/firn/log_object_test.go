@@ -156,9 +156,9 @@ func TestObjectsAreDumpedFromTheirBucket(t *testing.T) {
 		t.Errorf("printed\n%s\nwant %s", got, want)
 	}
 	for place, want := range map[string]string{
-		at(objectKey[:len(objectKey)-1]):         "names no object: a folder ends in a slash",
-		at(filepath.Dir(objectKey)):              "names no object: a folder ends in a slash",
-		at("folder/x.seg"):                       "begins with the id of a cluster",
+		at(objectKey[:len(objectKey)-1]):         "matches no object: a prefix must end in a slash",
+		at(filepath.Dir(objectKey)):              "matches no object: a prefix must end in a slash",
+		at("folder/x.seg"):                       "a key starts with the cluster id",
 		"file://" + bucket + "/missing/":         "no such file",
 		"s3://b/x?endpoint=http://127.0.0.1:1/x": "the endpoint",
 		"gs://b/" + objectKey:                    "is not an object store URL",

@@ -140,7 +140,7 @@ func TestWhatIsNoLogIsRefused(t *testing.T) {
 		}
 	}
 	if got := firn(t, "", "log", "verify", t.TempDir()); got.status != cli.ExitFailed ||
-		!strings.Contains(got.err, "holds neither files of a log nor objects of a bucket") {
+		!strings.Contains(got.err, "contains no log files or bucket objects") {
 		t.Errorf("an empty directory: status %d, error %q", got.status, got.err)
 	}
 }

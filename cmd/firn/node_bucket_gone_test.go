@@ -36,12 +36,12 @@ func testBucketGone(t *testing.T, s bucketShell) {
 	for _, read := range []func(*testing.T, string) outcome{s.fromBucket, s.withoutBroker} {
 		got := read(t, "history -f %p:%o,")
 		if got.status != cli.ExitFailed || !strings.Contains(got.err, want) ||
-			!strings.HasSuffix(got.err, "what is left: -p 1 -o 0:24\n") || !strings.HasSuffix(got.out, "0:22,") {
+			!strings.HasSuffix(got.err, "remaining ranges: -p 1 -o 0:24\n") || !strings.HasSuffix(got.out, "0:22,") {
 			t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 		}
 	}
 	got := s.fromBucket(t, "history -f %p:%o, --resume "+filepath.Join(t.TempDir(), "marks.json"))
-	if got.status != cli.ExitFailed || !strings.HasSuffix(got.err, "the same command goes on there\n") {
+	if got.status != cli.ExitFailed || !strings.HasSuffix(got.err, "run the same command again to resume\n") {
 		t.Errorf("status %d, error %q", got.status, got.err)
 	}
 }
@@ -64,7 +64,7 @@ func testBucketSkipped(t *testing.T, s bucketShell) {
 		t.Fatal(err)
 	}
 	got := s.fromBucket(t, "history -p 0 -f %o, --resume "+file)
-	if want := "history partition 0: offsets 2 to 9 are gone, as the log start has passed them\n"; got.status != 0 ||
+	if want := "history partition 0: offsets 2 to 9 were deleted: they are below the log start offset\n"; got.status != 0 ||
 		!strings.Contains(got.err, want) || got.out != "10,12,13,14,16,17,18,20,21,22," {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}

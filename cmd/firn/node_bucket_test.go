@@ -241,7 +241,7 @@ func testBucketPrinting(t *testing.T, s bucketShell) {
 
 func testBucketMissing(t *testing.T, s bucketShell) {
 	missing := func(from, to int64) string {
-		return fmt.Sprintf("firn: history partition 1: offsets %d to %d were not read: they are in the log, and not in the "+
+		return fmt.Sprintf("firn: history partition 1: offsets %d to %d were not read: they have not been uploaded to the "+
 			"bucket yet\n", from, to)
 	}
 	for line, want := range map[string]string{
@@ -271,7 +271,7 @@ func testBucketWithoutBroker(t *testing.T, s bucketShell) {
 	want := s.fromBucket(t, "history -f json").out
 	for _, flags := range []string{"", " --cluster " + cluster} {
 		got := s.withoutBroker(t, "history -f json"+flags)
-		if got.status != 0 || got.out != want || !strings.Contains(got.err, "only the grace time") ||
+		if got.status != 0 || got.out != want || !strings.Contains(got.err, "only the grace period") ||
 			strings.Count(got.err, "\n") != 1 {
 			t.Errorf("%q: status %d, said %q, printed\n%s", flags, got.status, got.err, got.out)
 		}
@@ -398,7 +398,7 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 		{cli.ExitFailed, "local --from-bucket", "remote.storage.enable"},
 		{cli.ExitFailed, "history --from-bucket -p 5", "has no partition 5"},
 		{cli.ExitFailed, "history --from-bucket --lease 9999h", "lease"},
-		{cli.ExitFailed, "history --from-bucket=" + empty, "somebody else has deleted it, or the broker has another store"},
+		{cli.ExitFailed, "history --from-bucket=" + empty, "another program deleted it, or the broker uses another object store"},
 		{cli.ExitFailed, "history --from-bucket=" + empty + "/no", "no such file"},
 		{cli.ExitFailed, "history --from-bucket --resume /dev/null/x", "--resume"},
 		{cli.ExitFailed, "missing --no-broker --from-bucket=" + s.store(), "missing"},
@@ -407,17 +407,17 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 		{cli.ExitFailed, "history --no-broker --from-bucket=" + empty, "no cluster found"},
 		{cli.ExitFailed, "history --no-broker --cluster x --from-bucket=" + s.store(), "--cluster"},
 		{cli.ExitUsage, "history --from-bucket=", "is empty"},
-		{cli.ExitUsage, "history --no-broker", "belongs to --from-bucket"},
-		{cli.ExitUsage, "history --resume x", "belongs to --from-bucket"},
-		{cli.ExitUsage, "history --from-bucket --no-broker", "needs to be told the store"},
-		{cli.ExitUsage, "history --from-bucket --cluster x", "belongs to --no-broker"},
-		{cli.ExitUsage, "history --from-bucket=mem: --no-broker --lease 1h", "asks nobody"},
+		{cli.ExitUsage, "history --no-broker", "requires --from-bucket"},
+		{cli.ExitUsage, "history --resume x", "requires --from-bucket"},
+		{cli.ExitUsage, "history --from-bucket --no-broker", "requires the object store"},
+		{cli.ExitUsage, "history --from-bucket --cluster x", "requires --no-broker"},
+		{cli.ExitUsage, "history --from-bucket=mem: --no-broker --lease 1h", "--no-broker cannot be combined"},
 		{cli.ExitUsage, "history other --from-bucket", "reads one topic"},
 		{cli.ExitUsage, "history --from-bucket --follow", "not in the bucket yet"},
-		{cli.ExitUsage, "history --from-bucket --group g", "exclude each other"},
-		{cli.ExitUsage, "history --from-bucket --rack r", "exclude each other"},
-		{cli.ExitUsage, "history --from-bucket -r", "exclude each other"},
-		{cli.ExitUsage, "history --from-bucket file:///x --no-broker -b x", "asks nobody"},
+		{cli.ExitUsage, "history --from-bucket --group g", "mutually exclusive"},
+		{cli.ExitUsage, "history --from-bucket --rack r", "mutually exclusive"},
+		{cli.ExitUsage, "history --from-bucket -r", "mutually exclusive"},
+		{cli.ExitUsage, "history --from-bucket file:///x --no-broker -b x", "--no-broker cannot be combined"},
 		{cli.ExitUsage, "history --from-bucket --lease 0s", "must be positive"},
 	} {
 		args := append([]string{"consume"}, strings.Fields(test.line)...)
@@ -432,7 +432,7 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 		}
 	}
 	got := firn(t, "", "consume", "history", "--from-bucket", "--http", closedPort(t))
-	if got.status != cli.ExitFailed || !strings.Contains(got.err, "give --http HOST:PORT") {
+	if got.status != cli.ExitFailed || !strings.Contains(got.err, "use --http HOST:PORT") {
 		t.Errorf("without a broker: status %d, error %q", got.status, got.err)
 	}
 }

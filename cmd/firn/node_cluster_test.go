@@ -8,7 +8,7 @@ import (
 
 func testQuorum(t *testing.T, s shell) {
 	text := squeeze(s.ok(t, "", "cluster status"))
-	for _, want := range []string{": node 1 leads, epoch", "1 leader 0 0s ago 0s ago " + s.broker} {
+	for _, want := range []string{": leader is node 1, epoch", "1 leader 0 0s ago 0s ago " + s.broker} {
 		if !strings.Contains(text, want) {
 			t.Errorf("status has no %q:\n%s", want, text)
 		}
@@ -24,7 +24,7 @@ func testQuorum(t *testing.T, s shell) {
 	for _, test := range []struct{ line, want string }{
 		{"cluster add-voter 4@n4:9093", "set controller.quorum.voters on it"},
 		{"cluster remove-voter 1", "set controller.quorum.voters on it"},
-		{"cluster remove-voter 9", "firn cluster status shows those there are"},
+		{"cluster remove-voter 9", "no such node: see firn cluster status"},
 	} {
 		if got := s.fails(t, "", test.line); !strings.Contains(got, test.want) {
 			t.Errorf("firn %s: %s", test.line, got)

@@ -263,7 +263,7 @@ func testGroupSeek(t *testing.T, s shell) {
 	if got := s.committed(t, "moved"); got != "sought:0=7" {
 		t.Errorf("after deleting offsets: %q", got)
 	}
-	if got := s.fails(t, "", "group offset-delete moved sought:9"); !strings.Contains(got, "no committed offset there") {
+	if got := s.fails(t, "", "group offset-delete moved sought:9"); !strings.Contains(got, "no committed offset in the selected") {
 		t.Errorf("deleting what is not there: %q", got)
 	}
 	listed := squeeze(s.ok(t, "", "group list --state Empty --type classic"))
@@ -308,7 +308,7 @@ func testGroupOutOfRange(t *testing.T, s shell) {
 		t.Fatal(err, answers.Error())
 	}
 	got := s.fails(t, "", "consume shorter -g ahead -F")
-	if !strings.Contains(got, "OFFSET_OUT_OF_RANGE") || !strings.Contains(got, "`firn group seek` moves it") {
+	if !strings.Contains(got, "OFFSET_OUT_OF_RANGE") || !strings.Contains(got, "reset it with `firn group seek`") {
 		t.Errorf("error %q", got)
 	}
 }
@@ -418,7 +418,7 @@ func testHangingTransaction(t *testing.T, s shell) {
 		t.Errorf("while it hangs %q is printed", got)
 	}
 	if got := s.fails(t, "", "txn abort --partition hung:0 --start-offset 1"); !strings.Contains(got,
-		"no transaction begins at offset 1 of hung:0: those that are open begin at 0") {
+		"no transaction starts at offset 1 of hung:0: the open transactions start at 0") {
 		t.Errorf("at another place: %q", got)
 	}
 	if got := squeeze(s.ok(t, "", "txn abort --partition hung:0 --start-offset 0")); !strings.Contains(got, "hung:0@0 aborted") {

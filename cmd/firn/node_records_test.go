@@ -29,9 +29,9 @@ func testTooLarge(t *testing.T, s shell) {
 	s.ok(t, "", "topic create tight -c max.message.bytes=2000")
 	large := strings.Repeat("x", 3000)
 	for line, want := range map[string]string{
-		"produce tight":                     "record 2: MESSAGE_TOO_LARGE: it has 3000 bytes, and the topic takes",
-		"produce tight --batch-size 1k":     "record 2: it has 3000 bytes, and --batch-size is 1024: raise that",
-		"produce tight --buffer-memory 600": "record 2: it has 3000 bytes, and --buffer-memory is 600: raise that",
+		"produce tight":                     "record 2: MESSAGE_TOO_LARGE: it has 3000 bytes, and the topic accepts",
+		"produce tight --batch-size 1k":     "record 2: it has 3000 bytes, but --batch-size is 1024: increase it",
+		"produce tight --buffer-memory 600": "record 2: it has 3000 bytes, but --buffer-memory is 600: increase it",
 		"produce tight --batch-size 1m":     "its batch is too large with this --batch-size of 1048576, and the topic",
 	} {
 		got := s.fails(t, "fits\n"+large+"\n", line)

@@ -110,7 +110,7 @@ func testFailures(t *testing.T, s shell) {
 		{"topic create wide -r 3", "", "INVALID_REPLICATION_FACTOR"},
 		{"produce small", strings.Repeat("x", 2000), "MESSAGE_TOO_LARGE"},
 		{"produce small --batch-size 5000", strings.Repeat("x", 2000), "MESSAGE_TOO_LARGE"},
-		{"produce small -p 1", "x\n", "there is no partition 1"},
+		{"produce small -p 1", "x\n", "partition 1 does not exist"},
 		{"consume small -p 1", "", "has no partition 1"},
 	} {
 		got := firn(t, test.stdin, s.args(test.line)...)
@@ -246,7 +246,7 @@ func testOldTimes(t *testing.T, s shell) {
 
 func testRetentionNote(t *testing.T, s shell) {
 	for flags, want := range map[string]string{
-		"":                     "once their timestamps are 7 days old; to keep them for ever: firn topic alter kept-0 -c retention.ms=-1\n",
+		"":                     "once their timestamps are 7 days old; to keep them forever: firn topic alter kept-0 -c retention.ms=-1\n",
 		" -c segment.ms=60000": "once their timestamps are 7 days old",
 		" -c retention.ms=-1":  "", " -c retention.ms=3600000": "", " -c cleanup.policy=compact": "",
 	} {
@@ -272,7 +272,7 @@ func testCompactionWarning(t *testing.T, s shell) {
 	const keyed = "firn: topic keyed: compaction keeps the newest record of each key, and removes records without keys\n"
 	for _, test := range []struct{ line, want string }{
 		{"keyed keyless vacant -c cleanup.policy=compact --dry-run", keyed + "firn: topic keyless: it has records without " +
-			"keys, as at offset 1 of partition 0: compaction removes them all\n"},
+			"keys, for example at offset 1 of partition 0: compaction removes them all\n"},
 		{"keyless -c retention.ms=-1", ""},
 		{"keyed -c cleanup.policy=delete,compact", keyed},
 		{"keyed -c cleanup.policy=compact", ""}, // it is compacted already

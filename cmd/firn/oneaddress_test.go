@@ -62,7 +62,7 @@ func TestAListenerOfAnotherClusterIsNotTakenForTheOneThatIsMeant(t *testing.T) {
 	expect(t, cli.ExitFailed, "tier gc --now -b "+broker, "belongs to a different cluster")
 	expect(t, 0, "tier pins -b "+broker+" --http "+other)
 	broker, _ = startNode(t, "firn.http.advertised.listener="+closedPort(t))
-	expect(t, cli.ExitFailed, "tier pins -b "+broker, "which a broker names", "firn.http.advertised.listener")
+	expect(t, cli.ExitFailed, "tier pins -b "+broker, "which a broker advertises", "firn.http.advertised.listener")
 }
 
 func TestAPasswordDoesNotGoToAnAddressThatNobodyVouchesFor(t *testing.T) {
@@ -82,5 +82,5 @@ func TestAPasswordDoesNotGoToAnAddressThatNobodyVouchesFor(t *testing.T) {
 	} {
 		t.Setenv("FIRN_CLIENT_"+name, value)
 	}
-	expect(t, cli.ExitDenied, "tier pins -b "+broker, "give --http "+listener.URL)
+	expect(t, cli.ExitDenied, "tier pins -b "+broker, "use --http "+listener.URL)
 }

@@ -54,7 +54,7 @@ func TestCommandsReturnPartialResultsWithoutAQuorum(t *testing.T) {
 	described := squeeze(s.ok(t, "", "topic describe t --all"))
 	expect(described, "cleanup.policy delete",
 		"note: broker 2 is not responding: the offsets and lag of 1 partition that it leads are missing",
-		"note: broker 3 is not responding", "note: broker 1 has not heard from the controller for", ":0,")
+		"note: broker 3 is not responding", "note: broker 1 has had no contact with the controller for", ":0,")
 	if known := strings.Count(described, " 0 0 - 1 "); known != 1 {
 		t.Errorf("%d partitions have offsets:\n%s", known, described)
 	}

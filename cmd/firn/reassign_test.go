@@ -64,7 +64,7 @@ func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
 	s.says(t, "topic create a --replica-assignment 1:2,1:2 -c retention.ms=-1", 0, "a created 2 2")
 	s.says(t, "topic alter a -p 3 --replica-assignment 3:3", cli.ExitUsage, "broker 3 twice")
 	s.says(t, "topic create b --replica-assignment 1:2,3", cli.ExitUsage, "the same number")
-	s.says(t, "topic create b --replica-assignment 1 -p 2", cli.ExitUsage, "leave out -p")
+	s.says(t, "topic create b --replica-assignment 1 -p 2", cli.ExitUsage, "omit -p")
 	s.says(t, "topic create b --replica-assignment 9", cli.ExitFailed, "broker 9 is not registered")
 	s.says(t, "topic alter a -p 3 --replica-assignment 2:3,2:3,1:2", 0, "altered")
 	s.ok(t, strings.Repeat("record\n", 30), "produce a --partitioner round-robin")
@@ -75,16 +75,16 @@ func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
 
 	s.says(t, "topic create lone --replica-assignment 3", 0)
 	s.says(t, "broker drain 9", cli.ExitFailed, "no broker 9")
-	s.says(t, "broker drain 2 3", cli.ExitFailed, "needs 2 brokers, and only 1 can have it")
+	s.says(t, "broker drain 2 3", cli.ExitFailed, "needs 2 brokers, but only 1 can host it")
 	s.says(t, "broker unregister 3", cli.ExitFailed, "firn broker drain 3")
 	if err := stops[2](); err != nil {
 		t.Fatal(err)
 	}
-	s.until(t, "broker list", "away")
+	s.until(t, "broker list", "down")
 	s.says(t, "broker drain 3", cli.ExitFailed, "lone-0 has no leader", "start broker 3")
-	s.says(t, "broker drain 3 --partial --dry-run", 0, "stays: lone-0")
+	s.says(t, "broker drain 3 --partial --dry-run", 0, "not reassigned: lone-0")
 	s.says(t, "broker drain 3 --partial", cli.ExitPartial, "Moved 2 partitions")
-	s.says(t, "broker list", 0, "away,draining 1 0")
+	s.says(t, "broker list", 0, "down,draining 1 0")
 	s.says(t, "topic delete lone", 0)
 	s.says(t, "broker drain 3", 0, "Broker 3 is empty")
 	s.says(t, "broker unregister 3", 0, "unregistered")
@@ -95,7 +95,7 @@ func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
 	s.says(t, "topic create later -p 4", 0)
 	s.says(t, "broker list", 0, "serving,drained 0 0")
 	s.says(t, "broker drain 1", cli.ExitFailed, "no other broker")
-	s.says(t, "broker drain 2 --undo", 0, "gets replicas again")
+	s.says(t, "broker drain 2 --undo", 0, "accepts replicas again")
 	s.says(t, "reassign plan", 0, "2 - 0 -> 3 0 -> 3")
 	if got := s.ok(t, "", "consume a"); got != strings.Repeat("record\n", 30) {
 		t.Errorf("the topic has %q", got)
@@ -105,9 +105,9 @@ func TestPartitionsArePlacedMovedAndDrained(t *testing.T) {
 func testPlansAndFiles(t *testing.T, s shell) {
 	there, back := filepath.Join(t.TempDir(), "plan.json"), filepath.Join(t.TempDir(), "back.json")
 	s.says(t, "reassign plan -o "+there+" --rollback "+back, 0, "1 - 3 -> 2 3 -> 1", "3 - 0 -> 2 0 -> 1", "at 50.0 MiB/s")
-	s.says(t, "reassign execute "+there, cli.ExitFailed, "give --file")
-	s.says(t, "reassign execute a --file "+there, cli.ExitUsage, "leave out topics")
-	s.says(t, "reassign plan --replicas 2", cli.ExitUsage, "needs the topics")
+	s.says(t, "reassign execute "+there, cli.ExitFailed, "use --file")
+	s.says(t, "reassign execute a --file "+there, cli.ExitUsage, "omit topics")
+	s.says(t, "reassign plan --replicas 2", cli.ExitUsage, "requires the topics")
 	s.says(t, "reassign plan --throttle 50", cli.ExitUsage, "50MiB")
 	var done reassign.Report
 	if err := json.Unmarshal([]byte(s.ok(t, "", "reassign execute -f json --file "+there)), &done); err != nil ||
@@ -135,11 +135,11 @@ func testCancel(t *testing.T, s shell) {
 	s.ok(t, strings.Repeat(strings.Repeat("x", 9999)+"\n", 500), "produce slow --compression none")
 	ended := make(chan outcome, 1)
 	go func() { ended <- firn(t, "", s.args("reassign execute slow --to 2 --throttle 1k")...) }()
-	s.until(t, "reassign status", "1 move under way")
+	s.until(t, "reassign status", "1 reassignment in progress")
 	s.says(t, "reassign status", 0, "slow 0 1 2", "at 1.0 KiB/s")
 	s.says(t, "topic describe slow", 0, "follower.replication.throttled.replicas")
-	s.says(t, "reassign cancel a", 0, "Cancelled 0 moves")
-	s.says(t, "reassign cancel", 0, "slow 0 1 2", "Cancelled 1 move")
+	s.says(t, "reassign cancel a", 0, "Cancelled 0 reassignments")
+	s.says(t, "reassign cancel", 0, "slow 0 1 2", "Cancelled 1 reassignment")
 	if got := <-ended; got.status != cli.ExitFailed || !strings.Contains(got.err, "cancelled") {
 		t.Errorf("the command that made the move: %+v", got)
 	}
@@ -162,8 +162,8 @@ func testInterrupt(t *testing.T, s shell) {
 	go func() {
 		ended <- run(ctx, s.args("reassign execute slow --to 2 --throttle 1k"), streams{out: io.Discard, err: errs})
 	}()
-	s.until(t, "reassign status", "1 move under way")
-	if interrupt(); <-ended != cli.ExitFailed || !strings.Contains(errs.String(), "1 move under way will go on") {
+	s.until(t, "reassign status", "1 reassignment in progress")
+	if interrupt(); <-ended != cli.ExitFailed || !strings.Contains(errs.String(), "1 reassignment in progress will continue") {
 		t.Errorf("the interrupted command says %q", errs)
 	}
 	s.says(t, "reassign status", 0, "at 1.0 KiB/s")
@@ -175,7 +175,7 @@ func testInterrupt(t *testing.T, s shell) {
 	if _, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"slow": {0: nil}}); err != nil {
 		t.Fatal(err)
 	}
-	s.says(t, "reassign status", 0, "No partition is moving", "their throttle is taken away")
+	s.says(t, "reassign status", 0, "No reassignment in progress", "their throttle was removed")
 	s.expectNoThrottle(t)
 	s.says(t, "topic delete slow", 0)
 }
@@ -186,7 +186,7 @@ func TestABrokerIsNotEmptyForATopicThatTheUserMayNotSee(t *testing.T) {
 	s.says(t, "topic create secret", 0)
 	s.says(t, "reassign execute", 0, "Nothing to move")
 	s.says(t, "acl add alice --operation describe --topic secret", 0)
-	s.says(t, "reassign plan", 0, "you may not describe topic secret")
+	s.says(t, "reassign plan", 0, "not authorized to describe topic secret")
 	s.says(t, "broker unregister 1", cli.ExitDenied, "topic secret")
 }
 
@@ -194,6 +194,6 @@ func TestABrokerIsNotEmptyForATopicThatTheUserMayNotSee(t *testing.T) {
 func TestF172CommandsThatNeedFirnChangeNothingElsewhere(t *testing.T) {
 	s := shell{broker: newFakeBroker(t, 0)}
 	for _, line := range []string{"reassign execute", "broker drain 0", "broker drain 0 --undo"} {
-		s.says(t, line, cli.ExitFailed, "needs a firn cluster", "nothing was changed", "kafka-reassign-partitions")
+		s.says(t, line, cli.ExitFailed, "requires a firn cluster", "nothing was changed", "kafka-reassign-partitions")
 	}
 }

@@ -76,8 +76,8 @@ func TestCommandsWhileAReplicaIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(s.ok(t, "", "consume loose"), "a\n", "b\n") // it waits for the next leader
-	expect(s.ok(t, "", "topic describe loose strict"), "3 partitions with replicas that are not in sync",
-		"1 partition with fewer replicas in sync (ISR) than min.insync.replicas=3")
+	expect(s.ok(t, "", "topic describe loose strict"), "3 partitions with out-of-sync replicas",
+		"1 partition with fewer in-sync replicas than min.insync.replicas=3")
 	patient := make(chan string, 1)
 	go func() { patient <- firn(t, "kept\n", s.args("produce strict --timeout 2m")...).err }()
 	expect(firn(t, "given up\n", s.args("produce strict --timeout 4s")...).err,

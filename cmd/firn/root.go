@@ -28,18 +28,19 @@ import (
 func rootCommand() *cobra.Command {
 	root := cli.CommandGroup(&cobra.Command{
 		Use:   "firn",
-		Short: "A log service that speaks Kafka and keeps its history in a bucket",
-		Long: "To its clients, firn is a Kafka cluster. It keeps the history of its topics in object storage.\n" +
-			"`firn demo` shows what it does; `firn serve` runs a node on 127.0.0.1:9092.\n\n" +
-			"Results go to stdout, and an error goes to stderr, in one line. Exit status:\n" +
-			"  0  the command did everything\n" +
-			"  1  it failed, or was interrupted before it was done\n" +
-			"  2  the command line is wrong\n" +
-			"  3  the command did some of several things; the output says which\n" +
-			"  4  the cluster does not allow it\n\n" +
-			"Colours and progress appear on terminals only; NO_COLOR=1 turns the colours off. Commands find a cluster by\n" +
-			"-b HOST:PORT, else by FIRN_BROKERS or KAFKA_BROKERS from the environment. For TLS and logins they take\n" +
-			"Kafka's client properties: --command-config FILE, or variables such as FIRN_CLIENT_SASL_PASSWORD.",
+		Short: "A Kafka-compatible log service with tiered storage",
+		Long: "firn is a Kafka-compatible log service with tiered storage: it keeps older log segments in object\n" +
+			"storage. `firn demo` shows it at work, and `firn serve` runs a node on 127.0.0.1:9092.\n\n" +
+			"Results go to stdout. An error is one line on stderr. Exit status:\n" +
+			"  0  success\n" +
+			"  1  the command failed, or was interrupted before it finished\n" +
+			"  2  invalid command line, or an invalid address in FIRN_BROKERS\n" +
+			"  3  partial success; the output shows which items failed\n" +
+			"  4  authentication or authorization failed\n\n" +
+			"Commands connect to -b HOST:PORT, or else to FIRN_BROKERS or KAFKA_BROKERS from the environment. For\n" +
+			"TLS and authentication they take Kafka client properties: --command-config FILE, or variables such\n" +
+			"as FIRN_CLIENT_SASL_PASSWORD. Colours and progress appear only on terminals; NO_COLOR=1 turns\n" +
+			"colours off.",
 	},
 		node.ServeCommand(),
 		node.HealthcheckCommand(),

@@ -117,7 +117,7 @@ func TestASecuredNodeIsRunWithFirnAlone(t *testing.T) {
 		expect(t, 0, "security principal admin.crt", "User:CN=admin")
 		expect(t, 0, "security principal admin.p12 --password-file - --rules RULE:CN=(.*)/$1/U -f json", `"User:ADMIN"`)
 		expect(t, cli.ExitFailed, "security principal admin.p12", "--password-file")
-		expect(t, cli.ExitFailed, "security principal admin.crt --rules RULE:O=(.*)/$1/", "would refuse")
+		expect(t, cli.ExitFailed, "security principal admin.crt --rules RULE:O=(.*)/$1/", "would reject")
 	})
 }
 
@@ -198,18 +198,18 @@ func (s secured) refusals(t *testing.T) {
 		{list + s.saslTLS, "security.protocol=PLAINTEXT", 1, "security.protocol=SSL or SASL_SSL"},
 		{list + s.saslTLS, "security.protocol=SSL", 1, "SASL_SSL"},
 		{list + s.sasl, "security.protocol=PLAINTEXT", 1, "SASL_PLAINTEXT"},
-		{list + s.plain, "", 1, "does not seem to speak TLS"},
-		{list + s.plain, "security.protocol=SASL_PLAINTEXT", 1, "has no login on this port"},
+		{list + s.plain, "", 1, "does not seem to use TLS"},
+		{list + s.plain, "security.protocol=SASL_PLAINTEXT", 1, "does not use SASL on this port"},
 		{list + s.mutualTLS, "security.protocol=SSL", 1, "ssl.keystore.location"},
-		{list + s.saslTLS, "ssl.truststore.location=other.pem", 1, "its CA as ssl.truststore.location"},
-		{list + byName(s.saslTLS), "", 1, "connect by a name that its certificate has"},
-		{list + s.sasl, "security.protocol=SASL_PLAINTEXT", 4, "does not take SCRAM-SHA-256"},
-		{list + s.saslTLS, token + "bad-token", 4, "refuses the token"},
+		{list + s.saslTLS, "ssl.truststore.location=other.pem", 1, "set ssl.truststore.location to the certificate of its CA"},
+		{list + byName(s.saslTLS), "", 1, "connect with a host name from its certificate"},
+		{list + s.sasl, "security.protocol=SASL_PLAINTEXT", 4, "does not support SCRAM-SHA-256"},
+		{list + s.saslTLS, token + "bad-token", 4, "rejected the token"},
 		{list + s.saslTLS, token + "missing", 1, "no token from"},
-		{"tier pins", "security.protocol=PLAINTEXT", 1, "give --http https://"},
-		{"tier pins", "security.protocol=SSL", 4, "--command-config FILE says who you are"},
+		{"tier pins", "security.protocol=PLAINTEXT", 1, "use --http https://"},
+		{"tier pins", "security.protocol=SSL", 4, "pass your credentials with --command-config FILE"},
 		{"tier pins", token + "bad-token", 4, "check the token's issuer"},
-		{"healthcheck", "ssl.truststore.location=other.pem", 1, "its CA as ssl.truststore.location"},
+		{"healthcheck", "ssl.truststore.location=other.pem", 1, "set ssl.truststore.location to the certificate of its CA"},
 	} {
 		expect(t, test.status, test.line+s.properties("client", strings.Fields(test.changed)...), test.want)
 	}
@@ -222,16 +222,16 @@ func (s secured) users(t *testing.T) {
 	expect(t, 0, "user add carol --password-file password --iterations 5000")
 	expect(t, 0, "user list", "admin SCRAM-SHA-512 4096 carol SCRAM-SHA-256 5000 carol SCRAM-SHA-512 5000")
 	expect(t, cli.ExitDenied, "user add dave"+carol, "--cluster")
-	expect(t, cli.ExitFailed, "user delete carol gone", `no such credential of "gone"`)
+	expect(t, cli.ExitFailed, "user delete carol gone", `user "gone" has no such credential`)
 	expect(t, 0, "topic list"+carol)
 	expect(t, 0, "user delete carol -f json", `"mechanism": "SCRAM-SHA-256"`)
-	expect(t, cli.ExitDenied, "topic list"+carol, "refuses the login")
+	expect(t, cli.ExitDenied, "topic list"+carol, "failed to authenticate")
 	expect(t, cli.ExitDenied, "tier pins"+carol, "authentication failed")
 	expect(t, 0, "user add admin", "admin SCRAM-SHA-256 4096 admin SCRAM-SHA-512") // one's own password
 	expect(t, cli.ExitUsage, "user add carol password")
 	expect(t, cli.ExitFailed, "user add carol --password-file "+os.DevNull, "empty")
 	expect(t, cli.ExitFailed, "user add carol --password-file ca.pem", "one line")
-	expect(t, 0, "user list --data-dir data", "a node has run in data")
+	expect(t, 0, "user list --data-dir data", "a node has already run in data")
 }
 
 func (s secured) deletedUser(t *testing.T) {
@@ -274,7 +274,7 @@ func (s secured) acls(t *testing.T) {
 	expect(t, 0, "consume shop.orders"+alice, "word")
 	expect(t, 0, "consume shop.orders -g g -n 1"+alice, "word")
 	expect(t, cli.ExitDenied, "consume shop.orders -g other -n 1"+alice, "--group NAME")
-	expect(t, cli.ExitDenied, "topic describe shop.orders"+alice, "the right DescribeConfigs", "PARTITION LEADER")
+	expect(t, cli.ExitDenied, "topic describe shop.orders"+alice, "the DescribeConfigs permission", "PARTITION LEADER")
 	expect(t, 0, "topic create shop.open -c retention.ms=7654321")
 	expect(t, 0, "acl add alice --operation DescribeConfigs --topic shop.open")
 	expect(t, cli.ExitDenied, "topic describe shop.orders shop.open"+alice, "topic shop.orders, id", "retention.ms 7654321")
@@ -299,10 +299,10 @@ func (s secured) acls(t *testing.T) {
 	expect(t, 0, "acl remove * --deny --host 127.0.0.0/8"+write)
 	expect(t, 0, "acl list -f json", `"acls": []`)
 	for line, want := range map[string]string{
-		"add u --operation read": "on what?", "add u --topic t": "to do what", "add u --consumer --topic t": "needs --topic and --group",
-		"add u --group g --operation write": "no operation on a GROUP", "add u --producer --topic shop*": "--prefix",
+		"add u --operation read": "missing resource", "add u --topic t": "missing operation", "add u --consumer --topic t": "requires --topic and --group",
+		"add u --group g --operation write": "not an operation on a GROUP", "add u --producer --topic shop*": "--prefix",
 		"add u --producer --topic t --host h": "IP address", "add user:u --producer --topic t": "User:NAME",
-		"remove u --all --topic t": "leave it out",
+		"remove u --all --topic t": "omit it",
 	} {
 		expect(t, cli.ExitUsage, "acl "+line, want)
 	}
@@ -319,7 +319,7 @@ func (secured) quotas(t *testing.T) {
 	expect(t, cli.ExitFailed, "quota delete --user bob", "no such quota")
 	expect(t, cli.ExitFailed, "quota set --user bob connection_creation_rate=1", "INVALID_REQUEST")
 	for line, want := range map[string]string{
-		"producer_byte_rate=1": "whose quota?", "--user u speed=1": "unknown quota", "--user u request_percentage=NaN": "above 0",
+		"producer_byte_rate=1": "missing entity", "--user u speed=1": "unknown quota", "--user u request_percentage=NaN": "above 0",
 		"--user u --ip ::1 producer_byte_rate=1": "cannot be combined",
 	} {
 		expect(t, cli.ExitUsage, "quota set "+line, want)
@@ -335,9 +335,9 @@ func TestAPasswordGoesOverPlainHTTPOnlyIfAskedFor(t *testing.T) {
 	} {
 		t.Setenv("FIRN_CLIENT_"+name, value)
 	}
-	expect(t, cli.ExitDenied, "tier pins --http "+http, "give --http http://"+http)
+	expect(t, cli.ExitDenied, "tier pins --http "+http, "use --http http://"+http)
 	expect(t, 0, "tier pins --http http://"+http)
 	t.Setenv("FIRN_CLIENT_SECURITY_PROTOCOL", "SASL_SSL")
-	expect(t, cli.ExitFailed, "tier pins --http "+http, "speaks no TLS")
+	expect(t, cli.ExitFailed, "tier pins --http "+http, "does not use TLS")
 	expect(t, 0, "healthcheck --http "+http)
 }

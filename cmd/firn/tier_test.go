@@ -79,14 +79,14 @@ func TestTierCommands(t *testing.T) {
 		{line: "tier status", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD LEADER
 flights 0 0 0–900 9 5.0 MiB 900–1000 1.0 MiB 0 B 0
 flights 1 - 0–0 0 0 B offline - - 0
-flights 2 - 0–0 0 0 B ask broker 2 - - 2
+flights 2 - 0–0 0 0 B on broker 2 - - 2
 flights 3 0 0–0 0 0 B 7–9 1.0 KiB - 2
 other 0 0 0–0 0 0 B 0–5 0 B 0 B 0
 `},
 		{line: "tier status other", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD
 other 0 0 0–0 0 0 B 0–5 0 B 0 B
 `},
-		{line: "tier status nope", failed: "topic nope is not tiered here"},
+		{line: "tier status nope", failed: "topic nope is not tiered"},
 		{line: "tier ls flights", want: `PARTITION START END EPOCH BYTES NEWEST KEY
 0 0 100 2 2.0 KiB 2013-01-01T10:15:00Z a.seg
 1 0 7 0 0 B - b.seg
@@ -99,9 +99,9 @@ other 0 0 0–0 0 0 B 0–5 0 B 0 B
 FINDING TOPIC PARTITION START END KEY DETAIL
 missing 0 0 5 a.seg gone
 `},
-		{line: "tier verify flights --depth listing", failed: "1 objects are not as they should be"},
-		{line: "tier gc", want: `WAITS FOR PIECES
-grace time 4
+		{line: "tier verify flights --depth listing", failed: "1 objects failed verification"},
+		{line: "tier gc", want: `WAITING FOR ENTRIES
+grace period 4
 checkpoints 3
 pins 2
 nothing 1

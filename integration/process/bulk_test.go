@@ -55,8 +55,8 @@ func TestABulkReadOutlivesItsBroker(t *testing.T) {
 	if got := first + string(rest); err != nil || got != want {
 		t.Errorf("%d bytes instead of %d, %v", len(got), len(want), err)
 	}
-	if said := stderr.String(); !strings.Contains(said, "keeps them until the lease is over") ||
-		strings.Count(want, "\n") < int(load.acked.Load()) && !strings.Contains(said, "not in the bucket yet") {
+	if said := stderr.String(); !strings.Contains(said, "keeps the objects until the lease expires") ||
+		strings.Count(want, "\n") < int(load.acked.Load()) && !strings.Contains(said, "not been uploaded") {
 		t.Errorf("said %q", said)
 	}
 
@@ -68,7 +68,7 @@ func testWithoutBroker(t *testing.T, s3 *S3, store, want string, end int64) {
 	t.Helper()
 	alone := Command{Path: Firn(t), Env: s3.Environment(),
 		Args: []string{"consume", "events", "-f", "json", "--no-broker", "--from-bucket", store}}.Run(t)
-	if alone.Status != 0 || alone.Stdout != want || !strings.Contains(alone.Stderr, "only the grace time") {
+	if alone.Status != 0 || alone.Stdout != want || !strings.Contains(alone.Stderr, "only the grace period") {
 		t.Errorf("without a broker: status %d, %d bytes instead of %d, said %q", alone.Status, len(alone.Stdout), len(want),
 			alone.Stderr)
 	}

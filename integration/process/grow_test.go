@@ -89,7 +89,7 @@ func TestABrokerJoinsUnderLoadAndIsDrainedAndRemoved(t *testing.T) {
 	// A drain is killed, and leaves its throttle to whoever comes next.
 	killed := node.CLI("broker", "drain", "4", "--throttle", "64k").Start(t, func(context.Context, []byte) {})
 	Eventually(t, "the drain has begun", func(context.Context) bool {
-		return strings.Contains(node.CLI("reassign", "status").Output(t), "under way")
+		return strings.Contains(node.CLI("reassign", "status").Output(t), " copied")
 	})
 	killed.Kill()
 	if out := node.CLI("broker", "drain", "4").Output(t); !strings.Contains(out, "Broker 4 is empty") {
@@ -98,7 +98,7 @@ func TestABrokerJoinsUnderLoadAndIsDrainedAndRemoved(t *testing.T) {
 	expectNoThrottle(t, node)
 	fourth.Stop()
 	node.CLI("broker", "unregister", "4").Output(t)
-	if out := node.CLI("broker", "list").Output(t); strings.Count(out, "serving") != 3 || strings.Contains(out, "away") {
+	if out := node.CLI("broker", "list").Output(t); strings.Count(out, "serving") != 3 || strings.Contains(out, "down") {
 		t.Error(out)
 	}
 

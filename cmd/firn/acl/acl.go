@@ -17,8 +17,8 @@ import (
 // Command is `firn acl`.
 func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
-		Use: "acl", Short: "Say who may do what, and find out why",
-		Long: "Add, list, remove and check ACLs. A USER is a name, a principal such as User:alice, or '*' for everybody.",
+		Use: "acl", Short: "Manage ACLs and check permissions",
+		Long: "Add, list, remove and check ACLs. USER is a name, a principal such as User:alice, or '*' for all users.",
 	}, addCommand(), listCommand(), removeCommand(), checkCommand())
 }
 
@@ -96,17 +96,18 @@ func addCommand() *cobra.Command {
 // neverMatches refuses rules that a cluster would store and no request would meet.
 func neverMatches(a access.ACL) error {
 	if name, isUser := strings.CutPrefix(a.Principal, "User:"); !isUser || name == "" {
-		return fmt.Errorf("%q is nobody: write NAME or User:NAME", a.Principal)
+		return fmt.Errorf("%q is not a user principal: use NAME or User:NAME", a.Principal)
 	}
 	address, _, _ := strings.Cut(a.Host, "/") // the cluster judges the rest of a range
 	if _, err := netip.ParseAddr(address); err != nil && a.Host != access.Wildcard {
-		return fmt.Errorf("--host %q is no IP address, nor a range such as 10.0.0.0/8: names never match", a.Host)
+		return fmt.Errorf("--host %q is not an IP address or a range such as 10.0.0.0/8: host names never match", a.Host)
 	}
 	if name := a.Resource.Name; strings.HasSuffix(name, "*") && (name != access.Wildcard || a.Pattern == access.Prefixed) {
-		return fmt.Errorf("%q: a star stands for all names only by itself; with --prefix give the start of the names", name)
+		return fmt.Errorf("%q: * is a wildcard only on its own; to match a prefix, use --prefix with the start of the names",
+			name)
 	}
 	if a.Resource.Type == access.Topic && strings.Contains(a.Resource.Name, ",") {
-		return fmt.Errorf("%q is no topic: give --topic once for each", a.Resource.Name)
+		return fmt.Errorf("%q is not a topic name: repeat --topic for each topic", a.Resource.Name)
 	}
 	return nil
 }
@@ -114,8 +115,8 @@ func neverMatches(a access.ACL) error {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [USER…]", Aliases: []string{"ls"},
-		Short: "List all ACLs, or those that act on some users and resources",
-		Long:  "List ACLs. For a user or a resource, those are listed too that act on it by a prefix or by '*'.",
+		Short: "List all ACLs, or those that apply to given users and resources",
+		Long:  "List ACLs. For a user or a resource, this includes ACLs that match it by prefix or by '*'.",
 	}
 	selected, brokers := addResourceFlags(cmd), cli.AddBrokerFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (*rules, error) {
@@ -144,11 +145,11 @@ func ofUsers(acls []access.ACL, users []string) []access.ACL {
 func removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove USER…", Aliases: []string{"delete"},
-		Short:   "Remove the ACLs that `add` makes with the same flags, or all of some users",
+		Short:   "Remove the ACLs that `add` creates with the same flags, or all ACLs of users",
 		Example: "  firn acl remove alice --producer --topic orders\n  firn acl remove bob --all",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
-	all := cmd.Flags().Bool("all", false, "all ACLs that name these users, also those that deny")
+	all := cmd.Flags().Bool("all", false, "remove all ACLs that name these users, including deny rules")
 	selected, brokers := addRuleFlags(cmd), cli.AddBrokerFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (_ *rules, err error) {
 		var named []access.ACL
@@ -156,7 +157,7 @@ func removeCommand() *cobra.Command {
 		if !*all {
 			named, err = selected.rules(users)
 		} else if len(selected.resources()) > 0 || slices.ContainsFunc(narrowing, cmd.Flags().Changed) {
-			err = errors.New("--all removes all ACLs of the users: leave it out to remove some")
+			err = errors.New("--all removes all ACLs of the users: omit it to remove only some")
 		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)

@@ -41,21 +41,22 @@ func (v *verdict) WriteText(w io.Writer) error {
 		}
 		rows = append(rows, []string{d.Operation, d.ResourceType, d.ResourceName, allowed, d.Reason})
 	}
-	return cli.Table(w, []string{"OPERATION", "RESOURCE", "NAME", "ALLOWED", "WHY"}, rows)
+	return cli.Table(w, []string{"OPERATION", "RESOURCE", "NAME", "ALLOWED", "REASON"}, rows)
 }
 
 func checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check USER",
-		Short: "Tell whether a user may do something, and which rule says so",
-		Long: "Decide as a broker does, by the cluster's ACLs and the settings of one broker. The exit status is 0 if all\n" +
-			"is allowed, else 4. You need the rights describe and describe-configs on the cluster.",
+		Short: "Check whether a user is authorized, and show the deciding ACL",
+		Long: "Evaluate the cluster's ACLs and the settings of one broker as the authorizer does. The exit status\n" +
+			"is 0 if everything is allowed, and 4 otherwise. Requires the describe and describe-configs\n" +
+			"permissions on the cluster.",
 		Example: "  firn acl check alice --operation write --topic orders\n" +
 			"  firn acl check bob --consumer --topic orders --group billing --host 10.0.0.7",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	host := cmd.Flags().String("host", "",
-		"the client's IP `ADDRESS`; without it, rules for single hosts count only if they deny")
+		"the client's IP `ADDRESS`; without it, host-specific ACLs apply only if they deny")
 	selected, brokers := addRightFlags(cmd), cli.AddBrokerFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*verdict, error) {
 		rights, err := selected.rights()
@@ -64,7 +65,7 @@ func checkCommand() *cobra.Command {
 		}
 		address, err := netip.ParseAddr(*host)
 		if err != nil && *host != "" {
-			return nil, cli.UsageError(cmd, fmt.Errorf("--host %q is no IP address", *host))
+			return nil, cli.UsageError(cmd, fmt.Errorf("--host %q is not an IP address", *host))
 		}
 		client, err := brokers.Connect(cmd.Context())
 		if err != nil {
@@ -113,7 +114,7 @@ func readPolicy(client *cli.Session) (*authorizer.Policy, error) {
 			continue
 		}
 		if setting.Sensitive {
-			return nil, fmt.Errorf("the broker hides %s, on which the decision depends: `firn acl list` shows the rules",
+			return nil, fmt.Errorf("the broker hides %s, which the decision depends on: `firn acl list` shows the ACLs",
 				setting.Key)
 		}
 	}

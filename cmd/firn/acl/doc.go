@@ -1,3 +1,3 @@
-// Package acl is `firn acl`: it adds, lists and removes ACLs by Kafka's protocol, and tells which of them decides a
-// request. It has no rules of its own: broker/auth/acl decides, as in a broker.
+// Package acl implements `firn acl`, which adds, lists and removes ACLs through the Kafka protocol, and reports which
+// ACL decides a request. It has no authorization logic: it calls broker/auth/acl, as a broker does.
 package acl

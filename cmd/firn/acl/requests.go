@@ -112,5 +112,5 @@ func outcome(done []access.ACL, failed []error) (*rules, error) {
 	case len(failed) > 0:
 		return nil, failed[0]
 	}
-	return nil, errors.New("there is no such ACL: `firn acl list` shows those there are; mind --prefix, --deny and --host")
+	return nil, errors.New("no such ACL: see `firn acl list`, and check --prefix, --deny and --host")
 }

@@ -32,11 +32,11 @@ type right struct {
 
 func addResourceFlags(cmd *cobra.Command) *selection {
 	s, flags := &selection{}, cmd.Flags()
-	flags.StringArrayVar(&s.topics, "topic", nil, "a topic's `NAME`, or '*' for all; may be repeated")
-	flags.StringArrayVar(&s.groups, "group", nil, "a group's `NAME`, or '*' for all; may be repeated")
+	flags.StringArrayVar(&s.topics, "topic", nil, "topic `NAME`, or '*' for all (repeatable)")
+	flags.StringArrayVar(&s.groups, "group", nil, "group `NAME`, or '*' for all (repeatable)")
 	flags.StringArrayVar(&s.transactionalIDs, "transactional-id", nil,
-		"a transactional `ID`, or '*' for all; may be repeated")
-	flags.BoolVar(&s.cluster, "cluster", false, "the cluster itself")
+		"transactional `ID`, or '*' for all (repeatable)")
+	flags.BoolVar(&s.cluster, "cluster", false, "the cluster resource")
 	return s
 }
 
@@ -56,9 +56,9 @@ func addRightFlags(cmd *cobra.Command) *selection {
 
 func addRuleFlags(cmd *cobra.Command) *selection {
 	s, flags := addRightFlags(cmd), cmd.Flags()
-	flags.BoolVar(&s.prefix, "prefix", false, "the names are prefixes")
-	flags.BoolVar(&s.deny, "deny", false, "rules that deny, which win over all that allow")
-	flags.StringSliceVar(&s.hosts, "host", []string{access.Wildcard}, "IP `ADDRESSES` of the clients, or ranges of them")
+	flags.BoolVar(&s.prefix, "prefix", false, "treat resource names as prefixes")
+	flags.BoolVar(&s.deny, "deny", false, "deny instead of allow; deny rules take precedence")
+	flags.StringSliceVar(&s.hosts, "host", []string{access.Wildcard}, "client IP `ADDRESSES` or ranges")
 	return s
 }
 
@@ -89,11 +89,12 @@ func (s *selection) resources() (resources []access.Resource) {
 func (s *selection) rights() (rights []right, err error) {
 	switch {
 	case len(s.resources()) == 0:
-		return nil, errors.New("on what? give --topic, --group, --transactional-id or --cluster")
+		return nil, errors.New("missing resource: use --topic, --group, --transactional-id or --cluster")
 	case s.producer && len(s.topics) == 0:
-		return nil, errors.New("--producer needs --topic")
+		return nil, errors.New("--producer requires --topic")
 	case s.consumer && (len(s.topics) == 0 || len(s.groups) == 0):
-		return nil, errors.New("--consumer needs --topic and --group; who reads without a group needs --operation read")
+		return nil, errors.New("--consumer requires --topic and --group; for a consumer without a group, use " +
+			"--operation read")
 	}
 	for _, resource := range s.resources() {
 		operations := s.shorthands(resource.Type)
@@ -105,7 +106,7 @@ func (s *selection) rights() (rights []right, err error) {
 			operations = append(operations, operation)
 		}
 		if len(operations) == 0 {
-			return nil, fmt.Errorf("to do what on %s? give --operation, --producer or --consumer", resource)
+			return nil, fmt.Errorf("missing operation for %s: use --operation, --producer or --consumer", resource)
 		}
 		slices.Sort(operations)
 		for _, operation := range slices.Compact(operations) {
@@ -137,7 +138,7 @@ func parseOperation(word string, kind access.ResourceType) (access.Operation, er
 	if operation, err := access.ParseName(word, known); err == nil {
 		return operation, nil
 	}
-	return 0, fmt.Errorf("%q is no operation on a %s: %s are", word, kind, strings.Join(words(known), ", "))
+	return 0, fmt.Errorf("%q is not an operation on a %s: use one of %s", word, kind, strings.Join(words(known), ", "))
 }
 
 // rules are the ACLs that the flags describe, for some users.
@@ -164,7 +165,7 @@ func (s *selection) rules(users []string) (rules []access.ACL, err error) {
 		}
 	}
 	if len(rules) == 0 {
-		return nil, errors.New("--host is empty: give addresses, or leave it out")
+		return nil, errors.New("--host is empty: specify addresses, or omit it")
 	}
 	return rules, err
 }

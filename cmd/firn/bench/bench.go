@@ -24,14 +24,19 @@ import (
 func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "bench",
-		Short: "Measure throughput and latency as the clients of a cluster see them",
-		Long: "Measure throughput and latency as the clients of a Kafka cluster see them.\n\n" +
-			"With --rate, each record is due at a fixed time. Latency counts from that time, even if the client or the\n" +
-			"cluster is late. Without --rate, each client sends as fast as it can. Latency then counts from the call, and\n" +
-			"most of it is the time that records wait in the client's own buffer. Megabytes are 1 000 000 bytes of keys\n" +
-			"and values.\n\n" +
-			"The client needs processor time, too. Before you compare results, run it on another machine or on its own\n" +
-			"cores.",
+		Short: "Measure client throughput and latency",
+		Long: "Measure the throughput and latency that clients get from any Kafka cluster. -f json prints settings\n" +
+			"and results as one object. Values look like real events, so they compress realistically. MB means\n" +
+			"1 000 000 bytes of keys and values.\n\n" +
+			"With --rate, each record is due at a fixed time, and latency counts from that time even if the\n" +
+			"client or the cluster is late. A pause of the cluster therefore counts for every record that had to\n" +
+			"wait. The row \"due to sent\" shows the delay before sending: if it is not small compared with the\n" +
+			"other rows, this process or its machine was the bottleneck, or the buffer was full.\n\n" +
+			"Without --rate, each client sends as fast as it can, and throughput is the result. Latency then\n" +
+			"counts from the produce call, and is mostly time in the client's buffer (--buffer-memory). --linger\n" +
+			"is always part of the latency.\n\n" +
+			"The client needs CPU too: for comparisons, run it on another machine or on dedicated cores. A JVM\n" +
+			"broker needs a much longer --warm-up: about 10 GB of the same traffic on one core.",
 	},
 		produceCommand(),
 		consumeCommand(),
@@ -76,17 +81,17 @@ func (l *loadFlags) addFlags(flags *pflag.FlagSet) {
 	l.SendingFlags.AddFlags(flags)
 	setDefault(flags, "buffer-memory", fmt.Sprint(defaultBuffer))
 	l.recordBytes = 1 << 10
-	flags.VarP(&l.recordBytes, "record-size", "s", "bytes of each record's value")
-	flags.Var(&l.rate, "rate", "what to send a second: 5000 (records), 10MB or 10MiB (of keys and values); "+l.rateHelp)
-	flags.Int64VarP(&l.records, "records", "n", 0, "stop after this many records (0: --duration ends it)")
-	flags.DurationVarP(&l.duration, "duration", "d", 0, "stop after this time (default 10s, unless --records is given)")
-	flags.DurationVar(&l.warmUp, "warm-up", time.Second, "send for this long before the measurement begins")
+	flags.VarP(&l.recordBytes, "record-size", "s", "size of each record's value")
+	flags.Var(&l.rate, "rate", "send rate per second: 5000 (records), 10MB or 10MiB (of keys and values); "+l.rateHelp)
+	flags.Int64VarP(&l.records, "records", "n", 0, "stop after this many records; 0 to run for --duration")
+	flags.DurationVarP(&l.duration, "duration", "d", 0, "stop after this time (default 10s, unless --records is set)")
+	flags.DurationVar(&l.warmUp, "warm-up", time.Second, "send for this long before the measurement starts")
 	flags.IntVar(&l.clients, "clients", 1, "number of clients, which share the rate; each has its own connections")
 	flags.IntVar(&l.inFlight, "in-flight", idempotentInFlight,
-		"requests that a client may send to a broker before an answer; fixed for an idempotent producer")
-	flags.IntVar(&l.keys, "keys", 0, "number of different keys (0: no keys)")
-	flags.Uint64Var(&l.seed, "seed", 1, "seed of the keys and of the values, which look like events")
-	flags.BoolVar(&l.noProgress, "no-progress", false, "show no progress on a terminal")
+		"maximum unacknowledged requests per client and broker; fixed for an idempotent producer")
+	flags.IntVar(&l.keys, "keys", 0, "number of distinct keys; 0 for no keys")
+	flags.Uint64Var(&l.seed, "seed", 1, "random seed for keys and values")
+	flags.BoolVar(&l.noProgress, "no-progress", false, "do not show progress on a terminal")
 }
 
 // setDefault gives a flag another default than the one that its other commands have.
@@ -118,13 +123,13 @@ func (l *loadFlags) check(smallest int) error {
 	case l.duration < 0 || l.warmUp < 0:
 		return errors.New("--duration and --warm-up must not be negative")
 	case l.duration == 0 && l.records == 0:
-		return errors.New("there is no end: give --duration or --records")
+		return errors.New("the run has no end: use --duration or --records")
 	case l.clients < 1 || l.clients > maxClients:
 		return fmt.Errorf("--clients must be between 1 and %d", maxClients)
 	case l.inFlight < 1 || l.inFlight > maxInFlight:
 		return fmt.Errorf("--in-flight must be between 1 and %d", maxInFlight)
 	case l.Idempotent && l.inFlight != idempotentInFlight:
-		return fmt.Errorf("--in-flight needs --idempotent=false: an idempotent producer has %d", idempotentInFlight)
+		return fmt.Errorf("--in-flight requires --idempotent=false: an idempotent producer uses %d", idempotentInFlight)
 	case l.keys < 0 || l.keys > maxKeys:
 		return fmt.Errorf("--keys must be between 0 and %d", maxKeys)
 	}

@@ -35,9 +35,10 @@ func consumeCommand() *cobra.Command {
 	var request benchConsumeRequest
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Read a topic as fast as possible, and measure throughput",
-		Long: "Read a topic without a group, and measure throughput, including the time to connect. The command reads\n" +
-			"from the offsets of -o to the ends that the partitions have when it starts. It decodes records and drops them.",
+		Short: "Measure consumer throughput",
+		Long: "Read a topic as fast as possible without a group, and measure throughput, including the time to\n" +
+			"connect. The command reads from -o to the end offsets that the partitions have when it starts.\n" +
+			"Records are decoded and discarded.",
 		Example: "  firn bench produce --keep && firn topic list firn-bench-\n" +
 			"  firn bench consume flights --clients 4\n" +
 			"  firn bench consume flights -o @-1h -n 1000000 -f json",
@@ -56,19 +57,19 @@ func consumeCommand() *cobra.Command {
 
 func (r *benchConsumeRequest) addFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&r.Offset, "offset", "o", "start", records.OffsetRangeHelp)
-	flags.Int32SliceVarP(&r.Partitions, "partitions", "p", nil, "read these partitions only")
-	flags.Int64VarP(&r.Limit, "records", "n", 0, "stop after this many records (0: at the end)")
-	flags.DurationVarP(&r.duration, "duration", "d", 0, "stop after this time (0: at the end)")
+	flags.Int32SliceVarP(&r.Partitions, "partitions", "p", nil, "read only these partitions")
+	flags.Int64VarP(&r.Limit, "records", "n", 0, "stop after this many records; 0 to read to the end")
+	flags.DurationVarP(&r.duration, "duration", "d", 0, "stop after this time; 0 to read to the end")
 	r.Isolation.AddFlag(flags)
 	flags.IntVar(&r.clients, "clients", 1,
-		"number of clients, which share the partitions; each has its own connections; no more than partitions")
+		"number of clients, at most one per partition; each has its own connections")
 	r.maxBytes, r.partitionBytes, r.minBytes = 50<<20, 1<<20, 1
-	flags.Var(&r.maxBytes, "fetch-max-bytes", "most bytes that a broker sends for a fetch")
-	flags.Var(&r.partitionBytes, "fetch-partition-bytes", "most bytes of one partition among them")
-	flags.Var(&r.minBytes, "fetch-min-bytes", "least bytes that a broker sends before --fetch-max-wait is over")
+	flags.Var(&r.maxBytes, "fetch-max-bytes", "maximum bytes per fetch response")
+	flags.Var(&r.partitionBytes, "fetch-partition-bytes", "maximum bytes per partition in a fetch response")
+	flags.Var(&r.minBytes, "fetch-min-bytes", "minimum bytes per fetch response, until --fetch-max-wait expires")
 	flags.DurationVar(&r.maxWait, "fetch-max-wait", consume.FetchMaxWait,
 		"how long a broker may wait for --fetch-min-bytes")
-	flags.BoolVar(&r.NoProgress, "no-progress", false, "show no progress on a terminal")
+	flags.BoolVar(&r.NoProgress, "no-progress", false, "do not show progress on a terminal")
 }
 
 // check is for what needs no cluster.
@@ -125,8 +126,8 @@ func deal(spans consume.TopicSpans, shares int) []consume.TopicSpans {
 
 // These end a reading that has done what was asked for.
 var (
-	errTimeUp = errors.New("--duration is over")
-	errEnough = errors.New("--records are read")
+	errTimeUp = errors.New("--duration elapsed")
+	errEnough = errors.New("--records reached")
 )
 
 // benchReading is a measured reading under way.

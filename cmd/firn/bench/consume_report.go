@@ -73,8 +73,9 @@ func (b *benchReading) result(settings consumeSettings) *Consumed {
 // WriteText prints the result for people.
 func (b *Consumed) WriteText(w io.Writer) error {
 	s := &b.Settings
-	_, err := fmt.Fprintf(w, "%s of %s from %s, %s, fetches of up to %s, %s of a partition\nconsumed %s\n"+
-		"the first record after %.3f ms\n", cli.Counted(s.Partitions, "partition"), s.Topic, s.Offset,
+	_, err := fmt.Fprintf(w, "%s of %s from %s, %s, fetches of up to %s, %s per partition\n"+
+		"consumed %s\n"+
+		"first record after %.3f ms\n", cli.Counted(s.Partitions, "partition"), s.Topic, s.Offset,
 		cli.Counted(s.Clients, "client"), cli.ByteSize(s.FetchMaxBytes), cli.ByteSize(s.FetchPartitionBytes),
 		b.Results.text(), b.Results.FirstRecordMs)
 	return err

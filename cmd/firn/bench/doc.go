@@ -1,3 +1,3 @@
-// Package bench is the command `firn bench`: it measures throughput and latency as the clients of any Kafka cluster see
-// them. Package load below it produces and measures; this one makes clients and topics, and prints.
+// Package bench implements `firn bench`, which measures the throughput and latency that clients get from any Kafka
+// cluster. It creates the clients and topics and prints the results; package load generates the load and measures.
 package bench

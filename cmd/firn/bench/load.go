@@ -25,13 +25,15 @@ type loadRequest struct {
 }
 
 func produceCommand() *cobra.Command {
-	request := loadRequest{loadFlags: loadFlags{rateHelp: "0: as fast as possible"}}
+	request := loadRequest{loadFlags: loadFlags{rateHelp: "0 for unlimited"}}
 	cmd := &cobra.Command{
 		Use:   "produce [TOPIC]",
-		Short: "Produce, and measure throughput and the latency of acknowledgements",
-		Long: "Produce records, and measure throughput and the latency of acknowledgements. Without TOPIC, the command\n" +
-			"creates a topic and deletes it at the end. The exit status is 0 only if the cluster acknowledged every record\n" +
-			"that was due. If you interrupt the command, it prints the results up to then.",
+		Short: "Measure producer throughput and acknowledgement latency",
+		Long: "Produce records, and measure throughput and acknowledgement latency. Without TOPIC, the command\n" +
+			"creates a topic firn-bench-… and deletes it at the end.\n\n" +
+			"The exit status is 0 only if the cluster acknowledged every record that was due. A record still\n" +
+			"unsent one second after --duration is reported as not sent. If you interrupt the command, it prints\n" +
+			"the results so far.",
 		Example: "  firn bench produce\n" +
 			"  firn bench produce --rate 10MB --record-size 1k --acks all --partitions 4 --clients 2\n" +
 			"  firn bench produce -n 1000000 -s 100 --compression zstd --batch-size 128k -f json\n" +
@@ -52,12 +54,13 @@ func endToEndCommand() *cobra.Command {
 	request := loadRequest{loadFlags: loadFlags{rateHelp: "must be positive"}}
 	cmd := &cobra.Command{
 		Use:   "e2e [TOPIC]",
-		Short: "Measure the latency from the time at which a record is due until a consumer has it",
-		Long: "Produce at a fixed rate, receive the same records in this process, and measure the latency from the time\n" +
-			"at which a record was due until its receipt. The command counts each record. The exit status is 0 only if every\n" +
-			"record was acknowledged and received, and only once if the producer is idempotent.\n\n" +
-			"Without TOPIC, the command creates a topic and deletes it at the end. In a topic that exists, it ignores the\n" +
-			"records of other producers. It runs as many consumers as producers, but no more than partitions.",
+		Short: "Measure end-to-end latency from producer to consumer",
+		Long: "Produce at a fixed rate, consume the same records in this process, and measure the latency from the\n" +
+			"time a record was due until it is received. The exit status is 0 only if every record was\n" +
+			"acknowledged and received, and received only once if the producer is idempotent.\n\n" +
+			"Without TOPIC, the command creates a topic firn-bench-… and deletes it at the end. In an existing\n" +
+			"topic, it ignores records of other producers. It runs as many consumers as producers, but at most\n" +
+			"one per partition.",
 		Example: "  firn bench e2e --rate 10MB\n" +
 			"  firn bench e2e --rate 2000 --linger 0s --acks 1 -d 1m -f json",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
@@ -67,7 +70,7 @@ func endToEndCommand() *cobra.Command {
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*EndToEnd, error) {
 		options, err := request.check(cmd, args, load.StampBytes)
 		if err == nil && request.rate.value == 0 {
-			err = errors.New("--rate must be positive: end to end is measured at a fixed rate")
+			err = errors.New("--rate must be positive: end-to-end latency is measured at a fixed rate")
 		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)

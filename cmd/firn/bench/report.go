@@ -65,7 +65,7 @@ func (s *loadSettings) text() string {
 		s.RecordSizeBytes, plural(int64(s.Partitions), "partition"), plural(int64(s.Clients), "client"), s.Acks,
 		s.Compression, s.BatchSizeBytes, s.LingerMs)
 	if s.Loop == "closed" {
-		return text + ", as fast as it goes"
+		return text + ", unlimited rate"
 	}
 	return text + fmt.Sprintf(", %s records/s due (%.2f MB/s)", strconv.FormatFloat(s.RateRecordsPerSecond, 'f', -1, 64),
 		s.RateMegabytesPerSecond)
@@ -152,9 +152,9 @@ func newSendingResults(p *load.Produced) sendingResults {
 func (r *sendingResults) failure(first error) error {
 	switch {
 	case r.Failed > 0:
-		return fmt.Errorf("%s failed, the first with: %w", cli.Counted(int(r.Failed), "record"), first)
+		return fmt.Errorf("%s failed, first error: %w", cli.Counted(int(r.Failed), "record"), first)
 	case r.Unsent > 0:
-		return fmt.Errorf("%s could not be sent in time: the cluster, or this client, is slower than --rate",
+		return fmt.Errorf("%s could not be sent in time: the cluster or this client is slower than --rate",
 			cli.Counted(int(r.Unsent), "record"))
 	}
 	return nil
@@ -166,7 +166,7 @@ func (r *sendingResults) note() string {
 	for _, what := range []struct {
 		count int64
 		text  string
-	}{{r.Failed, "failed"}, {r.Unknown, "without an answer"}, {r.Unsent, "not sent"}} {
+	}{{r.Failed, "failed"}, {r.Unknown, "unacknowledged"}, {r.Unsent, "not sent"}} {
 		if what.count > 0 {
 			notes = append(notes, fmt.Sprintf(", %d %s", what.count, what.text))
 		}
@@ -225,7 +225,7 @@ func (b *EndToEnd) WriteText(w io.Writer) error {
 // failure is why a run is none that was asked for. What an idempotent producer has sent may not come twice.
 func (b *EndToEnd) failure(first error) error {
 	if b.Results.Lost > 0 {
-		return fmt.Errorf("%s acknowledged and not received", cli.Counted(int(b.Results.Lost), "record"))
+		return fmt.Errorf("%s acknowledged but not received", cli.Counted(int(b.Results.Lost), "record"))
 	}
 	if b.Results.Duplicates > 0 && b.Settings.Idempotent {
 		return fmt.Errorf("%s received twice", cli.Counted(int(b.Results.Duplicates), "record"))

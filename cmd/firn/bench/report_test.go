@@ -19,10 +19,10 @@ func TestWhatIsNoneOfARunThatWasAskedFor(t *testing.T) {
 		want       string
 	}{
 		{endToEndResults{}, true, ""},
-		{endToEndResults{Lost: 2}, false, "2 records acknowledged and not received"},
+		{endToEndResults{Lost: 2}, false, "2 records acknowledged but not received"},
 		{endToEndResults{Duplicates: 1}, false, ""},
 		{endToEndResults{Duplicates: 1}, true, "1 record received twice"},
-		{endToEndResults{sendingResults: sendingResults{Failed: 3}}, true, "3 records failed, the first with: no room"},
+		{endToEndResults{sendingResults: sendingResults{Failed: 3}}, true, "3 records failed, first error: no room"},
 		{endToEndResults{sendingResults: sendingResults{Unsent: 3}}, true, "3 records could not be sent in time"},
 	} {
 		b := EndToEnd{Settings: loadSettings{Idempotent: test.idempotent}, Results: test.results}

@@ -37,10 +37,11 @@ type benchTopic struct {
 
 func (b *benchTopic) addFlags(flags *pflag.FlagSet) {
 	flags.Int32VarP(&b.partitions, "partitions", "p", 1,
-		"partitions of the topic that the command creates; -1: the cluster's default")
-	flags.Int16VarP(&b.replicas, "replicas", "r", -1, "replicas of that topic; -1: the cluster's default")
-	flags.StringArrayVarP(&b.settings, "config", "c", nil, "setting KEY=VALUE of that topic (repeatable)")
-	flags.BoolVar(&b.keep, "keep", false, "keep that topic at the end")
+		"partitions of the topic that the command creates; -1 for the cluster's default")
+	flags.Int16VarP(&b.replicas, "replicas", "r", -1,
+		"replication factor of the created topic; -1 for the cluster's default")
+	flags.StringArrayVarP(&b.settings, "config", "c", nil, "setting KEY=VALUE of the created topic (repeatable)")
+	flags.BoolVar(&b.keep, "keep", false, "do not delete the created topic at the end")
 }
 
 // settle takes the command's argument. What is said about a new topic must not be said about one that is there.
@@ -53,7 +54,7 @@ func (b *benchTopic) settle(cmd *cobra.Command, args []string, now time.Time) er
 	b.name = args[0]
 	for _, flag := range []string{"partitions", "replicas", "config", "keep"} {
 		if cmd.Flags().Changed(flag) {
-			return fmt.Errorf("--%s is for a topic that is made for the run, and %s was named", flag, b.name)
+			return fmt.Errorf("--%s applies only to a topic created for the run, but %s was specified", flag, b.name)
 		}
 	}
 	return nil
@@ -93,7 +94,7 @@ func (b *benchTopic) remove(client *cli.Session) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(client.Ctx), deletePatience)
 	defer stop()
 	if err := topic.Delete(ctx, client.Admin, b.name); err != nil {
-		return fmt.Errorf("remove the topic %s, which was made for this: %w", b.name, err)
+		return fmt.Errorf("delete the benchmark topic %s: %w", b.name, err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // Command is `firn broker`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "broker", Short: "List brokers, empty them and take them out"},
+	return cli.CommandGroup(&cobra.Command{Use: "broker", Short: "List, drain and unregister brokers"},
 		listCommand(), drainCommand(), unregisterCommand())
 }
 
@@ -22,7 +22,7 @@ func parseIDs(cmd *cobra.Command, args []string) (ids []kafka.BrokerID, err erro
 	for _, arg := range args {
 		id, err := strconv.ParseUint(arg, 10, 31)
 		if err != nil {
-			return nil, cli.UsageError(cmd, fmt.Errorf("%q is not the id of a broker: `firn broker list` shows them", arg))
+			return nil, cli.UsageError(cmd, fmt.Errorf("%q is not a broker id: see `firn broker list`", arg))
 		}
 		ids = append(ids, kafka.BrokerID(id))
 	}

@@ -1,3 +1,3 @@
-// Package broker is `firn broker`: it lists the brokers of a cluster, empties one, and has the cluster forget it. The
-// moves are those of package reassign.
+// Package broker implements `firn broker`, which lists, drains and unregisters brokers. It uses package reassign for
+// the reassignments.
 package broker

@@ -32,22 +32,23 @@ type drain struct {
 func drainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain ID…",
-		Short: "Move all replicas of brokers to the others",
-		Long: "Move all replicas of brokers to the others, within a throttle, and wait for that. A broker may be dead, if\n" +
-			"others have its partitions. It gets no new replicas until it is unregistered, or you give --undo.\n\n" +
-			"If you interrupt the command, the moves that have begun go on. Run it again for the rest.",
+		Short: "Reassign all replicas of brokers to the other brokers",
+		Long: "Reassign all replicas of brokers to the other brokers, with a throttle, and wait for completion. A\n" +
+			"broker may be down if its partitions have replicas elsewhere. It gets no new replicas until it is\n" +
+			"unregistered or you use --undo.\n\n" +
+			"If you interrupt the command, reassignments in progress continue. Run it again for the rest.",
 		Example: "  firn broker drain 4 --dry-run\n  firn broker drain 4 --throttle 100MiB",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	d := &drain{Flags: reassign.AddFlags(cmd)}
-	cmd.Flags().BoolVar(&d.dryRun, "dry-run", false, "show what would move, but change nothing")
-	cmd.Flags().BoolVar(&d.undo, "undo", false, "let the brokers get replicas again; nothing is moved")
+	cmd.Flags().BoolVar(&d.dryRun, "dry-run", false, "show the plan without changing anything")
+	cmd.Flags().BoolVar(&d.undo, "undo", false, "allow new replicas on the brokers again; nothing is reassigned")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (result *drained, err error) {
 		if d.ids, err = parseIDs(cmd, args); err != nil {
 			return nil, err
 		}
 		if d.dryRun && d.undo {
-			return nil, cli.UsageError(cmd, errors.New("--undo moves nothing: leave out --dry-run"))
+			return nil, cli.UsageError(cmd, errors.New("--undo reassigns nothing: omit --dry-run"))
 		}
 		client, err := d.Connect(cmd)
 		if err != nil {
@@ -113,7 +114,7 @@ func (d *drain) run(client *reassign.Client) (*drained, error) {
 			return result, nil
 		}
 	}
-	return result, errors.New("replicas keep coming to the brokers: somebody places partitions there by hand")
+	return result, errors.New("new replicas keep appearing on the brokers: partitions are being assigned to them manually")
 }
 
 // first is plan for brokers that must exist. One that is forgotten does, as long as partitions name it.
@@ -125,7 +126,7 @@ func (d *drain) first(s *reassign.Survey) (*reassign.Work, error) {
 		}
 	}
 	if !slices.ContainsFunc(s.Registered, func(b reassign.Broker) bool { return d.role(b) == balance.Open }) {
-		return nil, errors.New("no other broker could take the replicas: add one first, or start one that is away")
+		return nil, errors.New("no other broker can take the replicas: add a broker first, or start one that is down")
 	}
 	return d.plan(s)
 }
@@ -155,7 +156,7 @@ func (d *drained) WriteText(w io.Writer) (err error) {
 	for _, id := range d.Brokers {
 		switch d.Status {
 		case "open":
-			_, err = fmt.Fprintf(w, "Broker %d gets replicas again: `firn reassign execute` gives it its share\n", id)
+			_, err = fmt.Fprintf(w, "Broker %d accepts replicas again: run `firn reassign execute` to rebalance\n", id)
 		case "drained":
 			_, err = fmt.Fprintf(w, "Broker %d is empty. To remove it, stop it and run `firn broker unregister %[1]d`\n", id)
 		}

@@ -31,7 +31,7 @@ type listedBroker struct {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the brokers with their load, also those that are away",
+		Short: "List brokers and their load, including brokers that are down",
 		Args:  cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -78,7 +78,7 @@ func (l *brokerList) WriteText(w io.Writer) error {
 }
 
 func (b listedBroker) state() string {
-	state := "away"
+	state := "down"
 	if b.Serving {
 		state = "serving"
 	}

@@ -20,10 +20,10 @@ type unregistered struct {
 }
 
 func (u *unregistered) WriteText(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "Broker %d is unregistered. If its node voted, run `firn cluster remove-voter %[1]d`\n",
+	_, err := fmt.Fprintf(w, "Broker %d is unregistered. If its node was a voter, run `firn cluster remove-voter %[1]d`\n",
 		u.Broker)
 	if u.Replicas > 0 {
-		_, err = fmt.Fprintf(w, "note: `firn broker drain %d` copies its %s to others\n", u.Broker,
+		_, err = fmt.Fprintf(w, "note: `firn broker drain %d` re-replicates its %s to other brokers\n", u.Broker,
 			cli.Counted(u.Replicas, "replica"))
 	}
 	return err
@@ -32,14 +32,15 @@ func (u *unregistered) WriteText(w io.Writer) error {
 func unregisterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unregister ID",
-		Short: "Have the cluster forget a broker that is empty and stopped",
-		Long: "Have the cluster forget a broker. Drain it and stop it first. If it starts again, it joins anew.\n" +
-			"A node that votes on the metadata also needs `firn cluster remove-voter`.",
+		Short: "Remove an empty, stopped broker from the cluster",
+		Long: "Remove a broker from the cluster's metadata. Drain it and stop it first. If it starts again, it\n" +
+			"registers as a new broker. A node that is a quorum voter also needs `firn cluster remove-voter`.",
 		Example: "  firn broker unregister 4",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
-	force := cmd.Flags().Bool("force", false, "also if it has replicas, which their partitions then lack")
+	force := cmd.Flags().Bool("force", false,
+		"unregister the broker even if it has replicas; their partitions become under-replicated")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*unregistered, error) {
 		ids, err := parseIDs(cmd, args)
 		if err != nil {
@@ -60,7 +61,7 @@ func unregisterCommand() *cobra.Command {
 			return nil, reassign.NoBroker(id)
 		case *force:
 		case held > 0:
-			return nil, fmt.Errorf("broker %d has %s: run `firn broker drain %[1]d` first, or give --force", id,
+			return nil, fmt.Errorf("broker %d has %s: run `firn broker drain %[1]d` first, or use --force", id,
 				cli.Counted(held, "replica"))
 		case survey.Hidden != nil:
 			return nil, survey.Hidden

@@ -65,7 +65,7 @@ func AddBrokerFlag(cmd *cobra.Command) *BrokerFlag {
 	flag := &BrokerFlag{command: cmd, config: config, Patience: unreachablePatience}
 	config.brokers = flag
 	cmd.Flags().StringSliceVarP(&flag.Addresses, "brokers", "b", nil,
-		"addresses of the cluster, HOST:PORT,… (default $FIRN_BROKERS, $KAFKA_BROKERS or "+defaultBroker+")")
+		"bootstrap brokers as HOST:PORT,… (default $FIRN_BROKERS, $KAFKA_BROKERS or "+defaultBroker+")")
 	return flag
 }
 
@@ -102,23 +102,23 @@ func (f *BrokerFlag) named() bool {
 
 func withPort(address string) (string, error) {
 	if address == "" {
-		return "", errors.New("a broker's address is empty: give -b HOST:PORT")
+		return "", errors.New("empty broker address: use -b HOST:PORT")
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		// The one fault that is no mistake is a missing port, which IPv6 addresses hide among their colons.
 		host, port = strings.Trim(address, "[]"), defaultPort
 		if strings.Contains(host, ":") && net.ParseIP(host) == nil {
-			return "", fmt.Errorf("%q is not an address: give -b HOST:PORT", address)
+			return "", fmt.Errorf("%q is not an address: use -b HOST:PORT", address)
 		}
 		if last := strings.LastIndexByte(host, ':'); address[0] != '[' && net.ParseIP(host[:max(last, 0)]) != nil &&
 			len(host)-last > len(":999") && isPort(host[last+1:]) {
-			return "", fmt.Errorf("%q can be read in two ways: give -b '[%s]:%s' or -b '[%s]'", address, host[:last],
+			return "", fmt.Errorf("%q is ambiguous: use -b '[%s]:%s' or -b '[%s]'", address, host[:last],
 				host[last+1:], host)
 		}
 	}
 	if !isPort(port) {
-		return "", fmt.Errorf("%q has no port between 1 and 65535: give -b HOST:PORT", address)
+		return "", fmt.Errorf("%q has no port between 1 and 65535: use -b HOST:PORT", address)
 	}
 	if host == "" {
 		host = "127.0.0.1"
@@ -251,15 +251,15 @@ func unreachable(cfg *clientconfig.Config, seeds []string, err error) error {
 	var lookup *net.DNSError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("cannot reach a broker at %s: connection refused; is `firn serve` running, or give -b HOST:PORT",
+		return fmt.Errorf("cannot reach a broker at %s: connection refused; start `firn serve`, or use -b HOST:PORT",
 			where)
 	case errors.As(err, &lookup):
 		return fmt.Errorf("cannot reach a broker at %s: the name %s does not resolve; check -b HOST:PORT",
 			where, lookup.Name)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("no broker at %s answered in time; check -b HOST:PORT and what lies between", where)
+		return fmt.Errorf("no broker at %s responded in time; check -b HOST:PORT and the network", where)
 	}
-	return fmt.Errorf("cannot talk to a broker at %s: %w; check that it is Kafka's port (-b HOST:PORT)",
+	return fmt.Errorf("cannot connect to a broker at %s: %w; check that this is the Kafka port (-b HOST:PORT)",
 		where, err)
 }
 

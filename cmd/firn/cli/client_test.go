@@ -23,9 +23,9 @@ func TestBrokerAddresses(t *testing.T) {
 		{name: "a port alone is this machine's", flags: []string{":9093"}, want: "127.0.0.1:9093"},
 		{name: "an address of IPv6 whose end is no port", flags: []string{"2001:db8::1", "fe80::1:2", "[::1:9092]"},
 			want: "[2001:db8::1]:9092 [fe80::1:2]:9092 [::1:9092]:9092"},
-		{name: "an address of IPv6 that may have a port", flags: []string{"::1:9092"}, failed: "can be read in two ways"},
+		{name: "an address of IPv6 that may have a port", flags: []string{"::1:9092"}, failed: "is ambiguous"},
 		{name: "too many colons", flags: []string{"a:1:2"}, failed: "is not an address"},
-		{name: "an empty address", flags: []string{""}, failed: "is empty"},
+		{name: "an empty address", flags: []string{""}, failed: "empty broker address"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("FIRN_BROKERS", test.firn)

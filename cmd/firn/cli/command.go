@@ -18,7 +18,7 @@ func CommandGroup(cmd *cobra.Command, children ...*cobra.Command) *cobra.Command
 			if err := cmd.Help(); err != nil {
 				return err
 			}
-			return UsageError(cmd, errors.New("a command is missing"))
+			return UsageError(cmd, errors.New("missing command"))
 		}
 		message := fmt.Sprintf("unknown command %q", args[0])
 		if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {

@@ -41,7 +41,7 @@ func addConfigFlag(cmd *cobra.Command) *configFlag {
 		return cfg, nil
 	})
 	cmd.Flags().Var(flag, configFlagName,
-		"`FILE` with Kafka's client properties, for TLS and the login (default $FIRN_COMMAND_CONFIG)")
+		"`FILE` with Kafka client properties for TLS and authentication (default $FIRN_COMMAND_CONFIG)")
 	return flag
 }
 

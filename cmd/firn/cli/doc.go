@@ -1,5 +1,5 @@
-// Package cli holds what the commands of firn have in common: the connection to a cluster, results as text or JSON,
-// errors and exit statuses, progress on a terminal, and flags that mean the same everywhere.
+// Package cli contains the code that firn's commands share: cluster connections, text and JSON output, errors and exit
+// statuses, progress on a terminal, and common flags.
 //
 // Every command imports it; it imports no command.
 package cli

@@ -57,9 +57,9 @@ func Failures(noun string, total int, failed []error) error {
 	case total == 1:
 		return soleError{failed[0]}
 	case len(failed) == total:
-		return fmt.Errorf("all %d %ss failed, the first with: %w", total, noun, failed[0])
+		return fmt.Errorf("all %d %ss failed, first error: %w", total, noun, failed[0])
 	}
-	return partialError{fmt.Errorf("%d of %d %ss failed, the first with: %w", len(failed), total, noun, failed[0])}
+	return partialError{fmt.Errorf("%d of %d %ss failed, first error: %w", len(failed), total, noun, failed[0])}
 }
 
 // ExitStatus is the status with which the process ends after err.
@@ -129,7 +129,7 @@ func ErrorLine(ctx context.Context, err error) string {
 // adviceFor is what to do about the Kafka errors that people meet first.
 func adviceFor(err error) string {
 	if strings.Contains(err.Error(), "unable to dial") && errors.Is(err, syscall.ECONNREFUSED) { // kgo's words
-		return "if that broker has just died, others take over in a few seconds: try again"
+		return "if that broker has just failed, others take over within a few seconds: try again"
 	}
 	var code *kerr.Error
 	if !errors.As(err, &code) {
@@ -137,34 +137,34 @@ func adviceFor(err error) string {
 	}
 	switch code.Code {
 	case kerr.UnknownTopicOrPartition.Code:
-		return "`firn topic list` shows the topics there are, `firn topic create` makes one"
+		return "`firn topic list` lists the topics, `firn topic create` creates one"
 	case kerr.LeaderNotAvailable.Code:
-		return "no broker with all records of the partition runs, or it has just begun: `firn topic describe` shows which"
+		return "no in-sync replica of the partition is up, or its leader is still starting: see `firn topic describe`"
 	case kerr.CoordinatorNotAvailable.Code:
-		return "the broker that coordinates it does not run, or has just begun: `firn cluster status` shows who is heard"
+		return "the coordinator is down or still starting: see `firn cluster status`"
 	case kerr.TopicAlreadyExists.Code:
-		return "--if-not-exists accepts that, `firn topic alter` changes its settings"
+		return "use --if-not-exists to ignore this, or `firn topic alter` to change its settings"
 	case kerr.MessageTooLarge.Code:
 		return "raise the topic's max.message.bytes with `firn topic alter`, or send smaller records"
 	case kerr.InvalidReplicationFactor.Code:
-		return "-r asks for another number of replicas"
+		return "choose another replication factor with -r"
 	case kerr.NotEnoughReplicas.Code, kerr.NotEnoughReplicasAfterAppend.Code:
-		return "`firn topic describe` shows which replicas are in sync: start the brokers of the others, or accept " +
-			"fewer copies with `firn topic alter TOPIC -c min.insync.replicas=N`"
+		return "`firn topic describe` shows the ISR: start the brokers of the missing replicas, or lower the minimum with " +
+			"`firn topic alter TOPIC -c min.insync.replicas=N`"
 	case kerr.OffsetOutOfRange.Code:
-		return "`firn topic describe` shows the offsets there are"
+		return "`firn topic describe` shows the start and end offsets"
 	case kerr.GroupIDNotFound.Code:
-		return "`firn group list` shows the groups there are"
+		return "`firn group list` lists the groups"
 	case kerr.NonEmptyGroup.Code:
-		return "stop its members first: `firn group describe` shows who they are"
+		return "stop its members first: `firn group describe` lists them"
 	case kerr.GroupSubscribedToTopic.Code:
-		return "members of the group read this topic: stop them first"
+		return "members of the group are subscribed to this topic: stop them first"
 	case kerr.TransactionalIDNotFound.Code:
-		return "`firn txn list` shows the transactional ids there are"
+		return "`firn txn list` lists the transactional ids"
 	case kerr.ProducerFenced.Code, kerr.InvalidProducerEpoch.Code:
 		return "another producer has taken over the transactional id, or its transaction has timed out"
 	case kerr.InvalidRecord.Code:
-		return "`firn topic describe` shows what the topic demands of records"
+		return "`firn topic describe` shows the topic settings that records must satisfy"
 	}
 	return securityAdvice(code)
 }

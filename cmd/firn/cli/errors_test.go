@@ -20,8 +20,8 @@ func TestTheNextStepOfAnError(t *testing.T) {
 		{KafkaError(kerr.MessageTooLarge, "too large."), "MESSAGE_TOO_LARGE: too large; " +
 			"raise the topic's max.message.bytes with `firn topic alter`, or send smaller records"},
 		{kerr.LeaderNotAvailable, "LEADER_NOT_AVAILABLE: There is no leader for this topic-partition as we are in the middle of " +
-			"a leadership election; no broker with all records of the partition runs, or it has just begun: `firn topic describe` " +
-			"shows which"},
+			"a leadership election; no in-sync replica of the partition is up, or its leader is still starting: " +
+			"see `firn topic describe`"},
 	} {
 		if got := ErrorLine(t.Context(), test.err); got != test.want {
 			t.Errorf("%v is printed as %q, want %q", test.err, got, test.want)

@@ -31,7 +31,7 @@ type HTTPFlag struct {
 func AddHTTPFlag(cmd *cobra.Command) *HTTPFlag {
 	flag := AddNodeFlag(cmd)
 	flag.brokers = AddBrokerFlag(cmd)
-	cmd.Flags().Lookup("http").Usage += "; with -b, the brokers say where it is"
+	cmd.Flags().Lookup("http").Usage += "; with -b, it is discovered from the brokers"
 	return flag
 }
 
@@ -49,7 +49,7 @@ func (f *HTTPFlag) Set(address string) error {
 		address = "http://" + address
 	}
 	if _, err := url.Parse(address); err != nil {
-		return errors.New("give HOST:PORT, an address of IPv6 in brackets")
+		return errors.New("use HOST:PORT, with an IPv6 address in brackets")
 	}
 	return nil
 }

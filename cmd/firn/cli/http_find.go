@@ -22,7 +22,7 @@ const (
 	maxAskedForHTTP = 6
 )
 
-var errNoListener = errors.New("no broker says where firn's HTTP listener is: give --http HOST:PORT")
+var errNoListener = errors.New("no broker advertises firn's HTTP listener: use --http HOST:PORT")
 
 // foundListener is what a cluster has said of an HTTP listener.
 type foundListener struct {
@@ -53,7 +53,7 @@ func findListener(client *Session, cfg *clientconfig.Config) (found foundListene
 		case told.Address != "":
 			return told, nil
 		case told.Problem != "" && problem == nil:
-			problem = fmt.Errorf("the broker answers, but %s; --http HOST:PORT names another way to it", told.Problem)
+			problem = fmt.Errorf("the broker is reachable, but %s; use --http HOST:PORT to give another address", told.Problem)
 		}
 		if answered {
 			found.cluster = told.cluster

@@ -19,7 +19,8 @@ const (
 // AddFlag adds --isolation, read_uncommitted by default.
 func (i *IsolationFlag) AddFlag(flags *pflag.FlagSet) {
 	*i = readUncommitted
-	flags.Var(i, "isolation", "read_committed leaves out records of aborted and of open transactions")
+	flags.Var(i, "isolation",
+		"isolation level: read_uncommitted, or read_committed to skip records of aborted and open transactions")
 }
 
 // Level is the setting in kgo's terms.
@@ -37,7 +38,7 @@ func (i *IsolationFlag) Set(text string) error {
 		*i = isolation
 		return nil
 	}
-	return fmt.Errorf("unknown isolation %q: %s and %s are known", text, ReadCommitted, readUncommitted)
+	return fmt.Errorf("unknown isolation %q: use %s or %s", text, ReadCommitted, readUncommitted)
 }
 
 // String implements pflag.Value.

@@ -32,7 +32,7 @@ type result[T any] interface {
 // with an error, since part of the work may have been done; nil prints nothing.
 func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command, []string) (R, error)) *cobra.Command {
 	format := cmd.Flags().StringP("format", "f", FormatText,
-		"output format: text, json, or help for the fields of the JSON")
+		"output format: text or json; help lists the JSON fields")
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if *format == FormatHelp || checkArgs == nil {
@@ -72,7 +72,7 @@ func CheckFormat(cmd *cobra.Command, format string, known ...string) error {
 	if slices.Contains(known, format) {
 		return nil
 	}
-	return UsageError(cmd, fmt.Errorf("unknown format %q: %s are known", format, strings.Join(known, ", ")))
+	return UsageError(cmd, fmt.Errorf("unknown format %q: use one of %s", format, strings.Join(known, ", ")))
 }
 
 // CompleteFormat offers the formats that a command knows.

@@ -41,9 +41,9 @@ func ReadPassword(cmd *cobra.Command, name string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("read the password: %w", err)
 	case password == "":
-		return "", errors.New("the password is empty: type it, pipe it in, or give --password-file FILE")
+		return "", errors.New("the password is empty: type it, pipe it in, or use --password-file FILE")
 	case len(data) > maxPasswordBytes || strings.ContainsAny(password, "\r\n\x00") || !utf8.ValidString(password):
-		return "", fmt.Errorf("a password is one line of UTF-8, of at most %d bytes", maxPasswordBytes)
+		return "", fmt.Errorf("a password must be one line of UTF-8, at most %d bytes long", maxPasswordBytes)
 	default:
 		return password, nil
 	}
@@ -53,7 +53,7 @@ func ReadPassword(cmd *cobra.Command, name string) (string, error) {
 func askPassword(keys *os.File, screen io.Writer) (password string, err error) {
 	before, err := term.MakeRaw(int(keys.Fd()))
 	if err != nil {
-		return "", fmt.Errorf("ask for the password: %w", err)
+		return "", fmt.Errorf("prompt for the password: %w", err)
 	}
 	defer func() { err = errors.Join(err, term.Restore(int(keys.Fd()), before)) }()
 	terminal := term.NewTerminal(struct {
@@ -66,11 +66,11 @@ func askPassword(keys *os.File, screen io.Writer) (password string, err error) {
 			fmt.Fprint(screen, "\r\n")
 			return "", errors.New("interrupted")
 		} else if err != nil {
-			return "", fmt.Errorf("ask for the password: %w", err)
+			return "", fmt.Errorf("prompt for the password: %w", err)
 		}
 	}
 	if typed[0] != typed[1] {
-		return "", errors.New("the two passwords differ")
+		return "", errors.New("the passwords do not match")
 	}
 	return typed[0], nil
 }

@@ -22,7 +22,7 @@ func notLetIn(cfg *clientconfig.Config, where string, err error) error {
 		return err
 	}
 	if advice := certificateAdvice(err); advice != "" {
-		return fmt.Errorf("no TLS with the broker at %s: %w; %s", where, err, advice)
+		return fmt.Errorf("TLS handshake with the broker at %s failed: %w; %s", where, err, advice)
 	}
 	if cfg.Login != nil {
 		if refused := refusedLogin(cfg.Login, where, err); refused != nil {
@@ -30,7 +30,7 @@ func notLetIn(cfg *clientconfig.Config, where string, err error) error {
 		}
 	}
 	if advice := protocolAdvice(cfg, err); advice != "" {
-		return fmt.Errorf("cannot talk to a broker at %s: it has closed the connection; %s", where, advice)
+		return fmt.Errorf("cannot connect to a broker at %s: it closed the connection; %s", where, advice)
 	}
 	return nil
 }
@@ -39,17 +39,17 @@ func refusedLogin(login *clientconfig.Login, where string, err error) error {
 	mechanism := login.Mechanism.Name()
 	switch failed := errors.Is(err, kerr.SaslAuthenticationFailed); {
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return deniedError{fmt.Errorf("the broker at %s does not take %s: set sasl.mechanism to one of its "+
+		return deniedError{fmt.Errorf("the broker at %s does not support %s: set sasl.mechanism to one of its "+
 			"sasl.enabled.mechanisms", where, mechanism)}
 	case errors.Is(err, kerr.IllegalSaslState):
-		return fmt.Errorf("the broker at %s has no login on this port: set security.protocol to SSL or PLAINTEXT, or give "+
-			"the port of its SASL listener", where)
+		return fmt.Errorf("the broker at %s does not use SASL on this port: set security.protocol to SSL or PLAINTEXT, or "+
+			"use the port of its SASL listener", where)
 	case login.User == "" && failed:
-		return deniedError{fmt.Errorf("the broker at %s refuses the token: check its issuer, audience and expiry; the "+
+		return deniedError{fmt.Errorf("the broker at %s rejected the token: check its issuer, audience and expiry; the "+
 			"broker's log has the reason", where)}
 	case failed:
-		return deniedError{fmt.Errorf("the broker at %s refuses the login of %q: check the name and the password, and "+
-			"that the user has one for %s", where, login.User, mechanism)}
+		return deniedError{fmt.Errorf("the broker at %s failed to authenticate %q: check the name and the password, and "+
+			"that the user has credentials for %s", where, login.User, mechanism)}
 	}
 	return nil
 }
@@ -59,13 +59,13 @@ func certificateAdvice(err error) string {
 	var alert *net.OpError
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "name the certificate of its CA as ssl.truststore.location in --command-config FILE"
+		return "set ssl.truststore.location to the certificate of its CA in --command-config FILE"
 	case errors.As(err, new(x509.HostnameError)):
-		return "connect by a name that its certificate has, or add this one to its subject alternative names"
+		return "connect with a host name from its certificate, or add this name to the subject alternative names"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "check this machine's clock, and renew the node's certificate"
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"):
-		return "it wants a valid client certificate from a CA that it trusts: set ssl.keystore.location"
+		return "it requires a valid client certificate from a CA that it trusts: set ssl.keystore.location"
 	}
 	return ""
 }
@@ -73,7 +73,7 @@ func certificateAdvice(err error) string {
 // protocolAdvice is what to do if a broker hangs up, which is all that it can say to another protocol. How far the
 // client has come is in kgo's words only.
 func protocolAdvice(cfg *clientconfig.Config, err error) string {
-	const set = "give --command-config FILE with security.protocol="
+	const set = "use --command-config FILE with security.protocol="
 	text := err.Error()
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.As(err, new(tls.RecordHeaderError)) || strings.Contains(text, "tls alert")
@@ -81,15 +81,15 @@ func protocolAdvice(cfg *clientconfig.Config, err error) string {
 	case !hungUp:
 		return ""
 	case greeted && cfg.Login == nil && cfg.TLS != nil:
-		return "it seems to want a login: " + set + "SASL_SSL"
+		return "it seems to require authentication: " + set + "SASL_SSL"
 	case greeted && cfg.Login == nil:
-		return "it seems to want a login: " + set + "SASL_PLAINTEXT"
+		return "it seems to require authentication: " + set + "SASL_PLAINTEXT"
 	case cfg.TLS == nil:
-		return "if it wants TLS, " + set + "SSL or SASL_SSL; else check -b HOST:PORT"
+		return "if it requires TLS, " + set + "SSL or SASL_SSL; otherwise check -b HOST:PORT"
 	case strings.Contains(text, "dial"):
-		return "it does not seem to speak TLS on this port: " + set + "PLAINTEXT or SASL_PLAINTEXT"
+		return "it does not seem to use TLS on this port: " + set + "PLAINTEXT or SASL_PLAINTEXT"
 	}
-	return "it may want a client certificate (ssl.keystore.location) or a login (SASL_SSL); its log has the reason"
+	return "it may require a client certificate (ssl.keystore.location) or SASL (SASL_SSL); its log has the reason"
 }
 
 // deniedError is a refusal that says by itself what to do.
@@ -100,7 +100,7 @@ func Denied(err error) error { return deniedError{err} }
 
 // securityAdvice is what to do about Kafka's errors of logins and rights, or "".
 func securityAdvice(code *kerr.Error) string {
-	const ask = "ask for the right to do this: the broker's log names it, and `firn acl add USER %s` gives it"
+	const ask = "an ACL is missing: the broker's log names the operation, and `firn acl add USER %s` allows it"
 	switch code.Code {
 	case kerr.TopicAuthorizationFailed.Code:
 		return fmt.Sprintf(ask, "--topic NAME --operation …")
@@ -111,9 +111,9 @@ func securityAdvice(code *kerr.Error) string {
 	case kerr.TransactionalIDAuthorizationFailed.Code:
 		return fmt.Sprintf(ask, "--transactional-id ID --operation …")
 	case kerr.SaslAuthenticationFailed.Code:
-		return "the user was deleted, or its password or token does not hold any more"
+		return "the user was deleted, or its password or token is no longer valid"
 	case kerr.SecurityDisabled.Code:
-		return "ACLs need authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer on every node"
+		return "ACLs require authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer on every node"
 	}
 	return ""
 }

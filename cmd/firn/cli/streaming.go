@@ -20,7 +20,7 @@ func FinishStreaming(cmd *cobra.Command, format *string, more ...string) *cobra.
 			return checkArgs(cmd, args)
 		}
 		if err := CheckFormat(cmd, *format, known...); err != nil {
-			return fmt.Errorf("%w; a layout has percent signs, such as '%%k %%v\\n'", err)
+			return fmt.Errorf("%w; a layout contains percent signs, such as '%%k %%v\\n'", err)
 		}
 		if *format == FormatHelp {
 			return nil

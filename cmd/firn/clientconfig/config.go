@@ -69,19 +69,20 @@ func (p clientProperties) protocol() (string, error) {
 	case "":
 		for name, value := range p {
 			if value != "" && (strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")) {
-				return "", fmt.Errorf("ssl.* and sasl.* do nothing without security.protocol: set it to %s", known)
+				return "", fmt.Errorf("ssl.* and sasl.* have no effect without security.protocol: set it to %s", known)
 			}
 		}
 		return "PLAINTEXT", nil
 	}
-	return "", fmt.Errorf("security.protocol is %q: write %s, without quotes", p["security.protocol"], known)
+	return "", fmt.Errorf("security.protocol is %q: use %s, without quotes", p["security.protocol"], known)
 }
 
 // tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.
 func (p clientProperties) tls() (*keystore.Store, error) {
 	const identification = "ssl.endpoint.identification.algorithm"
 	if p["ssl.crl.location"] != "" {
-		return nil, errors.New("ssl.crl.location: firn checks no revocation lists; take it out to connect without")
+		return nil, errors.New("ssl.crl.location: firn does not check certificate revocation lists; remove the property to " +
+			"connect without this check")
 	}
 	java := clientProperties{identification: "https"}
 	maps.Copy(java, p)

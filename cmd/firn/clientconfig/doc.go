@@ -1,4 +1,4 @@
-// Package clientconfig turns Kafka's client properties, of a file and of the environment, into what a command connects
-// with: TLS, a SASL mechanism for brokers, a login for HTTP. It knows the names of Java's client and of librdkafka, and
-// passes over properties that are about something else. Package cli uses it. Its errors never show a secret.
+// Package clientconfig converts Kafka client properties, from a file and the environment, into connection settings:
+// TLS, a SASL mechanism for brokers, and credentials for HTTP. It accepts the property names of the Java client and of
+// librdkafka, and ignores unrelated properties. Package cli uses it. Its errors never contain a secret.
 package clientconfig

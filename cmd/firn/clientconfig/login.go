@@ -59,7 +59,7 @@ func (p clientProperties) login(jaasFile string) (*Login, error) {
 			p["sasl.mechanism"])
 	}
 	if user == "" || password == "" {
-		return nil, fmt.Errorf("%s needs a name and a password: set username and password in sasl.jaas.config, or "+
+		return nil, fmt.Errorf("%s requires a user name and a password: set username and password in sasl.jaas.config, or "+
 			"sasl.username and sasl.password", login.Mechanism.Name())
 	}
 	return login, nil

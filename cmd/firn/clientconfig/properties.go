@@ -89,7 +89,7 @@ func readFile(name string) ([]byte, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 	if len(data) > maxFileBytes {
-		err = errors.Join(err, fmt.Errorf("%s has more than %d bytes: is it the right file?", name, maxFileBytes))
+		err = errors.Join(err, fmt.Errorf("%s is larger than %d bytes: is it the right file?", name, maxFileBytes))
 	}
 	return data, err
 }

@@ -57,7 +57,8 @@ type issued struct {
 func newTokenSource(p, options clientProperties) (*tokenSource, error) {
 	endpoint, err := url.Parse(p[endpointProperty])
 	if err != nil || endpoint.Scheme != "https" && endpoint.Scheme != "http" && endpoint.Scheme != "file" {
-		return nil, fmt.Errorf("OAUTHBEARER needs %s: https://… of the issuer, or file:PATH of a token", endpointProperty)
+		return nil, fmt.Errorf("OAUTHBEARER requires %s: the issuer's https://… URL, or file:PATH of a token",
+			endpointProperty)
 	}
 	s := &tokenSource{
 		endpoint: endpoint, assertionFile: p[assertionProperty],
@@ -66,7 +67,7 @@ func newTokenSource(p, options clientProperties) (*tokenSource, error) {
 		scope:  cmp.Or(p["sasl.oauthbearer.scope"], options["scope"]),
 	}
 	if endpoint.Scheme != "file" && s.assertionFile == "" && (s.id == "" || s.secret == "") {
-		return nil, fmt.Errorf("the issuer of tokens wants to know who asks: set %s and %s, or %s", clientIDProperty,
+		return nil, fmt.Errorf("the token issuer requires client credentials: set %s and %s, or %s", clientIDProperty,
 			clientSecretProperty, assertionProperty)
 	}
 	s.encodeHeader = strings.EqualFold(p["sasl.oauthbearer.header.urlencode"], "true")
@@ -111,7 +112,7 @@ func readToken(file string) (string, error) {
 	data, _ = io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // what is in memory can be read
 	words := strings.Fields(string(data))
 	if len(words) != 1 {
-		return "", fmt.Errorf("%s must hold one token and nothing else", file)
+		return "", fmt.Errorf("%s must contain one token and nothing else", file)
 	}
 	return words[0], nil
 }
@@ -168,7 +169,7 @@ func (s *tokenSource) post(ctx context.Context, form url.Values) (string, error)
 		if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
 			advice = errors.New("try again later")
 		}
-		return "", fmt.Errorf("%s answers %s, %.100q; %w", s.endpoint.Host, response.Status,
+		return "", fmt.Errorf("%s returned %s, %.100q; %w", s.endpoint.Host, response.Status,
 			cmp.Or(answer.Error, "no access_token"), advice)
 	}
 	seconds, _ := answer.Seconds.Int64() // without a life it serves once

@@ -13,7 +13,7 @@ import (
 func Command(more ...*cobra.Command) *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "cluster",
-		Short: "Show how the cluster is, and change the nodes that agree on the metadata",
+		Short: "Check cluster health and manage the controller quorum",
 	},
 		append([]*cobra.Command{healthCommand(), statusCommand(), addVoterCommand(), removeVoterCommand()}, more...)...,
 	)

@@ -43,21 +43,21 @@ func TestStatusShowsEachNode(t *testing.T) {
 		leader int32
 		want   string
 	}{
-		{1, `Cluster abc: node 1 leads, epoch 4
+		{1, `Cluster abc: leader is node 1, epoch 4
 
-NODE  ROLE      LAG  HEARD   CAUGHT UP  ADDRESS  DIRECTORY
-1     leader    0    0s ago  0s ago     n1:9093  AQAAAAAAAAAAAAAAAAAAAA
-3     voter     10   1s ago  30s ago    n3:9093  AwAAAAAAAAAAAAAAAAAAAA
-2     joining   -    -       -          n2:9093  -
-7     observer  0    0s ago  0s ago     -        BwAAAAAAAAAAAAAAAAAAAA
+NODE  ROLE      LAG  LAST FETCH  CAUGHT UP  ADDRESS  DIRECTORY
+1     leader    0    0s ago      0s ago     n1:9093  AQAAAAAAAAAAAAAAAAAAAA
+3     voter     10   1s ago      30s ago    n3:9093  AwAAAAAAAAAAAAAAAAAAAA
+2     joining   -    -           -          n2:9093  -
+7     observer  0    0s ago      0s ago     -        BwAAAAAAAAAAAAAAAAAAAA
 `},
-		{-1, `Cluster abc: no node leads, epoch 4
+		{-1, `Cluster abc: no leader, epoch 4
 
-NODE  ROLE      LAG  HEARD   CAUGHT UP  ADDRESS  DIRECTORY
-1     voter     -    0s ago  0s ago     n1:9093  AQAAAAAAAAAAAAAAAAAAAA
-3     voter     -    1s ago  30s ago    n3:9093  AwAAAAAAAAAAAAAAAAAAAA
-2     joining   -    -       -          n2:9093  -
-7     observer  -    0s ago  0s ago     -        BwAAAAAAAAAAAAAAAAAAAA
+NODE  ROLE      LAG  LAST FETCH  CAUGHT UP  ADDRESS  DIRECTORY
+1     voter     -    0s ago      0s ago     n1:9093  AQAAAAAAAAAAAAAAAAAAAA
+3     voter     -    1s ago      30s ago    n3:9093  AwAAAAAAAAAAAAAAAAAAAA
+2     joining   -    -           -          n2:9093  -
+7     observer  -    0s ago      0s ago     -        BwAAAAAAAAAAAAAAAAAAAA
 `},
 	} {
 		quorum.Topics[0].Partitions[0].LeaderID = test.leader

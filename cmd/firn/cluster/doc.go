@@ -1,3 +1,2 @@
-// Package cluster is the command `firn cluster`: it shows and changes which nodes agree on the metadata of a Kafka
-// cluster.
+// Package cluster implements `firn cluster`, which checks cluster health, and shows and changes the controller quorum.
 package cluster

@@ -18,12 +18,13 @@ type clusterHealth view.Health
 func healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say what is not well in the cluster, and what to do",
-		Long: "Say what is not well in the cluster and what to do, worst first. Any node answers for all of them.\n\n" +
+		Short: "Report problems in the cluster and how to fix them",
+		Long: "Report problems in the cluster and how to fix them, most severe first. Any node reports on the whole " +
+			"cluster.\n\n" +
 			"Exit status:\n" +
-			"  0  all is well, or there are only notices\n" +
-			"  3  there are warnings: clients are served, but somebody should act\n" +
-			"  1  something is critical, or the cluster cannot be asked",
+			"  0  healthy, or only notices\n" +
+			"  3  warnings: clients are served, but action is needed\n" +
+			"  1  a critical problem, or the cluster is unreachable",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)

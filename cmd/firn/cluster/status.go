@@ -46,14 +46,16 @@ type nodeStatus struct {
 func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes that follow the metadata, and how far each is",
-		Long: "Show which node leads the metadata of the cluster, which nodes vote on it, and how far each node is.\n\n" +
+		Short: "Show the controller quorum and the metadata lag of each node",
+		Long: "Show the leader of the controller quorum, its voters and observers, and the metadata lag of each\n" +
+			"node.\n\n" +
 			"Roles:\n" +
-			"  leader    decides about topics, settings and brokers\n" +
-			"  voter     a majority of the voters must run\n" +
-			"  joining   will vote when it has started and has caught up\n" +
-			"  observer  follows the metadata and does not vote\n\n" +
-			"Without a leader the command shows what the node it asked knows by itself, and fails.",
+			"  leader    the active controller: manages topics, settings and brokers\n" +
+			"  voter     a majority of the voters must be up\n" +
+			"  joining   becomes a voter once it has started and caught up\n" +
+			"  observer  replicates the metadata without voting\n\n" +
+			"If the quorum has no leader, the command shows the local state of the node that it reached, and\n" +
+			"fails.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -138,9 +140,9 @@ func known(value int64) *int64 {
 }
 
 func (s *clusterStatus) WriteText(w io.Writer) error {
-	leader := "no node leads"
+	leader := "no leader"
 	if s.Leader != nil {
-		leader = fmt.Sprintf("node %d leads", *s.Leader)
+		leader = fmt.Sprintf("leader is node %d", *s.Leader)
 	}
 	if _, err := fmt.Fprintf(w, "Cluster %s: %s, epoch %d\n\n", s.ClusterID, leader, s.LeaderEpoch); err != nil {
 		return err
@@ -152,7 +154,7 @@ func (s *clusterStatus) WriteText(w io.Writer) error {
 			cli.OrDash(node.Address), cli.OrDash(node.DirectoryID),
 		})
 	}
-	return cli.Table(w, []string{"NODE", "ROLE", "LAG", "HEARD", "CAUGHT UP", "ADDRESS", "DIRECTORY"}, rows)
+	return cli.Table(w, []string{"NODE", "ROLE", "LAG", "LAST FETCH", "CAUGHT UP", "ADDRESS", "DIRECTORY"}, rows)
 }
 
 // ago prints how long ago something was. The clocks of two machines may differ a little.

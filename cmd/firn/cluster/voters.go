@@ -22,9 +22,9 @@ type voterChange struct {
 }
 
 func (c *voterChange) WriteText(w io.Writer) error {
-	text := "Node %d does not vote any more\n"
+	text := "Node %d is no longer a voter\n"
 	if c.Status == roleJoining {
-		text = "Node %d will vote when it has caught up: see firn cluster status\n"
+		text = "Node %d will become a voter once it has caught up: see firn cluster status\n"
 	}
 	_, err := fmt.Fprintf(w, text, c.Node)
 	return err
@@ -33,11 +33,11 @@ func (c *voterChange) WriteText(w io.Writer) error {
 func addVoterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-voter ID@HOST:PORT",
-		Short: "Let a node vote on the metadata",
-		Long: "Let a node vote on the metadata of the cluster. ID is its node.id, HOST:PORT the address of its controller\n" +
-			"listener. The node may start later: it votes when it has caught up.\n\n" +
-			"A cluster works while a majority of its voters run, so three or five voters are best. Add a new voter before\n" +
-			"you remove an old one.",
+		Short: "Add a voter to the controller quorum",
+		Long: "Add a voter to the controller quorum. ID is its node.id, and HOST:PORT the address of its controller\n" +
+			"listener. The node may start later: it votes once it has caught up.\n\n" +
+			"A cluster is available while a majority of its voters are up, so use three or five voters. Add a new\n" +
+			"voter before you remove an old one.",
 		Example: "  firn cluster add-voter 4@kafka-4:9093",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -81,9 +81,9 @@ func parseVoter(text string) (*kmsg.AddRaftVoterRequest, error) {
 func removeVoterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-voter ID",
-		Short: "Take a node's vote on the metadata away",
-		Long: "Take a node's vote on the metadata away. ID is its node.id. The node stays out, whatever its settings say,\n" +
-			"until you add it again. If it is a broker, too, it goes on serving.",
+		Short: "Remove a voter from the controller quorum",
+		Long: "Remove a voter from the controller quorum. ID is its node.id. The node does not rejoin, regardless\n" +
+			"of its settings, until you add it again. If it is also a broker, it keeps serving clients.",
 		Example: "  firn cluster remove-voter 1",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -120,7 +120,7 @@ func removeVoter(client *cli.Session, id int32) error {
 		}
 	}
 	if !found {
-		return errors.New("the cluster has no such node: firn cluster status shows those there are")
+		return errors.New("the cluster has no such node: see firn cluster status")
 	}
 	response, err := request.RequestWith(client.Ctx, client)
 	if err != nil {

@@ -37,16 +37,16 @@ type bucketFlags struct {
 func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.store, "from-bucket", "",
-		"read from the object store with this `URL`, as in firn.object.store (without a URL: the broker's store)")
+		"read from the object store at this `URL`, as in firn.object.store (without a URL: the broker's store)")
 	flags.Lookup("from-bucket").NoOptDefVal = StoreOfBroker
 	flags.BoolVar(&b.noBroker, "no-broker", false,
-		"from-bucket: contact no broker, but read the newest checkpoint and the objects uploaded since")
+		"from-bucket: do not contact a broker; read the latest checkpoint and the objects uploaded since")
 	flags.StringVar(&b.cluster, "cluster", "",
-		"no-broker: `ID` of the cluster, as in the bucket's keys (default the only one that no restore has taken over)")
+		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
 	flags.DurationVar(&b.lease, "lease", DefaultPinLease,
-		"from-bucket: longest time that the broker keeps the objects; the command releases them when it ends")
+		"from-bucket: maximum time for which the objects are pinned; the command releases them when it exits")
 	flags.StringVar(&b.resume, "resume", "",
-		"from-bucket: save the position of the output in this `FILE`, and continue from it if the file exists")
+		"from-bucket: save the output position in this `FILE`, and resume from it if it exists")
 	b.server = cli.AddHTTPFlag(cmd)
 }
 
@@ -58,7 +58,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 	if !changed("from-bucket") {
 		for _, name := range []string{"no-broker", "cluster", "lease", "resume", "http"} {
 			if changed(name) {
-				return nil, fmt.Errorf("--%s belongs to --from-bucket", name)
+				return nil, fmt.Errorf("--%s requires --from-bucket", name)
 			}
 		}
 		return args, nil
@@ -71,25 +71,25 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		{"regex", "it reads one topic"},
 		{"group", "--resume saves its position"},
 		{"follow", "new records are not in the bucket yet"},
-		{"rack", "it reads no replica"},
+		{"rack", "it does not read from replicas"},
 	} {
 		if changed(other.name) {
-			return nil, fmt.Errorf("--from-bucket and --%s exclude each other: %s", other.name, other.why)
+			return nil, fmt.Errorf("--from-bucket and --%s are mutually exclusive: %s", other.name, other.why)
 		}
 	}
 	switch {
 	case b.store == "":
-		return nil, errors.New("--from-bucket is empty: give the URL of the store, or only the flag")
+		return nil, errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
 	case len(args) != 1:
 		return nil, fmt.Errorf("--from-bucket reads one topic, not %d", len(args))
 	case b.lease <= 0:
 		return nil, errors.New("--lease must be positive")
 	case b.cluster != "" && !b.noBroker:
-		return nil, errors.New("--cluster belongs to --no-broker: a broker knows its own")
+		return nil, errors.New("--cluster requires --no-broker: a broker knows its cluster id")
 	case b.noBroker && b.store == StoreOfBroker:
-		return nil, errors.New("--no-broker needs to be told the store: --from-bucket URL")
+		return nil, errors.New("--no-broker requires the object store: --from-bucket URL")
 	case b.noBroker && (changed("lease") || changed("http") || changed("brokers")):
-		return nil, errors.New("--no-broker asks nobody: -b, --lease and --http do not go with it")
+		return nil, errors.New("--no-broker cannot be combined with -b, --lease or --http")
 	}
 	return args, nil
 }
@@ -200,14 +200,15 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 
 // gone says that offsets cannot be read any more.
 func gone(topic string, partition int32, from, to int64) string {
-	return fmt.Sprintf("%s partition %d: offsets %d to %d are gone, as the log start has passed them", topic, partition,
+	return fmt.Sprintf("%s partition %d: offsets %d to %d were deleted: they are below the log start offset",
+		topic, partition,
 		from, to-1)
 }
 
 func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 	for _, missing := range b.missing {
-		fmt.Fprintf(w, "firn: %s partition %d: offsets %d to %d were not read: they are in the log, and not in the bucket "+
-			"yet\n", topic, missing.partition, missing.from, missing.to-1)
+		fmt.Fprintf(w, "firn: %s partition %d: offsets %d to %d were not read: they have not been uploaded to the "+
+			"bucket yet\n", topic, missing.partition, missing.from, missing.to-1)
 	}
 }
 

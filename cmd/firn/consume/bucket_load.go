@@ -39,7 +39,7 @@ func newBucketLoad(source *bucketSource, reading *Reading, marks *bookmark, targ
 }
 
 // errLimit ends a reading whose limit is reached.
-var errLimit = errors.New("the limit is reached")
+var errLimit = errors.New("record limit reached")
 
 // run prints what is left to read. Where no pin keeps the objects and one has gone, a newer snapshot has what took its
 // place.
@@ -173,7 +173,7 @@ func (l *bucketLoad) renew(ctx context.Context) error {
 		return err
 	}
 	if newer.TopicID != l.source.snapshot.TopicID {
-		return fmt.Errorf("topic %s was deleted, and made anew", newer.Topic)
+		return fmt.Errorf("topic %s was deleted and recreated", newer.Topic)
 	}
 	l.source.snapshot = newer
 	next := make(map[int32]int64)
@@ -200,14 +200,14 @@ func (l *bucketLoad) advise(err error) error {
 	}
 	why := ""
 	if isGone && l.source.unpin != nil {
-		why = "; it was pinned, so the lease is over, somebody else has deleted it, or the broker has another store"
+		why = "; it was pinned, so the lease has expired, another program deleted it, or the broker uses another object store"
 	}
 	if l.marks.file != "" {
-		return fmt.Errorf("%w%s; the same command goes on there", err, why)
+		return fmt.Errorf("%w%s; run the same command again to resume", err, why)
 	}
 	var left []string
 	for _, r := range l.left() {
 		left = append(left, fmt.Sprintf("-p %d -o %d:%d", r.Partition, r.From, r.To))
 	}
-	return fmt.Errorf("%w%s; what is left: %s", err, why, strings.Join(left, ", "))
+	return fmt.Errorf("%w%s; remaining ranges: %s", err, why, strings.Join(left, ", "))
 }

@@ -62,13 +62,13 @@ func (s *bucketSource) close(ctx context.Context, notes io.Writer) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.InterruptPatience)
 		defer cancel()
 		if err := s.unpin(ctx); err != nil {
-			fmt.Fprintf(notes, "firn: the broker did not take the message that the objects are no longer needed, and keeps "+
-				"them until the lease is over: %s\n", cli.ErrorLine(ctx, err))
+			fmt.Fprintf(notes, "firn: failed to release the pin; the broker keeps the objects until the lease expires: %s\n",
+				cli.ErrorLine(ctx, err))
 		}
 	}
 	if s.bucket != nil {
 		if err := s.bucket.Close(); err != nil {
-			fmt.Fprintf(notes, "firn: close the store: %s\n", cli.ErrorLine(ctx, err))
+			fmt.Fprintf(notes, "firn: close the object store: %s\n", cli.ErrorLine(ctx, err))
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 	}
 	var err error
 	if source.snapshot, err = PinnedSnapshot(&pin); err != nil {
-		return fmt.Errorf("the broker's answer: %w", err)
+		return fmt.Errorf("parse the broker's response: %w", err)
 	}
 	for _, p := range pin.Partitions {
 		end := p.HighWatermark
@@ -108,7 +108,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 		return nil
 	}
 	if pin.Store == "" {
-		return errors.New("the broker does not say where its store is: give --from-bucket URL")
+		return errors.New("the broker did not report its object store: use --from-bucket URL")
 	}
 	source.bucket, err = openStore(ctx, pin.Store)
 	return err
@@ -160,10 +160,10 @@ func (s *bucketSource) readCheckpoint(ctx context.Context, cluster, topic string
 		return err
 	}
 	for _, damaged := range s.snapshot.Damaged {
-		fmt.Fprintf(notes, "firn: passed over: %s\n", damaged)
+		fmt.Fprintf(notes, "firn: skipped: %s\n", damaged)
 	}
-	fmt.Fprintf(notes, "firn: reading the checkpoint of %s and the objects uploaded since, without records that only "+
-		"brokers have; only the grace time (firn.tier.gc.grace.ms) protects these objects from deletion\n",
+	fmt.Fprintf(notes, "firn: reading the checkpoint of %s and the objects uploaded since, without records that are "+
+		"only on brokers; only the grace period (firn.tier.gc.grace.ms) protects these objects from deletion\n",
 		time.UnixMilli(s.snapshot.WrittenAt).UTC().Format(time.RFC3339))
 	return nil
 }

@@ -50,27 +50,32 @@ func Command() *cobra.Command {
 	var request Request
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC…",
-		Short: "Print records",
-		Long: "Print the records from the offset that -o gives to the end that each partition has when the command\n" +
-			"starts. With --follow, continue with the records that arrive later.\n\n" +
-			"With --group, share the partitions with the other members of the group and continue at the committed\n" +
-			"offsets. The command commits offsets after the output has taken the records, so it skips none. If it is\n" +
-			"killed or a commit fails, the next member prints the uncommitted records again.\n\n" +
-			"With --from-bucket, read uploaded records directly from the object store, in parallel. The command contacts\n" +
-			"a broker only once, over --http: the broker then keeps the objects until the command ends. With\n" +
-			"--no-broker, the command contacts no broker.\n\n" +
-			"A layout for -f is text around percent verbs: %t topic, %p partition, %o offset, %k key, %v value, %d\n" +
+		Short: "Consume records and print them",
+		Long: "Print records from the offset given by -o to the end offset that each partition has when the command\n" +
+			"starts. With --follow, keep printing new records; an interrupt then exits with status 0. If a leader\n" +
+			"refuses the connection at startup, the command waits up to 15 seconds for a new leader.\n\n" +
+			"With --group, share the partitions with the other members of the group and resume from the committed\n" +
+			"offsets. Offsets are committed after the records have been written to the output, so none are\n" +
+			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +
+			"again.\n\n" +
+			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
+			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
+			"--no-broker, no broker is contacted.\n\n" +
+			"Times before 1970 work, as in -o @1960-01-01, also with --from-bucket and in `firn group seek`. The\n" +
+			"Kafka protocol has no negative timestamps, so the command scans all records before the first one of\n" +
+			"1970 or later.\n\n" +
+			"A layout for -f is text with percent verbs: %t topic, %p partition, %o offset, %k key, %v value, %d\n" +
 			"timestamp, %h{%k=%v;} each header, %H number of headers, %K %V %T lengths, %e leader epoch,\n" +
-			"%a{timestamp-type}, %a{compression}, %x producer id, %y producer epoch, %[ log start offset, %| last stable\n" +
-			"offset, %] high watermark, %i count, %% a percent sign, and \\t \\n \\r \\\\ \\xNN. Numbers are ascii, or\n" +
-			"%V{big32}, {hex8}, {little16}, {byte} and so on; text may be %v{hex}, {base64}, {unpack{…}}; times\n" +
-			"%d{go#RFC3339#} or %d{strftime#%F#}.",
+			"%a{timestamp-type}, %a{compression}, %x producer id, %y producer epoch, %[ log start offset, %| last\n" +
+			"stable offset, %] high watermark, %i count, %% a percent sign, and \\t \\n \\r \\\\ \\xNN. Numbers are\n" +
+			"ascii, or %V{big32}, {hex8}, {little16}, {byte} and so on; text may be %v{hex}, {base64},\n" +
+			"{unpack{…}}; times may be %d{go#RFC3339#} or %d{strftime#%F#}.",
 		Example: "  firn consume flights -n 5\n" +
 			"  firn consume flights -o -10 --follow\n" +
 			"  firn consume flights -o @2013-01-13:24h -f '%d{go#DateTime#} %k %v\\n'\n" +
 			"  firn consume flights -f json --filter-key ^N14\n" +
 			"  firn consume flights weather --group billing --follow\n" +
-			"  firn consume flights --from-bucket s3://bucket/folder --resume flights.json -f json >>flights.jsonl",
+			"  firn consume flights --from-bucket s3://bucket/prefix --resume flights.json -f json >>flights.jsonl",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -101,32 +106,33 @@ func Command() *cobra.Command {
 
 func (c *Request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.BoolVarP(&c.regex, "regex", "r", false,
-		"read every topic whose name matches a regular expression; with --follow, also topics that are created later")
+		"treat TOPIC as a regular expression; with --follow, also read matching topics created later")
 	flags.StringVarP(&c.Offset, "offset", "o", "start", records.OffsetRangeHelp)
-	flags.Int32SliceVarP(&c.Partitions, "partitions", "p", nil, "read these partitions only")
+	flags.Int32SliceVarP(&c.Partitions, "partitions", "p", nil, "read only these partitions")
 	flags.Int64VarP(&c.Limit, "num", "n", 0, "stop after this many records")
-	flags.BoolVarP(&c.Follow, "follow", "F", false, "do not stop at the end")
+	flags.BoolVarP(&c.Follow, "follow", "F", false, "keep waiting for new records at the end")
 	c.Isolation.AddFlag(flags)
-	flags.BoolVar(&c.control, "print-control-records", false, "also print the markers of transactions")
-	flags.StringVar(&c.rack, "rack", "", "read from replicas in this rack, if there are any")
+	flags.BoolVar(&c.control, "print-control-records", false, "also print transaction markers")
+	flags.StringVar(&c.rack, "rack", "", "fetch from replicas in this rack, if there are any")
 	flags.StringVar(&c.filterKey, "filter-key", "", "print only records whose key matches a regular expression")
 	flags.StringVar(&c.filterValue, "filter-value", "", "print only records whose value matches a regular expression")
 	flags.StringArrayVar(&c.filterHeaders, "filter-header", nil,
-		"print only records with a header KEY, or KEY=REGEX (repeatable: a record needs all of them)")
+		"print only records with a header KEY, or KEY=REGEX (repeatable: all must match)")
 }
 
 func (c *Request) addPrintingFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&c.format, "format", "f", records.FormatText,
-		"output format: text (a value on each line), json (a complete record on each line), a percent layout such as\n"+
-			"'%t %p %o %d{go#RFC3339#} %k %v\\n', or help for the fields of the JSON")
+		"output format: text (one value per line), json (one complete record per line), or a percent layout such as\n"+
+			"'%t %p %o %d{go#RFC3339#} %k %v\\n'; help lists the JSON fields")
 	flags.BoolVar(&c.keys, "keys", false, "text: print the key and a tab before the value")
-	flags.StringVarP(&c.separator, "key-separator", "K", "", "text: print the key and this before the value")
+	flags.StringVarP(&c.separator, "key-separator", "K", "", "text: print the key and this separator before the value")
 	flags.StringVarP(&c.delimiter, "delimiter", "D", `\n`, "text: print this after each record")
 	flags.StringVarP(&c.null, "null", "Z", "",
-		"text and layouts: print this for a null key or value (NULL with -Z alone; default nothing, as for empty ones)")
+		"text and layouts: print this for a null key or value (-Z alone prints NULL; by default null prints as empty)")
 	flags.Lookup("null").NoOptDefVal = "NULL"
-	flags.BoolVar(&c.metaOnly, "meta-only", false, "json: leave out keys, values and headers, and say how long they are")
-	flags.BoolVar(&c.NoProgress, "no-progress", false, "show no progress on a terminal")
+	flags.BoolVar(&c.metaOnly, "meta-only", false,
+		"json: print the sizes of keys, values and headers instead of their content")
+	flags.BoolVar(&c.NoProgress, "no-progress", false, "do not show progress on a terminal")
 }
 
 func (c *Request) writeSchema(w io.Writer) error {
@@ -149,7 +155,7 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 		return nil, err
 	}
 	if c.Follow && c.Offsets.Bounded {
-		return nil, errors.New("--follow has no end, but -o names one")
+		return nil, errors.New("--follow cannot be combined with an end in -o")
 	}
 	if c.Limit < 0 {
 		return nil, errors.New("-n must not be negative")
@@ -168,13 +174,13 @@ func (c *Request) output(colours, showNull bool) (records.Output, error) {
 	isJSON := c.format == records.FormatJSON || c.format == records.FormatJSONLines
 	switch {
 	case c.keys && c.separator != "":
-		return nil, errors.New("--keys and --key-separator exclude each other")
+		return nil, errors.New("--keys and --key-separator are mutually exclusive")
 	case c.format != records.FormatText && (c.keys || c.separator != "" || c.delimiter != `\n`):
-		return nil, errors.New("--keys, --key-separator and --delimiter belong to --format text")
+		return nil, errors.New("--keys, --key-separator and --delimiter require --format text")
 	case c.metaOnly && !isJSON:
-		return nil, errors.New("--meta-only belongs to --format json")
+		return nil, errors.New("--meta-only requires --format json")
 	case showNull && isJSON:
-		return nil, errors.New("--null belongs to text and layouts: JSON has its own null")
+		return nil, errors.New("--null applies only to text and layouts: JSON has its own null")
 	case c.metaOnly:
 		return records.AppendMetaJSON, nil
 	}

@@ -1,4 +1,4 @@
-// Package consume is the command `firn consume`: it prints records, read from brokers or directly from the bucket.
+// Package consume implements `firn consume`, which prints records from brokers or directly from the bucket.
 //
-// `firn bench` reads with the same code.
+// `firn bench` and `firn export` reuse its code for reading.
 package consume

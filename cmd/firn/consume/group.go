@@ -47,14 +47,14 @@ type membershipFlags struct {
 func (m *membershipFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&m.group, "group", "g", "",
-		"read as a member of this group; -o then applies to partitions without a committed offset")
+		"consume as a member of this group; -o then applies to partitions without a committed offset")
 	flags.StringVar(&m.instance, "instance-id", "",
-		"join as this static member: the group keeps its partitions for it during a restart")
+		"join as a static member with this id, which keeps its partitions during a restart")
 	flags.StringVar(&m.protocol, "group-protocol", protocolClassic,
-		"protocol of the group: classic, or consumer (the broker assigns the partitions, KIP-848)")
+		"group protocol: classic, or consumer (the broker assigns the partitions, KIP-848)")
 	cli.CompleteFlag(cmd, "group-protocol", protocolClassic, protocolConsumer)
 	flags.StringVar(&m.commit, "commit", commitAfterOutput,
-		"when to commit the group's offsets: after-output (when the output has taken the records), or none")
+		"when to commit offsets: after-output (once the records are written to the output), or none")
 	cli.CompleteFlag(cmd, "commit", commitAfterOutput, commitNone)
 }
 
@@ -62,17 +62,17 @@ func (m *membershipFlags) addFlags(cmd *cobra.Command) {
 func (c *Request) checkMembership(given func(flag string) bool) error {
 	switch {
 	case c.commit != commitAfterOutput && c.commit != commitNone:
-		return fmt.Errorf("unknown --commit %q: %s and %s are known", c.commit, commitAfterOutput, commitNone)
+		return fmt.Errorf("unknown --commit %q: use %s or %s", c.commit, commitAfterOutput, commitNone)
 	case c.protocol != protocolClassic && c.protocol != protocolConsumer:
-		return fmt.Errorf("unknown --group-protocol %q: %s and %s are known", c.protocol, protocolClassic, protocolConsumer)
+		return fmt.Errorf("unknown --group-protocol %q: use %s or %s", c.protocol, protocolClassic, protocolConsumer)
 	case c.group == "" && (given("instance-id") || given("commit") || given("group-protocol")):
-		return errors.New("--instance-id, --group-protocol and --commit belong to --group")
+		return errors.New("--instance-id, --group-protocol and --commit require --group")
 	case c.group == "" && given("group"):
 		return errors.New("--group is empty")
 	case c.group != "" && len(c.Partitions) > 0:
-		return errors.New("--partitions and --group exclude each other: the group shares the partitions out")
+		return errors.New("--partitions and --group are mutually exclusive: the group assigns the partitions")
 	case c.group != "" && c.Offsets.Bounded:
-		return errors.New("-o says where a group begins, so it must not have an end")
+		return errors.New("with --group, -o sets only the start and must not have an end")
 	}
 	return nil
 }
@@ -363,7 +363,8 @@ func (m *membership) withoutPassing(fetches kgo.Fetches) (kgo.Fetches, error) {
 // explain tells what to do about an offset that is committed and no longer there.
 func (m *membership) explain(err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return fmt.Errorf("%w; the records at the committed offset of group %s are gone: `firn group seek` moves it", err,
+		return fmt.Errorf("%w; the records at the committed offset of group %s no longer exist: reset it with `firn "+
+			"group seek`", err,
 			m.request.group)
 	}
 	return err

@@ -196,7 +196,7 @@ func (h history) testSkipped(t *testing.T) {
 	}
 	old.until(t, func(s *bulk.Snapshot) bool { return s.Partitions[1].Start == start })
 	got := load(t, old)
-	if want := "firn: history partition 1: offsets 0 to 9 are gone, as the log start has passed them\n"; got.err != nil ||
+	if want := "firn: history partition 1: offsets 0 to 9 were deleted: they are below the log start offset\n"; got.err != nil ||
 		got.notes.String() != want || strings.Count(got.out.String(), `"partition":1`) != historyEnd-start ||
 		got.next[1] != historyEnd {
 		t.Errorf("%v, said %q, the next offsets are %v, printed\n%s", got.err, &got.notes, got.next, &got.out)

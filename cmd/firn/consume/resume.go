@@ -50,7 +50,7 @@ func openBookmark(file string) (*bookmark, error) {
 		err = errors.New("it names no topic")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--resume %s is not a file that an earlier command has written, so give another: %w", file,
+		return nil, fmt.Errorf("--resume %s was not written by this command, use another file: %w", file,
 			err)
 	}
 	b.found = true
@@ -73,7 +73,7 @@ func (b *bookmark) begin(snapshot *bulk.Snapshot, spans map[int32]records.Span) 
 	}
 	id := snapshot.TopicID.String()
 	if b.found && b.TopicID != id {
-		return fmt.Errorf("--resume %s belongs to topic %s with id %s, not to topic %s with id %s: give another file",
+		return fmt.Errorf("--resume %s belongs to topic %s with id %s, not to topic %s with id %s: use another file",
 			b.file, b.Topic, b.TopicID, snapshot.Topic, id)
 	}
 	b.Cluster, b.Topic, b.TopicID = snapshot.ClusterID.Hex(), snapshot.Topic, id

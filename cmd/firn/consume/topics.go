@@ -56,7 +56,7 @@ func (c topicChoice) find(client *cli.Session) (kadm.TopicDetails, error) {
 		}
 	}
 	if len(topics) == 0 {
-		return nil, fmt.Errorf("no topic matches %s: `firn topic list` shows the topics there are", c)
+		return nil, fmt.Errorf("no topic matches %s: `firn topic list` lists the topics", c)
 	}
 	return topics, nil
 }

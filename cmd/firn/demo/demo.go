@@ -120,7 +120,7 @@ func (s *show) makeDir() (cleanUp func() error, err error) {
 	keep := func() error { return nil }
 	if s.options.Dir == "" {
 		if s.dir, err = os.MkdirTemp("", "firn-demo-"); err != nil {
-			return nil, fmt.Errorf("make a temporary directory: %w", err)
+			return nil, fmt.Errorf("create a temporary directory: %w", err)
 		}
 		if s.options.Keep {
 			s.summary.Dir = s.dir
@@ -131,10 +131,10 @@ func (s *show) makeDir() (cleanUp func() error, err error) {
 	s.dir, s.summary.Dir = s.options.Dir, s.options.Dir
 	entries, err := os.ReadDir(s.dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("look into --dir: %w", err)
+		return nil, fmt.Errorf("read --dir: %w", err)
 	}
 	if len(entries) > 0 {
-		return nil, fmt.Errorf("--dir %s is not empty: the demo needs a directory of its own", s.dir)
+		return nil, fmt.Errorf("--dir %s is not empty: the demo needs its own directory", s.dir)
 	}
 	return keep, nil
 }
@@ -181,9 +181,10 @@ func (s *show) firstLife(ctx context.Context, node Node) (err error) {
 	}
 	s.summary.Events, s.summary.EventBytes, s.summary.Keys = len(s.events), bytesOf(s.events), distinctKeys(s.events)
 	if s.options.Store == "" {
-		s.display.say("Started a broker on %s, its data and its bucket in %s.", node.Addr(), s.dir)
+		s.display.say("Started a broker on %s, with its data and its bucket in %s.", node.Addr(), s.dir)
 	} else {
-		s.display.say("Started a broker on %s, its data in %s and its bucket at %s.", node.Addr(), s.dir, s.options.Store)
+		s.display.say("Started a broker on %s, with its data in %s and its bucket at %s.",
+			node.Addr(), s.dir, s.options.Store)
 	}
 	if err := s.createTopic(ctx, node); err != nil {
 		return err

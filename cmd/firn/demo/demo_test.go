@@ -86,7 +86,7 @@ func TestEveryDifferenceIsSeen(t *testing.T) {
 	}{
 		{"nothing", want, func(*kgo.Record) {}, ""},
 		{"no key where there was none", keyless, func(r *kgo.Record) { r.Key = nil }, ""},
-		{"the offset", want, func(r *kgo.Record) { r.Offset = 8 }, "offset 8 came where 7"},
+		{"the offset", want, func(r *kgo.Record) { r.Offset = 8 }, "got offset 8, expected 7"},
 		{"the key", want, func(r *kgo.Record) { r.Key = []byte("l") }, "has key"},
 		{"a key that is null", want, func(r *kgo.Record) { r.Key = nil }, "has key"},
 		{"an empty key instead of none", keyless, func(r *kgo.Record) { r.Key = []byte{} }, "has key"},

@@ -1,5 +1,5 @@
-// Package demo shows firn's main job on real events: produce through the Kafka protocol, watch segments seal and sink
-// into the bucket, drop the local copies, and read everything back, byte for byte the same, before and after a restart,
-// and after a restore from the bucket alone. `firn demo` uses it. It knows a node only by its addresses (Node), speaks
-// to it only as any client would, and looks into its files only to remove them.
+// Package demo demonstrates tiered storage with real events. It produces them, waits until the segments are uploaded
+// and their local copies deleted, and reads everything back and compares it: before and after a restart, and after a
+// restore from the bucket alone. `firn demo` uses it. It accesses a node only as a client, through its addresses
+// (Node), and touches the node's files only to delete them.
 package demo

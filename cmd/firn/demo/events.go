@@ -80,15 +80,15 @@ func bytesOf(events []event) int64 {
 func difference(index int64, want event, got *kgo.Record) string {
 	switch {
 	case got.Offset != index:
-		return fmt.Sprintf("offset %d came where %d was expected", got.Offset, index)
+		return fmt.Sprintf("got offset %d, expected %d", got.Offset, index)
 	case (got.Key == nil) != (want.key == nil) || !bytes.Equal(got.Key, want.key):
-		return fmt.Sprintf("offset %d has key %q, produced was %q", index, got.Key, want.key)
+		return fmt.Sprintf("offset %d has key %q, expected %q", index, got.Key, want.key)
 	case got.Value == nil || !bytes.Equal(got.Value, want.value):
-		return fmt.Sprintf("offset %d has value %q, produced was %q", index, got.Value, want.value)
+		return fmt.Sprintf("offset %d has value %q, expected %q", index, got.Value, want.value)
 	case got.Timestamp.UnixMilli() != want.timestamp:
-		return fmt.Sprintf("offset %d has timestamp %d, produced was %d", index, got.Timestamp.UnixMilli(), want.timestamp)
+		return fmt.Sprintf("offset %d has timestamp %d, expected %d", index, got.Timestamp.UnixMilli(), want.timestamp)
 	case len(got.Headers) != 0:
-		return fmt.Sprintf("offset %d has %d headers, produced were none", index, len(got.Headers))
+		return fmt.Sprintf("offset %d has %d headers, expected none", index, len(got.Headers))
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func connect(node Node, options ...kgo.Opt) (*kgo.Client, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(node.Addr()), kgo.ClientID("firn-demo"),
 		kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
 	if err != nil {
-		return nil, fmt.Errorf("make a client: %w", err)
+		return nil, fmt.Errorf("create a client: %w", err)
 	}
 	return client, nil
 }
@@ -54,7 +54,7 @@ func (s *show) fillAndSink(ctx context.Context, node Node) error {
 	shown := s.display.begin()
 	produced := shown.bar("produced", len(s.events))
 	sink := &sinking{node: node, total: int64(len(s.events)),
-		remote: shown.bar("in the bucket", len(s.events)), dropped: shown.bar("only there", len(s.events))}
+		remote: shown.bar("in the bucket", len(s.events)), dropped: shown.bar("remote only", len(s.events))}
 
 	began := time.Now()
 	var group sync.WaitGroup

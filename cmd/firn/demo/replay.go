@@ -26,7 +26,7 @@ func (s *show) replay(ctx context.Context, node Node, end int64) error {
 	began := time.Now()
 	err := readRange(ctx, node, 0, end, func(index int64, record *kgo.Record) error {
 		if diff := difference(index, s.events[index], record); diff != "" {
-			return fmt.Errorf("what was read is not what was produced: %s", diff)
+			return fmt.Errorf("consumed record differs from the produced one: %s", diff)
 		}
 		if (index+1)%drawnEvery == 0 || index+1 == end {
 			progress.set(index + 1)
@@ -91,7 +91,7 @@ func (s *show) lookUpDay(ctx context.Context, node Node) error {
 		s.summary.DayEnd-1, s.summary.DayEnd-s.summary.DayStart)
 	return readRange(ctx, node, s.summary.DayStart, s.summary.DayEnd, func(offset int64, record *kgo.Record) error {
 		if diff := difference(offset, s.events[offset], record); diff != "" {
-			return fmt.Errorf("what was read is not what was produced: %s", diff)
+			return fmt.Errorf("consumed record differs from the produced one: %s", diff)
 		}
 		if offset < s.summary.DayStart+shownCount {
 			return s.tellFlight(record)
@@ -116,7 +116,7 @@ func (s *show) lookUp(ctx context.Context, node Node, moment time.Time) (int64, 
 	}
 	got, want := listed[topic][0].Offset, firstAt(s.events, moment.UnixMilli())
 	if got != want {
-		return 0, fmt.Errorf("the first event at or after %v is at offset %d, but the broker says %d", moment, want, got)
+		return 0, fmt.Errorf("the first event at or after %v is at offset %d, but the broker returned %d", moment, want, got)
 	}
 	return got, nil
 }

@@ -22,7 +22,7 @@ func clusterOf(ctx context.Context, node Node) (string, error) {
 	defer client.Close()
 	metadata, err := kadm.NewClient(client).BrokerMetadata(ctx)
 	if err != nil {
-		return "", fmt.Errorf("ask for the cluster's id: %w", err)
+		return "", fmt.Errorf("get the cluster id: %w", err)
 	}
 	return metadata.Cluster, nil
 }
@@ -31,7 +31,7 @@ func clusterOf(ctx context.Context, node Node) (string, error) {
 func (s *show) loseAndRestore(ctx context.Context) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return fmt.Errorf("look into the broker's directory: %w", err)
+		return fmt.Errorf("read the broker's directory: %w", err)
 	}
 	for _, entry := range entries {
 		if entry.Name() == bucketFolder && s.options.Store == "" {
@@ -41,8 +41,7 @@ func (s *show) loseAndRestore(ctx context.Context) error {
 			return fmt.Errorf("remove the broker's data: %w", err)
 		}
 	}
-	s.display.say("Stopped the broker and removed all it had: logs, metadata, everything but the bucket. " +
-		"Restoring from that.")
+	s.display.say("Stopped the broker and deleted its logs and metadata. Restoring from the bucket alone.")
 	began := time.Now()
 	if err := s.options.Restore(ctx, s.dir, s.cluster); err != nil {
 		return fmt.Errorf("restore cluster %s: %w", s.cluster, err)
@@ -67,11 +66,13 @@ func (s *show) thirdLife(ctx context.Context, node Node) error {
 	}
 	s.summary.RestoredEnd = listed[topic][0].Offset
 	if s.summary.RestoredEnd != s.summary.RemoteEnd {
-		return fmt.Errorf("the restored topic ends at offset %d, the bucket had everything below %d", s.summary.RestoredEnd,
+		return fmt.Errorf("the restored topic ends at offset %d, but the bucket had all offsets below %d",
+			s.summary.RestoredEnd,
 			s.summary.RemoteEnd)
 	}
-	s.display.say("Restored in %.2f s: a new cluster has all that was in the bucket, without a download. The last %d "+
-		"events\nwere in the segment that was still being written, and are gone with the disk.", s.summary.RestoreSeconds,
+	s.display.say("Restored in %.2f s: a new cluster serves everything in the bucket, without downloading it. The "+
+		"last %d\n"+
+		"events were in the active segment, and were lost with the disk.", s.summary.RestoreSeconds,
 		int64(len(s.events))-s.summary.RestoredEnd)
 	return s.replay(ctx, node, s.summary.RestoredEnd)
 }

@@ -68,7 +68,7 @@ func (s *show) tellWhatSank(sink *sinking) {
 	s.summary.RemoteEnd, s.summary.LocalStart = sink.last.End, sink.last.LocalStart
 	s.display.say("Produced %d events, keyed by %d aircraft, in %.1f s (%.0f events/s, acks=all).", s.summary.Events,
 		s.summary.Keys, s.summary.ProduceSeconds, float64(s.summary.Events)/s.summary.ProduceSeconds)
-	s.display.say("Offsets 0–%d sank into the bucket as %d objects, and their local copies are gone.",
+	s.display.say("Offsets 0–%d were uploaded to the bucket as %d objects, and their local copies were deleted.",
 		s.summary.RemoteEnd-1, s.summary.Objects)
 }
 

@@ -19,11 +19,11 @@ const flightsPage = "#/topics/" + topic
 func (s *Summary) WriteText(w io.Writer) error {
 	mebibytes := func(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 	_, err := fmt.Fprintf(w, `
-  events    %d (%s), all the same each time they were read
+  events    %d (%s), identical each time they were read
   bucket    %s in %d objects, offsets 0–%d
   local     %s, offsets %d–%d
   restored  offsets 0–%d in %.2f s, from the bucket alone
-  time      %.1f s in all; produce %.1f s, all in the bucket after %.1f s, replay %.2f s (%.0f events/s)
+  time      %.1f s in total; produce %.1f s, uploaded after %.1f s, replay %.2f s (%.0f events/s)
 `, s.Events, mebibytes(s.EventBytes), mebibytes(s.RemoteBytes), s.Objects, s.RemoteEnd-1,
 		mebibytes(s.LocalBytes), s.LocalStart, s.Events-1, s.RestoredEnd-1, s.RestoreSeconds,
 		s.Seconds, s.ProduceSeconds, s.TierSeconds, s.ReplaySeconds, s.ReplayRate)
@@ -41,7 +41,7 @@ func (s *Summary) WriteNext(w io.Writer, store string) error {
 		console = "While that broker runs, its console shows the flights:\n  http://" + UsualHTTP + "/" + flightsPage
 	}
 	_, err := fmt.Fprintf(w, `
-Where to go next (make build leaves the program in bin/):
+Next steps (make build puts the binary in bin/):
   %s        # a broker on 127.0.0.1:9092, for any Kafka client
   firn topic create events -p 4 -c remote.storage.enable=true
   kcat -b 127.0.0.1:9092 -t events -P -l FILE
@@ -59,7 +59,7 @@ Where to go next (make build leaves the program in bin/):
 // WriteServing prints where the broker is that goes on serving the flights.
 func WriteServing(w io.Writer, kafka, console string) error {
 	_, err := fmt.Fprintf(w, `
-A broker goes on serving the flights until Ctrl-C, for any Kafka client on %s. Its data stays.
+A broker keeps serving the flights until Ctrl-C, for any Kafka client on %s. Its data is kept.
 In its console, try the key N730MQ from the time "14 Jan" until "14 Jan":
   %s
 `, kafka, console+flightsPage)

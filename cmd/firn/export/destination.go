@@ -35,8 +35,8 @@ func parseDestination(text string) (destination, error) {
 	parsed, err := url.Parse(text)
 	if err != nil || !slices.Contains([]string{"s3", "minio", "file"}, parsed.Scheme) {
 		// The text is not repeated: it may hold a secret.
-		return destination{}, errors.New("a table lies in a folder, in s3://BUCKET/FOLDER or in minio://BUCKET/FOLDER; " +
-			"for HDFS and others, export to a folder and copy it")
+		return destination{}, errors.New("the destination must be a directory, s3://BUCKET/PREFIX or " +
+			"minio://BUCKET/PREFIX; for HDFS and others, export to a directory and copy it")
 	}
 	return destination{*parsed}, nil
 }
@@ -62,8 +62,8 @@ func (d destination) scratch() string {
 // checkOutside refuses the folder in which a cluster keeps its history.
 func (d destination) checkOutside(cluster kafka.UUID) error {
 	if slices.Contains(strings.Split(d.url.Path, "/"), cluster.Hex()) {
-		return fmt.Errorf("%s lies in the cluster's own folder, where firn takes other files for strays: "+
-			"export to a folder beside it", d)
+		return fmt.Errorf("%s is inside the cluster's own prefix, where firn treats other files as orphaned objects: "+
+			"export to a prefix outside it", d)
 	}
 	return nil
 }

@@ -1,3 +1,3 @@
-// Package export is `firn export` with its steps plan, run and commit: flags, connections, pins, progress and results.
-// What is written, and in which order, is the matter of table/export.
+// Package export implements `firn export` and its steps plan, run and commit: flags, connections, pins, progress and
+// results. Package table/export decides what is written, and in which order.
 package export

@@ -10,18 +10,20 @@ import (
 // Command is `firn export`.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "export TOPIC --to FOLDER",
-		Short: "Write a topic into Parquet files",
-		Long: "Write all committed records of a topic into Parquet files, in a folder or an object store. Run it again\n" +
-			"to add what has come since. It may be killed at any moment: each offset is in the files exactly once.\n\n" +
-			"It reads uploaded records from the bucket, past the brokers, and the rest through Kafka's protocol. So it\n" +
+		Use:   "export TOPIC --to DIR",
+		Short: "Export a topic to Parquet files",
+		Long: "Export all committed records of a topic to Parquet files, in a directory or an object store. Run it " +
+			"again to\n" +
+			"add new records. It is safe to kill at any time: each offset appears in the files exactly once.\n\n" +
+			"Remote segments are read directly from the bucket, and the rest through the Kafka protocol. So the command\n" +
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
-			"A record that cannot be a row goes to " + export.DeadFolder + " with the reason. The exit status is 3 if that\n" +
+			"A record that cannot be converted to a row " +
+			"goes to " + export.DeadFolder + " with the reason. The exit status is 3 if that\n" +
 			"happened, or if records were deleted before they were exported.\n\n" +
 			"With --schema infer, a value that does not fit its column is null there and is kept in the column other.\n" +
-			"The command reports such values by field. --types sets the type of a column beforehand.\n\n" +
-			"plan, run and commit are the same work in steps, for many machines. To export a topic that has one of\n" +
-			"these names, give it last, after --.",
+			"The command reports such values by field. --types sets the type of a column in advance.\n\n" +
+			"plan, run and commit do the same work in steps, across many machines. To export a topic that has one of\n" +
+			"these names, put it last, after --.",
 		Example: "  firn export flights --to out\n" +
 			"  firn export flights --to s3://lake/flights --schema infer --partition-by day",
 		Args: cli.Takes(cobra.ExactArgs(1)),

@@ -166,13 +166,13 @@ func TestEX05HistoryComesFromTheBucketAndTheTailFromTheBroker(t *testing.T) {
 	c.export("plan t --to lost --http", 0, "")
 	c.checkPins(2)
 	c.deleteBefore(2)
-	c.export("t --to pinned --http", 0, "taking up plan 1")
+	c.export("t --to pinned --http", 0, "resuming uncommitted plan 1")
 	c.checkValues("pinned", "a", "b", "c", "d")
 	must(t, filepath.WalkDir(c.store, func(name string, _ fs.DirEntry, _ error) error {
 		if !strings.HasSuffix(name, ".seg") {
 			return nil
 		}
-		c.export("t --to "+filepath.Dir(name), 1, "the cluster's own folder")
+		c.export("t --to "+filepath.Dir(name), 1, "the cluster's own prefix")
 		return os.Remove(name)
 	}))
 	c.export("run lost --split 0", 0, "is gone")
@@ -217,7 +217,7 @@ func TestStepsMayBeRepeatedAndAPlanMayBeGivenUp(t *testing.T) {
 	c.export("run plan.json --split 0", 0, "12 rows")
 	c.export("commit plan.json", 0, "24 rows")
 	c.export("commit plan.json", 0, "24 rows")
-	c.export("run plan.json --split 0", 0, "committed already")
+	c.export("run plan.json --split 0", 0, "already committed")
 	c.checkValues("out", values...)
 	must(t, os.WriteFile("plan.json", c.export("plan t --to out", 0, `"splits": []`), 0o644))
 	c.export("commit plan.json", 0, "no new rows")
@@ -230,7 +230,7 @@ func TestStepsMayBeRepeatedAndAPlanMayBeGivenUp(t *testing.T) {
 	c.produce(c.connect(), 0, "z")
 	c.export("t --to out", 1, "--give-up")
 	c.export("commit out --give-up", cli.ExitPartial, "offsets 24 to 24")
-	if out := c.export("t --to out -o end", 0, "has another id"); !bytes.Contains(out, []byte("exported 1 row ")) {
+	if out := c.export("t --to out -o end", 0, "has a different id"); !bytes.Contains(out, []byte("exported 1 row ")) {
 		t.Errorf("%s", out)
 	}
 }
@@ -259,7 +259,7 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 		c.export(line, cli.ExitFailed, want)
 	}
 	for line, want := range map[string]string{
-		"t": "--to is missing", "t --to hdfs:///t": "export to a folder", "t --to new --text --binary": "exclude",
+		"t": "--to is missing", "t --to hdfs:///t": "export to a directory", "t --to new --text --binary": "exclusive",
 		"t --to new --schema x": "raw, infer", "t --to new -j 0": "--jobs", "t --to new --split-size 256": "at least",
 		"t --to new --no-broker": "--from-bucket URL", "t --to new --limit fast": "number of bytes", "run out": "--split is missing",
 	} {

@@ -60,13 +60,13 @@ func newFlags(cmd *cobra.Command) *flags {
 func (f *flags) addSourceFlags() {
 	set := f.cmd.Flags()
 	set.StringVar(&f.store, "from-bucket", "",
-		"read uploaded records from the object store with this `URL` (without a URL: the broker's), and fail if it "+
-			"cannot be opened")
+		"read remote segments from the object store at this `URL` (without a URL: the broker's), and fail if it cannot "+
+			"be opened")
 	set.Lookup("from-bucket").NoOptDefVal = consume.StoreOfBroker
-	set.BoolVar(&f.fromBrokers, "from-brokers", false, "read everything through Kafka's protocol")
-	set.BoolVar(&f.noBroker, "no-broker", false, "from-bucket: contact no broker, and export only what is uploaded")
+	set.BoolVar(&f.fromBrokers, "from-brokers", false, "read everything through the Kafka protocol")
+	set.BoolVar(&f.noBroker, "no-broker", false, "from-bucket: do not contact a broker, and export only uploaded records")
 	set.StringVar(&f.cluster, "cluster", "",
-		"no-broker: `ID` of the cluster, as in the bucket's keys (default the only one that no restore has taken over)")
+		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
 	// After a flag whose value may be left out, the URL is one of the arguments.
 	check := f.cmd.Args
 	f.cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -84,34 +84,36 @@ func (f *flags) addSourceFlags() {
 
 func (f *flags) addPlanFlags() {
 	set := f.cmd.Flags()
-	set.StringVar(&f.to, "to", "", "`FOLDER` of the table, or a URL as in firn.object.store: s3://BUCKET/FOLDER")
-	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM counts in the first run only")
-	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export these partitions only")
-	f.addChoice(&f.layout.Schema, "schema", "infer makes typed columns of JSON values (default as before, at first raw)",
+	set.StringVar(&f.to, "to", "", "destination `DIR`, or a URL as in firn.object.store: s3://BUCKET/PREFIX")
+	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
+	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
+	f.addChoice(&f.layout.Schema, "schema",
+		"infer creates typed columns from JSON values (default as in the last run, initially raw)",
 		export.SchemaRaw, export.SchemaInfer)
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",
-		"day makes a folder for each day of the timestamps, in UTC (default as before, at first none)",
+		"day creates a directory for each UTC day of the timestamps (default as in the last run, initially none)",
 		export.ByNothing, export.ByDay)
-	f.addChoice(&f.layout.Compression, "compression", "codec of the files (default as before, at first zstd)",
+	f.addChoice(&f.layout.Compression, "compression",
+		"compression codec of the files (default as in the last run, initially zstd)",
 		parquetfile.Compressions()...)
-	set.BoolVar(&f.text, "text", false, "keys and values are text (default as a sample shows)")
-	set.BoolVar(&f.binary, "binary", false, "keys and values are bytes")
+	set.BoolVar(&f.text, "text", false, "write keys and values as text (default detected from a sample)")
+	set.BoolVar(&f.binary, "binary", false, "write keys and values as bytes")
 	set.Var(&f.splitBytes, "split-size", "size of a split, as stored in the log (default up to 256MiB)")
 	set.DurationVar(&f.lease, "lease", consume.DefaultPinLease,
-		"longest time that the broker keeps the objects of a plan; its commit releases them")
+		"maximum time for which a plan's objects are pinned; committing the plan releases them")
 	f.cmd.ValidArgsFunction = cli.CompleteTopics(f.brokers, 1)
 }
 
 func (f *flags) addWorkFlags() {
 	set := f.cmd.Flags()
-	set.IntVarP(&f.jobs, "jobs", "j", 0, "files to write at a time (default one for each processor)")
-	set.Var(&f.limit, "limit", "read at most so many bytes a second, such as 50MB/s")
-	f.addChoice(&f.progress, "progress", "on stderr: a line on a terminal, or JSON each second (default auto)",
+	set.IntVarP(&f.jobs, "jobs", "j", 0, "number of files written in parallel (default one per CPU core)")
+	set.Var(&f.limit, "limit", "maximum read rate, such as 50MB/s")
+	f.addChoice(&f.progress, "progress", "progress on stderr: a line on a terminal, or JSON every second (default auto)",
 		progressAuto, progressJSON, progressNone)
 	set.StringVar(&f.scratch, "scratch", "",
-		"`FOLDER` for unfinished files (default the table's folder, or $TMPDIR for an object store)")
+		"`DIR` for temporary files (default the destination, or $TMPDIR for an object store)")
 }
 
 func (f *flags) addChoice(value *string, name, usage string, known ...string) {
@@ -125,15 +127,15 @@ func (f *flags) changed(name string) bool { return f.cmd.Flags().Changed(name) }
 func (f *flags) check() error {
 	switch {
 	case f.changed("from-bucket") && f.store == "":
-		return errors.New("--from-bucket is empty: give the URL of the store, or only the flag")
+		return errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
 	case f.fromBrokers && f.store != "":
-		return errors.New("--from-brokers and --from-bucket exclude each other")
+		return errors.New("--from-brokers and --from-bucket are mutually exclusive")
 	case f.cluster != "" && !f.noBroker:
-		return errors.New("--cluster belongs to --no-broker: a broker knows its own")
+		return errors.New("--cluster requires --no-broker: a broker knows its cluster id")
 	case f.noBroker && (f.store == "" || f.store == consume.StoreOfBroker):
-		return errors.New("--no-broker needs to be told the store: --from-bucket URL")
+		return errors.New("--no-broker requires the object store: --from-bucket URL")
 	case f.noBroker && slices.ContainsFunc([]string{"brokers", "http", "lease"}, f.changed):
-		return errors.New("--no-broker asks nobody: --brokers, --http and --lease do not go with it")
+		return errors.New("--no-broker cannot be combined with --brokers, --http or --lease")
 	case f.changed("jobs") && (f.jobs < 1 || f.jobs > maxJobs):
 		return fmt.Errorf("--jobs must be between 1 and %d", maxJobs)
 	case f.jobs == 0:
@@ -145,13 +147,13 @@ func (f *flags) check() error {
 func (f *flags) checkPlan() (err error) {
 	switch {
 	case f.to == "":
-		return errors.New("--to is missing: give a folder, or s3://BUCKET/FOLDER")
+		return errors.New("--to is missing: specify a directory, or s3://BUCKET/PREFIX")
 	case f.lease <= 0:
 		return errors.New("--lease must be positive")
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
 	case f.text && f.binary:
-		return errors.New("--text and --binary exclude each other")
+		return errors.New("--text and --binary are mutually exclusive")
 	case f.text:
 		f.layout.Bytes = columns.String
 	case f.binary:
@@ -173,7 +175,7 @@ type choiceFlag struct {
 // Set implements pflag.Value.
 func (c choiceFlag) Set(text string) error {
 	if !slices.Contains(c.known, text) {
-		return fmt.Errorf("%s are known", strings.Join(c.known, ", "))
+		return fmt.Errorf("use one of %s", strings.Join(c.known, ", "))
 	}
 	*c.value = text
 	return nil

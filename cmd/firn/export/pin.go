@@ -47,8 +47,8 @@ func (s *session) takePin(from map[int32]int64) error {
 // resume has the rest of a plan read from the objects that were pinned for it.
 func (s *session) resume(plan *export.Plan) error {
 	if plan.TopicID != s.topicID.Hex() && len(plan.Splits) > 0 {
-		return fmt.Errorf("plan %d is not committed, and belongs to another topic of the name %s: check -b; if that topic "+
-			"was deleted, end the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
+		return fmt.Errorf("plan %d is not committed, and belongs to a different topic named %s: check -b; if that topic "+
+			"was deleted, abandon the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
 	}
 	if s.client == nil {
 		return nil
@@ -65,7 +65,7 @@ func (s *session) usePin() error {
 	}
 	snapshot, err := consume.PinnedSnapshot(s.pin)
 	if err != nil {
-		return fmt.Errorf("the pin: %w", err)
+		return fmt.Errorf("parse the pin: %w", err)
 	}
 	store := s.flags.store
 	if store == "" || store == consume.StoreOfBroker {
@@ -73,9 +73,9 @@ func (s *session) usePin() error {
 	}
 	switch {
 	case snapshot.TopicID != s.topicID:
-		return errors.New("--http and --brokers name different clusters")
+		return errors.New("--http and --brokers point to different clusters")
 	case store == "":
-		return errors.New("the broker does not say where its store is: give --from-bucket URL")
+		return errors.New("the broker did not report its object store: use --from-bucket URL")
 	}
 	if err := s.openBucket(store); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (s *session) unpin() {
 		err = s.flags.server.Delete(ctx, view.PathPins+"/"+s.pin.ID, &view.PinStatus{})
 	}
 	if s.pin = nil; err != nil {
-		s.note("the pin on the objects was not released, and ends with its lease: %s", cli.ErrorLine(ctx, err))
+		s.note("failed to release the pin, which expires with its lease: %s", cli.ErrorLine(ctx, err))
 	}
 }
 

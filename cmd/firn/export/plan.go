@@ -17,10 +17,10 @@ import (
 
 func planCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "plan TOPIC --to FOLDER",
-		Short: "Cut what is to be exported into splits, for other processes to write",
-		Long: "Write the plan of an export into its destination, and print it. `firn export run` writes a split, and\n" +
-			"`firn export commit` ends the plan. Until then, this command prints the same plan again.",
+		Use:   "plan TOPIC --to DIR",
+		Short: "Divide an export into splits for other processes to write",
+		Long: "Write an export plan to the destination, and print it. `firn export run` writes a split, and\n" +
+			"`firn export commit` completes the plan. Until then, this command prints the same plan again.",
 		Example: "  firn export plan flights --to s3://lake/flights >plan.json",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -60,12 +60,12 @@ func (s *session) openPlan() (plan *export.Plan, resumed bool, err error) {
 		case err != nil:
 			return nil, false, err
 		case !done:
-			s.note("taking up plan %d, which is not committed", last.Number)
+			s.note("resuming uncommitted plan %d", last.Number)
 			return last, true, s.resume(last)
 		case last.TopicID != s.topicID.Hex():
-			s.note("topic %s has another id than in the last run: its records are added, and offsets may repeat", s.topic)
+			s.note("topic %s has a different id than in the last run: its records are appended, and offsets may repeat", s.topic)
 		case s.flags.offsets.From.Kind != records.AtStart:
-			s.note("going on where plan %d ended: the start of -o counts in a partition's first run only", last.Number)
+			s.note("continuing where plan %d ended: the start of -o applies only to a partition's first run", last.Number)
 		}
 	}
 	plan, err = s.beginPlan(last)

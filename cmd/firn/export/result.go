@@ -68,8 +68,8 @@ func (r *result) problems() error {
 		for _, gap := range r.Gaps {
 			offsets += gap.To - gap.From
 		}
-		found = append(found, fmt.Errorf("%s could not be read any more, first %s: export more often, or raise the "+
-			"topic's retention", cli.Counted(int(offsets), "offset"), r.Gaps[0]))
+		found = append(found, fmt.Errorf("%s could no longer be read, first %s: export more often, or increase the topic's "+
+			"retention", cli.Counted(int(offsets), "offset"), r.Gaps[0]))
 	}
 	if found == nil {
 		return nil
@@ -100,7 +100,7 @@ func (s *session) noteMisfits(done *result) {
 		named = append(named, m)
 	}
 	if len(misfits) > notedMisfits {
-		s.note("and so on for %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
+		s.note("and %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
 	}
 	if len(named) > 0 {
 		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+

@@ -135,7 +135,7 @@ func (s *session) openCheckpoint() (err error) {
 		return err
 	}
 	for _, damaged := range s.snapshot.Damaged {
-		s.note("passed over: %s", damaged)
+		s.note("skipped: %s", damaged)
 	}
 	s.clusterID, s.topicID, s.partitions = s.snapshot.ClusterID, s.snapshot.TopicID, len(s.snapshot.Partitions)
 	s.source.Use(s.bucket, s.snapshot)

@@ -14,22 +14,22 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-const planHelp = "PLAN is a file with the output of `firn export plan`, or the table's folder or URL for its " +
-	"newest plan."
+const planHelp = "PLAN is a file with the output of `firn export plan`, or the destination directory or URL for its " +
+	"latest plan."
 
 func runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run PLAN --split N",
 		Short: "Write the files of one split of a plan",
-		Long: "Write the files of one split. It may be repeated, on any machine, and also run twice at a time. Dead\n" +
-			"letters and gaps do not change the exit status: `firn export commit` reports them.\n\n" + planHelp,
+		Long: "Write the files of one split. It is safe to repeat, on any machine, and to run twice concurrently. Dead\n" +
+			"letters and gaps do not affect the exit status: `firn export commit` reports them.\n\n" + planHelp,
 		Example: "  firn export run plan.json --split 17",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
 	f.addSourceFlags()
 	f.addWorkFlags()
-	split := cmd.Flags().Int("split", 0, "number of the split, from 0")
+	split := cmd.Flags().Int("split", 0, "split number, starting at 0")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*result, error) {
 		if !f.changed("split") {
 			return nil, cli.UsageError(cmd, errors.New("--split is missing"))
@@ -40,7 +40,7 @@ func runCommand() *cobra.Command {
 
 func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
 	if n < 0 || n >= len(plan.Splits) {
-		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, from 0", n,
+		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, numbered from 0", n,
 			len(plan.Splits)))
 	}
 	done := newResult(plan.Topic, s.destination)
@@ -49,7 +49,7 @@ func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
 	case err != nil:
 		return nil, err
 	case committed:
-		s.note("plan %d is committed already", plan.Number)
+		s.note("plan %d is already committed", plan.Number)
 		return done, nil
 	}
 	if err := s.openTopic(plan.Topic); err != nil {
@@ -72,14 +72,15 @@ func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
 func commitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "commit PLAN",
-		Short: "End a plan whose splits are all written",
-		Long: "Check that all files of a plan are there, note that in the destination, and release the pinned objects.\n" +
+		Short: "Commit a plan once all its splits are written",
+		Long: "Check that all files of a plan exist, record the commit in the destination, and release the pinned " +
+			"objects.\n" +
 			"The exit status is 3 if the plan has dead letters or gaps.\n\n" + planHelp,
 		Example: "  firn export commit plan.json",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
-	giveUp := cmd.Flags().Bool("give-up", false, "leave out the unfinished splits for good, and report them as gaps")
+	giveUp := cmd.Flags().Bool("give-up", false, "permanently skip the unfinished splits, and report them as gaps")
 	return cli.PrintResult(cmd, func(_ *cobra.Command, args []string) (*result, error) {
 		return f.withPlan(args[0], func(s *session, plan *export.Plan) (*result, error) {
 			done, commit := newResult(plan.Topic, s.destination), s.Ledger.Commit
@@ -122,7 +123,8 @@ func (f *flags) withPlan(name string, step func(*session, *export.Plan) (*result
 	if s.destination, err = parseDestination(named.To); err != nil {
 		return nil, err
 	}
-	noPlan := fmt.Errorf("%s has no plan: `firn export plan` makes one, in a place that all machines share", s.destination)
+	noPlan := fmt.Errorf("%s has no plan: create one with `firn export plan`, in a location that all machines share",
+		s.destination)
 	if s.destination.isFolder() { // opening it would make it
 		if _, err := os.Stat(s.destination.url.Path + "/" + export.LedgerFolder); errors.Is(err, os.ErrNotExist) {
 			return nil, noPlan
@@ -143,7 +145,7 @@ func (f *flags) withPlan(name string, step func(*session, *export.Plan) (*result
 	case plan == nil:
 		return nil, noPlan
 	case named.ID != "" && plan.ID != named.ID:
-		return nil, fmt.Errorf("%s has another plan %d than %s: `firn export plan` prints it", s.destination, plan.Number,
+		return nil, fmt.Errorf("%s has a different plan %d than %s: `firn export plan` prints it", s.destination, plan.Number,
 			name)
 	}
 	return step(s, plan)

@@ -33,7 +33,7 @@ func (o *groupOutcomes) WriteText(w io.Writer) error {
 func deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP…",
-		Short: "Delete groups that have no members, with their committed offsets",
+		Short: "Delete empty groups and their committed offsets",
 		Args:  cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

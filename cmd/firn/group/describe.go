@@ -53,8 +53,13 @@ type groupMember struct {
 func describeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe GROUP…",
-		Short: "Show a group's members, its committed offsets and how far it lags behind",
-		Args:  cli.Takes(cobra.MinimumNArgs(1)),
+		Short: "Show the members, committed offsets and lag of groups",
+		Long: "Show the state and members of groups, and the committed offset, end offset and lag of each\n" +
+			"partition. A dash means unknown, or no committed offset.\n\n" +
+			"A committed offset beyond the end of the log is marked (beyond_end in JSON). This happens if the\n" +
+			"topic was recreated or restored, or if the offset was set manually. The lag is then 0, and consumers\n" +
+			"start according to their auto.offset.reset. `firn group seek` corrects the offset.",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = completeGroups(brokers, 0, nil)

@@ -78,5 +78,5 @@ func beyondNote(beyondEnd bool) string {
 	if !beyondEnd {
 		return ""
 	}
-	return "beyond the end: consumers will begin as their auto.offset.reset says"
+	return "beyond the end: consumers will start according to auto.offset.reset"
 }

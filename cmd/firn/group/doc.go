@@ -1,2 +1,2 @@
-// Package group is the command `firn group`: it lists, describes, moves and deletes consumer groups.
+// Package group implements `firn group`, which lists, describes and deletes consumer groups and resets their offsets.
 package group

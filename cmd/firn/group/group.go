@@ -14,7 +14,7 @@ import (
 func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "group",
-		Short: "List, describe, seek and delete consumer groups and their offsets",
+		Short: "Manage consumer groups and their offsets",
 	},
 		listCommand(),
 		describeCommand(),
@@ -46,7 +46,7 @@ func completeGroups(brokers *cli.BrokerFlag, limit int, behind cobra.CompletionF
 func noOffsets(group string, choice cli.PartitionChoice) error {
 	where := ""
 	if len(choice) > 0 {
-		where = " there"
+		where = " in the selected partitions"
 	}
-	return fmt.Errorf("group %s has no committed offset%s: `firn group describe` shows which it has", group, where)
+	return fmt.Errorf("group %s has no committed offset%s: `firn group describe` shows its offsets", group, where)
 }

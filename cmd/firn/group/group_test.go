@@ -49,7 +49,7 @@ func TestCL15TheLagOfAGroup(t *testing.T) {
 		"t      2          -          0      10    -    m       \n" +
 		"t      3          100        1000   1000  0    -       \n" +
 		"t      4          12         0      10    0    -       " +
-		"beyond the end: consumers will begin as their auto.offset.reset says\n" +
+		"beyond the end: consumers will start according to auto.offset.reset\n" +
 		"t      5          1          -      -     -    -       \n"
 	if diff := cmp.Diff(want, text.String()); diff != "" {
 		t.Error(diff)
@@ -138,7 +138,7 @@ func TestCL05ASeekThatWorksInPart(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(text.String()), "\n")
 	for i, want := range []string{"TOPIC PARTITION COMMITTED TO LAG STATUS", "t 0 - 0 9 moved",
-		"t 1 5 0 9 failed: the group has members now, stop them first: UNKNOWN_MEMBER_ID", "t 2 - 0 9 failed: the broker says"} {
+		"t 1 5 0 9 failed: members have joined the group, stop them first: UNKNOWN_MEMBER_ID", "t 2 - 0 9 failed: the broker says"} {
 		if got := strings.Join(strings.Fields(lines[i]), " "); !strings.HasPrefix(got, want) {
 			t.Errorf("line %d is %q, want %q", i, got, want)
 		}
@@ -148,7 +148,7 @@ func TestCL05ASeekThatWorksInPart(t *testing.T) {
 func TestAPlanSaysThatNothingWasChanged(t *testing.T) {
 	plan := &seekPlan{Group: "g", Partitions: []seekPartition{}}
 	var text bytes.Buffer
-	if err := plan.WriteText(&text); err != nil || !strings.Contains(text.String(), "--execute moves the group") {
+	if err := plan.WriteText(&text); err != nil || !strings.Contains(text.String(), "use --execute to commit these offsets") {
 		t.Errorf("error %v, printed %q", err, text.String())
 	}
 }

@@ -26,8 +26,11 @@ type listedGroup struct {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the groups of the cluster",
-		Args:  cli.Takes(cobra.NoArgs),
+		Short: "List consumer groups",
+		Long: "List consumer groups. If a broker is down, the command waits up to 15 seconds for other brokers to\n" +
+			"take over its groups. If groups may still be missing, it lists the rest, reports the reason (also\n" +
+			"under notes in JSON), and exits with status 3.",
+		Args: cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	states := cmd.Flags().StringSlice("state", nil, "list only groups in one of these states: Empty, Stable, …")

@@ -81,8 +81,8 @@ func listOnce(client *cli.Session, types, states []string) listing {
 			mu.Lock()
 			defer mu.Unlock()
 			if found.add(broker.NodeID, response, err); outdated {
-				found.gap = cmp.Or(found.gap, fmt.Errorf("broker %d has other metadata about their coordinators; "+
-					"`firn cluster health` says why", broker.NodeID))
+				found.gap = cmp.Or(found.gap, fmt.Errorf("broker %d has different metadata about the coordinators; see `firn "+
+					"cluster health`", broker.NodeID))
 			}
 		})
 	}
@@ -94,10 +94,10 @@ func listOnce(client *cli.Session, types, states []string) listing {
 	case err != nil:
 		found.gap = err
 	case !slices.Equal(leaders(before), leaders(after)):
-		found.gap = errors.New("their coordinators keep changing; try again")
+		found.gap = errors.New("the coordinators keep changing; try again")
 	case slices.Contains(leaders(after), -1):
-		found.lasts, found.gap = true, fmt.Errorf("a part of %s, where they are kept, has no leader; "+
-			"`firn cluster health` says why", kafka.GroupMetadataTopic)
+		found.lasts, found.gap = true, fmt.Errorf("a partition of %s has no leader; see `firn cluster health`",
+			kafka.GroupMetadataTopic)
 	case after.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code:
 		found.lasts, found.gap = true, downBroker(client)
 	}
@@ -110,7 +110,7 @@ func (l *listing) add(broker int32, response *kmsg.ListGroupsResponse, err error
 		l.lasts = l.lasts || err != nil && !kerr.IsRetriable(err)
 	}
 	if err != nil {
-		l.gap = cmp.Or(l.gap, fmt.Errorf("broker %d does not list its own: %w", broker, err))
+		l.gap = cmp.Or(l.gap, fmt.Errorf("broker %d failed to list its groups: %w", broker, err))
 		return
 	}
 	l.answered++
@@ -164,7 +164,7 @@ func downBroker(client *cli.Session) error {
 	if response, err := client.AskSeeds(request); err == nil {
 		for _, broker := range response.(*kmsg.DescribeClusterResponse).Brokers {
 			if broker.IsFenced {
-				return fmt.Errorf("broker %d is down, and to see whether others have taken over you need Describe on the "+
+				return fmt.Errorf("broker %d is down, and checking whether others have taken over requires Describe on the "+
 					"topic %s", broker.NodeID, kafka.GroupMetadataTopic)
 			}
 		}

@@ -29,7 +29,7 @@ type deletedOffset struct {
 func offsetDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "offset-delete GROUP TOPIC[:PARTITION,…]…",
-		Short: "Delete a group's committed offsets in topics that none of its members reads",
+		Short: "Delete a group's committed offsets for topics that it is not subscribed to",
 		Args:  cli.Takes(cobra.MinimumNArgs(2)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

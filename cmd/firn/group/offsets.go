@@ -31,7 +31,7 @@ func committedOffsets(client *cli.Session, group string) (kadm.OffsetResponses, 
 		err = committed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("committed offsets of group %s: %w", group, err)
+		return nil, fmt.Errorf("fetch committed offsets of group %s: %w", group, err)
 	}
 	committed.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 })
 	return committed, nil

@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-const seekHelp = `move to: start, end, an offset, +N (N after the start) or -N (N before the end), or with @ in front
-to the first record of a time: Unix ms, 2013-01-31, RFC 3339, -2h (ago)`
+const seekHelp = `new offset: start, end, an offset, +N (N after the start), -N (N before the end), or @TIME for the
+first record at that time: Unix ms, 2013-01-31, RFC 3339, -2h (ago)`
 
 // seekRequest is the command line of `group seek`.
 type seekRequest struct {
@@ -38,12 +38,12 @@ func seekCommand() *cobra.Command {
 	var request seekRequest
 	cmd := &cobra.Command{
 		Use:   "seek GROUP [TOPIC[:PARTITION,…]…]",
-		Short: "Plan at which offsets a group continues to read, and with --execute move it there",
-		Long: "Plan at which offsets a group continues to read. With --execute, also commit these offsets. Without\n" +
-			"topics, the plan covers every partition in which the group has committed an offset (with --to-group: in\n" +
-			"which the other group has).\n\n" +
-			"The command refuses a group that has members. They would continue from their own positions, and commit\n" +
-			"over the new offsets.",
+		Short: "Reset a group's committed offsets",
+		Long: "Show the offsets at which a group would resume. With --execute, also commit them. Without topics,\n" +
+			"this covers every partition in which the group has a committed offset (with --to-group: in which the\n" +
+			"other group has one).\n\n" +
+			"The group must have no members: they would continue from their own positions and overwrite the new\n" +
+			"offsets.",
 		Example: "  firn group seek billing --to start\n" +
 			"  firn group seek billing payments:0,3 --to @2013-01-13 --execute\n" +
 			"  firn group seek billing --shift -100 --execute\n" +
@@ -53,9 +53,9 @@ func seekCommand() *cobra.Command {
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.Flags().StringVar(&request.to, "to", "", seekHelp)
 	cmd.Flags().Int64Var(&request.shift, "shift", 0,
-		"move by this many offsets from the committed ones; a negative number moves back")
-	cmd.Flags().StringVar(&request.toGroup, "to-group", "", "move to the committed offsets of this other group")
-	cmd.Flags().BoolVar(&request.execute, "execute", false, "commit the offsets; without this, only show them")
+		"shift the committed offsets by this number; a negative number moves back")
+	cmd.Flags().StringVar(&request.toGroup, "to-group", "", "copy the committed offsets of this other group")
+	cmd.Flags().BoolVar(&request.execute, "execute", false, "commit the offsets instead of only showing them")
 	cli.CompleteFlag(cmd, "to", "start", "end", "-10", "@-1h", "@-1d")
 	cmd.ValidArgsFunction = completeGroups(brokers, 1, cli.CompleteTopics(brokers, 0))
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*seekPlan, error) {
@@ -79,16 +79,16 @@ func (s *seekRequest) check(args []string, given func(flag string) bool) (err er
 	}
 	switch {
 	case given("to") && given("shift"), given("to") && given("to-group"), given("shift") && given("to-group"):
-		return errors.New("--to, --shift and --to-group exclude each other")
+		return errors.New("--to, --shift and --to-group are mutually exclusive")
 	case given("to"):
 		if s.offsets, err = records.ParseOffsetRange(s.to, time.Now()); err == nil && s.offsets.Bounded {
-			err = fmt.Errorf("--to %q is a range: give the one place where the group continues", s.to)
+			err = fmt.Errorf("--to %q is a range: specify a single offset or time", s.to)
 		}
 		return err
 	case given("shift"), given("to-group"):
 		return nil
 	}
-	return errors.New("where to? give --to, --shift or --to-group")
+	return errors.New("missing target: use --to, --shift or --to-group")
 }
 
 // seekPlan is where a group would go, or has gone.
@@ -166,7 +166,7 @@ func (s *seekRequest) targets(client *cli.Session, model kadm.OffsetResponses) (
 			return nil, noOffsets(s.toGroup, s.choice)
 		}
 		if len(targets) == 0 {
-			return nil, fmt.Errorf("%w; name the topics", noOffsets(s.group, s.choice))
+			return nil, fmt.Errorf("%w; specify the topics", noOffsets(s.group, s.choice))
 		}
 		return targets, nil
 	}
@@ -205,7 +205,7 @@ func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, comm
 			if s.to == "" {
 				base, ok := model.Lookup(topic, partition)
 				if !ok {
-					return nil, fmt.Errorf("group %s has no committed offset in %s partition %d to shift: give --to", s.group,
+					return nil, fmt.Errorf("group %s has no committed offset in %s partition %d to shift: use --to", s.group,
 						topic, partition)
 				}
 				from = records.Shifted(base.At, s.shift)
@@ -240,12 +240,13 @@ func (p *seekPlan) settle(answers kadm.OffsetResponses) error {
 		answer, ok := answers.Lookup(move.Topic, move.Partition)
 		err := errors.Join(answer.Err, cli.MissingAnswer(ok))
 		if errors.Is(err, kerr.UnknownMemberID) { // what a broker answers whoever commits from outside of a live group
-			err = fmt.Errorf("the group has members now, stop them first: %w", err)
+			err = fmt.Errorf("members have joined the group, stop them first: %w", err)
 		}
 		move.Status = "moved"
 		if err != nil {
 			move.Status, move.Error = "failed", err.Error()
-			failed = append(failed, fmt.Errorf("move group %s in %s partition %d: %w", p.Group, move.Topic, move.Partition, err))
+			failed = append(failed, fmt.Errorf("reset the offset of group %s in %s partition %d: %w",
+				p.Group, move.Topic, move.Partition, err))
 		}
 	}
 	return cli.Failures("partition", len(p.Partitions), failed)
@@ -269,6 +270,6 @@ func (p *seekPlan) WriteText(w io.Writer) error {
 	if err := cli.Table(w, header, rows); err != nil || p.Executed {
 		return err
 	}
-	_, err := fmt.Fprintln(w, "\nThis is a plan, nothing was changed: --execute moves the group.")
+	_, err := fmt.Fprintln(w, "\nDry run, nothing was changed: use --execute to commit these offsets.")
 	return err
 }

@@ -1,5 +1,5 @@
-// Package httpapi is the client of firn's HTTP listener: it asks for one JSON document of admin/view, or whether
-// the node is ready. The command line and the demo use it. It keeps no connection and follows no redirection.
+// Package httpapi is the client for firn's HTTP listener. It requests the JSON documents of admin/view and checks
+// whether a node is ready. The commands and the demo use it. It never reuses connections or follows redirects.
 package httpapi
 
 import (
@@ -32,8 +32,8 @@ var (
 	// ErrNotThere says that nothing listens at the address.
 	ErrNotThere = errors.New("connection refused")
 
-	errWantsTLS = errors.New("it speaks TLS")
-	errHasNoTLS = errors.New("it speaks no TLS")
+	errWantsTLS = errors.New("it requires TLS")
+	errHasNoTLS = errors.New("it does not use TLS")
 )
 
 // DeniedError is the listener's reason for refusing a caller that has no login, or lacks a right.
@@ -65,7 +65,7 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 	var body []byte
 	if document != nil {
 		if body, err = json.Marshal(document); err != nil {
-			return fmt.Errorf("ask firn's HTTP listener: %w", err)
+			return fmt.Errorf("encode the request to firn's HTTP listener: %w", err)
 		}
 	}
 	got, err := c.exchange(ctx, method, path, body)
@@ -76,7 +76,7 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 		return c.refusal(got)
 	}
 	if err := json.Unmarshal(got.body, into); err != nil {
-		return fmt.Errorf("%s does not answer as firn does: %w; check --http HOST:PORT", got.address, err)
+		return fmt.Errorf("unexpected response from %s: %w; check --http HOST:PORT", got.address, err)
 	}
 	return nil
 }
@@ -160,25 +160,25 @@ func (c Client) exchange(ctx context.Context, method, path string, sent []byte) 
 	response, err := client.Do(request)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED) && c.Cluster != "":
-		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s, which a broker names: %w; give --http "+
+		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s, which a broker advertises: %w; use --http "+
 			"HOST:PORT, or set firn.http.advertised.listener on the brokers", address, ErrNotThere)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: %w; is `firn serve` running, "+
-			"or give --http HOST:PORT", address, ErrNotThere)
+		return answer{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: %w; start `firn serve`, or use --http "+
+			"HOST:PORT", address, ErrNotThere)
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w; give --http http://%s to do without, or set "+
+		return answer{}, fmt.Errorf("call firn's HTTP listener: %w; use --http http://%s to connect without TLS, or set "+
 			"firn.http.security.listener on the node", errHasNoTLS, address)
 	case err != nil:
-		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w", err)
+		return answer{}, fmt.Errorf("call firn's HTTP listener: %w", err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	if response.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("HTTPS server")) { // net/http's words
-		return answer{}, fmt.Errorf("ask firn's HTTP listener: %w; give --http https://%s, and --command-config FILE "+
-			"for its CA and the login", errWantsTLS, address)
+		return answer{}, fmt.Errorf("call firn's HTTP listener: %w; use --http https://%s, and --command-config FILE for "+
+			"its CA and your credentials", errWantsTLS, address)
 	}
 	if err != nil {
-		return answer{}, fmt.Errorf("read the answer of %s: %w", address, err)
+		return answer{}, fmt.Errorf("read the response from %s: %w", address, err)
 	}
 	return answer{address: address, code: response.StatusCode, status: response.Status, body: body}, nil
 }
@@ -188,14 +188,14 @@ func (c Client) refusal(a answer) error {
 	var said view.Error
 	switch err := json.Unmarshal(a.body, &said); {
 	case err != nil || said.Error == "":
-		return fmt.Errorf("%s answers %s; check that it is firn's HTTP listener (--http HOST:PORT)", a.address, a.status)
+		return fmt.Errorf("%s returned %s; check that it is firn's HTTP listener (--http HOST:PORT)", a.address, a.status)
 	case a.code == http.StatusUnauthorized && c.Authorization == nil:
-		return DeniedError(said.Error + "; --command-config FILE says who you are")
+		return DeniedError(said.Error + "; pass your credentials with --command-config FILE")
 	case a.code == http.StatusUnauthorized && c.Anonymous && strings.HasPrefix(c.Address, "https://"):
-		return DeniedError(said.Error + "; a connection without TLS has named this address: to send your password or " +
-			"token there, give --http " + c.Address)
+		return DeniedError(said.Error + "; this address was discovered over a connection without TLS: to send your " +
+			"password or token there, use --http " + c.Address)
 	case a.code == http.StatusUnauthorized && !c.logsIn():
-		return DeniedError(said.Error + "; to send your password or token without TLS, give --http http://" + a.address)
+		return DeniedError(said.Error + "; to send your password or token without TLS, use --http http://" + a.address)
 	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
 		return DeniedError(said.Error)
 	}

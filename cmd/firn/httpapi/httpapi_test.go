@@ -23,8 +23,8 @@ func TestAnswers(t *testing.T) {
 		{"a document", http.StatusOK, `{"partitions":[{"topic":"flights","end":7}]}`, ""},
 		{"a document with fields of a later version", http.StatusOK, `{"partitions":[],"later":1}`, ""},
 		{"a refusal with a reason", http.StatusNotFound, `{"error":"there is no topic \"x\""}`, `there is no topic "x"`},
-		{"another program", http.StatusNotFound, `<html>`, "answers 404 Not Found; check that it is firn's HTTP listener"},
-		{"another program that answers", http.StatusOK, `<html>`, "does not answer as firn does"},
+		{"another program", http.StatusNotFound, `<html>`, "returned 404 Not Found; check that it is firn's HTTP listener"},
+		{"another program that answers", http.StatusOK, `<html>`, "unexpected response from"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +55,7 @@ func TestReadiness(t *testing.T) {
 	}{
 		{"a node that serves", http.StatusOK, "ready\n", ""},
 		{"one that does not", http.StatusServiceUnavailable, "recovering\n", "is not ready: recovering"},
-		{"another program", http.StatusNotFound, "404 page not found", "answers 404 Not Found; check that it is firn's"},
+		{"another program", http.StatusNotFound, "404 page not found", "returned 404 Not Found; check that it is firn's"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -78,7 +78,7 @@ func TestNobodyThere(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
 	err := Get(t.Context(), server.URL, view.PathTier, &view.TierStatus{})
-	if err == nil || !strings.Contains(err.Error(), "is `firn serve` running, or give --http HOST:PORT") {
+	if err == nil || !strings.Contains(err.Error(), "start `firn serve`, or use --http HOST:PORT") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -1,5 +1,6 @@
-// Package importer is `firn import`: it sends the rows of files to a topic of any Kafka cluster, each exactly once.
+// Package importer implements `firn import`, which produces each row of the input files exactly once to a topic of any
+// Kafka cluster.
 //
-// Package rowfile reads the rows. Each transaction holds records and, as the committed offset of a group, the
-// position in the file, so the same command goes on after any failure. It keeps no state on the local machine.
+// Package rowfile reads the rows. Each transaction contains records and, as a group's committed offset, the position in
+// the file, so the same command resumes after any failure. It keeps no local state.
 package importer

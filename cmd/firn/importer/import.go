@@ -49,15 +49,16 @@ func Command() *cobra.Command {
 	var r request
 	cmd := &cobra.Command{
 		Use:   "import TOPIC FILE…",
-		Short: "Send the rows of CSV, JSON or Parquet files to a topic, each exactly once",
-		Long: "Send the rows of CSV, TSV, JSON Lines, JSON or Parquet files to a topic. Each row becomes a record with a\n" +
-			"JSON value. Files of firn export give back their keys, values, times, headers and partitions. The content\n" +
-			"tells the format, also inside gzip, zstd, bzip2, lz4 or zip. FILE may be a folder, a pattern with * and **,\n" +
-			"or - for standard input. A directory such as year=2013 gives the rows below it that field.\n\n" +
-			"After a failure, run the same command again: it goes on where it stopped, and consumers that read committed\n" +
-			"records see each row once. The cluster knows a file by its content, for offsets.retention.minutes (a week).\n" +
-			"Standard input and pipes cannot go on.\n\n" +
-			"Bad rows go to FILE.rejected with the reason, and the exit status is 3.",
+		Short: "Import CSV, JSON or Parquet files into a topic, exactly once",
+		Long: "Import the rows of CSV, TSV, JSON Lines, JSON or Parquet files into a topic. Each row becomes a\n" +
+			"record with a JSON value. Files from firn export restore their keys, values, timestamps, headers and\n" +
+			"partitions. The format is detected from the content, also inside gzip, zstd, bzip2, lz4 or zip. FILE\n" +
+			"may be a directory, a pattern with * and **, or - for standard input. A directory such as year=2013\n" +
+			"adds that field to the rows below it.\n\n" +
+			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
+			"consumers see each row once. The cluster recognises a file by its content, for\n" +
+			"offsets.retention.minutes (a week). Imports from standard input or a pipe cannot resume.\n\n" +
+			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
 			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
 			"  firn import copy out/ --create                # files of firn export",
@@ -88,52 +89,55 @@ func Command() *cobra.Command {
 }
 
 func (r *request) addReadingFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default by the content)")
+	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default detected from the content)")
 	flags.StringVar(&r.encoding, "encoding", "",
-		"encoding of text, such as latin1, windows-1251 or shift-jis (default UTF-8 or UTF-16)")
-	flags.StringVar(&r.reading.Array, "rows", "", "JSON: the field of the outer object whose array has the rows")
+		"text encoding, such as latin1, windows-1251 or shift-jis (default UTF-8 or UTF-16)")
+	flags.StringVar(&r.reading.Array, "rows", "", "JSON: field of the outer object that holds the array of rows")
 	flags.StringVar(&r.delimiter, "delimiter", "",
-		"CSV: character between values, such as ; or \\t (default by the content)")
+		"CSV: character between values, such as ; or \\t (default detected from the content)")
 	flags.Int64Var(&r.reading.HeaderLine, "header-line", 0,
-		"CSV: line with the names of the columns (default the first below any title)")
+		"CSV: line with the column names (default the first below any title)")
 	flags.StringSliceVar(&r.reading.Columns, "columns", nil,
-		"CSV: names of the columns of a file without a header; with --header-line they replace those of the file")
+		"CSV: column names for a file without a header; with --header-line they replace the file's")
 	flags.StringSliceVar(&r.types, "types", nil,
-		"CSV: text, number or boolean for all columns, or COLUMN=TYPE,… (default by the first rows)")
-	flags.StringVar(&r.decimal, "decimal", "", "CSV: comma reads numbers like 1.234,5 and point those like 1,234.5")
-	flags.BoolVar(&r.reading.KeepSpaces, "keep-spaces", false, "CSV: keep the spaces around values without quotes")
+		"CSV: text, number or boolean for all columns, or COLUMN=TYPE,… (default detected from the first rows)")
+	flags.StringVar(&r.decimal, "decimal", "", "CSV: decimal separator: comma for 1.234,5, or point for 1,234.5")
+	flags.BoolVar(&r.reading.KeepSpaces, "keep-spaces", false, "CSV: keep spaces around unquoted values")
 	flags.StringVar((*string)(&r.reading.Escape), "escape", "",
 		`CSV: backslash reads \n, \t and \" as postgres or spark write them; or name one of these, or none (default none)`)
 	flags.StringVar((*string)(&r.reading.EmptyRows), "empty-rows", "",
-		"CSV: keep or skip rows whose cells are all empty (default keep in a table of one column, else skip)")
-	flags.BoolVar(&r.noDirectoryFields, "no-directory-fields", false, "make no fields of directories such as year=2013")
+		"CSV: keep or skip rows whose cells are all empty (default keep in a one-column table, otherwise skip)")
+	flags.BoolVar(&r.noDirectoryFields, "no-directory-fields", false,
+		"do not add fields for directories such as year=2013")
 }
 
 func (r *request) addRecordFlags(flags *pflag.FlagSet) {
-	flags.StringVarP(&r.key, "key", "k", "", "field whose text is the key; a.b names a nested field")
-	flags.StringVar(&r.value, "value", "", "field whose text is the value (default the row as JSON)")
-	flags.StringArrayVarP(&r.headers, "header", "H", nil, "header NAME=FIELD, or FIELD for one of that name (repeatable)")
-	flags.StringVar(&r.partition, "partition", "", "field with the partition (default by key, as Java's producer)")
-	flags.BoolVar(&r.repartition, "repartition", false, "choose partitions by key for files of firn export, too")
+	flags.StringVarP(&r.key, "key", "k", "", "field to use as the key; a.b names a nested field")
+	flags.StringVar(&r.value, "value", "", "field to use as the value (default the row as JSON)")
+	flags.StringArrayVarP(&r.headers, "header", "H", nil,
+		"header NAME=FIELD, or FIELD for a header of the same name (repeatable)")
+	flags.StringVar(&r.partition, "partition", "", "field with the partition (default by key, like the Java producer)")
+	flags.BoolVar(&r.repartition, "repartition", false, "partition by key even for files from firn export")
 	flags.StringVar(&r.time, "time", "", "field with the timestamp (default now)")
 	flags.StringVar(&r.timeFormat, "time-format", "",
-		"form of --time: as for strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
-	flags.StringVar(&r.timeZone, "time-zone", "UTC", "zone of times that name none, such as Europe/Berlin or +05:30")
+		"format of --time: strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
+	flags.StringVar(&r.timeZone, "time-zone", "UTC", "time zone for times without one, such as Europe/Berlin or +05:30")
 }
 
 func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&r.create, "create", false, "create the topic if it is missing, with settings that keep old records")
 	flags.Int32VarP(&r.partitions, "partitions", "p", -1,
-		"with --create: number of partitions; -1: as many as the files need, or the cluster's default")
-	flags.Int16VarP(&r.replicas, "replicas", "r", -1, "with --create: replicas of a partition; -1: the cluster's default")
+		"with --create: number of partitions; -1 for as many as the files need, or the cluster's default")
+	flags.Int16VarP(&r.replicas, "replicas", "r", -1, "with --create: replication factor; -1 for the cluster's default")
 	flags.StringArrayVarP(&r.settings, "config", "c", nil, "with --create: topic setting KEY=VALUE (repeatable)")
 	flags.BoolVar(&r.force, "force", false,
-		"import even if all first rows are bad, or the topic would delete the records at once or replace their times")
-	flags.StringVar(&r.id, "id", "", "name of this import; under another name the same file is imported again")
-	flags.StringVar(&r.rejected, "rejected", "", "folder for the files of bad rows (default beside each input)")
+		"import even if the first rows are all invalid, or the topic would delete the records immediately or overwrite "+
+			"their timestamps")
+	flags.StringVar(&r.id, "id", "", "name of this import; use a new name to import the same file again")
+	flags.StringVar(&r.rejected, "rejected", "", "directory for the files of rejected rows (default next to each input)")
 	r.transactionBytes = defaultTransactionBytes
 	flags.Var(&r.transactionBytes, "transaction-size", "commit after about this many bytes, and at least every 5s")
-	flags.BoolVar(&r.noProgress, "no-progress", false, "show no progress on a terminal")
+	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 
 	// The other flags of producers keep their defaults: transactions need them.
 	var all pflag.FlagSet
@@ -151,11 +155,11 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 		{"time-format", "time"}, {"time-zone", "time"},
 	} {
 		if given(pair[0]) && !given(pair[1]) {
-			return fmt.Errorf("--%s belongs to --%s", pair[0], pair[1])
+			return fmt.Errorf("--%s requires --%s", pair[0], pair[1])
 		}
 	}
 	if j.partition != "" && j.repartition {
-		return errors.New("--partition and --repartition exclude each other")
+		return errors.New("--partition and --repartition are mutually exclusive")
 	}
 	if j.clientOptions, err = j.sending.Options(); err != nil {
 		return err
@@ -172,15 +176,15 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 
 func (r *request) settleReading() (err error) {
 	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON}, r.reading.Format) {
-		return fmt.Errorf("unknown --input-format %q: csv (with any delimiter), jsonl and json are known", r.reading.Format)
+		return fmt.Errorf("unknown --input-format %q: use csv (with any delimiter), jsonl or json", r.reading.Format)
 	}
 	if !slices.Contains([]rowfile.Escape{
 		"", rowfile.EscapeBackslash, rowfile.EscapePostgres, rowfile.EscapeSpark, rowfile.EscapeNone,
 	}, r.reading.Escape) {
-		return fmt.Errorf("unknown --escape %q: give backslash, postgres, spark or none", r.reading.Escape)
+		return fmt.Errorf("unknown --escape %q: use backslash, postgres, spark or none", r.reading.Escape)
 	}
 	if empty := r.reading.EmptyRows; empty != "" && empty != rowfile.KeepEmptyRows && empty != rowfile.SkipEmptyRows {
-		return fmt.Errorf("unknown --empty-rows %q: give keep or skip", empty)
+		return fmt.Errorf("unknown --empty-rows %q: use keep or skip", empty)
 	}
 	if r.reading.HeaderLine < 0 {
 		return errors.New("--header-line counts from 1")
@@ -193,13 +197,13 @@ func (r *request) settleReading() (err error) {
 	if r.delimiter != "" {
 		delimiter, err := records.Unescape(r.delimiter)
 		if err != nil || len(delimiter) != 1 || delimiter[0] > '~' || strings.ContainsAny(string(delimiter), "\"\r\n\x00") {
-			return fmt.Errorf("--delimiter %q: give one ASCII character that is no quote or line end", r.delimiter)
+			return fmt.Errorf("--delimiter %q: use one ASCII character other than a quote or line break", r.delimiter)
 		}
 		r.reading.Delimiter = delimiter[0]
 	}
 	marks := map[string]byte{"comma": ',', ",": ',', "point": '.', ".": '.'}
 	if r.reading.Decimal = marks[r.decimal]; r.reading.Decimal == 0 && r.decimal != "" {
-		return fmt.Errorf("unknown --decimal %q: comma and point are known", r.decimal)
+		return fmt.Errorf("unknown --decimal %q: use comma or point", r.decimal)
 	}
 	r.reading.Types, err = rowfile.ParseTypes(r.types)
 	return err

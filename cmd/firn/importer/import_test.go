@@ -81,7 +81,7 @@ func TestRowsBecomeRecordsOnce(t *testing.T) {
 	save(t, "a.csv", "time,tail,gate\n2013-07-01 02:00,N1,2\n2013-01-01 01:00,,2\n")
 	const line = "import flights a.csv --create --key tail --time time --time-zone Europe/Berlin --partition gate -H g=gate"
 	u.firn(line, 0, "imported 2 records")
-	u.firn(line, 0, "imported 0 records", "2 before", "--id")
+	u.firn(line, 0, "imported 0 records", "2 in earlier runs", "--id")
 	u.has("flights", "%p|%d|%k|%h{%k=%v}|%v", `2|1372636800000|N1|g=2|{"time":"2013-07-01 02:00","tail":"N1","gate":2}
 2|1356998400000||g=2|{"time":"2013-01-01 01:00","tail":null,"gate":2}
 `)
@@ -90,7 +90,7 @@ func TestRowsBecomeRecordsOnce(t *testing.T) {
 	u.firn(line, 0, "imported 2 records")
 
 	u.stdin = `{"a":{"b":"x"}}`
-	u.firn("import piped - --create --value a.b", 0, "cannot go on")
+	u.firn("import piped - --create --value a.b", 0, "cannot resume")
 	u.firn("import piped - --value a.b", 0)
 	u.has("piped", "%v", "x\nx\n")
 }
@@ -107,7 +107,7 @@ func TestMistakesEndTheImportBeforeTheFirstRecord(t *testing.T) {
 		"t old.jsonl --time us":         "--time-format",
 		"t old.jsonl --key tail":        `has a field "tail"`,
 		"t old.jsonl new.csv --key us":  `new.csv: column "us" does not exist`,
-		"t old.jsonl --partition n":     "no partition 7",
+		"t old.jsonl --partition n":     "partition 7 does not exist",
 		"t old.jsonl gone.csv":          "no such file",
 		"t *.tsv":                       "no files",
 		"a old.jsonl --create -c message.timestamp.type=LogAppendTime --time at": "message.timestamp.type=CreateTime",
@@ -147,8 +147,8 @@ func TestAnImportGoesOnAndNamesEachBadRowOnce(t *testing.T) {
 	rejected, _ := os.ReadFile("n.rejected")
 	save(t, "n.rejected", string(rejected)+"of a run that was killed\n")
 	u.firn("topic alter t -c retention.ms=-1", 0)
-	u.firn(line, 3, "going on after line 8192", "2 rows rejected: n.rejected")
-	u.firn(line, 3, "already imported", "19998 before")
+	u.firn(line, 3, "resuming after line 8192", "2 rows rejected: see n.rejected")
+	u.firn(line, 3, "already imported", "19998 in earlier runs")
 	u.has("t", "%v", good)
 	rejected, _ = os.ReadFile("n.rejected")
 	for text := range bytes.Lines(rejected) {
@@ -169,7 +169,7 @@ func TestASecondRunFencesTheFirst(t *testing.T) {
 	const line = "import t n --create --transaction-size 200k"
 	u.onMessage = func(text string) {
 		if strings.Contains(text, "rejected") { // in the middle of the second transaction
-			(&user{T: t}).firn(line, 3, "going on")
+			(&user{T: t}).firn(line, 3, "resuming")
 		}
 	}
 	u.firn(line, 1, "another producer has taken over")

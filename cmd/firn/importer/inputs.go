@@ -24,7 +24,7 @@ type input struct {
 	constants []rowfile.Constant
 
 	reader *rowfile.Reader // nil while it is closed
-	source io.Closer         // under the reader
+	source io.Closer       // under the reader
 }
 
 // findInputs keeps the order of the arguments. Files of an export come last, in the order of their offsets.
@@ -122,7 +122,7 @@ func expand(arg string) ([]string, error) {
 	}
 	names, err := match(filepath.Clean(root), pattern)
 	if err == nil && len(names) == 0 {
-		return nil, fmt.Errorf("%s: no files are there", arg)
+		return nil, fmt.Errorf("%s: no files found", arg)
 	}
 	slices.Sort(names)
 	return names, err

@@ -40,7 +40,7 @@ func (r *request) newMapping() (mapping, error) {
 			field = name
 		}
 		if field == "" {
-			return m, fmt.Errorf("--header %q names no field: give NAME=FIELD", header)
+			return m, fmt.Errorf("--header %q names no field: use NAME=FIELD", header)
 		}
 		m.headers = append(m.headers, headerField{name, m.add(field)})
 	}

@@ -37,7 +37,8 @@ type position struct {
 func parsePosition(offset int64, metadata string) (position, error) {
 	at := position{row: offset}
 	if err := json.Unmarshal([]byte(metadata), &at); err != nil || at.Version != positionVersion {
-		return at, errors.New("its offset is from another program or a newer firn: --id NAME starts from the first row")
+		return at, errors.New("its offset was committed by another program or a newer firn: --id NAME starts from the " +
+			"first row")
 	}
 	return at, nil
 }

@@ -72,7 +72,8 @@ func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*prod
 	p.unwatch = cli.AfterPatience(ctx, func() { client.Cancel(ctx.Err()) })
 	p.stalled = time.AfterFunc(p.timeout, func() {
 		if p.waiting.Load() {
-			client.Cancel(fmt.Errorf("the cluster has not answered for %v; see its log, or raise --timeout", p.timeout))
+			client.Cancel(fmt.Errorf("the cluster has not responded for %v; see the broker's log, or increase --timeout",
+				p.timeout))
 		}
 	})
 	err = p.ask("begin a transaction of "+p.name, func() (err error) {

@@ -57,7 +57,7 @@ func (i *imported) WriteText(w io.Writer) error {
 	text := fmt.Sprintf("imported %s (%s) to %s in %.2f s", cli.Counted(int(i.Records), "record"), cli.ByteSize(i.Bytes),
 		i.Topic, i.Seconds)
 	if i.Earlier > 0 {
-		text += fmt.Sprintf(", %d before", i.Earlier)
+		text += fmt.Sprintf(", %d in earlier runs", i.Earlier)
 	}
 	if i.Rejected > 0 {
 		text += fmt.Sprintf(", %d rejected", i.Rejected)
@@ -96,7 +96,7 @@ func (j *job) run(ctx context.Context, inputs []*input) (*imported, error) {
 	}
 	for _, file := range j.result.Files {
 		if file.Rejected > 0 {
-			return &j.result, cli.Partial(fmt.Errorf("%s rejected: %s has the first, with the reason",
+			return &j.result, cli.Partial(fmt.Errorf("%s rejected: see %s for the first, with the reason",
 				cli.Counted(int(j.result.Rejected), "row"), file.RejectedFile))
 		}
 	}
@@ -123,15 +123,15 @@ func (j *job) send(ctx context.Context, in *input) error {
 		j.note(in.name + ": this content is already imported; --id NAME imports it again")
 		return nil
 	case start.row > 0:
-		j.note(fmt.Sprintf("%s: going on after %s %d", in.name, in.reader.Unit(), start.row))
+		j.note(fmt.Sprintf("%s: resuming after %s %d", in.name, in.reader.Unit(), start.row))
 	case in.stream != nil:
-		j.note(in.name + " is not a file, so this import cannot go on after a failure")
+		j.note(in.name + " is not a file, so this import cannot resume after a failure")
 	}
 	if err = s.Run(ctx); err == nil && s.at.row == 0 {
 		j.note(in.name + ": it has no rows")
 	}
 	if err != nil && in.stream == nil && producer.committed.row > 0 {
-		j.note(fmt.Sprintf("%s: imported up to %s %d; the same command goes on from there if the file is unchanged",
+		j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if the file is unchanged",
 			in.name, in.reader.Unit(), producer.committed.row))
 	}
 	return err

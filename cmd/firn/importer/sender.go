@@ -178,14 +178,14 @@ func (s *sender) setAside(c *chunk) (err error) {
 	}
 	first := fmt.Sprintf("%s %d: %s", s.in.reader.Unit(), c.rejected[0].number(), c.rejected[0].Reason)
 	if s.at.row == 0 && len(c.records) == 0 && !s.force {
-		return errors.New("the topic takes none of the first rows; " + first)
+		return errors.New("the topic accepts none of the first rows; " + first)
 	}
 	if s.at.Rejected == 0 {
 		s.note(s.in.name + ": rejected " + first)
 	}
 	s.at.Rejected += int64(len(c.rejected))
 	if s.at.RejectedBytes, err = s.rejects.write(c.rejected, s.at.RejectedBytes); err != nil {
-		return fmt.Errorf("keep a bad row: %w; --rejected names another folder", err)
+		return fmt.Errorf("save a rejected row: %w; use --rejected to choose another directory", err)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (s *sender) report(start position) {
 	}
 	for _, doubt := range file.Doubts {
 		if doubt.Count > 1 { // the first has a note
-			s.note(fmt.Sprintf("%s: %d times in all: %s", s.in.name, doubt.Count, doubt.Reason))
+			s.note(fmt.Sprintf("%s: %d times in total: %s", s.in.name, doubt.Count, doubt.Reason))
 		}
 	}
 	if file.Rejected > 0 {

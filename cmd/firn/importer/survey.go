@@ -37,7 +37,7 @@ func (j *job) survey(ctx context.Context, inputs []*input) (survey, error) {
 		}
 		j.noteOnce(in.warning)
 		for _, c := range in.constants {
-			j.noteOnce(fmt.Sprintf("the directories %s=… give their rows the field %[1]s; --no-directory-fields omits it",
+			j.noteOnce(fmt.Sprintf("the directories %s=… add the field %[1]s to their rows; --no-directory-fields omits it",
 				c.Name))
 		}
 		for _, name := range in.files {
@@ -91,7 +91,8 @@ func (s *survey) add(in *input, m mapping) error {
 	})
 	// The header of a CSV file has shown that the fields exist.
 	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !s.lenient {
-		return fmt.Errorf("none of the first rows has a field %q (--force goes on); one is %.200s", m.fields[at], example)
+		return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
+			m.fields[at], example)
 	}
 	if good == 0 && !s.lenient {
 		return fmt.Errorf("none of the first rows can be imported; %w", fault)

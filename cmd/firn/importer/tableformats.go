@@ -13,7 +13,7 @@ import (
 type managedTable struct{ format, directory string }
 
 func (t managedTable) String() string {
-	return fmt.Sprintf("%s is a table of %s, whose files may also hold deleted rows and old copies of rows",
+	return fmt.Sprintf("%s is a table in %s format, whose files may also contain deleted and outdated rows",
 		t.directory, t.format)
 }
 
@@ -73,7 +73,7 @@ func (m managedTables) check(arg string, files []string) (warning string, err er
 	for _, file := range files {
 		switch table, found := m.of(file); {
 		case found && file == arg:
-			return table.String() + "; the named files are imported whole", nil
+			return table.String() + "; the named files are imported in full", nil
 		case found:
 			return "", fmt.Errorf("%s. Read the table with DuckDB or Spark, write its rows to a Parquet file, and "+
 				"import that", table)

@@ -50,7 +50,7 @@ func (j *job) prepareTopic(ctx context.Context, found survey) error {
 	err = j.describeTopic(client)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		if !j.create {
-			return fmt.Errorf("there is no topic %s: --create makes it, with settings that keep old records", j.topic.name)
+			return fmt.Errorf("there is no topic %s: --create creates it, with settings that keep old records", j.topic.name)
 		}
 		if err := j.createTopic(client, found); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
@@ -98,7 +98,7 @@ func (j *job) describeTopic(client *cli.Session) error {
 	described, err := client.Admin.DescribeTopicConfigs(client.Ctx, t.name)
 	resource, missing := described.On(t.name, nil)
 	if err = cmp.Or(err, missing, resource.Err); err != nil && !j.force {
-		return fmt.Errorf("read the retention of topic %s (--force imports without): %w", t.name, cli.BrokerFailure(err))
+		return fmt.Errorf("read the retention of topic %s (--force skips this check): %w", t.name, cli.BrokerFailure(err))
 	}
 	settings := map[string]string{}
 	for _, config := range resource.Configs {
@@ -134,18 +134,18 @@ func hasOwnTime(record *kgo.Record) bool {
 func (t *target) refuse(record *kgo.Record, now time.Time) error {
 	switch age := now.UnixMilli() - record.Timestamp.UnixMilli(); {
 	case record.Partition >= t.partitions:
-		return fmt.Errorf("there is no partition %d: topic %s has %d; add partitions with `firn topic alter`, or choose "+
-			"them by key with --repartition", record.Partition, t.name, t.partitions)
+		return fmt.Errorf("partition %d does not exist: topic %s has %d; add partitions with `firn topic alter`, or "+
+			"partition by key with --repartition", record.Partition, t.name, t.partitions)
 	case !hasOwnTime(record):
 	case t.appendTime:
-		return fmt.Errorf("topic %s would replace the times of the rows (LogAppendTime): run `firn topic alter %[1]s -c "+
-			"message.timestamp.type=CreateTime`, or give --force", t.name)
+		return fmt.Errorf("topic %s would overwrite the timestamps of the rows (LogAppendTime): run `firn topic alter "+
+			"%[1]s -c message.timestamp.type=CreateTime`, or use --force", t.name)
 	case age > t.retentionMs:
-		return fmt.Errorf("topic %s would delete a row of %s at once, since its retention.ms is %d: run `firn topic alter "+
-			"%[1]s -c retention.ms=-1` (%[4]d keeps that row for 30 days), or give --force",
+		return fmt.Errorf("topic %s would delete a row of %s immediately, because its retention.ms is %d: run `firn topic "+
+			"alter %[1]s -c retention.ms=-1` (%[4]d keeps that row for 30 days), or use --force",
 			t.name, timeText(record.Timestamp), t.retentionMs, (age/dayMs+31)*dayMs)
 	case age > t.beforeMaxMs:
-		return fmt.Errorf("topic %s takes no row of %s: run `firn topic alter %[1]s -c "+
+		return fmt.Errorf("topic %s rejects a row of %s: run `firn topic alter %[1]s -c "+
 			"message.timestamp.before.max.ms=%[3]d`",
 			t.name, timeText(record.Timestamp), int64(unlimited))
 	}
@@ -157,15 +157,15 @@ func (t *target) refuseSize(bytes int64) error {
 	if bytes/int64(max(t.partitions, 1)) <= t.retentionBytes {
 		return nil
 	}
-	return fmt.Errorf("topic %s would not keep %s, since its retention.bytes is %d for each partition: run `firn topic "+
-		"alter %[1]s -c retention.bytes=-1`, or give --force", t.name, cli.ByteSize(bytes), t.retentionBytes)
+	return fmt.Errorf("topic %s would not retain %s, because its retention.bytes is %d per partition: run `firn topic "+
+		"alter %[1]s -c retention.bytes=-1`, or use --force", t.name, cli.ByteSize(bytes), t.retentionBytes)
 }
 
 // reject tells why the cluster would not take a record, and with it the whole transaction.
 func (t *target) reject(record *kgo.Record, now time.Time) error {
 	switch size := records.Size(record); {
 	case size+int64(recordOverhead+headerOverhead*len(record.Headers)) > int64(t.batchBytes):
-		return fmt.Errorf("its %d bytes do not fit into a batch of %d: raise max.message.bytes or --batch-size",
+		return fmt.Errorf("its %d bytes do not fit into a batch of %d: increase max.message.bytes or --batch-size",
 			size, t.batchBytes)
 	case t.compacted && record.Key == nil:
 		return errors.New("it has no key, and the topic is compacted: see --key")

@@ -1,3 +1,3 @@
-// Package logfiles is the command `firn log`: it prints and verifies files of a log and objects of a bucket, without a
-// broker. It only reads.
+// Package logfiles implements `firn log`, which dumps and verifies log files and bucket objects without a broker. It
+// never modifies them.
 package logfiles

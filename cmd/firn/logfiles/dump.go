@@ -18,18 +18,20 @@ import (
 func dumpCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dump PATH|URL",
-		Short: "Print the contents of a file of a log, the folder of a partition or objects of a bucket",
-		Long: "Print a line for each batch, index entry and producer, in the words of Kafka's dump tool. PATH is a file\n" +
-			"(.log, .index, .timeindex, .txnindex, .snapshot, leader-epoch-checkpoint, partition.metadata), the folder of a\n" +
-			"partition, or an object of a bucket: a segment (.seg), a part of a manifest (.leaf, .node) or of a checkpoint\n" +
-			"(.ckpt, .shard).\n\n" + objectURLHelp,
-		Example: "  firn log dump firn-data/log/flights-0\n  firn log dump --records 00000000000000000000.log -f json\n" +
-			"  firn log dump 's3://bucket/folder/00112233445566778899aabbccddeeff/meta/ckpt/?region=eu-central-1'",
+		Short: "Print the contents of a log file, a partition directory or objects in a bucket",
+		Long: "Print a line for each batch, index entry and producer, with the field names of kafka-dump-log. PATH is " +
+			"a file\n" +
+			"(.log, .index, .timeindex, .txnindex, .snapshot, leader-epoch-checkpoint, partition.metadata), a partition\n" +
+			"directory, or an object from a bucket: a segment (.seg), or part of a manifest (.leaf, .node) or of a\n" +
+			"checkpoint (.ckpt, .shard).\n\n" + objectURLHelp,
+		Example: "  firn log dump firn-data/log/flights-0\n" +
+			"  firn log dump --records 00000000000000000000.log -f json\n" +
+			"  firn log dump 's3://bucket/prefix/00112233445566778899aabbccddeeff/meta/ckpt/?region=eu-central-1'",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
-	records := cmd.Flags().Bool("records", false, "print each record of a batch, too")
+	records := cmd.Flags().Bool("records", false, "also print each record")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText,
-		"output format: text, json (an object a line), or help for the fields of the JSON")
+		"output format: text or json (one object per line); help lists the JSON fields")
 	cli.CompleteFormat(cmd, cli.FormatText, cli.FormatJSON, cli.FormatHelp)
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

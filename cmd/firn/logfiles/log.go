@@ -18,7 +18,7 @@ import (
 // Command is `firn log`.
 func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
-		Use: "log", Short: "Print and verify files of a log and objects of a bucket, without a broker",
+		Use: "log", Short: "Dump and verify log files and bucket objects, without a broker",
 	},
 		dumpCommand(),
 		verifyCommand(),
@@ -31,11 +31,12 @@ type verified struct{ storage.VerifyReport }
 func verifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify PATH|URL…",
-		Short: "Check files of a log, the folder of a partition, a log directory or objects of a bucket",
-		Long: "Check every checksum, record, offset and index entry. The command prints each problem with its file and\n" +
-			"position. If there is one, the exit status is not 0.\n\n" +
-			"PATH is a file (.log, .index, .timeindex, .txnindex, .snapshot, .seg, .leaf, .node, .ckpt, .shard, …) or\n" +
-			"a directory with such files. While a broker writes to a file, the end of the file can look damaged.\n\n" +
+		Short: "Verify log files, partition and log directories, or objects in a bucket",
+		Long: "Check every checksum, record, offset and index entry. Each problem is printed with its file and " +
+			"position, and\n" +
+			"makes the exit status non-zero.\n\n" +
+			"PATH is a file (.log, .index, .timeindex, .txnindex, .snapshot, .seg, .leaf, .node, .ckpt, .shard, …) or a\n" +
+			"directory with such files. While a broker writes to a file, the end of the file can appear corrupt.\n\n" +
 			objectURLHelp,
 		Example: "  firn log verify firn-data/log/flights-0\n  firn log verify firn-data/bucket",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
@@ -67,7 +68,7 @@ func (v *verified) verify(ctx context.Context, place string) error {
 	}
 	objects, err := eachObject(ctx, place, func(object bucketObject) error { return v.verifyObject(ctx, object) })
 	if err == nil && report.Files == 0 && objects == 0 {
-		err = errors.New("it holds neither files of a log nor objects of a bucket")
+		err = errors.New("it contains no log files or bucket objects")
 	}
 	if err != nil {
 		return fmt.Errorf("verify %s: %w", place, err)

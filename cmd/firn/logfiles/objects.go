@@ -31,9 +31,10 @@ const (
 	shardSuffix      = ".shard"
 )
 
-const objectURLHelp = "URL names a bucket as firn.object.store does, and then the key of an object. If the key ends\n" +
-	"in a slash, the command reads each object below it, in order. It reads objects in ranges. Credentials come\n" +
-	"from the environment, as for a broker."
+const objectURLHelp = "URL is a bucket URL, as in firn.object.store, followed by an object key. If the key ends in a " +
+	"slash,\n" +
+	"the command reads every object under that prefix, in order. Objects are read with range requests.\n" +
+	"Credentials come from the environment, as for a broker."
 
 // bucketObject is an object in a bucket, or a copy of one in a file.
 type bucketObject struct {
@@ -66,7 +67,7 @@ func eachObject(ctx context.Context, place string, visit func(bucketObject) erro
 		err = eachRemoteObject(ctx, place, counting)
 	}
 	if err == nil && found == 0 {
-		err = fmt.Errorf("%s names no object: a folder ends in a slash", withoutParameters(place))
+		err = fmt.Errorf("%s matches no object: a prefix must end in a slash", withoutParameters(place))
 	}
 	return found, err
 }
@@ -123,14 +124,14 @@ func eachRemoteObject(ctx context.Context, place string, visit func(bucketObject
 func splitObjectURL(text string) (store, key string, err error) {
 	location, err := url.Parse(text)
 	if err != nil {
-		return "", "", fmt.Errorf("the URL cannot be read: it is one of %s", objectstore.Accepted)
+		return "", "", fmt.Errorf("invalid URL: use one of %s", objectstore.Accepted)
 	}
 	parts := strings.Split(location.Path, "/")
 	begin := slices.IndexFunc(parts, isClusterID)
 	if begin < 0 {
 		begin = len(parts)
 		if !strings.HasSuffix(location.Path, "/") && isObjectName(location.Path) {
-			return "", "", fmt.Errorf("%s has no key: that of an object begins with the id of a cluster, 32 hexadecimal digits",
+			return "", "", fmt.Errorf("%s has no object key: a key starts with the cluster id, 32 hexadecimal digits",
 				location.Redacted())
 		}
 	}
@@ -153,7 +154,7 @@ func withoutParameters(location string) string {
 // parse reads what is not a segment: it is small.
 func (o bucketObject) parse() (any, error) {
 	if o.size > segment.MaxTailBytes {
-		return nil, &segment.CorruptError{Err: fmt.Errorf("%d bytes are too many for such an object", o.size)}
+		return nil, &segment.CorruptError{Err: fmt.Errorf("%d bytes is too large for this type of object", o.size)}
 	}
 	data := make([]byte, o.size)
 	if n, err := o.ReadAt(data, 0); n < len(data) {
@@ -247,7 +248,7 @@ func (r *blockReader) block(position int64) ([]byte, error) {
 	if err := r.get(position, data); err != nil {
 		r.blocks[1] = block{}
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, fmt.Errorf("it has become shorter: %w", err)
+			return nil, fmt.Errorf("it was truncated during the read: %w", err)
 		}
 		return nil, err
 	}

@@ -23,10 +23,10 @@ type nodeFlags struct {
 
 func addNodeFlags(cmd *cobra.Command) *nodeFlags {
 	flags := &nodeFlags{}
-	cmd.Flags().StringVarP(&flags.file, "config", "c", "", "properties `FILE` with Kafka's and firn's settings")
-	cmd.Flags().StringArrayVar(&flags.set, "set", nil, "one setting, `KEY=VALUE`; may be repeated")
+	cmd.Flags().StringVarP(&flags.file, "config", "c", "", "properties `FILE` with Kafka and firn settings")
+	cmd.Flags().StringArrayVar(&flags.set, "set", nil, "set one setting, `KEY=VALUE` (repeatable)")
 	cmd.Flags().StringVar(&flags.dataDir, "data-dir", "",
-		"`DIR` under which the node keeps everything (default ./firn-data)")
+		"`DIR` for all of the node's data (default ./firn-data)")
 	return flags
 }
 
@@ -73,10 +73,10 @@ type configResult struct {
 func ConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show the settings that a node would start with, and where each comes from",
-		Long: "Show the settings that `firn serve` would start with, given the same file, environment and flags: each\n" +
-			"value, its origin and its effect. A wrong setting is an error, as it would be at start. Without --all, the\n" +
-			"command leaves out settings that are not set and have no effect.",
+		Short: "Show the settings that a node would start with, and their sources",
+		Long: "Show the settings that `firn serve` would start with, given the same file, environment and flags:\n" +
+			"each value, its origin and its effect. An invalid setting is an error, as it would be at startup.\n" +
+			"Without --all, settings that are not set and have no effect are omitted.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	flags := addNodeFlags(cmd)
@@ -133,7 +133,7 @@ func (r *configResult) WriteText(w io.Writer) error {
 		fmt.Fprintf(&b, "\n%s: %s", kind, notice.Text)
 	}
 	if r.hidden > 0 {
-		fmt.Fprintf(&b, "\n%d settings that are not set and have no effect are left out; --all shows them", r.hidden)
+		fmt.Fprintf(&b, "\n%d settings that are not set and have no effect are omitted; --all shows them", r.hidden)
 	}
 	_, err := fmt.Fprintln(w, b.String())
 	return err

@@ -19,23 +19,25 @@ func DemoCommand() *cobra.Command {
 	options := demo.Options{}
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show firn at work: produce 27 004 real events, move them to a bucket and read them back",
-		Long: "Start a broker in a new directory and on free ports, and produce 27 004 real events. The broker moves them\n" +
-			"to a bucket and deletes them from the local disk. The demo reads them back and compares them. It compares them\n" +
-			"again after a restart, and a third time after it has deleted everything except the bucket and restored the\n" +
-			"cluster from it. The demo takes less than half a minute. It fails if one byte differs.\n\n" +
-			"With --keep on a terminal a broker then goes on serving the flights until Ctrl-C, and the last line is the\n" +
-			"address of its console. With --dir, -f json or redirected output the command ends, unless --serve is given.",
+		Short: "Demonstrate tiered storage: produce 27 004 real events, upload them and read them back",
+		Long: "Start a broker in a new directory and on free ports, and produce 27 004 real events. The broker\n" +
+			"uploads them to a bucket and deletes them from the local disk. The demo reads them back and compares\n" +
+			"them. It compares them again after a restart, and a third time after deleting everything except the\n" +
+			"bucket and restoring the cluster from it. The demo takes less than half a minute, and fails if a\n" +
+			"single byte differs.\n\n" +
+			"With --keep on a terminal, a broker then keeps serving the events until Ctrl-C, and the last line is\n" +
+			"the address of its console. With --dir, -f json or redirected output, the command exits unless\n" +
+			"--serve is set.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&options.Dir, "dir", "", "`DIR` for the data, which stays there (default a temporary one)")
+	cmd.Flags().StringVar(&options.Dir, "dir", "", "`DIR` for the data, which is kept (default a temporary directory)")
 	cmd.Flags().StringVar(&options.Store, "store", "",
-		"`URL` of a real object store, such as s3://BUCKET/FOLDER; the objects stay there (default a folder in DIR)")
+		"`URL` of a real object store, such as s3://BUCKET/PREFIX; the objects are kept (default a directory in DIR)")
 	cmd.Flags().BoolVar(&options.Keep, "keep", false, "keep the temporary directory")
 	serving := cmd.Flags().Bool("serve", false,
 		"keep the data, and serve it with the console until Ctrl-C (default with --keep on a terminal)")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText,
-		"text, json (a summary; the story goes to stderr), or help for the fields of the JSON")
+		"output format: text or json (a summary, with progress on stderr); help lists the JSON fields")
 	cli.CompleteFormat(cmd, cli.FormatText, cli.FormatJSON, cli.FormatHelp)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := cli.CheckFormat(cmd, *format, cli.FormatText, cli.FormatJSON, cli.FormatHelp); err != nil {

@@ -23,15 +23,19 @@ func DevCommand() *cobra.Command {
 	flags := devFlags{level: slog.LevelError}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster of several brokers in one process, to develop against",
-		Long: "Run a cluster on this machine until Ctrl-C, with all brokers in one process. The command prints a line for\n" +
-			"each broker and the address of the console once the whole cluster serves, and logs errors to stderr.\n\n" +
-			"The ports are the same in every run: 9092, 9093 and 9094 for three brokers, 9644 to 9646 for HTTP, and 9192 to\n" +
-			"9194 for what the brokers tell each other. The cluster keeps its topics, records and settings in DIR, and the\n" +
-			"next run continues with them. Remove DIR to begin anew.\n\n" +
-			"Unless a topic asks for something else, its partitions have three replicas, and acks=all needs two of them in\n" +
-			"sync. With fewer than three brokers each has a replica, and one is enough. --set default.replication.factor=1\n" +
-			"saves disk space. All brokers use one folder in DIR as their bucket.",
+		Short: "Run a development cluster in one process",
+		Long: "Run a cluster on this machine until Ctrl-C, with all brokers in one process. Once the cluster is\n" +
+			"ready, the command prints a line for each broker and the address of the console. Errors are logged\n" +
+			"to stderr.\n\n" +
+			"All listeners bind to 127.0.0.1, on the same ports in every run: for three brokers, 9092 to 9094 for\n" +
+			"Kafka, 9644 to 9646 for HTTP, and 9192 to 9194 for the controllers. The cluster keeps its topics,\n" +
+			"records and settings in DIR, and the next run continues with them and with the same number of\n" +
+			"brokers. Remove DIR to start over. Settings come only from --set, not from a file or the\n" +
+			"environment.\n\n" +
+			"By default, topics, committed offsets and transactions have three replicas, with\n" +
+			"min.insync.replicas=2. With fewer than three brokers, each has a replica and the minimum is 1. --set\n" +
+			"default.replication.factor=1 saves disk space. Topics with remote.storage.enable=true use a shared\n" +
+			"directory in DIR as their bucket.",
 		Example: "  firn dev\n" +
 			"  firn dev --brokers 1 --data-dir /tmp/one\n" +
 			"  firn dev --port 19092 --http-port 19644 --set num.partitions=6",
@@ -39,14 +43,15 @@ func DevCommand() *cobra.Command {
 	}
 	cluster := &flags.cluster
 	cmd.Flags().IntVar(&cluster.brokers, "brokers", 3, fmt.Sprintf("number of brokers, 1 to %d", mostDevBrokers))
-	cmd.Flags().StringVar(&cluster.dir, "data-dir", "firn-dev", "`DIR` under which the cluster keeps everything")
-	cmd.Flags().IntVar(&cluster.port, "port", 9092, fmt.Sprintf("`PORT` of the first broker; the others follow it, and "+
-		"brokers reach each other %d above", devControllerPorts))
-	cmd.Flags().IntVar(&cluster.httpPort, "http-port", 9644, "`PORT` of the first broker for HTTP; the others follow it")
-	cmd.Flags().StringArrayVar(&cluster.settings, "set", nil, "one setting of all brokers, `KEY=VALUE`; may be repeated")
-	cmd.Flags().TextVar(&flags.level, "log-level", flags.level, "lowest level that is logged: debug, info, warn or error")
+	cmd.Flags().StringVar(&cluster.dir, "data-dir", "firn-dev", "`DIR` for all of the cluster's data")
+	cmd.Flags().IntVar(&cluster.port, "port", 9092, fmt.Sprintf("`PORT` of the first broker; the others use the next "+
+		"ports, and controller ports are %d higher", devControllerPorts))
+	cmd.Flags().IntVar(&cluster.httpPort, "http-port", 9644,
+		"HTTP `PORT` of the first broker; the others use the next ports")
+	cmd.Flags().StringArrayVar(&cluster.settings, "set", nil, "set one setting on all brokers, `KEY=VALUE` (repeatable)")
+	cmd.Flags().TextVar(&flags.level, "log-level", flags.level, "minimum log level: debug, info, warn or error")
 	cmd.Flags().StringVarP(&flags.format, "format", "f", cli.FormatText,
-		"text, json (all brokers as one object), or help for the fields of the JSON")
+		"output format: text or json (all brokers as one object); help lists the JSON fields")
 	formats := []string{cli.FormatText, cli.FormatJSON, cli.FormatHelp}
 	cli.CompleteFormat(cmd, formats...)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

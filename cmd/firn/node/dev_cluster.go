@@ -50,25 +50,25 @@ type devCluster struct {
 // check refuses flags that make no cluster.
 func (c *devCluster) check() error {
 	if c.brokers < 1 || c.brokers > mostDevBrokers {
-		return fmt.Errorf("--brokers %d: it is 1 to %d", c.brokers, mostDevBrokers)
+		return fmt.Errorf("--brokers %d: must be between 1 and %d", c.brokers, mostDevBrokers)
 	}
 	for _, flag := range []struct {
 		name        string
 		port, above int
 	}{{"--port", c.port, devControllerPorts}, {"--http-port", c.httpPort, 0}} {
 		if last := 1<<16 - flag.above - c.brokers; flag.port < 1 || flag.port > last {
-			return fmt.Errorf("%s %d: it is 1 to %d", flag.name, flag.port, last)
+			return fmt.Errorf("%s %d: must be between 1 and %d", flag.name, flag.port, last)
 		}
 	}
 	for _, taken := range []int{c.port, c.port + devControllerPorts} {
 		if c.httpPort > taken-c.brokers && c.httpPort < taken+c.brokers {
-			return fmt.Errorf("--http-port %d: the brokers use %d to %d for Kafka's protocol and each other", c.httpPort, taken,
+			return fmt.Errorf("--http-port %d: ports %d to %d are used by the Kafka or controller listeners", c.httpPort, taken,
 				taken+c.brokers-1)
 		}
 	}
 	for _, setting := range c.settings {
 		if name, _, _ := strings.Cut(setting, "="); slices.Contains(devSettings, strings.TrimSpace(name)) {
-			return fmt.Errorf("--set %s: the command sets %s for each broker itself", setting, name)
+			return fmt.Errorf("--set %s: the command sets %s separately for each broker", setting, name)
 		}
 	}
 	return nil
@@ -153,8 +153,8 @@ func (c *devCluster) checkPorts(ctx context.Context) error {
 		for port := ports.first; port < ports.first+c.brokers; port++ {
 			listener, err := new(net.ListenConfig).Listen(ctx, "tcp", devAddress(port))
 			if err != nil {
-				return fmt.Errorf("port %d cannot be used: stop what listens there, such as another firn or Kafka, or choose "+
-					"other ports with %s: %w", port, ports.flag, err)
+				return fmt.Errorf("port %d is not available: stop the process that uses it, such as another firn or Kafka, or "+
+					"choose other ports with %s: %w", port, ports.flag, err)
 			}
 			if err := listener.Close(); err != nil {
 				return err
@@ -172,8 +172,8 @@ func (c *devCluster) makeFolders() error {
 		return fmt.Errorf("--data-dir %s: %w", c.dir, err)
 	}
 	if len(before) != 0 && len(before) != c.brokers {
-		return fmt.Errorf("%s has a cluster with --brokers %d: start it with that number, give another --data-dir, or "+
-			"remove %s to begin anew", c.dir, len(before), c.dir)
+		return fmt.Errorf("%s contains a cluster with --brokers %d: start it with that number, use another --data-dir, or "+
+			"remove %s to start over", c.dir, len(before), c.dir)
 	}
 	for id := 1; id <= c.brokers; id++ {
 		if err := os.MkdirAll(c.folder(id), 0o750); err != nil {
@@ -192,7 +192,7 @@ func waitForDev(ctx context.Context, nodes []*firn.Node) error {
 			case <-ctx.Done():
 				return nil
 			case <-node.Failed():
-				return fmt.Errorf("broker %d has failed", i+1)
+				return fmt.Errorf("broker %d failed", i+1)
 			}
 		})
 	}

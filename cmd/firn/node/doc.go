@@ -1,4 +1,4 @@
-// Package node holds the commands that run a broker or prepare one: serve, config, restore, healthcheck,
-// kubernetes-rack and demo. It is the only part of the command line that imports package firn; the other commands are
-// clients.
+// Package node implements the commands that run a node or work on its data: serve, dev, demo, config, restore,
+// healthcheck, kubernetes-rack, cluster recover and tier copy. It is the only command package that imports package
+// firn; the other commands are clients.
 package node

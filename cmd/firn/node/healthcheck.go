@@ -18,14 +18,14 @@ type health struct {
 func HealthcheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "healthcheck",
-		Short: "Check whether a node serves clients",
-		Long: "Ask a node's /readyz. The exit status is 0 if it serves clients, else 1 with the reason. Use it as the\n" +
-			"health check of a container that has neither a shell nor curl.",
+		Short: "Check whether a node is ready to serve clients",
+		Long: "Query a node's /readyz. The exit status is 0 if the node is ready, and otherwise 1, with the reason.\n" +
+			"Use it as the health check of a container that has neither a shell nor curl.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddNodeFlag(cmd)
 	inSync := cmd.Flags().Bool("in-sync", false,
-		"also require that the node's replicas have been in sync since it started; for rolling restarts")
+		"also require that the node's replicas have caught up since it started; for rolling restarts")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*health, error) {
 		check := server.Ready
 		if *inSync {

@@ -20,7 +20,7 @@ func warnOfOpenDirectories(logger *slog.Logger, cfg firn.Config) {
 		dirs = append(dirs, store.Path)
 	}
 	if dirs = slices.DeleteFunc(dirs, closedToOthers); len(dirs) > 0 {
-		logger.Warn("all users of this machine can read the node's data: run `chmod o-rwx` on these directories",
+		logger.Warn("data directories are readable by all users: run `chmod o-rwx` on them",
 			"directories", dirs)
 	}
 }

@@ -46,29 +46,29 @@ type foundRack struct {
 func KubernetesRackCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubernetes-rack NODE",
-		Short: "Find broker.rack in a label of a Kubernetes node",
-		Long: "Ask Kubernetes for the zone of a node, from inside a pod whose service account may get nodes. The rack\n" +
-			"of a node without the label is its name, since brokers on one machine lose power together. The Helm chart\n" +
-			"runs this in an init container.",
+		Short: "Derive broker.rack from a label of a Kubernetes node",
+		Long: "Look up the zone of a Kubernetes node, from inside a pod whose service account may get nodes. If the\n" +
+			"node lacks the label, its name is the rack, because brokers on one machine lose power together. The\n" +
+			"Helm chart runs this in an init container.",
 		Example: "  firn kubernetes-rack worker-1 --output rack.properties\n  firn serve --config rack.properties",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	label := cmd.Flags().String("label", "topology.kubernetes.io/zone", "the `LABEL` whose value is the rack")
-	output := cmd.Flags().String("output", "", "write broker.rack=RACK to this `FILE`, in place of what it has")
+	output := cmd.Flags().String("output", "", "write broker.rack=RACK to this `FILE`, replacing its content")
 	account := cmd.Flags().String("service-account", "/var/run/secrets/kubernetes.io/serviceaccount",
 		"the `DIR` with the files token and ca.crt")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*foundRack, error) {
 		node := args[0]
 		if !isKubernetesName(node) {
-			return nil, cli.UsageError(cmd, fmt.Errorf("%q is no name of a node: give the pod's spec.nodeName", node))
+			return nil, cli.UsageError(cmd, fmt.Errorf("%q is not a valid node name: use the pod's spec.nodeName", node))
 		}
 		labels, err := labelsOfNode(cmd.Context(), *account, node)
 		if err != nil {
-			return nil, fmt.Errorf("ask Kubernetes for node %s: %w", node, err)
+			return nil, fmt.Errorf("get node %s from Kubernetes: %w", node, err)
 		}
 		found := &foundRack{Rack: cmp.Or(labels[*label], node), Label: *label, HasLabel: labels[*label] != ""}
 		if !isKubernetesName(found.Rack) {
-			return nil, fmt.Errorf("%s of node %s is %q, which no label can be", *label, node, found.Rack)
+			return nil, fmt.Errorf("%s of node %s is %q, which is not a valid label value", *label, node, found.Rack)
 		}
 		if *output != "" {
 			if err := os.WriteFile(*output, []byte("broker.rack="+found.Rack+"\n"), 0o644); err != nil {
@@ -116,9 +116,9 @@ func labelsOfNode(ctx context.Context, account, node string) (map[string]string,
 	switch answer.StatusCode {
 	case http.StatusOK:
 	case http.StatusForbidden:
-		return nil, errors.New("it is not allowed: bind the pod's service account to a ClusterRole that may get nodes")
+		return nil, errors.New("forbidden: bind the pod's service account to a ClusterRole that may get nodes")
 	default:
-		return nil, fmt.Errorf("the answer is %s", answer.Status)
+		return nil, fmt.Errorf("the API server returned %s", answer.Status)
 	}
 	var read struct {
 		Metadata struct{ Labels map[string]string }

@@ -90,7 +90,7 @@ func TestNoRackIsWrittenThatKubernetesHasNotTold(t *testing.T) {
 		{"zoned", "good", []byte("nothing"), "ca.crt has no certificate"},
 		{"gone", "good", ca.PEM(), "404 Not Found"},
 		{"cut", "good", ca.PEM(), "unexpected EOF"},
-		{"odd", "good", ca.PEM(), "which no label can be"},
+		{"odd", "good", ca.PEM(), "which is not a valid label value"},
 		{"$(NODE_NAME)", "good", ca.PEM(), "spec.nodeName"},
 	} {
 		if _, written, err := findRack(t, test.token, test.trusted, test.node); written != "" || err == nil ||

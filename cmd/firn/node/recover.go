@@ -23,18 +23,19 @@ type recoverResult firn.RecoverReport
 func RecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Plan how a cluster goes on that has lost most of its voters, and with --execute do it",
-		Long: "Bring a cluster back when the majority of its voters is lost for good, with their disks. One of the nodes\n" +
-			"that are left becomes the only voter; the others follow it.\n\n" +
-			"Without --execute the command changes nothing. It compares the metadata log of this node with those of the\n" +
-			"controllers that run and of the directories in --dirs, and names the node with the longest:\n\n" +
-			"  1. Stop one of the nodes that are left, and run the command with its settings.\n" +
-			"  2. For each node whose log is not known, brokers too: stop it and add its directory to --dirs, or run the\n" +
-			"     command there and add its position (TERM:INDEX) to --others.\n" +
+		Short: "Recover a cluster that has lost its quorum",
+		Long: "Recover a cluster after the majority of its voters are permanently lost, with their disks. One\n" +
+			"surviving node becomes the only voter, and the others follow it.\n\n" +
+			"Without --execute, the command changes nothing. It compares this node's metadata log with those of\n" +
+			"the running controllers and of the directories in --dirs, and names the node with the longest log:\n\n" +
+			"  1. Stop one of the surviving nodes, and run the command with its settings.\n" +
+			"  2. For each node whose log is unknown, including brokers: stop it and add its directory to --dirs, or run\n" +
+			"     the command there and add its position (TERM:INDEX) to --others.\n" +
 			"  3. Run the command with --lost and --execute on the node with the longest log, and only there.\n" +
-			"  4. Start this node, then restart the others. New nodes with the ids of the lost ones get their votes.\n\n" +
-			"Never start the lost nodes again with their old disks: they would be a second cluster. Partitions that were on\n" +
-			"lost nodes only go on with what is in the object store. Those that are not copied there begin empty.",
+			"  4. Start this node, then restart the others. New nodes with the ids of the lost ones become voters.\n\n" +
+			"Never restart the lost nodes with their old disks: they would form a second cluster. Partitions that\n" +
+			"had replicas only on lost nodes continue from their remote segments. Those without tiered storage\n" +
+			"start empty.",
 		Example: "  firn cluster recover --config server.properties\n" +
 			"  firn cluster recover --config server.properties --lost 1,2 --dirs /mnt/node4,/mnt/node5\n" +
 			"  firn cluster recover --config server.properties --lost 1,2 --others 7:1042,6:2000 --execute",
@@ -43,12 +44,12 @@ func RecoverCommand() *cobra.Command {
 	flags := addNodeFlags(cmd)
 	options := firn.RecoverOptions{}
 	cmd.Flags().StringSliceVar(&options.Others, "others", nil,
-		"`POSITIONS` of the other nodes that are left; the command refuses if one is further")
+		"metadata log `POSITIONS` of the other surviving nodes; the command fails if one is ahead")
 	cmd.Flags().StringSliceVar(&options.Directories, "dirs", nil,
 		"data or metadata `DIRECTORIES` of other stopped nodes, whose logs are compared with this node's")
-	lost := cmd.Flags().Int32Slice("lost", nil, "`IDS` of the nodes that are lost for good, with their disks")
+	lost := cmd.Flags().Int32Slice("lost", nil, "`IDS` of the nodes that are permanently lost, with their disks")
 	cmd.Flags().BoolVar(&options.Execute, "execute", false,
-		"make this node the only voter; without this, only show how it stands")
+		"make this node the only voter; without this flag, only show the plan")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*recoverResult, error) {
 		for _, position := range options.Others {
 			term, index, _ := strings.Cut(position, ":")
@@ -72,7 +73,7 @@ func RecoverCommand() *cobra.Command {
 }
 
 func (r *recoverResult) WriteText(w io.Writer) error {
-	fmt.Fprintf(w, "Node %d of cluster %s: its metadata log goes up to %s.\n\n", r.Node, r.Cluster, r.Position)
+	fmt.Fprintf(w, "Node %d of cluster %s: its metadata log ends at %s.\n\n", r.Node, r.Cluster, r.Position)
 	var rows [][]string
 	for _, voter := range r.Voters {
 		state := "alive"
@@ -88,7 +89,7 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 		return err
 	}
 	if len(r.Found) > 0 {
-		fmt.Fprintf(w, "\nThe object store has another history than the log says:\n")
+		fmt.Fprintf(w, "\nThe remote segments in the object store differ from the metadata log:\n")
 		rows = nil
 		for _, found := range r.Found {
 			rows = append(rows, []string{
@@ -100,16 +101,16 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 		}
 	}
 	if len(r.Moved) > 0 {
-		fmt.Fprintf(w, "\nThese partitions were on lost nodes only:\n")
+		fmt.Fprintf(w, "\nThese partitions had replicas only on lost nodes:\n")
 		rows = nil
 		for _, moved := range r.Moved {
 			from := "nothing"
 			if moved.Tiered {
-				from = "what is in the object store"
+				from = "remote segments"
 			}
 			rows = append(rows, []string{moved.Topic, fmt.Sprint(moved.Partition), fmt.Sprint(moved.Broker), from})
 		}
-		if err := cli.Table(w, []string{"TOPIC", "PARTITION", "GOES ON AT", "WITH"}, rows); err != nil {
+		if err := cli.Table(w, []string{"TOPIC", "PARTITION", "BROKER", "RECOVERED FROM"}, rows); err != nil {
 			return err
 		}
 	}
@@ -125,11 +126,11 @@ func (r *recoverResult) writeLogs(w io.Writer) error {
 	if len(r.Logs) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "\nOf the metadata logs that are known, node %d has the longest:\n", r.Longest)
+	fmt.Fprintf(w, "\nOf the known metadata logs, node %d has the longest:\n", r.Longest)
 	rows := [][]string{{fmt.Sprint(r.Node), "this node", r.Position}}
 	for _, log := range r.Logs {
 		rows = append(rows, []string{
-			fmt.Sprint(log.Node), cli.OrDash(log.Source), cmp.Or(log.Position, "not known: "+log.Reason),
+			fmt.Sprint(log.Node), cli.OrDash(log.Source), cmp.Or(log.Position, "unknown: "+log.Reason),
 		})
 	}
 	return cli.Table(w, []string{"NODE", "SOURCE", "POSITION"}, rows)
@@ -138,23 +139,24 @@ func (r *recoverResult) writeLogs(w io.Writer) error {
 // writeBehind says what else may be lost.
 func (r *recoverResult) writeBehind(w io.Writer) error {
 	if len(r.Behind) > 0 {
-		fmt.Fprintf(w, "\nThese partitions may lack acknowledged records, as no replica that is left was in sync:\n")
+		fmt.Fprintf(w, "\nThese partitions may have lost acknowledged records, because no surviving replica was in sync:\n")
 		var rows [][]string
 		for _, behind := range r.Behind {
-			with := "what is there"
+			with := "local log"
 			if behind.Tiered {
-				with += " or in the object store"
+				with += " or remote segments"
 			}
 			brokers := strings.ReplaceAll(strings.Trim(fmt.Sprint(behind.Brokers), "[]"), " ", ",")
 			rows = append(rows, []string{behind.Topic, fmt.Sprint(behind.Partition), brokers, with})
 		}
-		if err := cli.Table(w, []string{"TOPIC", "PARTITION", "GOES ON AT", "WITH"}, rows); err != nil {
+		if err := cli.Table(w, []string{"TOPIC", "PARTITION", "BROKERS", "RECOVERED FROM"}, rows); err != nil {
 			return err
 		}
 	}
 	if r.Refused == "" {
-		fmt.Fprintf(w, "\nWhat the lost nodes have done after %s is not known: changes of topics, settings and rights,\n"+
-			"and records that they have acknowledged without the nodes that are left, unless the object store has them.\n",
+		fmt.Fprintf(w, "\n"+
+			"Anything that the lost nodes did after %s is unknown: changes to topics, settings and ACLs, and\n"+
+			"records that they acknowledged without the surviving nodes, unless these are in the object store.\n",
 			r.Position)
 	}
 	return nil
@@ -164,17 +166,17 @@ func (r *recoverResult) writeBehind(w io.Writer) error {
 func (r *recoverResult) advice() string {
 	switch {
 	case r.Executed:
-		return fmt.Sprintf("Node %d is the only voter. Start it, then the other nodes that are left, then new ones.", r.Node)
+		return fmt.Sprintf("Node %d is the only voter. Start it, then the other surviving nodes, then new ones.", r.Node)
 	case r.Refused != "":
 		return "Do not recover this node: " + strings.ReplaceAll(r.Refused, "\n", "; ") + "."
 	}
-	const start = "Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.\n"
+	const start = "Nothing was changed. If most of these voters can still be started, start them: no recovery is needed.\n"
 	if !slices.ContainsFunc(r.Logs, func(log firn.MetadataLog) bool { return log.Position == "" }) {
-		return start + "If they are lost for good, run the command again with --lost, which names the lost nodes, and\n" +
-			"--execute: no node that is left has a longer log."
+		return start + "If they are permanently lost, run the command again with --lost, listing the lost nodes, and\n" +
+			"--execute: no surviving node has a longer log."
 	}
 	return start +
-		"If they are lost for good, name them with --lost. A node whose log is not known may have a longer one:\n" +
+		"If they are permanently lost, list them with --lost. A node whose log is unknown may have a longer one:\n" +
 		"stop it and add its directory to --dirs, or run the command there and add its position to --others.\n" +
 		"Then run the command again with --execute."
 }

@@ -17,7 +17,7 @@ func TestRecoverSaysWhatToDoNext(t *testing.T) {
 			{Node: 3, Address: "n3:9093", Reason: "it is this node, which is stopped"},
 		},
 	}
-	const voters = `Node 3 of cluster abc: its metadata log goes up to 7:1042.
+	const voters = `Node 3 of cluster abc: its metadata log ends at 7:1042.
 
 VOTER  ADDRESS  STATE
 1      n1:9093  connection refused
@@ -25,8 +25,8 @@ VOTER  ADDRESS  STATE
 3      n3:9093  it is this node, which is stopped
 `
 	const unknown = `
-What the lost nodes have done after 7:1042 is not known: changes of topics, settings and rights,
-and records that they have acknowledged without the nodes that are left, unless the object store has them.
+Anything that the lost nodes did after 7:1042 is unknown: changes to topics, settings and ACLs, and
+records that they acknowledged without the surviving nodes, unless these are in the object store.
 `
 	refused, executed, unsure := standing, standing, standing
 	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{
@@ -43,19 +43,19 @@ and records that they have acknowledged without the nodes that are left, unless 
 		want   string
 	}{
 		{standing, voters + unknown + `
-Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
-If they are lost for good, run the command again with --lost, which names the lost nodes, and
---execute: no node that is left has a longer log.
+Nothing was changed. If most of these voters can still be started, start them: no recovery is needed.
+If they are permanently lost, run the command again with --lost, listing the lost nodes, and
+--execute: no surviving node has a longer log.
 `},
 		{unsure, voters + `
-Of the metadata logs that are known, node 3 has the longest:
+Of the known metadata logs, node 3 has the longest:
 NODE  SOURCE     POSITION
 3     this node  7:1042
 4     /mnt/four  7:1040
-5     -          not known: it is not responding
+5     -          unknown: it is not responding
 ` + unknown + `
-Nothing was changed. If most of these voters can still be started, start them: the cluster goes on.
-If they are lost for good, name them with --lost. A node whose log is not known may have a longer one:
+Nothing was changed. If most of these voters can still be started, start them: no recovery is needed.
+If they are permanently lost, list them with --lost. A node whose log is unknown may have a longer one:
 stop it and add its directory to --dirs, or run the command there and add its position to --others.
 Then run the command again with --execute.
 `},
@@ -63,20 +63,20 @@ Then run the command again with --execute.
 Do not recover this node: another node's log ends at 8:1.
 `},
 		{executed, voters + `
-The object store has another history than the log says:
+The remote segments in the object store differ from the metadata log:
 TOPIC   PARTITION  END IN THE LOG  END IN THE STORE
 events  4          900             990
 
-These partitions were on lost nodes only:
-TOPIC   PARTITION  GOES ON AT  WITH
-events  1          3           what is in the object store
-local   12         4           nothing
+These partitions had replicas only on lost nodes:
+TOPIC   PARTITION  BROKER  RECOVERED FROM
+events  1          3       remote segments
+local   12         4       nothing
 
-These partitions may lack acknowledged records, as no replica that is left was in sync:
-TOPIC   PARTITION  GOES ON AT  WITH
-events  2          3,4         what is there or in the object store
+These partitions may have lost acknowledged records, because no surviving replica was in sync:
+TOPIC   PARTITION  BROKERS  RECOVERED FROM
+events  2          3,4      local log or remote segments
 ` + unknown + `
-Node 3 is the only voter. Start it, then the other nodes that are left, then new ones.
+Node 3 is the only voter. Start it, then the other surviving nodes, then new ones.
 `},
 	} {
 		var out bytes.Buffer

@@ -35,15 +35,15 @@ func RestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore",
 		Short: "Restore a cluster, or some of its topics, from the bucket alone",
-		Long: "Create the directories of a node from what a lost cluster has left in the bucket: topics with their\n" +
-			"settings, their uploaded records, and the committed offsets of groups. The command downloads no records.\n\n" +
-			"`firn serve` with the same settings then runs a new cluster, which owns the objects of the old one. Make sure\n" +
-			"that the old cluster is stopped for good.\n\n" +
-			"The command refuses directories that hold data. Only with --topic it adds topics to a node, which must be\n" +
-			"stopped. Records that were not uploaded are lost. If an offset was committed past the uploaded records, the\n" +
-			"command moves it back and lists it. Topics without remote.storage.enable come back empty.\n\n" +
-			"Partitions end at different times, so a transaction may come back in part, and a group may be ahead of the\n" +
-			"results that it wrote. With --rewind-groups, groups process those records again.",
+		Long: "Create a node's directories from the bucket of a lost cluster: topics with their settings, their\n" +
+			"remote segments, and the committed offsets of groups. No records are downloaded.\n\n" +
+			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
+			"cluster's objects. Make sure that the old cluster is permanently stopped.\n\n" +
+			"Directories that contain data are rejected, except with --topic, which adds topics to a stopped\n" +
+			"node. Records that were not uploaded are lost. A committed offset beyond the uploaded records is\n" +
+			"moved back and listed. Topics without remote.storage.enable are restored empty.\n\n" +
+			"Partitions end at different times, so a transaction may be restored partially, and a group may be\n" +
+			"ahead of the results that it wrote. With --rewind-groups, groups process those records again.",
 		Example: "  firn restore --store 's3://bucket/prefix' --dry-run\n" +
 			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn\n" +
 			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn --topic events",
@@ -53,13 +53,13 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().StringVar(&flags.store, "store", "", "`URL` of the object store (default firn.object.store)")
 	cmd.Flags().StringVar(&flags.cluster, "cluster", "",
 		"`ID` of the lost cluster, as in the bucket's keys (default the only one that no other cluster has taken over)")
-	cmd.Flags().StringArrayVar(&flags.topics, "topic", nil, "restore only the topic `NAME`; may be repeated")
-	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "restore nothing, show the topics and offsets that would return")
+	cmd.Flags().StringArrayVar(&flags.topics, "topic", nil, "restore only the topic `NAME` (repeatable)")
+	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false,
+		"show the topics and offsets that would be restored, without changing anything")
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
-		"replace an earlier restore, of cluster `ID`, that was never started")
+		"replace an earlier restore, with cluster `ID`, that was never started")
 	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",
-		"restore committed offsets as they were at `TIME`: RFC 3339, or complete for the time up to which every "+
-			"partition is complete")
+		"restore committed offsets as of `TIME`: RFC 3339, or complete for the time up to which every partition is complete")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*restoreResult, error) {
 		cfg, options, err := flags.load(cmd)
 		if err != nil {
@@ -105,10 +105,10 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	if r.DryRun {
 		verb = "Would restore"
 	}
-	fmt.Fprintf(w, "%s %s of cluster %s, as of the checkpoint of %s (index %d) and what was uploaded since.\n", verb,
+	fmt.Fprintf(w, "%s %s of cluster %s, from the checkpoint of %s (index %d) and the segments uploaded since.\n", verb,
 		cli.Counted(len(r.Topics), "topic"), r.From, r.CheckpointAt, r.Checkpoint)
 	for _, damaged := range r.Damaged {
-		fmt.Fprintf(w, "A newer checkpoint was passed over: %s.\n", damaged)
+		fmt.Fprintf(w, "Skipped a newer checkpoint: %s.\n", damaged)
 	}
 	fmt.Fprintln(w)
 	header := []string{"TOPIC", "PARTITION", "OFFSETS", "SEGMENTS", "BYTES", "NEWER THAN CHECKPOINT", "COMPLETE UNTIL"}
@@ -119,15 +119,15 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	r.writeCompleteness(w)
 	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
 	if r.ACLs+r.Credentials+r.Quotas > 0 {
-		fmt.Fprintf(w, "%s, %s, %s. ACLs and logins act only with the security settings of the old cluster.\n",
+		fmt.Fprintf(w, "%s, %s, %s. ACLs and credentials take effect only with the security settings of the old cluster.\n",
 			cli.Counted(r.ACLs, "ACL"), cli.Counted(r.Credentials, "SCRAM credential"), cli.Counted(r.Quotas, "quota"))
 	}
 	if r.ACLsLeftOut > 0 {
-		fmt.Fprintf(w, "Left out: %s of the old cluster. Those of this node hold for the added topics.\n",
+		fmt.Fprintf(w, "Not restored: %s of the old cluster. This node's ACLs apply to the added topics.\n",
 			cli.Counted(r.ACLsLeftOut, "ACL"))
 	}
 	if len(r.Clamps) > 0 {
-		fmt.Fprintf(w, "%s past the end of what comes back:\n", cli.Counted(len(r.Clamps), "offset"))
+		fmt.Fprintf(w, "%s beyond the end of the restored records:\n", cli.Counted(len(r.Clamps), "offset"))
 		if err := writeMovedOffsets(w, r.Clamps); err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 		fmt.Fprintf(w, "Not committed: %s.\n", refused)
 	}
 	if !r.DryRun {
-		fmt.Fprintf(w, "\nIt is cluster %s now, made in %.1f s: start it with `firn serve` and the same settings.\n",
+		fmt.Fprintf(w, "\nCreated cluster %s in %.1f s: start it with `firn serve` and the same settings.\n",
 			r.Cluster, r.Seconds)
 	}
 	return nil
@@ -154,7 +154,7 @@ func (r *restoreResult) partitionRows() [][]string {
 			case !topic.Tiered:
 				offsets = "not in the bucket"
 			case p.Start == p.End:
-				offsets = fmt.Sprintf("none, from %d on", p.End)
+				offsets = fmt.Sprintf("none, starts at %d", p.End)
 			}
 			rows = append(rows, []string{topic.Name, strconv.Itoa(int(p.Partition)), offsets, cli.Decimal(p.Segments),
 				cli.ByteSize(p.Bytes), strconv.Itoa(p.Found), cmp.Or(p.CompleteUntil, "-")})
@@ -178,9 +178,9 @@ func (r *restoreResult) writeCompleteness(w io.Writer) {
 		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
 			"in the bucket.")
 	} else {
-		fmt.Fprintf(w, "\nEvery partition with remote storage is complete until %s.\n", r.CompleteUntil)
+		fmt.Fprintf(w, "\nEvery tiered partition is complete until %s.\n", r.CompleteUntil)
 	}
-	fmt.Fprintln(w, "Partitions end at different times, so a transaction may come back in part.")
+	fmt.Fprintln(w, "Partitions end at different times, so a transaction may be restored partially.")
 }
 
 func (r *restoreResult) writeRewinds(w io.Writer) error {

@@ -27,20 +27,20 @@ func TestARestoreIsReported(t *testing.T) {
 	if err := (*restoreResult)(report).WriteText(&out); err != nil {
 		t.Fatal(err)
 	}
-	want := `Restored 2 topics of cluster aa, as of the checkpoint of 2026-01-02T03:04:05Z (index 77) and what was uploaded since.
-A newer checkpoint was passed over: x is damaged.
+	want := `Restored 2 topics of cluster aa, from the checkpoint of 2026-01-02T03:04:05Z (index 77) and the segments uploaded since.
+Skipped a newer checkpoint: x is damaged.
 
 TOPIC   PARTITION  OFFSETS            SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
 events  0          10–50              3         2.0 KiB  2                      2026-01-02T03:00:00Z
-events  1          none, from 7 on    0         0 B      0                      -
+events  1          none, starts at 7  0         0 B      0                      -
 local   0          not in the bucket  0         0 B      0                      -
 events-0: y is damaged.
 
 There is no time up to which every partition is known to be complete: some have no records in the bucket.
-Partitions end at different times, so a transaction may come back in part.
+Partitions end at different times, so a transaction may be restored partially.
 
 2 committed offsets of 1 group.
-1 offset past the end of what comes back:
+1 offset beyond the end of the restored records:
 GROUP  TOPIC   PARTITION  COMMITTED  MOVED BACK TO
 g      events  0          60         50
 WARNING: groups may be ahead of the results that they wrote, and will not process those records
@@ -48,7 +48,7 @@ again. To rewind them, restore with --rewind-groups complete, or with a later ti
 that end earlier were idle.
 Not committed: g: has members.
 
-It is cluster bb now, made in 1.2 s: start it with ` + "`firn serve`" + ` and the same settings.
+Created cluster bb in 1.2 s: start it with ` + "`firn serve`" + ` and the same settings.
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", &out, want)

@@ -29,10 +29,10 @@ func ServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node in the foreground",
-		Long: "Run a node in the foreground until SIGINT or SIGTERM, with its log on stderr.\n\n" +
-			"Without any configuration it serves Kafka on 127.0.0.1:9092, and HTTP with the console on\n" +
-			"http://127.0.0.1:9644. It keeps its data under ./firn-data, with a directory there in place of a bucket.\n" +
-			"`firn config` shows every setting.",
+		Long: "Run a node in the foreground until SIGINT or SIGTERM, logging to stderr.\n\n" +
+			"Without configuration, it serves the Kafka protocol on 127.0.0.1:9092, and HTTP with the console on\n" +
+			"http://127.0.0.1:9644. It keeps its data under ./firn-data, with a directory there in place of a\n" +
+			"bucket. `firn config` shows every setting.",
 		Example: "  firn serve\n" +
 			"  firn serve --data-dir /var/lib/firn --set listeners=PLAINTEXT://0.0.0.0:9092 \\\n" +
 			"    --set 'firn.object.store=s3://bucket/prefix?endpoint=http://127.0.0.1:7070&path_style=true'",
@@ -40,12 +40,12 @@ func ServeCommand() *cobra.Command {
 	}
 	flags := addNodeFlags(cmd)
 	cmd.Flags().StringArrayVar(&flags.addScram, "add-scram", nil,
-		"a first `USER`, SCRAM-SHA-512=[name=NAME,password=PASSWORD]; may be repeated")
+		"bootstrap `USER`, as SCRAM-SHA-512=[name=NAME,password=PASSWORD] (repeatable)")
 	consoleDir := cmd.Flags().String("console-dir", "",
-		"serve the console's files from `DIR`, admin/console/assets of a checkout, to work on them")
-	format := cmd.Flags().StringP("format", "f", cli.FormatText, "format of the log: text or json")
+		"for console development: serve its files from `DIR`, admin/console/assets of a checkout")
+	format := cmd.Flags().StringP("format", "f", cli.FormatText, "log format: text or json")
 	level := slog.LevelInfo
-	cmd.Flags().TextVar(&level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
+	cmd.Flags().TextVar(&level, "log-level", level, "minimum log level: debug, info, warn or error")
 	cli.CompleteFormat(cmd, cli.FormatText, cli.FormatJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := cli.CheckFormat(cmd, *format, cli.FormatText, cli.FormatJSON); err != nil {
@@ -62,7 +62,7 @@ func ServeCommand() *cobra.Command {
 		if *consoleDir != "" {
 			deps.Console = os.DirFS(*consoleDir)
 			if _, err := fs.Stat(deps.Console, console.Page); err != nil {
-				return cli.UsageError(cmd, fmt.Errorf("--console-dir %s has no %s: name admin/console/assets of a checkout",
+				return cli.UsageError(cmd, fmt.Errorf("--console-dir %s has no %s: use admin/console/assets of a checkout",
 					*consoleDir, console.Page))
 			}
 		}
@@ -102,7 +102,7 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
 	stopCtx, done := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer done()
 	if err := running.Stop(stopCtx); err != nil {
-		return fmt.Errorf("the node has failed: %w", err)
+		return fmt.Errorf("the node failed: %w", err)
 	}
 	logger.Info("stopped")
 	return nil
@@ -116,9 +116,9 @@ func boundMemory(logger *slog.Logger) {
 		return
 	}
 	debug.SetMemoryLimit(memory.collector)
-	logger.Info("memory is bounded", "mib", memory.container>>20, "collector_mib", memory.collector>>20)
+	logger.Info("detected container memory limit", "mib", memory.container>>20, "collector_mib", memory.collector>>20)
 	if memory.container < leastMemory {
-		logger.Warn("that is less than a node needs: give the container more", "least_mib", leastMemory>>20)
+		logger.Warn("container memory limit is below the minimum for a node: increase it", "least_mib", leastMemory>>20)
 	}
 }
 

@@ -30,21 +30,21 @@ type copyResult struct {
 func TierCopyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "copy --to URL",
-		Short: "Copy the history of a single node to another object store",
-		Long: "Copy the history of a single node from its object store, which may be a folder, to another one. Do this\n" +
-			"before other nodes join, because they must all see the same history. The command takes the settings of the node\n" +
-			"as `firn serve` does.\n\n" +
-			"The node may serve meanwhile. Then stop it, run the same command again for what it has added, and start it with\n" +
-			"firn.object.store set to the new URL. The command copies only what is missing, so you can run it again after an\n" +
-			"interrupt. It deletes nothing.",
-		Example: "  firn tier copy --data-dir /var/lib/firn --to 's3://bucket/folder?region=eu-west-1'",
+		Short: "Copy the tiered data of a single node to another object store",
+		Long: "Copy the tiered data of a single node from its object store, which may be a directory, to another\n" +
+			"one. Do this before other nodes join, because all nodes must share one object store. The command\n" +
+			"takes the node's settings as `firn serve` does.\n\n" +
+			"The node may keep running during the copy. Then stop it, run the same command again to copy what was\n" +
+			"added, and start it with firn.object.store set to the new URL. Only missing objects are copied, so\n" +
+			"you can rerun the command after an interrupt. Nothing is deleted.",
+		Example: "  firn tier copy --data-dir /var/lib/firn --to 's3://bucket/prefix?region=eu-west-1'",
 		Args:    cli.Takes(cobra.NoArgs),
 	}
 	flags := addNodeFlags(cmd)
-	to := cmd.Flags().String("to", "", "`URL` of the object store that gets the copy")
+	to := cmd.Flags().String("to", "", "`URL` of the destination object store")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*copyResult, error) {
 		if *to == "" {
-			return nil, cli.UsageError(cmd, errors.New("--to is missing: the URL of the object store that gets the copy"))
+			return nil, cli.UsageError(cmd, errors.New("--to is missing: specify the URL of the destination object store"))
 		}
 		cfg, err := flags.load()
 		if err != nil {
@@ -75,7 +75,7 @@ func copyHistory(ctx context.Context, cfg firn.Config, to string, notes io.Write
 	defer progress.End()
 	report, err := source.Copy(ctx, from, target, func(r transfer.Report) {
 		progress.Tick(time.Now(), func(elapsed time.Duration) string {
-			return fmt.Sprintf("%s copied, %s, %s; %s were there", cli.Counted(int(r.Copied), "object"),
+			return fmt.Sprintf("%s copied, %s, %s; %s already present", cli.Counted(int(r.Copied), "object"),
 				cli.ByteSize(r.CopiedBytes), cli.PerSecond(r.CopiedBytes, elapsed), cli.Decimal(r.Present))
 		})
 	})
@@ -97,9 +97,9 @@ func storeDependencies(logger *slog.Logger) objectstore.Dependencies {
 func (r *copyResult) WriteText(w io.Writer) error {
 	next := fmt.Sprintf("Set firn.object.store to %s and start the node.", r.To)
 	if r.Running {
-		next = "The node runs and may add to its history: stop it, and run this command again before you go on."
+		next = "The node is running and may upload more: stop it, and run this command again before you continue."
 	}
-	_, err := fmt.Fprintf(w, "Copied %s (%s). %s (%s) were there before.\n%s\n", cli.Counted(int(r.Copied), "object"),
+	_, err := fmt.Fprintf(w, "Copied %s (%s). %s (%s) were already present.\n%s\n", cli.Counted(int(r.Copied), "object"),
 		cli.ByteSize(r.CopiedBytes), cli.Decimal(r.Present), cli.ByteSize(r.PresentBytes), next)
 	return err
 }

@@ -1,4 +1,4 @@
-// Package produce is the command `firn produce`: it reads records from files or standard input and sends them.
+// Package produce implements `firn produce`, which produces records from files or standard input.
 //
-// `firn bench` sends with the same flags.
+// `firn bench` and `firn import` reuse its producer flags.
 package produce

@@ -20,9 +20,9 @@ func (s *SendingFlags) Explain(limits *records.TopicLimits, record *kgo.Record, 
 	limit, _ := limits.Known(record.Topic)
 	switch {
 	case size > int64(s.BufferBytes):
-		return fmt.Errorf("it has %d bytes, and --buffer-memory is %d: raise that", size, int64(s.BufferBytes))
+		return fmt.Errorf("it has %d bytes, but --buffer-memory is %d: increase it", size, int64(s.BufferBytes))
 	case s.BatchBytes != 0 && size+records.BatchOverhead > int64(s.BatchBytes):
-		return fmt.Errorf("it has %d bytes, and --batch-size is %d: raise that", size, int64(s.BatchBytes))
+		return fmt.Errorf("it has %d bytes, but --batch-size is %d: increase it", size, int64(s.BatchBytes))
 	}
 	subject := fmt.Sprintf("it has %d bytes", size)
 	if size+records.BatchOverhead <= int64(limit.MaxBytes) { // the cluster has refused its batch, not the record
@@ -32,5 +32,5 @@ func (s *SendingFlags) Explain(limits *records.TopicLimits, record *kgo.Record, 
 		}
 	}
 	return cli.BrokerError{Code: kerr.MessageTooLarge, Message: fmt.Sprintf(
-		"%s, and the topic takes batches of %d (max.message.bytes)", subject, limit.MaxBytes)}
+		"%s, and the topic accepts batches of up to %d (max.message.bytes)", subject, limit.MaxBytes)}
 }

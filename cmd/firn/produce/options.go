@@ -43,18 +43,18 @@ func (s *SendingFlags) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.Acks, "acks", acksAll,
 		"acknowledgement to wait for: all (in-sync replicas), 1 (leader) or 0 (none)")
 	flags.BoolVar(&s.Idempotent, "idempotent", true,
-		"write each record once and in order, even if it is sent again; needs --acks all")
-	flags.StringVarP(&s.Compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+		"write each record once and in order, even when retrying; requires --acks all")
+	flags.StringVarP(&s.Compression, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	flags.StringVar(&s.Partitioner, "partitioner", records.Murmur2,
-		"murmur2 (by key, as Java's producer; records without a key as sticky), or one that ignores keys: sticky (fill a\n"+
-			"batch for one partition, then for another), round-robin, random")
-	flags.DurationVar(&s.Linger, "linger", defaultLinger, "time that a batch waits for more records")
+		"murmur2 (by key, like the Java producer; sticky for records without a key), or one that ignores keys:\n"+
+			"sticky (fill a batch for one partition, then switch), round-robin, random")
+	flags.DurationVar(&s.Linger, "linger", defaultLinger, "time to wait for more records before sending a batch")
 	flags.Var(&s.BatchBytes, "batch-size",
-		"largest batch before compression, so also the largest record (default the topic's max.message.bytes)")
+		"maximum batch size before compression, and so also record size (default the topic's max.message.bytes)")
 	s.BufferBytes = defaultBufferBytes
 	flags.Var(&s.BufferBytes, "buffer-memory",
-		"memory for records that wait to be sent; when it is full, the command stops reading")
-	flags.DurationVar(&s.Timeout, "timeout", 30*time.Second, "give up when the cluster acknowledges nothing for this long")
+		"memory for unsent records; reading pauses while it is full")
+	flags.DurationVar(&s.Timeout, "timeout", 30*time.Second, "fail if the cluster acknowledges nothing for this long")
 }
 
 // CompleteSending offers the shell the values of the flags.
@@ -90,23 +90,23 @@ func (s *SendingFlags) Options() ([]kgo.Opt, error) {
 		acksAll: kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck(),
 	}[s.Acks]
 	if !ok {
-		return nil, fmt.Errorf("unknown --acks %q: all, 1 and 0 are known", s.Acks)
+		return nil, fmt.Errorf("unknown --acks %q: use all, 1 or 0", s.Acks)
 	}
 	options = append(options, kgo.RequiredAcks(acks))
 	switch {
 	case !s.Idempotent:
 		options = append(options, kgo.DisableIdempotentWrite())
 	case acks != kgo.AllISRAcks():
-		return nil, errors.New("--idempotent needs --acks all")
+		return nil, errors.New("--idempotent requires --acks all")
 	}
 	codec, ok := codecOptions()[s.Compression]
 	if !ok {
-		return nil, fmt.Errorf("unknown --compression %q: %s are known", s.Compression,
+		return nil, fmt.Errorf("unknown --compression %q: use one of %s", s.Compression,
 			strings.Join(cli.SortedKeys(codecOptions()), ", "))
 	}
 	partitioner, ok := records.NewPartitioner(s.Partitioner, s.stickiness())
 	if !ok {
-		return nil, fmt.Errorf("unknown --partitioner %q: %s are known", s.Partitioner,
+		return nil, fmt.Errorf("unknown --partitioner %q: use one of %s", s.Partitioner,
 			strings.Join(slices.Sorted(slices.Values(records.Partitioners())), ", "))
 	}
 	return append(options, kgo.ProducerBatchCompression(codec), kgo.RecordPartitioner(partitioner)), nil

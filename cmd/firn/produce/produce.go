@@ -46,21 +46,33 @@ func Command() *cobra.Command {
 	var request produceRequest
 	cmd := &cobra.Command{
 		Use:   "produce [TOPIC]",
-		Short: "Send records, one for each line of standard input",
-		Long: "Send records, one for each line of standard input or of files, and report on stderr how many were sent.\n\n" +
-			"The exit status is 0 only if the cluster has acknowledged every record. After an interrupt the command reads\n" +
-			"no more, but still sends the records that it has read. The count on stderr includes them.\n\n" +
-			"A layout for -f is text around percent verbs: %k key, %v value, %p partition, %t topic, %d timestamp in ms,\n" +
-			"%H number of headers and then %h{%k=%v;} each of them, %K %V %T size of the next field, %% a percent sign, and\n" +
-			"\\t \\n \\r \\\\ \\xNN. Sizes and numbers are ascii, or %V{big32}, {big64}, {little16}, {hex8}, {byte}, {3}\n" +
-			"and so on; keys and values may be %v{hex}, {base64}, {json}, {re#…#}. A field without a size ends at the text\n" +
-			"that follows. An empty field is not null unless you give -Z or --null-key. A field without a verb is null.",
+		Short: "Produce records from standard input or files",
+		Long: "Produce one record for each line of standard input or of files, and report the count on stderr. The\n" +
+			"exit status is 0 only if the cluster has acknowledged every record. Without TOPIC, JSON input or a\n" +
+			"layout with %t names the topic of each record.\n\n" +
+			"Retriable errors, such as NOT_ENOUGH_REPLICAS, a leader change or a full disk, are retried until\n" +
+			"nothing has been acknowledged for --timeout. After an interrupt, the command stops reading, waits up\n" +
+			"to five seconds for outstanding acknowledgements, reports the count and exits with status 1. An\n" +
+			"error or an interrupt aborts a transaction.\n\n" +
+			"Text: lines end with LF or CRLF. A byte order mark is removed, and selects UTF-16 if it is for\n" +
+			"UTF-16. Text that is not UTF-8 is sent unchanged, with one warning. -D '\\n' and -f raw keep every\n" +
+			"byte.\n\n" +
+			"JSON: a sequence of objects, or one array. timestamp is Unix milliseconds or text such as\n" +
+			"2013-01-31T10:00:00Z. A key, value or header value that is neither a string nor null is sent as\n" +
+			"JSON, exactly as written. Unknown fields are rejected.\n\n" +
+			"A layout for -f is text with percent verbs: %k key, %v value, %p partition, %t topic, %d timestamp\n" +
+			"in ms, %H number of headers and then %h{%k=%v;} each header, %K %V %T size of the next field, %% a\n" +
+			"percent sign, and \\t \\n \\r \\\\ \\xNN. Sizes and numbers are ascii, or %V{big32}, {big64}, {little16},\n" +
+			"{hex8}, {byte}, {3} and so on; keys and values may be %v{hex}, {base64}, {json}, {re#…#}. A field\n" +
+			"without a size ends at the text that follows it. A field without a verb is null. An empty field is\n" +
+			"not null unless you use -Z or --null-key.",
 		Example: "  echo hello | firn produce greetings\n" +
 			"  printf 'a:1\\nb:2\\n' | firn produce pairs -K :\n" +
 			"  echo | firn produce pairs -k a -Z             # a tombstone\n" +
 			"  firn produce blobs -f raw -i photo.jpg --sync\n" +
 			"  firn produce framed -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
-			"  firn consume from -f json | firn produce to -f json",
+			"  firn consume from -f json | firn produce to -f json\n" +
+			"  firn consume -r . -f json | firn produce -f json -b other:9092   # copy all topics",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -84,33 +96,33 @@ func (p *produceRequest) addInputFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&p.inputs, "input", "i", nil,
 		"read this file instead of standard input (repeatable; - is standard input)")
 	flags.StringVarP(&p.format, "format", "f", records.FormatText,
-		"input format: text (a value on each line), json (objects as consume -f json prints them, or an array of them),\n"+
-			"raw (a whole input is one value), a percent layout such as '%k %v\\n', or help for the fields of the JSON")
+		"input format: text (one value per line), json (objects as printed by consume -f json, or an array of them),\n"+
+			"raw (each input is one value), or a percent layout such as '%k %v\\n'; help lists the JSON fields")
 	flags.StringVarP(&p.separator, "key-separator", "K", "",
 		"text: separator between key and value, such as : or \\t")
 	flags.StringVarP(&p.delimiter, "delimiter", "D", `\n`,
-		"text: end of a record, such as ; or \\x00. If you give it, even as \\n, every other byte is sent unchanged.\n"+
+		"text: record delimiter, such as ; or \\x00. If set, even to \\n, all other bytes are sent unchanged.\n"+
 			"Otherwise lines end with LF or CRLF, and are UTF-8, or UTF-16 with a byte order mark")
-	flags.StringVarP(&p.key, "key", "k", "", "key of every record that has none")
-	flags.StringArrayVarP(&p.headers, "header", "H", nil, "header KEY=VALUE of every record (repeatable)")
+	flags.StringVarP(&p.key, "key", "k", "", "key for records that have none")
+	flags.StringArrayVarP(&p.headers, "header", "H", nil, "add the header KEY=VALUE to every record (repeatable)")
 	flags.Int32VarP(&p.partition, "partition", "p", records.AnyPartition,
-		"send all records to this partition; -1: to the partition that the input names, or else by --partitioner")
+		"send all records to this partition; -1 uses the partition in the input, or else --partitioner")
 	flags.BoolVar(&p.repartition, "repartition", false,
-		"choose partitions by --partitioner, even if the input names them")
+		"choose partitions with --partitioner, even if the input names them")
 	flags.BoolVarP(&p.nullValue, "null-value", "Z", false, "send empty values as null (tombstones)")
 	flags.BoolVar(&p.nullKey, "null-key", false, "send empty keys as null")
 	flags.StringVar(&p.timestamp, "timestamp", "",
-		"timestamp of every record that has none: Unix ms, 2013-01-31 or RFC 3339 (default now)")
+		"timestamp for records that have none: Unix ms, 2013-01-31 or RFC 3339 (default now)")
 }
 
 func (p *produceRequest) addSendingFlags(flags *pflag.FlagSet) {
 	p.AddFlags(flags)
 	flags.BoolVar(&p.sync, "sync", false,
-		"wait for the acknowledgement of each record before sending the next, and print its partition and offset; sets\n"+
-			"--linger to 0 unless you give that")
+		"wait for each record to be acknowledged before sending the next, and print its partition and offset;\n"+
+			"--linger defaults to 0")
 	flags.StringVarP(&p.reportFormat, "output-format", "o", "",
 		"print each acknowledged record to stdout: json, or a percent layout such as '%t %p %o\\n'")
-	flags.BoolVar(&p.noProgress, "no-progress", false, "show no progress on a terminal")
+	flags.BoolVar(&p.noProgress, "no-progress", false, "do not show progress on a terminal")
 	p.transaction.addFlags(flags)
 }
 
@@ -145,25 +157,26 @@ type recordDefaults struct {
 
 func (p *produceRequest) defaults() (recordDefaults, error) {
 	if p.Acks == "0" && (p.sync || p.reportFormat != "") {
-		return recordDefaults{}, errors.New("--acks 0 is never answered: --sync and --output-format need an acknowledgement")
+		return recordDefaults{}, errors.New("--acks 0 gets no response: --sync and --output-format require an " +
+			"acknowledgement")
 	}
 	defaults := recordDefaults{topic: p.topic, partition: p.partition, byKey: p.repartition, nullValue: p.nullValue,
 		nullKey: p.nullKey}
 	if p.topic == "" && p.format != records.FormatJSON && p.format != records.FormatJSONLines &&
 		!strings.Contains(p.format, "%t") {
-		return defaults, errors.New("a topic is missing: firn produce TOPIC (only JSON lines and layouts with %t name one)")
+		return defaults, errors.New("missing topic: firn produce TOPIC (only JSON lines and layouts with %t name one)")
 	}
 	if p.hasKey {
 		defaults.key = []byte(p.key)
 	}
 	if p.hasKey && p.separator != "" {
-		return defaults, errors.New("--key and --key-separator exclude each other")
+		return defaults, errors.New("--key and --key-separator are mutually exclusive")
 	}
 	if p.partition != records.AnyPartition && p.repartition {
-		return defaults, errors.New("--partition and --repartition exclude each other")
+		return defaults, errors.New("--partition and --repartition are mutually exclusive")
 	}
 	if p.format != records.FormatText && p.describesText() {
-		return defaults, errors.New("--key-separator and --delimiter belong to --format text")
+		return defaults, errors.New("--key-separator and --delimiter require --format text")
 	}
 	for _, text := range p.headers {
 		header, err := records.ParseHeader(text)
@@ -193,7 +206,7 @@ func (d *recordDefaults) apply(record *kgo.Record) error {
 		record.Topic = d.topic
 	}
 	if record.Topic == "" {
-		return errors.New("it names no topic: give firn produce TOPIC")
+		return errors.New("it names no topic: use firn produce TOPIC")
 	}
 	if record.Key == nil {
 		record.Key = d.key
@@ -220,7 +233,7 @@ func (d *recordDefaults) apply(record *kgo.Record) error {
 // checkPartition does what kgo would answer for less clearly.
 func checkPartition(record *kgo.Record, partitions int32) error {
 	if record.Partition >= partitions || record.Partition < records.AnyPartition {
-		return fmt.Errorf("there is no partition %d: topic %s has %d; --repartition chooses by key",
+		return fmt.Errorf("partition %d does not exist: topic %s has %d; use --repartition to partition by key",
 			record.Partition, record.Topic, partitions)
 	}
 	return nil

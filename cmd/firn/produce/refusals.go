@@ -63,11 +63,11 @@ func (r *refusals) stalled(waited time.Duration) error {
 	nothing := fmt.Sprintf("the cluster has acknowledged nothing for %v", waited)
 	last := r.last.Load()
 	if last == nil || time.Since(last.at) > waited {
-		return errors.New(nothing + "; see its log, or raise --timeout")
+		return errors.New(nothing + "; see the broker's log, or increase --timeout")
 	}
 	var reason error = last.code
 	if errors.Is(reason, kerr.NotEnoughReplicas) || errors.Is(reason, kerr.NotEnoughReplicasAfterAppend) {
-		reason = cli.BrokerError{Code: last.code, Message: "fewer replicas are in sync than min.insync.replicas"}
+		reason = cli.BrokerError{Code: last.code, Message: "fewer in-sync replicas than min.insync.replicas"}
 	}
 	return fmt.Errorf("%s (--timeout): %w", nothing, reason)
 }

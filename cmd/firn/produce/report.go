@@ -44,7 +44,7 @@ func newReport(out io.Writer, format string) (*report, error) {
 		}
 		return r, nil
 	case !strings.Contains(format, "%"):
-		return nil, fmt.Errorf("unknown --output-format %q: json and percent layouts such as '%%p %%o\\n' are known", format)
+		return nil, fmt.Errorf("unknown --output-format %q: use json or a percent layout such as '%%p %%o\\n'", format)
 	}
 	var err error
 	r.append, err = records.NewLayoutOutput(format, nil)
@@ -95,7 +95,7 @@ func (s *produceSummary) WriteText(w io.Writer) error {
 		text += fmt.Sprintf(", %d failed", s.Failed)
 	}
 	if s.Unknown > 0 {
-		text += fmt.Sprintf(", %d without an answer", s.Unknown)
+		text += fmt.Sprintf(", %d unacknowledged", s.Unknown)
 	}
 	switch s.Transaction {
 	case transactionCommitted:

@@ -34,9 +34,9 @@ type transactionFlags struct {
 
 func (t *transactionFlags) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&t.id, "transactional-id", "",
-		"send all records in one transaction of this id; this fences any other producer with the id")
+		"send all records in one transaction with this id; fences any other producer with the id")
 	flags.DurationVar(&t.timeout, "transaction-timeout", time.Minute,
-		"time after which the cluster aborts an open transaction; its limit is transaction.max.timeout.ms")
+		"time after which the cluster aborts the transaction; at most transaction.max.timeout.ms")
 }
 
 // check reads what needs no cluster.
@@ -45,9 +45,9 @@ func (t *transactionFlags) check(sending *SendingFlags, given func(flag string) 
 	case t.id == "" && given("transactional-id"):
 		return errors.New("--transactional-id is empty")
 	case t.id == "" && given("transaction-timeout"):
-		return errors.New("--transaction-timeout belongs to --transactional-id")
+		return errors.New("--transaction-timeout requires --transactional-id")
 	case t.id != "" && !sending.Idempotent:
-		return errors.New("--transactional-id needs --acks all and --idempotent")
+		return errors.New("--transactional-id requires --acks all and --idempotent")
 	case t.timeout < time.Millisecond:
 		return errors.New("--transaction-timeout must be positive")
 	}

@@ -18,13 +18,13 @@ import (
 func setCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set QUOTA=VALUE…",
-		Short: "Set quotas of a user, a client id or an address",
-		Long: "Set quotas; the entity's other quotas stay. Each holds on each broker by itself.\n\n" +
-			"  producer_byte_rate        bytes a second that may be produced, such as 1048576 or 1m\n" +
-			"  consumer_byte_rate        bytes a second that may be fetched\n" +
+		Short: "Set quotas of a user, client id or IP address",
+		Long: "Set quotas. Other quotas of the entity keep their values. Each broker enforces a quota separately.\n\n" +
+			"  producer_byte_rate        bytes produced per second, such as 1048576 or 1m\n" +
+			"  consumer_byte_rate        bytes fetched per second\n" +
 			"  request_percentage        percent of one thread's time\n" +
-			"  controller_mutation_rate  partitions a second that may be created or deleted\n" +
-			"  connection_creation_rate  new connections a second; for addresses only",
+			"  controller_mutation_rate  partitions created or deleted per second\n" +
+			"  connection_creation_rate  new connections per second; for IP addresses only",
 		Example: "  firn quota set --user alice producer_byte_rate=10m consumer_byte_rate=50m\n" +
 			"  firn quota set --default ip connection_creation_rate=100",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
@@ -74,7 +74,7 @@ func parseQuota(text string) (change kadm.AlterClientQuotaOp, err error) {
 		return change, fmt.Errorf("%s: %q is not a number", name, value)
 	}
 	if !(change.Value > 0) || math.IsInf(change.Value, 0) {
-		return change, fmt.Errorf("%s must be a number above 0; `firn quota delete` takes a quota away", name)
+		return change, fmt.Errorf("%s must be a number above 0; `firn quota delete` removes a quota", name)
 	}
 	return change, nil
 }
@@ -82,7 +82,7 @@ func parseQuota(text string) (change kadm.AlterClientQuotaOp, err error) {
 func deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete [QUOTA…]",
-		Short:   "Delete some or all quotas of a user, a client id or an address",
+		Short:   "Delete some or all quotas of a user, client id or IP address",
 		Example: "  firn quota delete --user alice producer_byte_rate",
 	}
 	whose, brokers := addEntityFlags(cmd), cli.AddBrokerFlag(cmd)
@@ -115,7 +115,7 @@ func deleteQuotas(client *cli.Session, named entity, keys []string) (*quotas, er
 		return len(q.Entity) != len(named) || len(keys) > 0 && !slices.Contains(keys, q.Key)
 	})
 	if len(gone.Quotas) == 0 {
-		return nil, fmt.Errorf("%s has no such quota: `firn quota list` shows the quotas there are", named)
+		return nil, fmt.Errorf("%s has no such quota: see `firn quota list`", named)
 	}
 	var changes []kadm.AlterClientQuotaOp
 	for _, q := range gone.Quotas {

@@ -1,3 +1,3 @@
-// Package quota is `firn quota`: it sets, lists and deletes the quotas of users, client ids and addresses by Kafka's
-// protocol.
+// Package quota implements `firn quota`, which sets, lists and deletes the quotas of users, client ids and IP addresses
+// through the Kafka protocol.
 package quota

@@ -65,11 +65,11 @@ type entityFlags struct {
 func addEntityFlags(cmd *cobra.Command) *entityFlags {
 	flags := cmd.Flags()
 	f := &entityFlags{command: cmd, names: map[string]*string{
-		kindUser:   flags.String(kindUser, "", "the user with this `NAME`, with all its clients unless --client-id is given"),
-		kindClient: flags.String(kindClient, "", "the clients with this `ID`"),
-		kindIP:     flags.String(kindIP, "", "connections from this `ADDRESS`"),
+		kindUser:   flags.String(kindUser, "", "user `NAME`; covers all its clients unless --client-id is set"),
+		kindClient: flags.String(kindClient, "", "client `ID`"),
+		kindIP:     flags.String(kindIP, "", "client IP `ADDRESS`"),
 	}, defaults: flags.StringSlice("default", nil,
-		"each one of a `KIND` that has no quota of its own: user, client-id or ip")}
+		"the default for entities of this `KIND` without a quota of their own: user, client-id or ip")}
 	cli.CompleteFlag(cmd, "default", kinds()...)
 	return f
 }
@@ -79,7 +79,7 @@ func (f *entityFlags) optional() (entity, error) {
 	named := entity{}
 	for _, kind := range *f.defaults {
 		if !slices.Contains(kinds(), kind) {
-			return nil, fmt.Errorf("unknown --default %q: %s are known", kind, strings.Join(kinds(), ", "))
+			return nil, fmt.Errorf("unknown --default %q: use one of %s", kind, strings.Join(kinds(), ", "))
 		}
 		named[kind] = nil
 	}
@@ -92,12 +92,12 @@ func (f *entityFlags) optional() (entity, error) {
 			name = strings.TrimPrefix(name, "User:") // as ACLs write it
 		}
 		if _, twice := named[kind]; twice || name == "" {
-			return nil, fmt.Errorf("give either --%s with a name, or --default %s", kind, kind)
+			return nil, fmt.Errorf("use either --%s with a name, or --default %s", kind, kind)
 		}
 		named[kind] = &name
 	}
 	if _, ip := named[kindIP]; ip && len(named) > 1 {
-		return nil, errors.New("an address cannot be combined with a user or a client id")
+		return nil, errors.New("an IP address cannot be combined with a user or a client id")
 	}
 	return named, nil
 }
@@ -106,7 +106,7 @@ func (f *entityFlags) optional() (entity, error) {
 func (f *entityFlags) required() (entity, error) {
 	named, err := f.optional()
 	if err == nil && len(named) == 0 {
-		return nil, errors.New("whose quota? give --user, --client-id, --ip or --default")
+		return nil, errors.New("missing entity: use --user, --client-id, --ip or --default")
 	}
 	return named, err
 }

@@ -15,7 +15,7 @@ import (
 
 // Command is `firn quota`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "quota", Short: "Limit what users, client ids and addresses take"},
+	return cli.CommandGroup(&cobra.Command{Use: "quota", Short: "Manage client quotas"},
 		setCommand(), listCommand(), deleteCommand())
 }
 
@@ -41,7 +41,7 @@ func (q *quotas) WriteText(w io.Writer) error {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"},
-		Short: "List all quotas, or those that name a user, a client id or an address",
+		Short: "List all quotas, or those of a user, client id or IP address",
 		Args:  cli.Takes(cobra.NoArgs),
 	}
 	whose, brokers := addEntityFlags(cmd), cli.AddBrokerFlag(cmd)

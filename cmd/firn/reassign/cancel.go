@@ -26,9 +26,10 @@ type cancelled struct {
 func cancelCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel [TOPIC[:PARTITION,…]…]",
-		Short: "End moves under way: the partitions stay where they were",
-		Long: "End all moves under way, or those of some partitions, and take their throttle away. What was copied for\n" +
-			"them is deleted; moves that have ended stay. A command that is making the moves stops.",
+		Short: "Cancel reassignments in progress",
+		Long: "Cancel all reassignments in progress, or those of the given partitions, and remove their throttle.\n" +
+			"The partitions keep their original replicas, and data copied so far is deleted. Completed\n" +
+			"reassignments are not reverted. A command that is executing the reassignments stops.",
 		Example: "  firn reassign cancel\n  firn reassign cancel orders:0,1",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -77,7 +78,7 @@ func (c *Client) cancel(choice cli.PartitionChoice) (*cancelled, error) {
 	for _, one := range result.Failed {
 		failed = append(failed, one.err)
 	}
-	return result, cli.Failures("move", len(result.Moves)+len(dirs)+len(failed), failed)
+	return result, cli.Failures("reassignment", len(result.Moves)+len(dirs)+len(failed), failed)
 }
 
 func (m moves) among(choice cli.PartitionChoice) []balance.Move {
@@ -93,7 +94,8 @@ func (c *Client) cancelMoves(choice cli.PartitionChoice, result *cancelled) erro
 		return err
 	}
 	if throttle.Read(cluster).Owner == throttle.Controller {
-		result.Notes = append(result.Notes, "firn.rebalance plans again after its quiet time, unless you set it to false")
+		result.Notes = append(result.Notes,
+			"firn.rebalance will plan again after its quiet period, unless you set it to false")
 	}
 	// Whoever makes the moves begins no more once the note is another's.
 	owner := "cancel " + kafka.NewUUID().String()
@@ -126,7 +128,7 @@ func (c *Client) cancelMoves(choice cli.PartitionChoice, result *cancelled) erro
 }
 
 func (c *cancelled) fail(id kafka.TopicPartition, why error) {
-	c.Failed = append(c.Failed, failure(id, fmt.Errorf("cancel the move of %s: %w", id, why)))
+	c.Failed = append(c.Failed, failure(id, fmt.Errorf("cancel the reassignment of %s: %w", id, why)))
 }
 
 func (c *cancelled) WriteText(w io.Writer) error {
@@ -140,5 +142,5 @@ func (c *cancelled) WriteText(w io.Writer) error {
 	for _, failed := range c.Failed {
 		fmt.Fprintln(w, "failed:", failed.Error)
 	}
-	return conclude(w, "Cancelled "+cli.Counted(len(c.Moves)+len(c.Directories), "move"), c.Notes)
+	return conclude(w, "Cancelled "+cli.Counted(len(c.Moves)+len(c.Directories), "reassignment"), c.Notes)
 }

@@ -59,15 +59,15 @@ func (c *Client) RequireFirn() error {
 	request.ClientSoftwareName, request.ClientSoftwareVersion = cli.Software()
 	response, err := ask(c, request, func(r *kmsg.ApiVersionsResponse) error { return kerr.ErrorForCode(r.ErrorCode) })
 	if err != nil {
-		return fmt.Errorf("read the features of the cluster: %w", err)
+		return fmt.Errorf("describe the cluster's features: %w", err)
 	}
 	for _, feature := range response.SupportedFeatures {
 		if feature.Name == firnFeature {
 			return nil
 		}
 	}
-	return fmt.Errorf("`%s` needs a firn cluster, and this one lacks the feature %s; nothing was changed. For Apache "+
-		"Kafka, run `firn reassign plan -o plan.json` and give the file to kafka-reassign-partitions",
+	return fmt.Errorf("`%s` requires a firn cluster, and this one lacks the feature %s; nothing was changed. For Apache "+
+		"Kafka, run `firn reassign plan -o plan.json` and pass the file to kafka-reassign-partitions",
 		c.cmd.CommandPath(), firnFeature)
 }
 
@@ -159,7 +159,7 @@ func (c *Client) underWay() (moves, error) {
 			return cli.AnswerError(r.ErrorCode, r.ErrorMessage)
 		})
 	if err != nil {
-		return nil, fmt.Errorf("list the moves under way: %w", err)
+		return nil, fmt.Errorf("list reassignments in progress: %w", err)
 	}
 	without := func(all, some []int32) []kafka.BrokerID {
 		return convert[kafka.BrokerID](slices.DeleteFunc(slices.Clone(all), func(id int32) bool {

@@ -48,11 +48,11 @@ func (c *Client) moveDirectories(wanted map[replica]string) (done map[replica]st
 			case underWay || seen[at].IsZero():
 				seen[at] = time.Now()
 			case answers && time.Since(seen[at]) > astrayPatience, time.Since(seen[at]) > patience:
-				fail(at, errors.New("it was cancelled, or the broker has given it up or is gone"))
+				fail(at, errors.New("it was cancelled, or the broker abandoned it or is down"))
 			}
 		}
 		line.Tick(time.Now(), func(time.Duration) string {
-			return fmt.Sprintf("%d of %d replicas are in their directories", len(done), len(wanted))
+			return fmt.Sprintf("%d of %d replicas are in their target directories", len(done), len(wanted))
 		})
 	}
 	return done, failed, nil

@@ -1,6 +1,7 @@
-// Package reassign is `firn reassign`: it plans moves of partitions with package balance, reads and writes them as
-// Kafka's JSON, carries them out within a throttle, and shows or cancels those under way. `firn broker` uses it, too.
+// Package reassign implements `firn reassign`. It plans partition reassignments with package balance, reads and writes
+// them in Kafka's JSON format, executes them with a throttle, and shows or cancels those in progress. `firn broker`
+// also uses it.
 //
-// It speaks Kafka's protocol only, and keeps nothing on this machine: what a killed command leaves behind is noted in
-// the cluster (balance/throttle).
+// It uses only the Kafka protocol and keeps no local state: the state needed to clean up after a killed command is
+// stored in the cluster (balance/throttle).
 package reassign

@@ -85,8 +85,8 @@ type mover struct {
 	astray  time.Time // since when an active move is neither under way nor done; zero: none is
 }
 
-var errTakenOver = errors.New("the moves were cancelled, or another command has taken them over: " +
-	"`firn reassign status` shows what is under way")
+var errTakenOver = errors.New("the reassignments were cancelled, or taken over by another command: see `firn " +
+	"reassign status`")
 
 // takeOver waits until nothing moves. What an earlier command or firn.rebalance has begun gets this command's throttle.
 func (m *mover) takeOver(s *Survey) error {
@@ -95,8 +95,8 @@ func (m *mover) takeOver(s *Survey) error {
 		return err
 	}
 	m.active = s.sized(s.moving.noted(throttle.Read(cluster)))
-	fmt.Fprintf(m.cmd.ErrOrStderr(), "Waiting for %s under way; `firn reassign cancel` would end that\n",
-		cli.Counted(len(s.moving), "move"))
+	fmt.Fprintf(m.cmd.ErrOrStderr(), "Waiting for %s in progress; use `firn reassign cancel` to cancel\n",
+		cli.Counted(len(s.moving), "reassignment"))
 	return m.run(func(moving moves) bool { return len(moving) == 0 })
 }
 
@@ -181,7 +181,7 @@ func (m *mover) collect(moving moves) error {
 		case time.Since(since) < astrayPatience:
 			m.astray = since
 		default:
-			return fmt.Errorf("somebody has cancelled or changed the move of %s", move.Partition)
+			return fmt.Errorf("the reassignment of %s was cancelled or changed by another client", move.Partition)
 		}
 	}
 	return nil
@@ -220,7 +220,7 @@ func (m *mover) advance(changed bool) error {
 	m.waiting = rest
 	for _, move := range next {
 		if why := refused[move.Partition]; why != nil {
-			m.refused = append(m.refused, failure(move.Partition, fmt.Errorf("move %s: %w", move.Partition, why)))
+			m.refused = append(m.refused, failure(move.Partition, fmt.Errorf("reassign %s: %w", move.Partition, why)))
 		} else {
 			m.active[move.Partition] = move
 		}
@@ -238,10 +238,10 @@ func (m *mover) giveUp(err error) error {
 	}
 	switch left, failed := m.cleanUp(); {
 	case failed != nil:
-		return fmt.Errorf("%w; the throttle may still be set: `firn reassign status` takes it away", err)
+		return fmt.Errorf("%w; the throttle may still be set: `firn reassign status` removes it", err)
 	case left > 0:
-		return fmt.Errorf("%w; %s under way will go on within the throttle: run the command again for the rest, or "+
-			"`firn reassign cancel`", err, cli.Counted(left, "move"))
+		return fmt.Errorf("%w; %s in progress will continue with the throttle: run the command again for the rest, or "+
+			"`firn reassign cancel`", err, cli.Counted(left, "reassignment"))
 	}
 	return err
 }

@@ -78,14 +78,14 @@ func parseFile(in io.Reader) (*file, error) {
 	case err != nil:
 		return nil, err
 	case len(text) > maxFileBytes:
-		return nil, fmt.Errorf("it has more than %d MiB: split it", maxFileBytes>>20)
+		return nil, fmt.Errorf("it is larger than %d MiB: split it", maxFileBytes>>20)
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("it is empty; a plan looks like " + fileExample)
 	case bytes.Contains(text, []byte("Proposed partition reassignment")):
-		return nil, errors.New("it has the headings that kafka-reassign-partitions --generate prints: keep only the " +
+		return nil, errors.New("it contains the headings that kafka-reassign-partitions --generate prints: keep only the " +
 			`JSON below "Proposed partition reassignment configuration"`)
 	case bytes.IndexByte(text, 0) >= 0 || textfile.NotUTF8(text) >= 0:
-		return nil, errors.New("it is not UTF-8, and has no byte order mark that says what it is: save it as UTF-8")
+		return nil, errors.New("it is not UTF-8 and has no byte order mark: save it as UTF-8")
 	}
 	var read file
 	if err := json.Unmarshal(text, &read); err != nil {
@@ -105,9 +105,9 @@ func jsonError(text []byte, err error) error {
 		return fmt.Errorf("%s: %w; it must be plain JSON, with straight quotes and no comments", at(syntax.Offset), err)
 	}
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
-		kinds := map[reflect.Kind]string{reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a text"}
-		return fmt.Errorf("%s: %s has the JSON %s where %s belongs; a plan looks like %s", at(wrong.Offset),
-			cmp.Or(wrong.Field, "the file"), wrong.Value, cmp.Or(kinds[wrong.Type.Kind()], "a whole number"), fileExample)
+		kinds := map[reflect.Kind]string{reflect.Struct: "an object", reflect.Slice: "an array", reflect.String: "a string"}
+		return fmt.Errorf("%s: %s has a JSON %s where %s is expected; a plan looks like %s", at(wrong.Offset),
+			cmp.Or(wrong.Field, "the file"), wrong.Value, cmp.Or(kinds[wrong.Type.Kind()], "an integer"), fileExample)
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func jsonError(text []byte, err error) error {
 func (f *file) check() error {
 	switch {
 	case f.Version != nil && *f.Version != 1:
-		return fmt.Errorf("version %d is not known: 1 is", *f.Version)
+		return fmt.Errorf("unsupported version %d: use 1", *f.Version)
 	case f.Partitions == nil && len(f.Topics) == 0:
 		return errors.New(`it names no "partitions" and no "topics"; a plan looks like ` + fileExample)
 	case f.Partitions != nil && f.Topics != nil:
@@ -131,11 +131,11 @@ func (f *file) check() error {
 		slices.Sort(brokers)
 		switch {
 		case seen[id]:
-			return fmt.Errorf("%s stands twice: keep one of them", id)
+			return fmt.Errorf("%s is listed twice: keep one entry", id)
 		case len(slices.Compact(brokers)) < len(entry.Replicas):
-			return fmt.Errorf(`%s has a broker twice in its "replicas"`, id)
+			return fmt.Errorf(`%s lists a broker twice in its "replicas"`, id)
 		case len(entry.LogDirs) > 0 && len(entry.LogDirs) != len(entry.Replicas):
-			return fmt.Errorf(`%s has %d "log_dirs" for %d "replicas": give a path or "any" for each`, id, len(entry.LogDirs),
+			return fmt.Errorf(`%s has %d "log_dirs" for %d "replicas": specify a path or "any" for each`, id, len(entry.LogDirs),
 				len(entry.Replicas))
 		}
 		seen[id] = true

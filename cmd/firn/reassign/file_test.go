@@ -46,10 +46,10 @@ func TestAWrongFileIsRefusedWithItsCause(t *testing.T) {
 	for text, want := range map[string]string{
 		" \n":                           "it is empty",
 		"{}":                            `no "partitions"`,
-		"[" + good + "]":                "the file has the JSON array where an object belongs",
+		"[" + good + "]":                "the file has a JSON array where an object is expected",
 		with(good + ",\n"):              "line 2, column 1",
 		with(good) + with(good):         "after top-level value",
-		with(good + "," + good):         "a-0 stands twice",
+		with(good + "," + good):         "a-0 is listed twice",
 		"{\x00\"\x00":                   "save it as UTF-8",
 		`{"version":2,"partitions":[]}`: "version 2",
 		`{"partitions":[],"topics":[]}`: "keep one of them",
@@ -57,7 +57,7 @@ func TestAWrongFileIsRefusedWithItsCause(t *testing.T) {
 		with(`{"topic":"a","replicas":[1]}`):                                    "entry 1",
 		with(`{"topic":"a","partition":0,"replicas":[]}`):                       "entry 1",
 		with(`{"topic":"a","partition":0,"replicas":[null]}`):                   "entry 1",
-		with(`{"topic":"a","partition":0,"replicas":["1"]}`):                    "partitions.replicas has the JSON string where a whole number",
+		with(`{"topic":"a","partition":0,"replicas":["1"]}`):                    "partitions.replicas has a JSON string where an integer",
 		with(`{"topic":"a","partition":0,"replicas":[1,1]}`):                    "a broker twice",
 		with(`{"topic":"a","partition":0,"replicas":[1,2],"log_dirs":["any"]}`): `1 "log_dirs" for 2`,
 	} {
@@ -78,7 +78,7 @@ func TestProgressIsALineNowAndThenAndSaysWhenNothingArrives(t *testing.T) {
 		}
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		if len(lines) != 13 || lines[0] != "0 of 2 moved, 1.0 KiB of 4.0 KiB, 15s left" ||
-			!strings.HasPrefix(lines[12], "note: no move has come nearer") || p.bar() != "[#####---------------]" {
+			!strings.HasPrefix(lines[12], "note: no reassignment has made progress") || p.bar() != "[#####---------------]" {
 			t.Errorf("%s%s", &out, p.bar())
 		}
 	})

@@ -54,8 +54,8 @@ func (p *progress) tell(moved int, copied func() int64) {
 	if now.Sub(p.advanced) >= stallPatience {
 		p.end()
 		p.advanced = now
-		fmt.Fprintln(p.out, "note: no move has come nearer its end for a minute. A broker may be away (`firn broker list`), "+
-			"or more is produced to the partitions than the throttle lets through")
+		fmt.Fprintln(p.out, "note: no reassignment has made progress for a minute. A broker may be down (`firn broker "+
+			"list`), or the partitions receive data faster than the throttle allows")
 	}
 	switch {
 	case p.terminal != nil:

@@ -16,7 +16,7 @@ import (
 
 // Command is `firn reassign`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "reassign", Short: "Move partitions, and even out the load"},
+	return cli.CommandGroup(&cobra.Command{Use: "reassign", Short: "Reassign partitions and balance the load"},
 		planCommand(), executeCommand(), statusCommand(), cancelCommand())
 }
 
@@ -34,9 +34,10 @@ const defaultThrottle = 50 << 20
 // AddFlags adds the flags of a command that moves partitions, or plans to.
 func AddFlags(cmd *cobra.Command) *Flags {
 	f := &Flags{Brokers: cli.AddBrokerFlag(cmd), rate: defaultThrottle}
-	cmd.Flags().Var(&f.rate, "throttle", "bytes a second that each broker sends, and fetches, for the moves; 0: no limit")
-	cmd.Flags().IntVar(&f.atOnce, "at-once", throttle.DefaultAtOnce, "the most partitions that are copied at a time")
-	cmd.Flags().BoolVar(&f.Partial, "partial", false, "if some partitions cannot be moved, move the others")
+	cmd.Flags().Var(&f.rate, "throttle",
+		"reassignment traffic that each broker may send, and fetch, in bytes per second; 0 for no limit")
+	cmd.Flags().IntVar(&f.atOnce, "at-once", throttle.DefaultAtOnce, "maximum number of partitions copied at a time")
+	cmd.Flags().BoolVar(&f.Partial, "partial", false, "if some partitions cannot be reassigned, reassign the others")
 	return f
 }
 
@@ -50,7 +51,7 @@ func (f *Flags) Connect(cmd *cobra.Command) (*Client, error) {
 	case f.atOnce < 1:
 		return nil, cli.UsageError(cmd, errors.New("--at-once must be at least 1"))
 	case f.rate > 0 && f.rate < leastRate:
-		return nil, cli.UsageError(cmd, fmt.Errorf("--throttle %d is in bytes a second: did you mean %[1]dMiB?", f.rate))
+		return nil, cli.UsageError(cmd, fmt.Errorf("--throttle %d is in bytes per second: did you mean %[1]dMiB?", f.rate))
 	}
 	return Connect(cmd, f.Brokers)
 }
@@ -69,9 +70,9 @@ type request struct {
 func addRequest(cmd *cobra.Command) *request {
 	r := &request{Flags: AddFlags(cmd)}
 	cmd.Flags().StringVar(&r.fileName, "file", "",
-		"a JSON file of kafka-reassign-partitions, with partitions or with topics; -: standard input")
-	cmd.Flags().IntVarP(&r.replicas, "replicas", "r", 0, "give each partition of the topics so many replicas")
-	cmd.Flags().Int32SliceVar(&r.to, "to", nil, "put the topics on these brokers only, ID,…")
+		"JSON file in the format of kafka-reassign-partitions, with partitions or topics; - is standard input")
+	cmd.Flags().IntVarP(&r.replicas, "replicas", "r", 0, "change the replication factor of the topics to this number")
+	cmd.Flags().Int32SliceVar(&r.to, "to", nil, "place the topics only on these brokers, ID,…")
 	cmd.ValidArgsFunction = cli.CompleteTopics(r.Brokers, 0)
 	return r
 }
@@ -92,11 +93,11 @@ func (r *request) connect(cmd *cobra.Command, topics []string) (*Client, error) 
 	var err error
 	switch {
 	case r.entries != nil && (len(topics) > 0 || r.replicas != 0 || len(r.to) > 0):
-		err = errors.New("the file says where each partition goes: leave out topics, --replicas and --to")
+		err = errors.New("the file specifies the replicas of each partition: omit topics, --replicas and --to")
 	case r.replicas < 1 && cmd.Flags().Changed("replicas"):
 		err = errors.New("--replicas must be at least 1")
 	case r.replicas > 0 && len(r.topics) == 0:
-		err = errors.New("--replicas needs the topics that are to have so many")
+		err = errors.New("--replicas requires the topics to change")
 	default:
 		return r.Connect(cmd)
 	}
@@ -145,19 +146,20 @@ func (c *Client) Prepare(plan func(*Survey) (*Work, error)) (*Work, error) {
 func planCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan [TOPIC…]",
-		Short: "Show what would move, and how long that takes",
-		Long: "Show the moves that spread replicas over racks and give all brokers about the same replicas, bytes and\n" +
-			"leaders, with as little copied as possible. Of a tiered partition only what is not in the bucket is copied.\n" +
-			"With topics only these move, and only their load is evened out. Nothing is changed.",
+		Short: "Show a reassignment plan and its estimated duration",
+		Long: "Show the reassignments that spread replicas over racks and balance replicas, bytes and leaders\n" +
+			"across brokers, while copying as little as possible. For a tiered partition, only data that is not\n" +
+			"in the bucket is copied. If you name topics, only they are reassigned and balanced. Nothing is\n" +
+			"changed.",
 		Example: "  firn reassign plan\n  firn reassign plan orders --replicas 3 -o plan.json --rollback back.json",
 	}
 	r := addRequest(cmd)
-	output := cmd.Flags().StringP("output", "o", "", "write the plan as JSON for execute --file, or for Kafka's tool; "+
-		"-: standard output")
-	rollback := cmd.Flags().String("rollback", "", "write the JSON that puts the partitions back where they are")
+	output := cmd.Flags().StringP("output", "o", "",
+		"write the plan as JSON, for execute --file or kafka-reassign-partitions; - is standard output")
+	rollback := cmd.Flags().String("rollback", "", "write the current assignment as JSON, for a rollback")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, topics []string) (*Report, error) {
 		if *rollback == "-" || *rollback != "" && *rollback == *output {
-			return nil, cli.UsageError(cmd, errors.New("--rollback needs a file of its own"))
+			return nil, cli.UsageError(cmd, errors.New("--rollback requires a separate file"))
 		}
 		client, err := r.connect(cmd, topics)
 		if err != nil {
@@ -187,11 +189,12 @@ func planCommand() *cobra.Command {
 func executeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "execute [TOPIC…]",
-		Short: "Move partitions within a throttle, and wait for them",
-		Long: "Make the moves that `firn reassign plan` shows, or those of a file. Clients go on meanwhile. At the end\n" +
-			"the throttle is taken away, and the preferred leaders are elected. A new broker gets its share this way.\n\n" +
-			"If you interrupt the command, the moves that have begun go on. Run it again for the rest, also with another\n" +
-			"throttle.",
+		Short: "Reassign partitions with a throttle and wait for completion",
+		Long: "Execute the plan that `firn reassign plan` shows, or a plan from a file. Clients keep working\n" +
+			"meanwhile. At the end, the throttle is removed and the preferred leaders are elected. Use this to\n" +
+			"move load to a new broker.\n\n" +
+			"If you interrupt the command, reassignments in progress continue. Run it again for the rest,\n" +
+			"optionally with another throttle.",
 		Example: "  firn reassign execute --throttle 100MiB\n  firn reassign execute --file plan.json",
 	}
 	r := addRequest(cmd)

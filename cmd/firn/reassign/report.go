@@ -125,12 +125,13 @@ func (w *Work) Report(rate int64) *Report {
 		b := cmp.Or(w.survey.Broker(id), &Broker{})
 		r.Brokers = append(r.Brokers, BrokerReport{int32(id), b.Rack, LoadReport(before[id]), LoadReport(after[id])})
 		if b.Away && after[id].Replicas > 0 {
-			r.note("broker %d is away, and keeps its replicas: `firn broker drain %d` copies them to others", id, id)
+			r.note("broker %d is down and keeps its replicas: `firn broker drain %d` re-replicates them to other brokers",
+				id, id)
 		}
 	}
 	w.checkRoom(r)
 	if len(w.survey.moving) > 0 {
-		r.note("%s under way, and counted as done", cli.Counted(len(w.survey.moving), "move"))
+		r.note("%s in progress, counted as complete", cli.Counted(len(w.survey.moving), "reassignment"))
 	}
 	if w.survey.Hidden != nil {
 		r.note("%v", w.survey.Hidden)
@@ -148,7 +149,8 @@ func (w *Work) checkRoom(r *Report) {
 	}
 	for _, b := range w.survey.Registered {
 		if b.FreeBytes != nil && *b.FreeBytes > 0 && gets[b.ID] > *b.FreeBytes {
-			r.note("broker %d gets %s, and its disks have %s left", b.ID, cli.ByteSize(gets[b.ID]), cli.ByteSize(*b.FreeBytes))
+			r.note("broker %d receives %s, but its disks have only %s free",
+				b.ID, cli.ByteSize(gets[b.ID]), cli.ByteSize(*b.FreeBytes))
 		}
 	}
 }
@@ -162,7 +164,7 @@ func (r *Report) Err() error {
 	if len(r.Failed) == 0 {
 		return nil
 	}
-	err := fmt.Errorf("%s cannot be moved: %w", cli.Counted(len(r.Failed), "partition"), r.Failed[0].err)
+	err := fmt.Errorf("%s cannot be reassigned: %w", cli.Counted(len(r.Failed), "partition"), r.Failed[0].err)
 	if len(r.Moves)+len(r.Directories) > 0 {
 		return cli.Partial(err)
 	}
@@ -178,7 +180,7 @@ func (r *Report) summary() string {
 	took := time.Duration(*cmp.Or(r.Seconds, new(float64)) * float64(time.Second)).Round(100 * time.Millisecond)
 	switch {
 	case len(r.Moves)+len(r.Directories) == 0 && r.Status == statusIncomplete:
-		return "No move has ended"
+		return "No reassignment has completed"
 	case len(r.Moves)+len(r.Directories) == 0 && r.Elected > 0:
 		return "Nothing to move; preferred leaders were elected for " + cli.Counted(r.Elected, "partition")
 	case len(r.Moves)+len(r.Directories) == 0:
@@ -190,7 +192,7 @@ func (r *Report) summary() string {
 	case r.Throttle == 0:
 		return fmt.Sprintf("%s to move, %s to copy without a throttle", parts, cli.ByteSize(r.Bytes))
 	}
-	return fmt.Sprintf("%s to move, %s to copy: about %v at %s/s a broker", parts, cli.ByteSize(r.Bytes), took,
+	return fmt.Sprintf("%s to move, %s to copy: about %v at %s/s per broker", parts, cli.ByteSize(r.Bytes), took,
 		cli.ByteSize(r.Throttle))
 }
 
@@ -201,7 +203,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		for _, m := range r.Moves {
 			rows = append(rows, append(m.row(), cli.ByteSize(m.Bytes)))
 		}
-		if err := section(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "COPIES"}, rows); err != nil {
+		if err := section(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "TO COPY"}, rows); err != nil {
 			return err
 		}
 		if err := writeDirectories(w, r.Directories); err != nil {
@@ -219,7 +221,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		return err
 	}
 	for _, failed := range r.Failed {
-		fmt.Fprintln(w, "stays:", failed.Error)
+		fmt.Fprintln(w, "not reassigned:", failed.Error)
 	}
 	return conclude(w, r.summary(), r.Notes)
 }

@@ -185,7 +185,7 @@ func (c *Client) ownRates(survey *Survey) (notes []string) {
 		for _, config := range broker.Configs {
 			if (config.Key == throttle.LeaderRate || config.Key == throttle.FollowerRate) &&
 				config.Source == kmsg.ConfigSourceDynamicBrokerConfig {
-				notes = append(notes, fmt.Sprintf("broker %s has a %s of its own, %s, which holds there instead of the throttle",
+				notes = append(notes, fmt.Sprintf("broker %s has its own %s of %s, which overrides the throttle",
 					broker.Name, config.Key, config.MaybeValue()))
 			}
 		}

@@ -32,9 +32,9 @@ type moveStatus struct {
 func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the moves under way",
-		Long: "Show the moves under way, whoever has begun them. If those of an interrupted command have ended, this\n" +
-			"takes their throttle away and elects their preferred leaders.",
+		Short: "Show reassignments in progress",
+		Long: "Show all reassignments in progress, however they were started. If those of an interrupted command\n" +
+			"have completed, this also removes their throttle and elects their preferred leaders.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -53,11 +53,12 @@ func (c *Client) status() (*status, error) {
 	note, cleaned, err := c.tidy()
 	switch {
 	case cli.ExitStatus(err) == cli.ExitDenied && note.Owner != "":
-		result.Notes = append(result.Notes, "the throttle of moves that have ended is still set: "+err.Error())
+		result.Notes = append(result.Notes, "the throttle of completed reassignments is still set: "+err.Error())
 	case err != nil:
 		return nil, err
 	case cleaned:
-		result.Notes = append(result.Notes, "the moves of an interrupted command have ended: their throttle is taken away")
+		result.Notes = append(result.Notes,
+			"the reassignments of an interrupted command have completed: their throttle was removed")
 	}
 	result.Throttle, result.Automatic = note.Rate, note.Owner == throttle.Controller
 	s, err := c.Survey()
@@ -66,7 +67,7 @@ func (c *Client) status() (*status, error) {
 	}
 	if len(s.moving) > 0 {
 		if err := c.Weigh(s); err != nil {
-			result.Notes = append(result.Notes, "sizes are missing: "+err.Error())
+			result.Notes = append(result.Notes, "sizes are unavailable: "+err.Error())
 		}
 	}
 	for _, move := range s.sized(s.moving).sorted() {
@@ -74,7 +75,7 @@ func (c *Client) status() (*status, error) {
 		for _, id := range move.Added() {
 			one.Lag = max(one.Lag, s.disks.replicas[replica{move.Partition, id}].OffsetLag)
 			if b := s.Broker(id); b == nil || b.Away {
-				result.Notes = append(result.Notes, fmt.Sprintf("%s waits for broker %d, which is away", move.Partition, id))
+				result.Notes = append(result.Notes, fmt.Sprintf("%s is waiting for broker %d, which is down", move.Partition, id))
 			}
 		}
 		result.Moves = append(result.Moves, one)
@@ -136,17 +137,17 @@ func (s *status) WriteText(w io.Writer) error {
 	if err := writeDirectories(w, s.Directories); err != nil {
 		return err
 	}
-	summary := "No partition is moving"
+	summary := "No reassignment in progress"
 	if count := len(s.Moves) + len(s.Directories); count > 0 {
-		summary = cli.Counted(count, "move") + " under way"
+		summary = cli.Counted(count, "reassignment") + " in progress"
 	}
 	if len(s.Moves) > 0 {
 		summary += fmt.Sprintf(", %s of %s copied", cli.ByteSize(copied), cli.ByteSize(bytes))
 		if s.Throttle > 0 {
-			summary += fmt.Sprintf(", at %s/s a broker", cli.ByteSize(s.Throttle))
+			summary += fmt.Sprintf(", at %s/s per broker", cli.ByteSize(s.Throttle))
 		}
 		if s.Automatic {
-			summary += ", by firn.rebalance"
+			summary += ", started by firn.rebalance"
 		}
 	}
 	return conclude(w, summary, s.Notes)

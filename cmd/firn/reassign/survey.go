@@ -110,7 +110,7 @@ func (c *Client) hidden(s *Survey) error {
 	topics, err := c.metadata(cli.SortedKeys(unknown))
 	for _, topic := range topics {
 		if topic.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			return fmt.Errorf("you may not describe topic %s, so its replicas are not counted: %w", *topic.Topic,
+			return fmt.Errorf("not authorized to describe topic %s, so its replicas are not counted: %w", *topic.Topic,
 				kerr.TopicAuthorizationFailed)
 		}
 	}
@@ -158,7 +158,7 @@ func (c *Client) Weigh(s *Survey) error {
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		if _, told := s.disks.dirs[int32(p.Leader)]; !told && p.Leader != kafka.NoBroker {
-			return fmt.Errorf("ask broker %d for the sizes of its partitions: %w", p.Leader,
+			return fmt.Errorf("get partition sizes from broker %d: %w", p.Leader,
 				cmp.Or(cli.BrokerFailure(s.disks.err), cli.ErrNoAnswer))
 		}
 		for _, id := range p.Replicas {

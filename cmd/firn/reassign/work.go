@@ -54,7 +54,7 @@ func Plan(s *Survey, wish Wish) (*Work, error) {
 		work.stuck = append(work.stuck, failure(stuck.Partition, s.why(stuck)))
 	}
 	if len(work.stuck) > 0 && !wish.Partial {
-		return nil, fmt.Errorf("%s cannot be moved, so nothing was changed (--partial moves the others): %w",
+		return nil, fmt.Errorf("%s cannot be reassigned, so nothing was changed (--partial reassigns the others): %w",
 			cli.Counted(len(work.stuck), "partition"), work.stuck[0].err)
 	}
 	for _, move := range work.moves {
@@ -72,7 +72,7 @@ func Plan(s *Survey, wish Wish) (*Work, error) {
 
 func noTopic(name string) error {
 	if path.Ext(name) == ".json" {
-		return fmt.Errorf("there is no topic %s: if that is a file, give --file %s", name, name)
+		return fmt.Errorf("there is no topic %s: if that is a file, use --file %s", name, name)
 	}
 	return cli.BrokerError{Code: kerr.UnknownTopicOrPartition, Message: "there is no topic " + name}
 }
@@ -83,8 +83,8 @@ func (s *Survey) why(stuck balance.Stuck) error {
 		return fmt.Errorf("%s has no leader to copy it from: start broker %s, or delete the topic", stuck.Partition,
 			cli.JoinIDs(convert[int32](s.partition(stuck.Partition).Replicas)))
 	}
-	return fmt.Errorf("%s needs %s, and only %d can have it: add a broker, or give the topic fewer replicas with "+
-		"`firn reassign execute %s --replicas N`", stuck.Partition, cli.Counted(stuck.Wanted, "broker"), stuck.Possible,
+	return fmt.Errorf("%s needs %s, but only %d can host it: add a broker, or lower the replication factor with `firn "+
+		"reassign execute %s --replicas N`", stuck.Partition, cli.Counted(stuck.Wanted, "broker"), stuck.Possible,
 		stuck.Partition.Topic)
 }
 
@@ -98,7 +98,7 @@ func fromFile(s *Survey, entries []fileEntry) (*Work, error) {
 		case s.partition(kafka.TopicPartition{Topic: id.Topic}) == nil:
 			return nil, noTopic(id.Topic)
 		case p == nil:
-			return nil, fmt.Errorf("topic %s has no partition %d: `firn topic describe` shows those it has", id.Topic,
+			return nil, fmt.Errorf("topic %s has no partition %d: see `firn topic describe`", id.Topic,
 				id.Partition)
 		}
 		for i, broker := range target {
@@ -126,7 +126,7 @@ func (s *Survey) checkTarget(p *balance.Partition, id kafka.BrokerID) error {
 	case slices.Contains(p.Replicas, id):
 		return nil
 	case b.Away:
-		return fmt.Errorf("broker %d is away: start it, or choose another", id)
+		return fmt.Errorf("broker %d is down: start it, or choose another", id)
 	case b.Cordoned:
 		return fmt.Errorf("broker %d is being drained: choose another, or run `firn broker drain %d --undo`", id, id)
 	case p.Leader == kafka.NoBroker:
@@ -137,7 +137,7 @@ func (s *Survey) checkTarget(p *balance.Partition, id kafka.BrokerID) error {
 
 // NoBroker is the error of an id that the cluster does not know.
 func NoBroker(id kafka.BrokerID) error {
-	return fmt.Errorf("there is no broker %d: `firn broker list` shows those there are", id)
+	return fmt.Errorf("there is no broker %d: see `firn broker list`", id)
 }
 
 // wantDirectory notes where a replica is to lie, unless it does.
@@ -146,9 +146,9 @@ func (w *Work) wantDirectory(at replica, dir string) error {
 	found := slices.IndexFunc(known, func(one string) bool { return path.Clean(one) == path.Clean(dir) })
 	switch {
 	case len(known) == 0:
-		return fmt.Errorf(`broker %d does not tell its log directories: start it, or give "any"`, at.broker)
+		return fmt.Errorf(`broker %d did not report its log directories: start it, or use "any"`, at.broker)
 	case found < 0:
-		return fmt.Errorf(`broker %d has no log directory %q: give "any" or one of %q`, at.broker, dir, known)
+		return fmt.Errorf(`broker %d has no log directory %q: use "any" or one of %q`, at.broker, dir, known)
 	}
 	if _, leaving := w.survey.disks.futures[at]; leaving || w.survey.disks.replicas[at].Dir != known[found] {
 		w.dirs[at] = known[found]

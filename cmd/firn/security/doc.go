@@ -1,3 +1,3 @@
-// Package security is `firn security`: it tells which principal a certificate stands for. It reads files and connects
-// to nothing.
+// Package security implements `firn security`, which prints the principal of a certificate. It only reads files, and
+// never opens a connection.
 package security

@@ -17,7 +17,7 @@ const maxStoreBytes = 4 << 20
 
 // Command is `firn security`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "security", Short: "Look at certificates as a broker does"},
+	return cli.CommandGroup(&cobra.Command{Use: "security", Short: "Inspect certificates"},
 		principalCommand())
 }
 
@@ -37,8 +37,8 @@ func principalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "principal FILE",
 		Short: "Print the principal of a certificate, for ACLs and super.users",
-		Long: "Print the principal that a client with this certificate has on an SSL listener. FILE is PEM, DER, PKCS12\n" +
-			"or JKS. openssl prints subjects in another form, which no ACL matches.",
+		Long: "Print the principal that a client with this certificate has on an SSL listener. FILE is PEM, DER,\n" +
+			"PKCS12 or JKS. openssl prints subjects in a different format, which does not match ACLs.",
 		Example: "  firn security principal alice.pem --rules 'RULE:^CN=([^,]+).*$/$1/L,DEFAULT'",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -71,15 +71,15 @@ func identify(name, password string, rules keystore.Rules) (*identity, error) {
 	}
 	chain, err := keystore.Certificates(data, password)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; a key store's password goes into --password-file", name, err)
+		return nil, fmt.Errorf("%s: %w; pass a key store's password with --password-file", name, err)
 	}
 	if len(chain) == 0 {
-		return nil, fmt.Errorf("%s holds no certificate", name)
+		return nil, fmt.Errorf("%s contains no certificate", name)
 	}
 	subject := keystore.Subject(chain[0])
 	user, err := rules.Apply(subject)
 	if err != nil {
-		return nil, fmt.Errorf("a broker would refuse this certificate: %w", err)
+		return nil, fmt.Errorf("a broker would reject this certificate: %w", err)
 	}
 	return &identity{Principal: "User:" + user, Subject: subject, NotAfter: chain[0].NotAfter.Format(time.RFC3339)}, nil
 }

@@ -1,3 +1,3 @@
-// Package tier is the command `firn tier`: it shows and verifies what a firn cluster keeps in its bucket. It asks the
-// HTTP API of a node and never reads the bucket itself.
+// Package tier implements `firn tier`, which inspects and verifies a cluster's tiered storage. It calls a node's HTTP
+// API and never reads the bucket directly.
 package tier

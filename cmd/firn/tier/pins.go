@@ -19,14 +19,14 @@ type tierPins view.Pins
 func pinsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pins",
-		Short: "List the objects that bulk reads protect from deletion, and until when",
-		Long: "List the pins of bulk reads and the time that is left of each lease. A command that reads from the bucket\n" +
-			"pins the objects and ends the pin when it has finished. If the command was killed, its pin stays until the\n" +
-			"lease is over. --end ends it immediately.",
+		Short: "List the pins that protect objects from deletion during bulk reads",
+		Long: "List the pins of bulk reads and the remaining time of each lease. A command that reads from the\n" +
+			"bucket pins the objects and releases the pin when it finishes. If the command was killed, its pin\n" +
+			"remains until the lease expires. --end releases it immediately.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	end := cmd.Flags().String("end", "", "end the pin with this `ID`, and show it")
+	end := cmd.Flags().String("end", "", "release the pin with this `ID` and show it")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*tierPins, error) {
 		if *end != "" {
 			var ended view.PinStatus

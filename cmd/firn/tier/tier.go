@@ -16,7 +16,7 @@ import (
 
 // Command is `firn tier`. more are commands of it that do not ask the HTTP API.
 func Command(more ...*cobra.Command) *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "tier", Short: "Show and verify what is in the bucket"}, append(more,
+	return cli.CommandGroup(&cobra.Command{Use: "tier", Short: "Inspect and verify tiered storage"}, append(more,
 		statusCommand(),
 		listCommand(),
 		verifyCommand(),
@@ -41,8 +41,8 @@ func statusCommand() *cobra.Command {
 		}
 		for _, topic := range topics {
 			if !slices.ContainsFunc(status.Partitions, func(p view.TierPartition) bool { return p.Topic == topic }) {
-				return nil, fmt.Errorf("topic %s is not tiered here: see `firn tier status`, "+
-					"or set remote.storage.enable=true with `firn topic alter`", topic)
+				return nil, fmt.Errorf("topic %s is not tiered: see `firn tier status`, or set remote.storage.enable=true with "+
+					"`firn topic alter`", topic)
 			}
 		}
 		status.Partitions = slices.DeleteFunc(status.Partitions, func(p view.TierPartition) bool {
@@ -84,7 +84,7 @@ func (s *tierStatus) localRange(p view.TierPartition) string {
 	case p.LocalStart >= 0:
 		return fmt.Sprintf("%d–%d", p.LocalStart, max(p.LogEnd, p.HighWatermark))
 	case p.Leader >= 0 && p.Leader != s.Broker:
-		return fmt.Sprint("ask broker ", p.Leader)
+		return fmt.Sprint("on broker ", p.Leader)
 	}
 	return "offline"
 }
@@ -102,11 +102,11 @@ type tierObjects view.TierObjects
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls TOPIC",
-		Short: "List the objects in the bucket that have records of a topic",
+		Short: "List the remote segments of a topic",
 		Args:  cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	partitions := cmd.Flags().Int32SliceP("partitions", "p", nil, "list these partitions only")
+	partitions := cmd.Flags().Int32SliceP("partitions", "p", nil, "list only these partitions")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*tierObjects, error) {
 		var objects tierObjects
 		if err := server.Get(cmd.Context(), view.PathTier+"/"+url.PathEscape(args[0]), &objects); err != nil {

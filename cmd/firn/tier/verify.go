@@ -21,25 +21,26 @@ type verification view.Verification
 func verifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [TOPIC…]",
-		Short: "Check that the bucket has every object, undamaged",
-		Long: "Check that every object of the named topics, or of all, is in the bucket and undamaged, and report objects\n" +
-			"that belong to no topic. The broker checks in the background, only reads, and continues after a restart. The\n" +
-			"command waits for the result; if you interrupt it, the check continues.",
+		Short: "Check the bucket for missing and corrupt objects",
+		Long: "Check that every object of the given topics, or of all topics, is in the bucket and not corrupt, and\n" +
+			"report objects that belong to no topic. The broker runs this read-only check in the background, and\n" +
+			"resumes it after a restart. The command waits for the result; if you interrupt it, the check\n" +
+			"continues.",
 	}
 	server := cli.AddHTTPFlag(cmd)
 	depths := []string{"listing", "tails", "data"}
-	depth := cmd.Flags().String("depth", "tails", "what to check: listing (each object exists), tails (one request "+
-		"for each object) or data (every byte)")
-	status := cmd.Flags().Bool("status", false, "start no check, show the current or the last one")
+	depth := cmd.Flags().String("depth", "tails",
+		"what to check: listing (each object exists), tails (one request per object) or data (every byte)")
+	status := cmd.Flags().Bool("status", false, "show the current or last check instead of starting one")
 	stop := cmd.Flags().Bool("stop", false, "stop the current check")
 	cli.CompleteFlag(cmd, "depth", depths...)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, topics []string) (*verification, error) {
 		if !slices.Contains(depths, *depth) {
-			return nil, cli.UsageError(cmd, fmt.Errorf("unknown --depth %q: %s are known", *depth,
+			return nil, cli.UsageError(cmd, fmt.Errorf("unknown --depth %q: use one of %s", *depth,
 				strings.Join(depths, ", ")))
 		}
 		if *status && *stop {
-			return nil, cli.UsageError(cmd, errors.New("--status and --stop exclude each other"))
+			return nil, cli.UsageError(cmd, errors.New("--status and --stop are mutually exclusive"))
 		}
 		var seen verification
 		if *status || *stop {
@@ -51,7 +52,7 @@ func verifyCommand() *cobra.Command {
 				return nil, err
 			}
 			if len(seen.Unanswered) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "firn: a check on these brokers would be missing, as they do not tell: %s\n",
+				fmt.Fprintf(cmd.ErrOrStderr(), "firn: these brokers did not respond, so their checks are not shown: %s\n",
 					cli.JoinIDs(seen.Unanswered))
 			}
 			return &seen, nil
@@ -78,7 +79,7 @@ func (v *verification) Progress() string {
 	text := fmt.Sprintf("%d of %d partitions, %d objects, %s read, %d findings", v.Verified, v.Partitions, v.Objects,
 		cli.ByteSize(v.Bytes), v.total())
 	if v.Error != "" {
-		text += "; waits: " + v.Error
+		text += "; waiting: " + v.Error
 	}
 	return text
 }
@@ -95,14 +96,14 @@ func (v *verification) failure() error {
 	case v.Error != "":
 		return errors.New(v.Error)
 	case v.total() > 0:
-		return fmt.Errorf("%d objects are not as they should be", v.total())
+		return fmt.Errorf("%d objects failed verification", v.total())
 	}
 	return nil
 }
 
 func (v *verification) WriteText(w io.Writer) error {
 	if v.StartedAt == 0 {
-		_, err := fmt.Fprintln(w, "nothing was verified yet")
+		_, err := fmt.Fprintln(w, "no verification has run yet")
 		return err
 	}
 	if _, err := fmt.Fprintf(w, "depth %s: %s\n", v.Depth, v.Progress()); err != nil || len(v.Findings) == 0 {
@@ -122,13 +123,14 @@ type garbage view.Garbage
 func garbageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Show what waits to be deleted from the bucket, and why",
-		Long: "Show the objects that wait to be deleted, and why. An object is deleted when its removal is committed, two\n" +
-			"later checkpoints are in the bucket, the grace time (firn.tier.gc.grace.ms) is over and no bulk read pins it.",
+		Short: "Show objects pending deletion from the bucket, and why",
+		Long: "Show the objects pending deletion, and why. An object is deleted once its removal is committed, two\n" +
+			"later checkpoints are in the bucket, the grace period (firn.tier.gc.grace.ms) has passed, and no\n" +
+			"bulk read pins it.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	now := cmd.Flags().Bool("now", false, "delete the objects that are due immediately, not within a minute")
+	now := cmd.Flags().Bool("now", false, "delete eligible objects now instead of within a minute")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*garbage, error) {
 		ask, found := server.Get, garbage{}
 		if *now {
@@ -138,15 +140,15 @@ func garbageCommand() *cobra.Command {
 			return nil, err
 		}
 		if found.Error != "" {
-			return &found, fmt.Errorf("the last collection failed and is tried again: %s", found.Error)
+			return &found, fmt.Errorf("the last garbage collection failed and will be retried: %s", found.Error)
 		}
 		return &found, nil
 	})
 }
 
 func (g *garbage) WriteText(w io.Writer) error {
-	return cli.Table(w, []string{"WAITS FOR", "PIECES"}, [][]string{
-		{"grace time", strconv.Itoa(g.Grace)},
+	return cli.Table(w, []string{"WAITING FOR", "ENTRIES"}, [][]string{
+		{"grace period", strconv.Itoa(g.Grace)},
 		{"checkpoints", strconv.Itoa(g.Checkpoints)},
 		{"pins", strconv.Itoa(g.Pins)},
 		{"nothing", strconv.Itoa(g.Due)},

@@ -24,26 +24,29 @@ type alterRequest struct {
 func alterCommand() *cobra.Command {
 	var request alterRequest
 	cmd := &cobra.Command{
-		Use:     "alter NAME…",
-		Short:   "Change settings of topics, or add partitions; other settings stay as they are",
+		Use:   "alter NAME…",
+		Short: "Change topic settings or add partitions",
+		Long: "Change topic settings or add partitions. Settings that you do not name keep their values.\n\n" +
+			"With -c cleanup.policy=compact, the command warns if it finds records without keys, because\n" +
+			"compaction removes them. Use --dry-run to see the warning before you change the topic.",
 		Example: "  firn topic alter flights -c retention.ms=604800000 --delete max.message.bytes",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.Flags().StringArrayVarP(&request.settings, "config", "c", nil, "set KEY=VALUE (repeatable)")
 	cmd.Flags().StringArrayVar(&request.deletes, "delete", nil, "reset KEY to the broker's value (repeatable)")
-	cmd.Flags().IntVarP(&request.partitions, "partitions", "p", 0, "increase the number of partitions to this")
+	cmd.Flags().IntVarP(&request.partitions, "partitions", "p", 0, "increase the partition count to this number")
 	cmd.Flags().Var(&request.assignment, "replica-assignment",
-		"with -p: the brokers of each new partition, or of all, of which the old ones stay where they are: 1:2,2:3")
-	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "let the cluster check the request, but change nothing")
+		"with -p: replicas of each new partition, as 1:2,2:3; entries for existing partitions are ignored")
+	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "validate the request without changing anything")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicOutcomes, error) {
 		changes, err := request.changes()
 		if request.assignment != nil && request.partitions <= 0 {
-			err = errors.New("--replica-assignment places new partitions and needs -p: `firn reassign` moves the others")
+			err = errors.New("--replica-assignment places new partitions and requires -p: use `firn reassign` for existing ones")
 		}
 		if err == nil && len(changes) == 0 && request.partitions <= 0 {
-			err = errors.New("nothing to change: give -c KEY=VALUE, --delete KEY or -p PARTITIONS")
+			err = errors.New("nothing to change: use -c KEY=VALUE, --delete KEY or -p PARTITIONS")
 		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)
@@ -75,7 +78,7 @@ func (a alterRequest) changes() ([]kadm.AlterConfig, error) {
 			return nil, fmt.Errorf("setting %s is both set and deleted", key)
 		}
 		if strings.TrimSpace(key) == "" || strings.Contains(key, "=") {
-			return nil, fmt.Errorf("%q is not the name of a setting: --delete takes KEY alone", key)
+			return nil, fmt.Errorf("%q is not a setting name: --delete takes only KEY", key)
 		}
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 	}

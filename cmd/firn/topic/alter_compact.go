@@ -61,7 +61,8 @@ func compactionWarning(client *cli.Session, topic string, borders cli.TopicOffse
 			}
 			for _, record := range fetched.Records {
 				if record.Key == nil {
-					return fmt.Sprintf("it has records without keys, as at offset %d of partition %d: compaction removes them all",
+					return fmt.Sprintf("it has records without keys, for example at offset %d of partition %d: compaction removes "+
+						"them all",
 						record.Offset, partition)
 				}
 			}

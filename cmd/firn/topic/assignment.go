@@ -24,14 +24,14 @@ func (a *assignment) Set(text string) error {
 			id, err := strconv.ParseUint(strings.TrimSpace(word), 10, 31)
 			switch {
 			case err != nil:
-				return fmt.Errorf("%q is not the id of a broker: two partitions with two replicas are 1:2,2:3", word)
+				return fmt.Errorf("%q is not a broker id: for two partitions with two replicas, write 1:2,2:3", word)
 			case slices.Contains(brokers, int32(id)):
-				return fmt.Errorf("%q has broker %d twice", partition, id)
+				return fmt.Errorf("%q lists broker %d twice", partition, id)
 			}
 			brokers = append(brokers, int32(id))
 		}
 		if *a = append(*a, brokers); len(brokers) != len((*a)[0]) {
-			return fmt.Errorf("%q has %s, and the first partition %d: all need the same number", partition,
+			return fmt.Errorf("%q has %s, but the first partition has %d: all need the same number", partition,
 				cli.Counted(len(brokers), "replica"), len((*a)[0]))
 		}
 	}

@@ -21,15 +21,16 @@ type topicCompaction view.TopicCompaction
 func compactCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compact TOPIC",
-		Short: "Compact a topic now, and wait until that is done",
-		Long: "Compact a topic now: seal the active segment and keep only the last record of each key. This ignores\n" +
-			"min.cleanable.dirty.ratio, but keeps to min.compaction.lag.ms and delete.retention.ms. It also tries partitions\n" +
-			"again that were set aside because they could not be compacted.\n\n" +
-			"In a cluster it compacts all replicas that run. The table shows the figures of the leaders.",
+		Short: "Compact a topic now and wait for the result",
+		Long: "Compact a topic now: roll the active segment and keep only the last record of each key. This ignores\n" +
+			"min.cleanable.dirty.ratio, but respects min.compaction.lag.ms and delete.retention.ms. It also\n" +
+			"retries partitions that were marked uncleanable.\n\n" +
+			"In a cluster, every partition needs a leader, and all live replicas are compacted. Only the leader\n" +
+			"compacts remote segments. The table shows the leaders' figures.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	partitions := cmd.Flags().Int32SliceP("partitions", "p", nil, "compact these partitions only")
+	partitions := cmd.Flags().Int32SliceP("partitions", "p", nil, "compact only these partitions")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*topicCompaction, error) {
 		query := url.Values{}
 		for _, partition := range *partitions {
@@ -73,7 +74,7 @@ func (t *topicCompaction) Progress() string {
 			read, toRead = read+p.BytesRead, toRead+p.BytesToRead
 		}
 	}
-	return fmt.Sprintf("%d of %d partitions left, %s of %s read in the running ones", waiting, len(t.Partitions),
+	return fmt.Sprintf("%d of %d partitions left, %s of %s read in those being compacted", waiting, len(t.Partitions),
 		cli.ByteSize(read), cli.ByteSize(toRead))
 }
 
@@ -82,14 +83,14 @@ func (t *topicCompaction) failures() error {
 	var failed []error
 	for _, p := range t.Partitions {
 		if p.Unknown != "" {
-			failed = append(failed, fmt.Errorf("how far partition %d is, is not known: %s", p.Partition, p.Unknown))
+			failed = append(failed, fmt.Errorf("the progress of partition %d is unknown: %s", p.Partition, p.Unknown))
 		}
 		if p.SetAside != "" {
-			failed = append(failed, fmt.Errorf("partition %d is set aside: %s", p.Partition, p.SetAside))
+			failed = append(failed, fmt.Errorf("partition %d is uncleanable: %s", p.Partition, p.SetAside))
 		}
 		if p.BrokenOff != "" {
-			failed = append(failed, fmt.Errorf("the compaction of partition %d has stopped; run the command again when "+
-				"this is solved: %s",
+			failed = append(failed, fmt.Errorf("compaction of partition %d was aborted; fix the cause and run the command "+
+				"again: %s",
 				p.Partition, p.BrokenOff))
 		}
 	}
@@ -121,8 +122,8 @@ func compactionNotes(client *cli.Session, server *cli.HTTPFlag, topic *topicDesc
 	}
 	for _, p := range seen.Partitions {
 		if p.SetAside != "" {
-			notes = append(notes, fmt.Sprintf("the log cleaner no longer compacts partition %d: %s; "+
-				"`firn topic compact` tries again",
+			notes = append(notes, fmt.Sprintf("the log cleaner marked partition %d uncleanable: %s; `firn topic compact` "+
+				"retries it",
 				p.Partition, p.SetAside))
 		}
 	}

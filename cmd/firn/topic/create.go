@@ -52,26 +52,27 @@ func createCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME…",
 		Short: "Create topics",
-		Long: "Create topics. The cluster deletes records, also from object storage, when their timestamps are older than\n" +
-			"retention.ms. As in Kafka, that is seven days unless the cluster has another default. Use\n" +
-			"-c retention.ms=-1 to keep records forever.",
+		Long: "Create topics. Records are deleted, also from tiered storage, when their timestamps are older than\n" +
+			"retention.ms. As in Kafka, that is seven days unless the cluster has another default. Use -c\n" +
+			"retention.ms=-1 to keep records forever.\n\n" +
+			"With -r 3 -c min.insync.replicas=2, a topic stays available when one broker fails.",
 		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
 			"  firn topic create orders -r 3 -c min.insync.replicas=2\n" +
 			"  firn topic create payments --replica-assignment 1:2,2:3,3:1",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
-	cmd.Flags().Int32VarP(&request.partitions, "partitions", "p", -1, "number of partitions; -1: the cluster's default")
-	cmd.Flags().Int16VarP(&request.replicas, "replicas", "r", -1, "replicas of each partition; -1: the cluster's default")
+	cmd.Flags().Int32VarP(&request.partitions, "partitions", "p", -1, "number of partitions; -1 for the cluster's default")
+	cmd.Flags().Int16VarP(&request.replicas, "replicas", "r", -1, "replication factor; -1 for the cluster's default")
 	cmd.Flags().Var(&request.assignment, "replica-assignment",
-		"the brokers of each partition, the preferred leader first, instead of -p and -r: 1:2,2:3")
+		"replicas of each partition, preferred leader first, as 1:2,2:3; replaces -p and -r")
 	cmd.Flags().StringArrayVarP(&request.settings, "config", "c", nil, "topic setting KEY=VALUE (repeatable)")
 	cmd.Flags().BoolVar(&request.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
-	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "let the cluster check the request, but create nothing")
+	cmd.Flags().BoolVar(&request.dryRun, "dry-run", false, "validate the request without creating anything")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*createdTopics, error) {
 		configs, err := ParseConfigs(request.settings)
 		if request.assignment != nil && (request.partitions != -1 || request.replicas != -1) {
-			err = errors.New("--replica-assignment says how many partitions and replicas there are: leave out -p and -r")
+			err = errors.New("--replica-assignment determines the partition count and replication factor: omit -p and -r")
 		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)
@@ -152,15 +153,16 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 		return err
 	}
 	if c.brokers > 1 && slices.ContainsFunc(c.Topics, func(topic createdTopic) bool { return topic.Replicas == 1 }) {
-		if _, err := fmt.Fprintf(w, "note: with one replica a partition is offline while its broker is; -r %d or the "+
-			"brokers' default.replication.factor gives new topics more\n", min(c.brokers, 3)); err != nil {
+		if _, err := fmt.Fprintf(w, "note: with one replica, a partition is offline while its broker is down; for more "+
+			"replicas in new topics, use -r %d or set default.replication.factor on the "+
+			"brokers\n", min(c.brokers, 3)); err != nil {
 			return err
 		}
 	}
 	for _, topic := range c.Topics {
 		if ms := topic.RetentionMs; ms != nil && *ms >= 0 && !topic.ownRules {
-			_, err := fmt.Fprintf(w, "note: records are deleted once their timestamps are %s old; to keep them for ever: "+
-				"firn topic alter %s -c retention.ms=-1\n", ageText(*ms), topic.Topic)
+			_, err := fmt.Fprintf(w, "note: records are deleted once their timestamps are %s old; to keep them forever: firn "+
+				"topic alter %s -c retention.ms=-1\n", ageText(*ms), topic.Topic)
 			return err // the others have the same from the same cluster
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME…",
-		Short: "Delete topics with all their records, local and remote",
+		Short: "Delete topics, including their remote segments",
 		Args:  cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	keep := cmd.Flags().Bool("keep-objects", false, "keep the topics' objects in the bucket (firn.remote.delete=false)")

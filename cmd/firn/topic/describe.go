@@ -67,13 +67,21 @@ type partitionDescription struct {
 func describeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe NAME…",
-		Short: "Show the settings of topics, the source of each setting, and the partitions with replicas and offsets",
-		Args:  cli.Takes(cobra.MinimumNArgs(1)),
+		Short: "Show the settings, partitions, replicas and offsets of topics",
+		Long: "Show the settings of topics with the source of each, and the leader, ISR and offsets of every\n" +
+			"partition. A note points out replicas that are missing from an ISR.\n\n" +
+			"LAG shows as BROKER:LAG how many offsets each follower is behind the leader's log end offset. From\n" +
+			"one second on, it adds the time since the follower was last caught up, as in 2:50/15s; ? means\n" +
+			"unknown. REASSIGNMENT shows the replicas being added (+4) and removed (-3), if you may describe the\n" +
+			"cluster.\n\n" +
+			"The command works without a controller, and waits 5 seconds for a broker that is not responding.\n" +
+			"Notes then name the missing offsets and the brokers with stale metadata.",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	server := cli.AddHTTPFlag(cmd)
 	showDefaults := cmd.Flags().BoolP("all", "a", false,
-		"also show settings that have their default value (JSON always does)")
+		"also show settings at their default value (JSON always includes them)")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicDescriptions, error) {
 		client, err := brokers.Connect(cmd.Context())
@@ -126,7 +134,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 			failed = append(failed, fmt.Errorf("settings of topic %s: %w", name, err))
 		}
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
-			topic.Notes = append(topic.Notes, "its settings are left out: they need the right DescribeConfigs")
+			topic.Notes = append(topic.Notes, "settings are not shown: they require the DescribeConfigs permission")
 		}
 		topic.Configs = describeConfigs(resource.Configs)
 		if topic.compacted() && isFirn() {
@@ -212,12 +220,12 @@ func (t *topicDescription) syncNotes() (notes []string) {
 		}
 	}
 	if stopped > 0 {
-		notes = append(notes, fmt.Sprintf("%s with fewer replicas in sync (ISR) than min.insync.replicas=%d: acks=all is "+
-			"refused, and consumers get no new records", cli.Counted(stopped, "partition"), minimum))
+		notes = append(notes, fmt.Sprintf("%s with fewer in-sync replicas than min.insync.replicas=%d: writes with "+
+			"acks=all are rejected, and consumers receive no new records", cli.Counted(stopped, "partition"), minimum))
 	}
 	if lacking > 0 {
-		notes = append(notes, cli.Counted(lacking, "partition")+" with replicas that are not in sync (ISR): their "+
-			"brokers do not run, or are catching up")
+		notes = append(notes, cli.Counted(lacking, "partition")+" with out-of-sync replicas: their brokers are down or "+
+			"catching up")
 	}
 	return notes
 }

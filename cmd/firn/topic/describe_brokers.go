@@ -98,12 +98,12 @@ func (b *brokerStates) notes(topic *topicDescription) (notes []string) {
 	}
 	for _, id := range b.responding {
 		if age := b.stale[id]; age > 0 {
-			consequence := "its clients may get outdated leaders"
+			consequence := "its clients may get stale leaders"
 			if len(b.stale) == len(b.responding) {
 				consequence = "the leaders and ISRs shown may be out of date"
 			}
-			notes = append(notes, fmt.Sprintf("broker %d has not heard from the controller for %v: %s; see "+
-				"`firn cluster health`", id, age.Round(time.Second), consequence))
+			notes = append(notes, fmt.Sprintf("broker %d has had no contact with the controller for %v: %s; see `firn "+
+				"cluster health`", id, age.Round(time.Second), consequence))
 		}
 	}
 	return notes

@@ -132,8 +132,8 @@ func (f replicaFacts) complete(topic *topicDescription) {
 	}
 	if moving > 0 {
 		topic.Replicas = len(topic.Partitions[0].Replicas) - len(topic.Partitions[0].Removing)
-		topic.Notes = append(topic.Notes, cli.Counted(moving, "partition")+" on the move: `firn reassign status` shows "+
-			"how far")
+		topic.Notes = append(topic.Notes, cli.Counted(moving, "partition")+" being reassigned: `firn reassign status` "+
+			"shows the progress")
 	}
 }
 

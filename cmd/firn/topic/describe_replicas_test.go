@@ -28,8 +28,8 @@ func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
 	}
 	got := singleSpaced(out.String())
 	for _, want := range []string{
-		"of 3 replicas each\nnote: 1 partition on the move: `firn reassign status` shows how far\n\n",
-		" END LAG MOVE\n", " 100 2:0,4:60,3:0 +4,-3\n", " 7 1:0,3:? -\n",
+		"of 3 replicas each\nnote: 1 partition being reassigned: `firn reassign status` shows the progress\n\n",
+		" END LAG REASSIGNMENT\n", " 100 2:0,4:60,3:0 +4,-3\n", " 7 1:0,3:? -\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)

@@ -17,9 +17,9 @@ func sourceName(source string) string {
 	case "DYNAMIC_TOPIC_CONFIG":
 		return "topic"
 	case "DYNAMIC_BROKER_CONFIG":
-		return "broker, at run time"
+		return "broker, dynamic"
 	case "DYNAMIC_DEFAULT_BROKER_CONFIG":
-		return "cluster, at run time"
+		return "cluster, dynamic"
 	case "STATIC_BROKER_CONFIG":
 		return "broker"
 	case defaultSource:
@@ -97,7 +97,7 @@ func (t *topicDescription) writePartitions(w io.Writer) error {
 		text       func(*partitionDescription) string
 	}{
 		{"LAG", "-", (*partitionDescription).lagText},
-		{"MOVE", "-", (*partitionDescription).moveText},
+		{"REASSIGNMENT", "-", (*partitionDescription).moveText},
 		{"ERROR", "", func(p *partitionDescription) string { return p.Error }},
 	} {
 		if !slices.ContainsFunc(t.Partitions, func(p partitionDescription) bool { return column.text(&p) != "" }) {

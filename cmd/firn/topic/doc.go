@@ -1,2 +1,2 @@
-// Package topic is the command `firn topic`: it creates, lists, describes, alters, compacts and deletes topics.
+// Package topic implements `firn topic`, which creates, lists, describes, alters, compacts and deletes topics.
 package topic

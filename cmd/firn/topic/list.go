@@ -29,10 +29,10 @@ type listedTopic struct {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [NAME…]",
-		Short: "List the topics of the cluster",
+		Short: "List topics",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
-	internal := cmd.Flags().BoolP("internal", "i", false, "also list the cluster's internal topics")
+	internal := cmd.Flags().BoolP("internal", "i", false, "also list internal topics")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicList, error) {
 		client, err := brokers.Connect(cmd.Context())

@@ -12,7 +12,7 @@ import (
 
 // Command is `firn topic`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics"},
+	return cli.CommandGroup(&cobra.Command{Use: "topic", Short: "Manage topics"},
 		createCommand(),
 		listCommand(),
 		describeCommand(),

@@ -36,11 +36,11 @@ func abortCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "abort [TRANSACTIONAL-ID…]",
 		Short: "Abort open transactions",
-		Long: "Abort the open transaction of each transactional id. This fences its producer, which cannot write anything\n" +
-			"before it is restarted.\n\n" +
-			"A transaction hangs if its coordinator has forgotten it. It then blocks readers of committed records for ever,\n" +
-			"and it has no id. To abort it, name the partition and the offset at which the transaction begins. This is the\n" +
-			"last stable offset of the partition.",
+		Long: "Abort the open transaction of each transactional id. This fences its producer, which cannot write\n" +
+			"until it is restarted.\n\n" +
+			"A hanging transaction is one that its coordinator no longer knows. It blocks read_committed\n" +
+			"consumers forever, and has no transactional id. To abort it, specify the partition and the first\n" +
+			"offset of the transaction, which is the partition's last stable offset.",
 		Example: "  firn txn abort billing-7\n" +
 			"  firn txn abort --partition payments:3 --start-offset 41200",
 	}
@@ -69,11 +69,11 @@ func (a *abortRequest) check(args []string) (err error) {
 	a.ids = args
 	switch {
 	case len(args) == 0 && a.partition == "":
-		return errors.New("which transaction? give a transactional id, or --partition and --start-offset")
+		return errors.New("missing transaction: specify a transactional id, or --partition and --start-offset")
 	case len(args) > 0 && a.partition != "":
-		return errors.New("a transactional id and --partition exclude each other")
+		return errors.New("a transactional id and --partition are mutually exclusive")
 	case (a.partition == "") != (a.startOffset < 0):
-		return errors.New("--partition and --start-offset belong together")
+		return errors.New("--partition and --start-offset must be used together")
 	case a.partition == "":
 		return nil
 	}
@@ -82,7 +82,7 @@ func (a *abortRequest) check(args []string) (err error) {
 	}
 	for _, partitions := range a.choice {
 		if len(partitions) != 1 {
-			return fmt.Errorf("--partition %q: give one partition as TOPIC:PARTITION", a.partition)
+			return fmt.Errorf("--partition %q: specify one partition as TOPIC:PARTITION", a.partition)
 		}
 	}
 	return nil
@@ -186,7 +186,7 @@ func (a *abortRequest) abortHanging(client *cli.Session) (*abortOutcomes, error)
 	if len(open) == 0 {
 		return nil, fmt.Errorf("no transaction is open in %s", a.partition)
 	}
-	return nil, fmt.Errorf("no transaction begins at offset %d of %s: those that are open begin at %s", a.startOffset,
+	return nil, fmt.Errorf("no transaction starts at offset %d of %s: the open transactions start at %s", a.startOffset,
 		a.partition, strings.Join(open, ", "))
 }
 

@@ -1,2 +1,2 @@
-// Package txn is the command `firn txn`: it lists, describes and aborts the transactions of any Kafka cluster.
+// Package txn implements `firn txn`, which lists, describes and aborts transactions in any Kafka cluster.
 package txn

@@ -51,7 +51,7 @@ type listedTransaction struct {
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the transactional ids of the cluster, with the state of their last transaction",
+		Short: "List transactional ids with the state of their last transaction",
 		Args:  cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

@@ -1,3 +1,3 @@
-// Package user is `firn user`: it adds, lists and deletes the users that log in by SCRAM, in a running cluster or in
-// the data directory of a node before its first start. It never takes a password as an argument, and stores none.
+// Package user implements `firn user`, which adds, lists and deletes SCRAM users, in a running cluster or in a node's
+// data directory before its first start. It never takes a password as an argument, and never stores one.
 package user

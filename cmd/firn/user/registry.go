@@ -27,7 +27,8 @@ type registry interface {
 // addRegistryFlags adds the flags that say where the users are, and returns what opens that place.
 func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
 	dir := cmd.Flags().String("data-dir", "",
-		"ask no cluster: use the first users in this data `DIRECTORY`, which a node brings in while the cluster has none")
+		"work offline on the bootstrap users in this data `DIRECTORY`; a node adds them at startup if the cluster has "+
+			"no users")
 	brokers := cli.AddBrokerFlag(cmd)
 	return func() (registry, error) {
 		if !cmd.Flags().Changed("data-dir") {
@@ -35,11 +36,11 @@ func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
 			return cluster{client}, err
 		}
 		if *dir == "" || cmd.Flags().Changed("brokers") {
-			return nil, cli.UsageError(cmd, errors.New("give either --data-dir with a directory, or -b"))
+			return nil, cli.UsageError(cmd, errors.New("use either --data-dir with a directory, or -b"))
 		}
 		if _, err := os.Stat(filepath.Join(*dir, "metadata")); err == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "firn: a node has run in %s. These users count only at a start at which the "+
-				"cluster has none; -b HOST:PORT reaches those of the cluster\n", *dir)
+			fmt.Fprintf(cmd.ErrOrStderr(), "firn: a node has already run in %s. These bootstrap users are added only if the "+
+				"cluster has no users at startup; use -b HOST:PORT to manage the cluster's users\n", *dir)
 		}
 		return directory(*dir), nil
 	}

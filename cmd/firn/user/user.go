@@ -16,7 +16,7 @@ import (
 
 // Command is `firn user`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "user", Short: "Add, list and delete users that log in by SCRAM"},
+	return cli.CommandGroup(&cobra.Command{Use: "user", Short: "Manage SCRAM users"},
 		addCommand(), listCommand(), deleteCommand())
 }
 
@@ -60,7 +60,7 @@ func addMechanismFlag(cmd *cobra.Command) func() ([]access.Mechanism, error) {
 			func(m access.Mechanism) bool { return *name != "" && !strings.EqualFold(*name, m.String()) })
 		if len(named) == 0 {
 			return nil, cli.UsageError(cmd,
-				fmt.Errorf("unknown --mechanism %q: SCRAM-SHA-256 and SCRAM-SHA-512 are known", *name))
+				fmt.Errorf("unknown --mechanism %q: use SCRAM-SHA-256 or SCRAM-SHA-512", *name))
 		}
 		return named, nil
 	}
@@ -70,14 +70,14 @@ func addCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user, or change a user's password",
-		Long: "Add a user, or change the password of one. The password comes from a prompt, from standard input or from\n" +
-			"--password-file, never from an argument, which others on the machine could see.",
-		Example: "  firn user add admin --data-dir /var/lib/firn     before the first start\n" +
+		Long: "Add a user, or change a user's password. The password is read from a prompt, standard input or\n" +
+			"--password-file. It is never an argument, which other users of the machine could see.",
+		Example: "  firn user add admin --data-dir /var/lib/firn     # before the first start\n" +
 			"  firn user add alice --password-file alice.txt --command-config admin.properties",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	file := cmd.Flags().String("password-file", "-", "`FILE` with the password; - is standard input")
-	iterations := cmd.Flags().Int32("iterations", access.MinIterations, "how often the password is hashed")
+	iterations := cmd.Flags().Int32("iterations", access.MinIterations, "SCRAM iteration count")
 	readMechanisms, open := addMechanismFlag(cmd), addRegistryFlags(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*users, error) {
 		mechanisms, err := readMechanisms()
@@ -85,7 +85,7 @@ func addCommand() *cobra.Command {
 		case err != nil:
 			return nil, err
 		case args[0] == "" || strings.HasPrefix(args[0], "User:"):
-			return nil, cli.UsageError(cmd, errors.New("give the name that the user logs in with, without User: before it"))
+			return nil, cli.UsageError(cmd, errors.New("specify the user name without the User: prefix"))
 		case *iterations < access.MinIterations || *iterations > access.MaxIterations:
 			return nil, cli.UsageError(cmd,
 				fmt.Errorf("--iterations must be between %d and %d", access.MinIterations, access.MaxIterations))
@@ -109,7 +109,7 @@ func addCommand() *cobra.Command {
 
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the users with their mechanisms", Args: cli.Takes(cobra.NoArgs),
+		Use: "list", Aliases: []string{"ls"}, Short: "List users and their mechanisms", Args: cli.Takes(cobra.NoArgs),
 	}
 	open := addRegistryFlags(cmd)
 	return cli.PrintResult(cmd, func(*cobra.Command, []string) (*users, error) {
@@ -130,8 +130,9 @@ func deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME…",
 		Short: "Delete users",
-		Long:  "Delete users. Their ACLs and quotas stay: `firn acl remove` and `firn quota delete` take these away.",
-		Args:  cli.Takes(cobra.MinimumNArgs(1)),
+		Long: "Delete users. Their ACLs and quotas remain: remove them with `firn acl remove` and\n" +
+			"`firn quota delete`.",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	readMechanisms, open := addMechanismFlag(cmd), addRegistryFlags(cmd)
 	return cli.PrintResult(cmd, func(_ *cobra.Command, names []string) (*users, error) {
@@ -153,7 +154,7 @@ func deleteCommand() *cobra.Command {
 		})
 		for _, name := range names {
 			if !slices.ContainsFunc(named, func(c access.Credential) bool { return c.User == name }) {
-				return nil, fmt.Errorf("nothing was deleted: `firn user list` shows no such credential of %q", name)
+				return nil, fmt.Errorf("nothing was deleted: user %q has no such credential; see `firn user list`", name)
 			}
 		}
 		return each(registry, named, registry.remove)

@@ -1,7 +1,6 @@
-// Package load puts load on a Kafka cluster and measures what its clients see. Load produces at a fixed rate or as fast
-// as it can. EndToEnd also receives the records and reports those that are missing or arrive twice. Latency counts from
-// the time at which a record was due, so that a slow answer also counts for the records that waited behind it.
+// Package load generates load on a Kafka cluster and measures throughput and latency. Load produces at a fixed rate or
+// as fast as possible. EndToEnd also consumes the records, and reports lost and duplicate ones. Latency counts from the
+// time a record was due, so a slow response also counts for the records that waited behind it.
 //
-// `firn bench` uses it: the command parses flags, makes clients and topics, and prints. This package knows no flags and
-// makes no connections of its own.
+// `firn bench` uses it. The package never parses flags or creates clients.
 package load

@@ -191,7 +191,8 @@ func (l *Load) watch(ctx context.Context, p phase, senders []*sender, giveUp con
 			moved = now
 		}
 		if l.Timeout > 0 && now.Sub(moved) >= l.Timeout {
-			giveUp(fmt.Errorf("the cluster has acknowledged nothing for %v; see its log, or raise --timeout", l.Timeout))
+			giveUp(fmt.Errorf("the cluster has acknowledged nothing for %v; see the broker's log, or increase --timeout",
+				l.Timeout))
 			return
 		}
 		before, bytesBefore = progress, bytes
