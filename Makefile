@@ -276,6 +276,10 @@ $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 	cd $(@D) && touch src/rdtime.h && mv usr/lib/*/librdkafka.so.1 . && $(CC) -O2 -Isrc -Iusr/include/librdkafka -o $@ \
 	  usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c librdkafka.so.1 -Wl,-rpath,'$$ORIGIN'
 
+.PHONY: references
+references: ## regenerates the generated pages of docs/reference
+	$(GO) test -count=1 ./cmd/firn -run '^TestTheCommandReferenceIsCurrent$$' -args -rewrite
+
 .PHONY: bench-page
 bench-page: ## regenerate both benchmark pages from docs/internals/benchmarks.json
 	$(GO) run ./integration/bench -rows none
