@@ -32,7 +32,7 @@ func testBucketGone(t *testing.T, s bucketShell) {
 			t.Error(err)
 		}
 	}()
-	want := "partition 1 from offset 0 on: object " + strings.TrimPrefix(object, s.folder+"/") + " is gone"
+	want := "partition 1 from offset 0: object " + strings.TrimPrefix(object, s.folder+"/") + " is missing"
 	for _, read := range []func(*testing.T, string) outcome{s.fromBucket, s.withoutBroker} {
 		got := read(t, "history -f %p:%o,")
 		if got.status != cli.ExitFailed || !strings.Contains(got.err, want) ||

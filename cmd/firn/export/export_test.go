@@ -175,7 +175,7 @@ func TestEX05HistoryComesFromTheBucketAndTheTailFromTheBroker(t *testing.T) {
 		c.export("t --to "+filepath.Dir(name), 1, "the cluster's own prefix")
 		return os.Remove(name)
 	}))
-	c.export("run lost --split 0", 0, "is gone")
+	c.export("run lost --split 0", 0, ".seg is missing")
 	c.export("commit lost --http", cli.ExitPartial, "missing: offsets 0 to 1 of partition 0")
 	c.checkValues("lost", "c", "d")
 	c.checkPins(0)
