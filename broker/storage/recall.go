@@ -38,8 +38,8 @@ func (l *Log) findForgotten() error {
 	return err
 }
 
-// inherit takes over the epochs and producers of what comes before a log that begins at an offset. Both are written at
-// once: there may be no append for long, and nothing local tells of them. Nothing is appended meanwhile.
+// inherit takes over the epochs and producers of what comes before a log that begins at an offset. Both are durable
+// before the first append: nothing local has them, and a log with records does not read them again after a crash.
 func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	producers := restored.Producers
 	if producers == nil {
@@ -59,6 +59,9 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	saved := producerCheckpoint{Offset: start, Epoch: epochs.at(start - 1), Snapshot: producers}
 	if err := l.env.store.Set(l.keys.at(producerKind, start), saved.append(nil)); err != nil {
 		return err
+	}
+	if err := l.env.syncStore(); err != nil {
+		return fmt.Errorf("save the producer state of %s: %w", l.topicPartition, err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

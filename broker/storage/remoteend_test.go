@@ -3,11 +3,13 @@ package storage
 import (
 	"context"
 	"errors"
+	"maps"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 // A follower whose leader has its history in the bucket begins behind that, and learns from the bucket what came before.
@@ -175,5 +177,43 @@ func TestARestartDoesNotEndTheWaitForTheBucket(t *testing.T) {
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A log with records does not read the bucket again, so the producer state must be durable before the first of them.
+func TestTheProducerStateFromTheBucketSurvivesAPowerLoss(t *testing.T) {
+	var remote RemoteRange
+	tiered := func(opts *ManagerOptions) {
+		opts.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return remote, true }
+		opts.Recalls = true
+	}
+	d := newDisk()
+	m, l := d.open(t, Config{}, tiered)
+	remote = RemoteRange{StartOffset: 40, EndOffset: 100}
+	l.Follow(5)
+	if err := l.StartAs(5, 100); err != nil {
+		t.Fatal(err)
+	}
+	m.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
+		return &RestoredLog{
+			Epochs: []EpochEntry{{Epoch: 3, StartOffset: 40}},
+			Producers: AppendProducerSnapshot(nil, []SnapshotEntry{{
+				ProducerID: 9, LastSequence: 12, LastOffset: 99, Timestamp: 1000, TxnFirstOffset: -1,
+			}}),
+		}, nil
+	})
+	if _, err := l.AppendFetched(5, sent(batchOf(1, 1000), 100, 5)); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	left := &disk{
+		fs:    d.fs.(*vfs.Mem).CrashCloneStrict(),
+		store: &memoryStore{durable: maps.Clone(d.store.durable), values: maps.Clone(d.store.durable)},
+	}
+	_, l = left.open(t, Config{}, tiered)
+	if got := l.Producers(); l.EndOffset() != 101 || len(got) != 1 || got[0].ProducerID != 9 {
+		t.Errorf("the log ends at %d with the producers %+v, want 101 and producer 9", l.EndOffset(), got)
 	}
 }
