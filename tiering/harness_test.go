@@ -64,11 +64,12 @@ func (d *disks) crash(seed uint64) *disks {
 
 // setup is how a broker is started.
 type setup struct {
-	config tiering.Config
-	topic  map[string]string // settings of the topic
-	policy storage.FlushPolicy
-	files  func(vfs.FS) vfs.FS // wraps the log's file system; nil does not
-	static func(name string) (string, bool)
+	config  tiering.Config
+	topic   map[string]string // settings of the topic
+	policy  storage.FlushPolicy
+	recalls bool                // the test runs RunRecalls
+	files   func(vfs.FS) vfs.FS // wraps the log's file system; nil does not
+	static  func(name string) (string, bool)
 	// step is called before and after each write to the bucket, each listing and each proposal ("put", "put done",
 	// "commit-segment", "commit-segment done"). An error takes the place of the answer and, before, of the deed.
 	step func(name string) error
@@ -197,7 +198,7 @@ func (b *broker) openLogs(ctx context.Context, logger *slog.Logger) {
 	}
 	b.logs = get[*storage.Manager](b.t)(storage.NewManager(storage.ManagerOptions{
 		FS: files, Dirs: []storage.Directory{{Path: "log"}},
-		Owner: storage.Owner{ClusterID: testCluster, NodeID: testBroker},
+		Owner: storage.Owner{ClusterID: testCluster, NodeID: testBroker}, Recalls: b.setup.recalls,
 		Store: b.db.Space(state.SpaceStorage), SyncStore: b.db.Flush, Policy: b.setup.policy, Logger: logger,
 		Remote: func(id kafka.TopicIDPartition) (storage.RemoteRange, bool) {
 			partition, found := b.meta.Image().PartitionByID(id)

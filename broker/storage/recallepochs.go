@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/firnlog/firn/broker/record"
@@ -9,7 +10,7 @@ import (
 )
 
 // A log forgets the leader epochs below its log start offset. If that offset moves back to the first remote segment,
-// the log reads them again from the bucket and from its local segments. It accepts appends meanwhile.
+// the log reads them again from the bucket and from its local segments. It accepts appends meanwhile, but uploads wait.
 
 // AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
 func (l *Log) AwaitsEpochs() bool { return l.lacksEpochs.Load() }
@@ -47,10 +48,15 @@ func (l *Log) recallEpochs(ctx context.Context, recall Recall) error {
 	var earlier leaderEpochs
 	if remote, tiered := l.remote(); tiered && remote.StartOffset < remote.EndOffset {
 		restored, err := recall(ctx, l.partition(), remote.EndOffset)
-		if err != nil {
+		switch {
+		case errors.Is(err, ErrRemoteDamaged): // uploads must not wait forever
+			l.env.logger.Warn("failed to read the leader epochs of remote segments, continuing without them",
+				"partition", l.topicPartition.String(), "err", err)
+		case err != nil:
 			return err
+		default:
+			earlier.entries = restored.Epochs
 		}
-		earlier.entries = restored.Epochs
 	}
 	defer l.holdSegments()() // excludes truncations
 	if l.retired.Load() {

@@ -20,17 +20,24 @@ func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall
 		}
 		entry, found, err := tree.Find(ctx, endOffset-1)
 		if err != nil {
-			return nil, err
+			return nil, markDamage(err)
 		}
 		if !found || entry.EndOffset != endOffset {
 			return nil, fmt.Errorf("the manifest has no segment that ends at offset %d", endOffset)
 		}
 		tail, err := segment.ReadTail(ctx, bucket, tree.Key(entry).String(), entry.ObjectBytes, entry.TailBytes)
 		if err != nil {
-			return nil, err
+			return nil, markDamage(err)
 		}
 		return &storage.RestoredLog{Epochs: epochEntries(tail.LeaderEpochs), Producers: tail.ProducerSnapshot}, nil
 	}
+}
+
+func markDamage(err error) error {
+	if manifest.IsDamaged(err) || segment.IsCorrupt(err) {
+		return fmt.Errorf("%w: %w", storage.ErrRemoteDamaged, err)
+	}
+	return err
 }
 
 func epochEntries(starts []segment.EpochStart) []storage.EpochEntry {

@@ -27,6 +27,8 @@ var (
 	errRewritten = errors.New("compaction combined the segment with adjacent segments")
 	// errLapsed: the upload took so long to be committed that its id is no longer reserved.
 	errLapsed = errors.New("the upload's reservation has expired")
+	// errLacksEpochs: replicas and restores read all leader epochs from the newest segment, so none may be missing in it.
+	errLacksEpochs = errors.New("the leader epochs of the remote segments have not been read yet")
 )
 
 // flight is one segment on its way into the bucket.
@@ -112,7 +114,11 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	if awaited := t.awaited.Load(); awaited <= state.Bound {
 		t.awaited.Store(0)
 	}
-	return Plan(state, settings.Hold)
+	jobs, err := Plan(state, settings.Hold)
+	if len(jobs) > 0 && log.AwaitsEpochs() {
+		return nil, errLacksEpochs
+	}
+	return jobs, err
 }
 
 // firstSealed is the end of the first sealed segment that ends above an offset, or 0.
