@@ -69,6 +69,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	epochs.assigned = epochs.assign(l.epochs.latest(), start)
 	l.epochs = epochs
 	l.producers.restore(entries, start, l.NowMs())
+	l.publishStableBound(l.highWatermark.Load())
 	l.forgetful.Store(false)
 	return nil
 }
