@@ -247,7 +247,7 @@ func TestNobodyJoinsANodeWithHistoryInItsFolder(t *testing.T) {
 		c.voters = []int{1, 2, 3}
 		c.begin(1)
 		c.start(2)
-		c.refuses(2, "(such as events) in a folder", "firn tier copy --to URL")
+		c.refuses(2, "(such as events) in a local directory", "firn tier copy --to URL")
 		c.restart(1)
 		before := objects(t, folder, segmentObject)
 		sent = append(sent, c.batches("events", 0, 600, 600)...)

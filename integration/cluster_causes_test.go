@@ -128,6 +128,6 @@ func TestHealthNamesALeaderThatRejectsWrites(t *testing.T) {
 		c.members[2].bucket.SetRules(objectstore.Rule{When: segments, Then: objectstore.Refuse()})
 		c.ready(2)
 		c.sleep(30 * time.Second)
-		c.expectCause(1, "critical partitions_unavailable: 1 partition of topic t", "waits for the object store")
+		c.expectCause(1, "critical partitions_unavailable: 1 partition of topic t", "waiting for the producer state")
 	})
 }

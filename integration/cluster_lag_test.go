@@ -49,7 +49,7 @@ func TestLagIsMeasuredAtTheLeader(t *testing.T) {
 		if len(followers) != 2 || followers[1].EndOffset != 20 || followers[1].Records != 7 || followers[1].Millis/1000 != 15 {
 			t.Errorf("the leader reports %+v", followers)
 		}
-		expectWords(t, c.findings(1), "critical replication_stalled: 2 ISR of topic t on brokers 2 and 3 have "+
+		expectWords(t, c.findings(1), "critical replication_stalled: 2 in-sync replicas of topic t on brokers 2 and 3 have "+
 			"fetched nothing from leader 1 for 15 seconds, and lack 14 records", "warning replication_failing: ", "refused")
 
 		c.wrongAddresses.Store(nil)
@@ -74,7 +74,7 @@ func TestANodeThatIsCutOffSaysThatItsMetadataIsOld(t *testing.T) {
 		if own, other := age(gone), age(c.others(gone)[0]); own/time.Second != 40 || other != 0 {
 			t.Errorf("the metadata is %v old on the node that is cut off, and %v on another", own, other)
 		}
-		expectWords(t, c.findings(gone), "what this node knew last, 40 seconds ago")
+		expectWords(t, c.findings(gone), "this node's last known metadata, 40 seconds ago")
 		c.heal()
 
 		c.sleep(time.Minute)

@@ -18,7 +18,7 @@ type warnings struct {
 
 // Write takes a line of one of the nodes.
 func (w *warnings) Write(line []byte) (int, error) {
-	if text := string(line); !strings.Contains(text, "level=INFO") || strings.Contains(text, "last shutdown was unclean") {
+	if text := string(line); !strings.Contains(text, "level=INFO") || strings.Contains(text, "found no clean shutdown marker") {
 		w.mu.Lock()
 		w.text.Write(line)
 		w.mu.Unlock()

@@ -138,7 +138,7 @@ func TestControllersAreFoundByTheirAddresses(t *testing.T) {
 	inCluster(t, 2, 3, byAddress, func(c *cluster) {
 		c.controllersOnly([]int{1, 2}, 3, 4) // and 3 is both
 		c.start(4)
-		c.waits(4, 20*time.Second, "waits for the node at n1:9093", "the node at n3:9093")
+		c.waits(4, 20*time.Second, "waiting for the node at n1:9093", "the node at n3:9093")
 		c.begin(3, 4, 2, 1)
 		if voters := c.votersOf(4); !slices.Equal(voters, []int{1, 2, 3}) {
 			t.Errorf("%v vote", voters)

@@ -64,7 +64,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 		replace(nextRelease(), 1, 2, 3)
 
 		c.updateLevel(2, 3, featureUpgrade)
-		c.updateLevel(2, 1, featureDowngrade, "could not be read any more")
+		c.updateLevel(2, 1, featureDowngrade, "would become unreadable")
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
@@ -94,7 +94,7 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		c.members[behind].features = nil
 		c.begin(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 3, featureUpgrade, "does not know it")
+		c.updateLevel(4, 3, featureUpgrade, "does not support it")
 		c.members[behind].features = nextRelease()
 		c.restart(behind)
 		c.sleep(2 * time.Second)

@@ -101,7 +101,7 @@ func (l *Log) beginAnew() error {
 	}
 	l.env.logger.Warn("recreating partition in another log directory; records that were only in the old directory are "+
 		"discarded",
-		"partition", l.topicPartition.String(), "folder", l.folder().path(), "end", end)
+		"partition", l.topicPartition.String(), "directory", l.folder().path(), "end", end)
 	next := savedState{LogStartOffset: start, HighWatermark: start}
 	if err := l.env.store.Set(l.keys.kind(checkpointKind), next.append(nil)); err != nil {
 		return err

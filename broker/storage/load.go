@@ -245,7 +245,7 @@ func (m *Manager) putAside(
 	if err := m.env.fs.Rename(folder, stray); err != nil {
 		return "", err
 	}
-	m.env.logger.Warn(what+" was renamed and is no longer served; delete it if you do not need it", "folder", stray,
+	m.env.logger.Warn(what+" was renamed and is no longer served; delete it if you do not need it", "directory", stray,
 		"topic_id", id.String())
 	return stray, m.env.fs.SyncDir(dir.path)
 }

@@ -373,7 +373,7 @@ func (m *Manager) removeDue(now time.Time) (next time.Time, found bool) {
 	for _, r := range due {
 		if err := m.env.fs.RemoveAll(r.folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			m.env.logger.Error("failed to remove the directory of a deleted log; retrying at the next start",
-				"folder", r.folder, "err", err)
+				"directory", r.folder, "err", err)
 		}
 	}
 	return next, found

@@ -81,7 +81,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		b.leftIn = controller.Truncated
 	}
 	for _, stray := range loaded.Strays {
-		logger.Warn("renamed a directory that no partition uses; delete it if you do not need it", "folder", stray)
+		logger.Warn("renamed a directory that no partition uses; delete it if you do not need it", "directory", stray)
 	}
 	for _, offline := range loaded.Offline {
 		logger.Error("partition is offline", "partition", offline.TopicPartition.String(), "err", offline.Err)
@@ -89,7 +89,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	if loaded.Clean || !m.hasPartitions() {
 		return nil
 	}
-	logger.Info("last shutdown was unclean; starting a new leader epoch for every partition")
+	logger.Info("found no clean shutdown marker; starting a new leader epoch for every partition")
 	return m.bumpLeaderEpochs(ctx)
 }
 
