@@ -277,7 +277,8 @@ $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 	  usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c librdkafka.so.1 -Wl,-rpath,'$$ORIGIN'
 
 .PHONY: references
-references: ## regenerates the generated pages of docs/reference
+references: ## regenerate the generated pages of docs/reference
+	$(GO) test -count=1 . -run '^TestTheSettingsReferenceIsCurrent$$' -args -rewrite
 	$(GO) test -count=1 ./cmd/firn -run '^TestTheCommandReferenceIsCurrent$$' -args -rewrite
 
 .PHONY: bench-page
