@@ -41,7 +41,7 @@ func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
 	if got := r.viewer.content(t.Context(), late); got.Format != "avro" || got.SchemaID != 1 || got.Text != `{"delay":21}` {
 		t.Errorf("%+v", got)
 	}
-	if got := r.viewer.content(t.Context(), unknown); got.Format != "hex" || !strings.Contains(got.Note, "does not know it") {
+	if got := r.viewer.content(t.Context(), unknown); got.Format != "hex" || !strings.Contains(got.Note, "not found in the registry") {
 		t.Errorf("%+v", got)
 	}
 }

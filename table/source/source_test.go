@@ -101,8 +101,8 @@ func TestWithoutABrokerAnObjectThatHasGoneIsLookedUpAnew(t *testing.T) {
 	expired, _ := upload(t, bucket, 3, 4)
 	short, _ := upload(t, bucket, 0, 2)
 	for newer, want := range map[*bulk.Snapshot]string{
-		rewritten: "[0 1 2 3] <nil>", expired: "[0] offsets 1 to 2 of partition 0 are deleted",
-		first: "[0] partition 0 from offset 1 on: object", short: "[0 1] offsets 2 to 3 of partition 0 are not in the bucket",
+		rewritten: "[0 1 2 3] <nil>", expired: "[0] offsets 1 to 2 of partition 0 have been deleted",
+		first: "[0] partition 0 from offset 1: object", short: "[0 1] offsets 2 to 3 of partition 0 are not in the bucket",
 	} {
 		topic := &Topic{Renew: func(context.Context) (*bulk.Snapshot, error) { return newer, nil }}
 		topic.Use(bucket, first)

@@ -252,7 +252,7 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 	must(t, err)
 	for line, want := range map[string]string{
 		"t --to out --schema raw": "begun with --schema infer", "t --to out --partition-by day": "begun with --partition-by none",
-		"t --to out --binary": "has the type string", "--to out -- plan": "holds topic t", "t --to out -p 1": "no partition 1",
+		"t --to out --binary": "has the type string", "--to out -- plan": "contains topic t", "t --to out -p 1": "no partition 1",
 		"missing --to new": "UNKNOWN_TOPIC", "commit .": "has no plan", "commit " + names[0]: "is not the JSON",
 		"commit new": "read the plan", "t --to other --scratch new": "with --scratch", "t --to " + names[0]: "not a directory",
 	} {

@@ -138,7 +138,7 @@ func TestCL05ASeekThatWorksInPart(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(text.String()), "\n")
 	for i, want := range []string{"TOPIC PARTITION COMMITTED TO LAG STATUS", "t 0 - 0 9 moved",
-		"t 1 5 0 9 failed: members have joined the group, stop them first: UNKNOWN_MEMBER_ID", "t 2 - 0 9 failed: the broker says"} {
+		"t 1 5 0 9 failed: members have joined the group, stop them first: UNKNOWN_MEMBER_ID", "t 2 - 0 9 failed: the broker's response"} {
 		if got := strings.Join(strings.Fields(lines[i]), " "); !strings.HasPrefix(got, want) {
 			t.Errorf("line %d is %q, want %q", i, got, want)
 		}
