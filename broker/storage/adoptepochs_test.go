@@ -1,8 +1,12 @@
 package storage
 
 import (
+	"errors"
+	"maps"
 	"slices"
 	"testing"
+
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 // A follower whose log ended at 10 has copied batches of epoch 1, of epoch 4 from 30 on and of epoch 5 from 40 to 50.
@@ -41,6 +45,30 @@ func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 	want := []EpochEntry{{4, 3}}
 	if err := l.AdoptEpochs(5, 3, 8, want); err != nil || !slices.Equal(l.Epochs(), want) {
 		t.Errorf("the epochs are %v, want %v; error: %v", l.Epochs(), want, err)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The epoch file starts at the log start offset, and recovery also reads the batches below it.
+func TestRecoveryKeepsTheStartOfAnEpochWhoseFirstBatchesAreCompacted(t *testing.T) {
+	d, m, l := follower(t, Config{})
+	_, err := l.AppendFetched(5, sent(batchOf(1, 1000), 8, 4))
+	if err := errors.Join(err, l.AdoptEpochs(5, 3, 8, []EpochEntry{{4, 3}}), l.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	l.SetHighWatermark(9)
+	if err := errors.Join(l.MoveLogStart(1), l.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: &memoryStore{values: maps.Clone(d.store.values)}}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	m, l = killed.open(t, Config{})
+	if want := []EpochEntry{{2, 1}, {4, 3}}; !slices.Equal(l.Epochs(), want) {
+		t.Errorf("the epochs are %v, want %v", l.Epochs(), want)
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)

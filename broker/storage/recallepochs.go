@@ -81,6 +81,7 @@ func (l *Log) recallEpochs(ctx context.Context, recall Recall) error {
 
 // correctByBatches makes epochs agree with the local batches below an offset, which the bucket may not have yet.
 func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
+	start := l.logStart.Load()
 	for _, r := range l.reaches() {
 		if r.segment.baseOffset >= below {
 			break
@@ -88,8 +89,8 @@ func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
 		err := r.walk(r.segment.baseOffset, func(scan *batchScan, header record.Batch, _ *record.EndMarker) {
 			if header.BaseOffset() >= below {
 				scan.end = scan.position
-			} else if header.LeaderEpoch() != kafka.NoLeaderEpoch {
-				epochs.correct(EpochEntry{Epoch: header.LeaderEpoch(), StartOffset: header.BaseOffset()})
+			} else if header.NextOffset() > start && header.LeaderEpoch() != kafka.NoLeaderEpoch {
+				epochs.correct(EpochEntry{Epoch: header.LeaderEpoch(), StartOffset: max(header.BaseOffset(), start)})
 			}
 		})
 		if err != nil {

@@ -151,6 +151,10 @@ func (r *recovery) loadEpochs(start int64) error {
 	if l.epochs.cutEnd(r.end) {
 		l.epochsStale = epochsAllStale
 	}
+	// Batches before the first entry do not contradict the file, which alone knows where compacted epochs start.
+	if len(l.epochs.entries) > 0 && l.epochs.prepend(r.epochs, l.epochsBegin()) {
+		l.epochsStale = epochsAllStale
+	}
 	for _, found := range r.epochs {
 		if l.epochs.correct(found) {
 			l.epochsStale = min(l.epochsStale, found.StartOffset)
