@@ -91,6 +91,7 @@ type offsetRange struct{ from, to int64 }
 type tornLookalike struct {
 	broker kafka.BrokerID
 	offsetRange
+	refetched bool // the replica has flushed those offsets again
 }
 
 // noteTornLookalike tells the model of such corruption. It matters only where the cluster relies on the replica's
@@ -101,9 +102,18 @@ func (a *actor) noteTornLookalike(n *node, partition string, offsets offsetRange
 	defer m.mu.Unlock()
 	for _, h := range m.histories {
 		if h.name.String() == partition && flushesBeforeCommit(m.newest, h.id, n.brokerID()) {
-			h.lookalikes = append(h.lookalikes, tornLookalike{n.brokerID(), offsets})
-			h.permitLoss(offsets.from, h.spec.Epoch)
-			a.tracef("%v may lose the records from offset %d on", h.name, offsets.from)
+			h.lookalikes = append(h.lookalikes, tornLookalike{broker: n.brokerID(), offsetRange: offsets})
+			a.tracef("%v may lose the records from offset %d on if %v leads next", h.name, offsets.from, n)
+		}
+	}
+}
+
+// followLookalikes notices the election of a replica that has not fetched such records again.
+func (h *history) followLookalikes(before *image.Partition) {
+	for _, l := range h.lookalikes {
+		elected := h.spec.Epoch > before.Epoch && h.spec.Leader == l.broker
+		if unseen := h.spec.Epoch > before.Epoch+1; !l.refetched && (elected || unseen) {
+			h.permitLoss(l.from, h.spec.Epoch-1)
 		}
 	}
 }
@@ -210,6 +220,7 @@ func (h *history) followLeadership(before *image.Partition) {
 		}
 		h.followComparison(before)
 	}
+	h.followLookalikes(before)
 	for id, d := range h.damaged {
 		inSync := slices.Contains(spec.ISR, id)
 		registered, ok := m.newest.Broker(id)
@@ -251,6 +262,11 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica) {
 		}
 		if r.Leader == id {
 			oldest = min(oldest, r.LeaderEpoch)
+		}
+	}
+	for i, l := range h.lookalikes {
+		if r, sampled := replicas[l.broker]; sampled && r.Err == nil && r.Flushed >= l.to {
+			h.lookalikes[i].refetched = true
 		}
 	}
 	const propagation = 20 * time.Millisecond // of metadata; no client completes two requests in less
