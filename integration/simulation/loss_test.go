@@ -102,6 +102,9 @@ func (a *actor) noteTornLookalike(n *node, partition string, offsets offsetRange
 	defer m.mu.Unlock()
 	for _, h := range m.histories {
 		if h.name.String() == partition && flushesBeforeCommit(m.newest, h.id, n.brokerID()) {
+			if !h.compacted.IsZero() { // a follower that lacks committed records truncates to its saved high watermark
+				offsets.from = 0
+			}
 			h.lookalikes = append(h.lookalikes, tornLookalike{broker: n.brokerID(), offsetRange: offsets})
 			a.tracef("%v may lose the records from offset %d on if %v leads next", h.name, offsets.from, n)
 		}
