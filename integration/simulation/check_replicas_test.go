@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // wholeTimeout bounds the return of all replicas to the ISR. It covers the longest backoff of the product's retries.
@@ -79,12 +80,14 @@ func (a *actor) compareCopies(p sampled) error {
 		if whole.start != r.LogStart {
 			return fmt.Errorf("%v serves only %v", r, whole)
 		}
-		err = errors.Join(expectEpochs(r, whole), expectAborted(whole, local, r.LastStable), a.expectProducers(r, whole))
+		err = errors.Join(expectEpochs(r, whole), expectAborted(whole, local, r.LastStable, nil), a.expectProducers(r, whole))
 		if err != nil {
 			return err
 		}
 	}
-	if err := expectAborted(served[0], remote, remote.end); err != nil {
+	// Uploaded records keep the outcome of a marker that was lost afterwards, and the log gets another marker.
+	replaced := func(batch record.Batch, marker int64) bool { return a.lostBetween(p.id, batch.LastOffset(), marker) }
+	if err := expectAborted(served[0], remote, remote.end, replaced); err != nil {
 		return err
 	}
 	if compacted && a.mayHaveLost(p.topic, p.id.Partition) {
@@ -186,16 +189,17 @@ func expectEpochs(r seenReplica, served logCopy) error {
 }
 
 // expectAborted compares the index of aborted transactions of one copy, below an offset, with the markers in the log.
-func expectAborted(served, indexed logCopy, below int64) error {
+// If set, replaced reports whether a batch may have had another marker before.
+func expectAborted(served, indexed logCopy, below int64, replaced func(batch record.Batch, marker int64) bool) error {
 	outcomes := served.outcomes()
 	for _, batch := range indexed.batches {
-		aborted, decided := outcomes[batch.BaseOffset()]
+		o, decided := outcomes[batch.BaseOffset()]
 		listed := slices.ContainsFunc(indexed.aborted, func(t storage.AbortedTransaction) bool {
 			return t.ProducerID == batch.ProducerID() && t.FirstOffset <= batch.LastOffset() &&
 				batch.LastOffset() < t.LastOffset
 		})
-		if decided && batch.BaseOffset() < below && listed != aborted {
-			return fmt.Errorf("by its marker, aborted is %t for %v, but %v lists %v", aborted, batch, indexed, indexed.aborted)
+		if decided && batch.BaseOffset() < below && listed != o.aborted && (replaced == nil || !replaced(batch, o.marker)) {
+			return fmt.Errorf("by its marker, aborted is %t for %v, but %v lists %v", o.aborted, batch, indexed, indexed.aborted)
 		}
 	}
 	return nil
@@ -231,4 +235,13 @@ func (a *actor) expectProducers(r seenReplica, served logCopy) error {
 		}
 	}
 	return nil
+}
+
+// lostBetween reports whether a partition was allowed to keep one offset, and to lose a later one.
+func (s *simulation) lostBetween(id kafka.TopicIDPartition, kept, later int64) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return slices.ContainsFunc(s.model.historyByID[id].excuses, func(e *excuse) bool {
+		return e.from <= later && (kept < e.from || e.from == 0) // 0: the model does not know how much the bucket had
+	})
 }

@@ -195,22 +195,28 @@ func withMarkers(local, earlier, remote []record.Batch) []record.Batch {
 	return local
 }
 
-// outcomes returns, by base offset, whether each transactional batch is aborted. Batches without a marker are left out.
-func (c logCopy) outcomes() map[int64]bool {
-	aborted, open := map[int64]bool{}, map[int64][]int64{}
+// outcome is what the marker of a transaction says.
+type outcome struct {
+	aborted bool
+	marker  int64 // its offset
+}
+
+// outcomes returns the outcome of each transactional batch, by base offset. Batches without a marker are left out.
+func (c logCopy) outcomes() map[int64]outcome {
+	decided, open := map[int64]outcome{}, map[int64][]int64{}
 	for _, batch := range c.batches {
 		marker, ends, _ := batch.EndMarker()
 		switch producer := batch.ProducerID(); {
 		case ends:
 			for _, base := range open[producer] {
-				aborted[base] = marker.Type == record.Abort
+				decided[base] = outcome{marker.Type == record.Abort, batch.BaseOffset()}
 			}
 			delete(open, producer)
 		case batch.IsTransactional() && !batch.IsControl() && batch.Count() > 0:
 			open[producer] = append(open[producer], batch.BaseOffset())
 		}
 	}
-	return aborted
+	return decided
 }
 
 // storedRecord is a record of a logCopy, without the batch's fields that compaction may change.
@@ -235,7 +241,7 @@ func (c logCopy) records() (records []storedRecord, err error) {
 				records = append(records, storedRecord{
 					offset: it.Offset(), timestamp: it.Timestamp(), epoch: batch.LeaderEpoch(), key: string(r.Key),
 					value: string(r.Value), keyed: r.Key != nil, tombstone: r.Value == nil, control: batch.IsControl(),
-					aborted: outcomes[batch.BaseOffset()],
+					aborted: outcomes[batch.BaseOffset()].aborted,
 				})
 			}
 		}
