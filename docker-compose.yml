@@ -6,23 +6,23 @@
 #   Prometheus  http://127.0.0.1:9090
 #   Grafana     http://127.0.0.1:3000
 #
-# The store is MinIO, because .env says so. Others are one word away, each with a volume of its own; the same word goes
-# before what follows, such as down or logs:
+# .env selects MinIO as the object store. COMPOSE_PROFILES selects another, each with its own volume. Use the same
+# value for later commands, such as down or logs:
 #
 #   COMPOSE_PROFILES=versitygw docker compose up
 #   COMPOSE_PROFILES=seaweedfs docker compose up
 #
-# In place of the one node there can be three brokers, with MinIO. They are at 127.0.0.1:9092, 9093 and 9094 on this
+# The cluster profile runs three brokers with MinIO instead. They are at 127.0.0.1:9092, 9093 and 9094 on this
 # machine and at firn-1:9092, firn-2:9092 and firn-3:9092 in containers, with HTTP on the ports 9644, 9645 and 9646:
 #
 #   COMPOSE_PROFILES=cluster docker compose up
 #
-# podman-compose reads this as docker compose does, from its version 1.6 on. Its --profile would add a second store.
+# podman-compose 1.6 and later also work. Do not use its --profile, which would add a second object store.
 #
-# Whoever reaches a port may do everything, so all of them are published on this machine only.
+# There is no authentication, so all ports are published on loopback only.
 name: firn
 
-# What the three brokers have in common. Each names its image after itself, as builds of one name would collide.
+# Shared by the three brokers. Each has its own image name, because builds with the same name would collide.
 x-broker: &broker
   build: .
   profiles: [cluster]
@@ -39,12 +39,12 @@ x-broker: &broker
     FIRN_INTER_BROKER_LISTENER_NAME: INSIDE
     FIRN_LISTENERS: INSIDE://:9092,HOST://:19092,CONTROLLER://:9093
     FIRN_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
-    # One machine has one power supply. In one rack, acks=all waits for the disk.
+    # All brokers share this machine's power supply. With a single rack, acks=all waits for the flush to disk.
     FIRN_BROKER_RACK: this-machine
     FIRN_DEFAULT_REPLICATION_FACTOR: "3"
     FIRN_MIN_INSYNC_REPLICAS: "2"
     FIRN_HTTP_WRITE: "true"
-    # The folder firn belongs to the single node, which is another cluster.
+    # The prefix firn is used by the single node, which is a different cluster.
     FIRN_OBJECT_STORE: s3://history/cluster?endpoint=http://store:9000&region=us-east-1&path_style=true
     AWS_ACCESS_KEY_ID: firn
     AWS_SECRET_ACCESS_KEY: firn-store-key
@@ -67,20 +67,20 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     environment:
-      # What clients are told must be an address that they can reach. It is another one in here than on the machine, so
-      # there are two listeners, and nobody has to set anything.
+      # Clients must be able to reach the advertised address. It differs between containers and the host, so there
+      # are two listeners, and clients need no special configuration.
       FIRN_LISTENERS: INSIDE://:9092,HOST://:19092
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn:9092,HOST://127.0.0.1:9092
       FIRN_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT
       FIRN_HTTP_LISTENER: ":9644"
-      # Its port is published on this machine only, so callers without a login may start compaction and verification.
+      # The port is published on loopback only, so unauthenticated callers may start compaction and verification.
       FIRN_HTTP_WRITE: "true"
-      # A store that is named makes every new topic a tiered one (firn.remote.storage.default). The bucket is made.
+      # With an object store, new topics are tiered by default (firn.remote.storage.default). firn creates the bucket.
       FIRN_OBJECT_STORE: s3://history/firn?endpoint=http://store:9000&region=us-east-1&path_style=true
       AWS_ACCESS_KEY_ID: firn
       AWS_SECRET_ACCESS_KEY: firn-store-key
       AWS_EC2_METADATA_DISABLED: "true"
-      # Segments are sealed after ten minutes of records at the latest, so that something is to be seen soon.
+      # Segments are sealed after at most ten minutes of records, so that uploads start soon.
       FIRN_LOG_ROLL_MS: "600000"
     ports:
       - "127.0.0.1:9092:19092"
@@ -228,7 +228,7 @@ services:
       retries: 5
     networks: [firn]
 
-  # With one list of targets for both, the nodes that are not chosen would count as down.
+  # With one list of targets for both profiles, the nodes of the inactive profile would count as down.
   prometheus-cluster:
     <<: *prometheus
     profiles: [cluster]

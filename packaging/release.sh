@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the files of a release: release.sh FOLDER OS/ARCH…
+# Builds the files of a release: release.sh DIRECTORY OS/ARCH…
 #
 # VERSION is such as 1.2.3 or 1.2.3-rc.1; by default it is the commit's tag vVERSION, else made of its time and id. GO,
 # HELM and NFPM name these programs. It also needs git and GNU's tar and coreutils.
@@ -66,7 +66,7 @@ pack() {
   fi
 }
 
-(($# >= 2)) || fail "usage: release.sh FOLDER OS/ARCH…"
+(($# >= 2)) || fail "usage: release.sh DIRECTORY OS/ARCH…"
 out=$(realpath -m "$1")
 shift
 for target in "$@"; do

@@ -1,4 +1,4 @@
-# The .deb and the .rpm. release.sh runs nfpm in this folder and sets the variables; FILES is what the archive has.
+# The .deb and the .rpm. release.sh runs nfpm in this directory and sets the variables; FILES is the archive's content.
 name: firn
 version: ${VERSION}
 arch: ${ARCH}
@@ -8,8 +8,8 @@ priority: optional
 maintainer: The firn project
 license: Apache-2.0
 description: |-
-  Log service that speaks Kafka and keeps its history in a bucket
-  The broker with its systemd unit, and the client for the command line.
+  Kafka-compatible log service with tiered storage
+  The broker with its systemd unit, and the command-line client.
 recommends: [ca-certificates]
 contents:
   - {src: "${FILES}/firn", dst: /usr/bin/firn, expand: true, file_info: {mode: 0755}}
@@ -32,7 +32,7 @@ scripts:
 deb:
   predepends: [passwd]
 rpm:
-  # Else it is the name of the machine, and no other makes the same bytes.
+  # The default is the machine's name, which would make the build irreproducible.
   buildhost: localhost
 overrides:
   rpm:

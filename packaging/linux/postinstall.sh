@@ -1,12 +1,12 @@
 #!/bin/sh
 # Starts nothing: a node that has run alone cannot join a cluster, and a cluster is restarted node by node.
 set -e
-# The folder is not the package's, so that no removal takes it.
+# The directory does not belong to the package, so that removing the package keeps it.
 [ -d /var/lib/firn ] || install -d -o firn -g firn -m 0750 /var/lib/firn
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
   if systemctl --quiet is-active firn.service; then
-    echo "firn runs in its old version until: systemctl restart firn"
+    echo "The old version of firn keeps running until you run: systemctl restart firn"
     exit 0
   fi
 fi

@@ -1,4 +1,4 @@
 #!/bin/sh
-# The data stays, and so does the user to whom it belongs.
+# Keeps the data, and the user that owns it.
 set -e
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi

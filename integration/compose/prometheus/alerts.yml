@@ -1,4 +1,4 @@
-# What somebody should look at. docs/reference/metrics.md and docs/guides/troubleshooting.md say what to do.
+# Alerting rules for firn. docs/reference/metrics.md and docs/guides/troubleshooting.md say what to do.
 groups:
   - name: firn
     rules:
@@ -6,7 +6,7 @@ groups:
         expr: up{job="firn"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} does not answer"}
+        annotations: {summary: "{{ $labels.instance }} is not responding"}
       - alert: FirnOfflinePartitions
         expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0
         for: 1m
@@ -16,34 +16,34 @@ groups:
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "no node is the controller, so no leader can be replaced"}
+        annotations: {summary: "there is no active controller, so partition leaders cannot be elected"}
       - alert: FirnUnderMinISR
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} refuse acks=all: too few replicas are in sync"}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} reject acks=all: the ISR is smaller than min.insync.replicas"}
       - alert: FirnUnderReplicated
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} have replicas that are not in sync"}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"}
       - alert: FirnISRFlaps
         expr: changes(kafka_server_replicamanager_isrshrinks_total[30m]) > 10
         labels: {severity: warning}
-        annotations: {summary: "followers of {{ $labels.instance }} fall out of sync again and again"}
+        annotations: {summary: "followers of {{ $labels.instance }} repeatedly drop out of the ISR"}
       - alert: FirnUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "a leader was elected that may lack acknowledged records: see the log of {{ $labels.instance }}"}
+        annotations: {summary: "an unclean leader election may have lost acknowledged records: see the log of {{ $labels.instance }}"}
       - alert: FirnFollowerFails
         expr: kafka_server_replicafetchermanager_failedpartitionscount > 0 or firn_replica_fetchers_failing > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} cannot copy some partitions from their leaders"}
+        annotations: {summary: "{{ $labels.instance }} fails to replicate some partitions from their leaders"}
       - alert: FirnFollowerFallsBehind
         expr: min_over_time(kafka_server_replicafetchermanager_maxlag[15m]) > 0 and deriv(kafka_server_replicafetchermanager_maxlag[15m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "what {{ $labels.instance }} has to copy only grows"}
+        annotations: {summary: "the replication lag of {{ $labels.instance }} keeps growing"}
       - alert: FirnOfflineLogs
         expr: firn_storage_offline_logs > 0 or firn_storage_offline_directories > 0
         for: 1m
@@ -53,33 +53,33 @@ groups:
         expr: firn_storage_free_bytes < on(instance) group_left() (2 * firn_storage_reserve_bytes)
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanize1024 }}B left"}
+        annotations: {summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"}
       - alert: FirnProduceRefused
         expr: increase(firn_storage_reserve_refusals_total[5m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} refuses records, since its disk is full"}
+        annotations: {summary: "{{ $labels.instance }} rejects produce requests because its disk is full"}
       - alert: FirnUploadsFallBehind
         expr: min_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[30m]) > 0 and deriv(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[30m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "what {{ $labels.instance }} has to upload only grows"}
+        annotations: {summary: "the upload backlog of {{ $labels.instance }} keeps growing"}
       - alert: FirnUploadErrors
         expr: increase(kafka_server_brokertopicmetrics_remotecopyerrors_total{topic=""}[10m]) > 10
         labels: {severity: warning}
-        annotations: {summary: "uploads of {{ $labels.instance }} fail again and again"}
+        annotations: {summary: "uploads of {{ $labels.instance }} are failing repeatedly"}
       - alert: FirnObjectsLostOrDamaged
         expr: firn_tier_missing_objects_total > 0 or firn_tier_corrupt_objects_total > 0
         labels: {severity: critical}
-        annotations: {summary: "the bucket has lost or damaged objects: see the log of {{ $labels.instance }}"}
+        annotations: {summary: "objects in the bucket are missing or corrupt: see the log of {{ $labels.instance }}"}
       - alert: FirnUncleanableLogs
         expr: sum by (instance) (kafka_log_logcleanermanager_uncleanable_partitions_count) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} logs of {{ $labels.instance }} cannot be compacted"}
+        annotations: {summary: "{{ $value }} logs of {{ $labels.instance }} are uncleanable"}
       - alert: FirnConsumerLagGrows
         expr: min_over_time(kafka_consumergroup_lag_sum[30m]) > 0 and deriv(kafka_consumergroup_lag_sum[30m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "group {{ $labels.consumergroup }} falls behind in {{ $labels.topic }}"}
+        annotations: {summary: "the lag of group {{ $labels.consumergroup }} in {{ $labels.topic }} keeps growing"}
       - alert: FirnCertificateExpiresSoon
         expr: firn_tls_certificate_remaining_seconds < 7 * 86400
         labels: {severity: warning}
-        annotations: {summary: "the certificate of listener {{ $labels.listener }} of {{ $labels.instance }} has less than a week left"}
+        annotations: {summary: "the certificate of listener {{ $labels.listener }} of {{ $labels.instance }} expires in less than a week"}

@@ -260,7 +260,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"--set=replica=4":                           "'replica' not allowed",
 		"--set=storage.size=large":                  "/storage/size",
 		"--set=settings.num.partitions=4":           "/settings/num",
-		`--set=settings.node\.id=4`:                 "take node.id out of settings",
+		`--set=settings.node\.id=4`:                 "remove node.id from settings",
 		"--set=rack.from=pod --kube-version=1.34.2": "needs Kubernetes 1.35",
 		"--set=rack.from=pod,rack.label=row":        "only zone and region",
 		"--kube-version=1.27.0":                     "requires kubeVersion",

@@ -1,11 +1,11 @@
 apiVersion: v2
 name: firn
-description: A log service that speaks Kafka and keeps its history in a bucket
+description: A Kafka-compatible log service with tiered storage
 type: application
 # `make release` sets both versions.
 version: 0.0.0
 appVersion: "0.0.0"
-# A pod has its number as a label from 1.28 on.
+# The pod index label requires Kubernetes 1.28.
 kubeVersion: ">=1.28.0-0"
 keywords: [kafka, log, streaming, s3]
 annotations:

@@ -1,34 +1,34 @@
 image:
-  # Required: where you have pushed the image of firn's Dockerfile.
+  # Required: the repository to which you pushed the image built from firn's Dockerfile.
   repository: ""
-  # By default the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of Secrets.
   pullSecrets: []
 
-# The number of pods. Each is a broker, and its number is its node.id. Drain a broker before its pod goes.
+# The number of pods. Each is a broker whose node.id is the pod's ordinal. Drain a broker before you remove its pod.
 replicas: 3
-# The first 3 or 5 pods also vote on the metadata. A cluster keeps the voters with which it began.
+# The first 3 or 5 pods are also voters of the metadata quorum. Changing this does not affect an existing cluster.
 voters: 3
 
 objectStore:
-  # The name of a Secret with the URL of the bucket under FIRN_OBJECT_STORE. Its other keys, such as AWS_ACCESS_KEY_ID
-  # and AWS_SECRET_ACCESS_KEY, become variables as well. Without it, all records stay on the volumes.
+  # The name of a Secret with the bucket's URL in the key FIRN_OBJECT_STORE. Its other keys, such as AWS_ACCESS_KEY_ID
+  # and AWS_SECRET_ACCESS_KEY, also become environment variables. Without it, all records stay on the volumes.
   secret: ""
 
 rack:
-  # Where broker.rack comes from.
-  #   node  An init container reads the label of the pod's node; without the label it takes the node's name. For this
-  #         the chart makes a ClusterRole that may get nodes.
-  #   pod   The label of the pod, to which Kubernetes 1.35 and later copy zone and region. Needs no rights. Without the
+  # The source of broker.rack.
+  #   node  An init container reads the label of the pod's node, or uses the node's name if the label is missing.
+  #         The chart creates a ClusterRole with permission to get nodes.
+  #   pod   The label of the pod, to which Kubernetes 1.35 and later copy zone and region. Needs no RBAC. Without the
   #         label there is no rack.
-  #   none  No rack, or broker.rack of the settings.
+  #   none  No rack, unless the settings include broker.rack.
   from: node
   label: topology.kubernetes.io/zone
 
-# Settings of all nodes, by their names in docs/reference/settings.md; they win over those of the chart. The listeners are
-# called CLIENTS, BROKERS and CONTROLLER. Kubernetes replaces $(POD_NAME) in a value, and makes $ of $$.
+# Settings of all nodes, as named in docs/reference/settings.md. They override the chart's own. The listeners are
+# named CLIENTS, BROKERS and CONTROLLER. In a value, Kubernetes expands $(POD_NAME); write $$ for a literal $.
 settings:
   default.replication.factor: 3
   min.insync.replicas: 2
@@ -38,7 +38,7 @@ logFormat: text
 
 storage:
   size: 50Gi
-  # By default that of the cluster.
+  # Defaults to the cluster's default storage class.
   className: ""
 
 resources:
@@ -48,8 +48,8 @@ resources:
   limits:
     memory: 1Gi
 
-# A pod is ready once its replicas are in sync. An update waits so much longer before it takes the next pod; clients do
-# not wait.
+# A pod is ready once its replicas are in sync. A rolling update waits this much longer before it restarts the next
+# pod. Clients are served during that time.
 settleSeconds: 30
 # With OnDelete, a pod is updated when you delete it.
 updateStrategy: RollingUpdate
@@ -57,7 +57,7 @@ updateStrategy: RollingUpdate
 probeScheme: HTTP
 clusterDomain: cluster.local
 
-# Pods are spread over zones and machines where there are enough. With true, a pod rather waits than shares a machine.
+# Pods are spread over zones and machines if possible. If true, a pod stays pending rather than share a machine.
 onePerMachine: false
 nodeSelector: {}
 tolerations: []
@@ -67,7 +67,7 @@ priorityClassName: ""
 podLabels: {}
 podAnnotations: {}
 serviceAnnotations: {}
-# For a role of the cloud in place of keys.
+# For example, to use a cloud IAM role instead of access keys.
 serviceAccountAnnotations: {}
 
 podSecurityContext:

@@ -1,10 +1,10 @@
-{{/* Kubernetes appends 11 characters to a StatefulSet's name for a label, which may have 63. */}}
+{{/* Kubernetes appends 11 characters to a StatefulSet's name for a label, which is limited to 63. */}}
 {{- define "firn.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-firn" .Release.Name) (contains "firn" .Release.Name) -}}
 {{- $name | replace "." "-" | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* The name of a pod in front of this leads to the pod. */}}
+{{/* The DNS domain of the pods: POD.DOMAIN resolves to a pod. */}}
 {{- define "firn.domain" -}}
 {{- include "firn.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain -}}
 {{- end -}}
@@ -21,11 +21,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{- define "firn.image" -}}
-{{- $repository := required "set image.repository to where you have pushed firn's image" .Values.image.repository -}}
+{{- $repository := required "set image.repository to the repository that has firn's image" .Values.image.repository -}}
 {{- $repository }}:{{ .Values.image.tag | default .Chart.AppVersion -}}
 {{- end -}}
 
-{{/* What both containers have. */}}
+{{/* The fields that both containers share. */}}
 {{- define "firn.container" -}}
 image: {{ include "firn.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -58,7 +58,7 @@ podAntiAffinity:
 {{- end -}}
 {{- end -}}
 
-{{/* Values that are wrong together, which the schema cannot say. */}}
+{{/* Rejects combinations of values that the schema cannot check. */}}
 {{- define "firn.check" -}}
 {{- if lt (int .Values.replicas) (int .Values.voters) -}}
 {{- fail "replicas is less than voters: each voter needs a pod" -}}
@@ -70,14 +70,14 @@ podAntiAffinity:
 {{- fail "Kubernetes copies only zone and region to a pod: set rack.from=node for this rack.label" -}}
 {{- end -}}
 {{- range $name, $instead := dict
-  "node.id" "it is the number of the pod"
-  "broker.id" "it is the number of the pod"
+  "node.id" "it is the pod's ordinal"
+  "broker.id" "it is the pod's ordinal"
   "process.roles" "set voters"
   "controller.quorum.voters" "set voters"
   "controller.quorum.bootstrap.servers" "set voters"
   "firn.data.dir" "the data belongs on the pod's volume" -}}
 {{- if hasKey $.Values.settings $name -}}
-{{- fail (printf "take %s out of settings: %s" $name $instead) -}}
+{{- fail (printf "remove %s from settings: %s" $name $instead) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -88,7 +88,7 @@ podAntiAffinity:
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "firn.name" .) -}}
 {{- $ready := dig "status" "readyReplicas" 0 . | int -}}
 {{- if lt $ready (int .spec.replicas) -}}
-{{- fail (printf "only %d of %d pods are ready, and a rolling update would stop another one: wait for them, or upgrade with --set updateStrategy=OnDelete and delete the pods yourself, those that are down first" $ready (int .spec.replicas)) -}}
+{{- fail (printf "only %d of %d pods are ready, and a rolling update would stop another one: wait for them, or upgrade with --set updateStrategy=OnDelete and delete the pods yourself, starting with those that are down" $ready (int .spec.replicas)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

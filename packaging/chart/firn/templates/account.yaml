@@ -9,7 +9,7 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- if eq .Values.rack.from "node" }}
-{{- /* These two are in no namespace, and other namespaces may have a release of this name. */}}
+{{- /* These two are cluster-scoped, and other namespaces may have a release with the same name. */}}
 {{- $role := printf "%s.%s" $name .Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -5,7 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "firn.labels" . | nindent 4 }}
 spec:
-  # One, also of many: any two pods may have two of a partition's three replicas.
+  # One, even in a large cluster: any two pods may hold two of a partition's three replicas.
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "firn.selector" . | nindent 6 }}

@@ -1,4 +1,4 @@
-# Gives each pod a name.
+# Gives each pod a DNS name.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ spec:
     - {name: brokers, port: 9094, targetPort: brokers}
     - {name: http, port: 9644, targetPort: http}
 ---
-# Where clients begin: any pod that is ready.
+# The bootstrap address for clients: any pod that is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -13,7 +13,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
-  # No voter is ready before it has met the others.
+  # A voter is not ready until it has reached the others.
   podManagementPolicy: Parallel
   updateStrategy:
     type: {{ .Values.updateStrategy }}
@@ -33,9 +33,9 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
-      # A service called firn would become FIRN_PORT and other variables, which a node takes for settings.
+      # A service named firn would set FIRN_PORT and other variables, which a node would read as settings.
       enableServiceLinks: false
-      # A node gives itself a minute to hand over and to stop.
+      # A node takes up to a minute to transfer leadership and shut down.
       terminationGracePeriodSeconds: 75
       {{- with .Values.podSecurityContext }}
       securityContext: {{- toYaml . | nindent 8 }}
@@ -86,7 +86,7 @@ spec:
             {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
-            {{- /* As JSON a large number has no exponent. */}}
+            {{- /* JSON prints a large number without an exponent. */}}
             - {{ printf "--set=%s=%s" $key (ternary $value (toJson $value) (kindIs "string" $value)) | toJson }}
             {{- end }}
             {{- end }}
@@ -104,13 +104,13 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.rack.label }}']"}}
             {{- end }}
             {{- with .Values.objectStore.secret }}
-            # Named on its own, so that no pod starts without the key.
+            # Listed separately, so that a pod does not start if the key is missing.
             - name: FIRN_OBJECT_STORE
               valueFrom: {secretKeyRef: {name: {{ quote . }}, key: FIRN_OBJECT_STORE}}
             {{- end }}
             - name: FIRN_DATA_DIR
               value: /var/lib/firn
-            # All pods have the same settings. One that is not among these addresses joins as a broker.
+            # All pods have the same settings. A pod that is not in this list joins as a broker only.
             - name: FIRN_PROCESS_ROLES
               value: broker,controller
             - name: FIRN_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS
@@ -137,7 +137,7 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: brokers, containerPort: 9094}
             - {name: http, containerPort: 9644}
-          # An hour, for the other voters and for large logs. /healthz does not answer during all of a start.
+          # An hour, to wait for other voters and load large logs. /healthz is down during parts of startup.
           startupProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ .Values.probeScheme }}}
             periodSeconds: 2
