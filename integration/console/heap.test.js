@@ -26,7 +26,7 @@ journey(
     assert.equal(await producer.ended, 0);
     // Each record was either shown or counted as too fast to show.
     await page.waitForFunction((sent) => {
-      const counts = document.querySelector(".progress").textContent.match(/[\d,]+(?= found| more came)/g);
+      const counts = document.querySelector(".progress").textContent.match(/[\d,]+(?= found| more arrived)/g);
       const [found, skipped] = counts.map((text) => Number(text.replaceAll(",", "")));
       return found + skipped === sent;
     }, sent);

@@ -32,7 +32,7 @@ journey(
     await page.context().clearCookies();
     await link(page, "Groups").click();
     await logIn(page, "admin", "admin-secret");
-    await sees(page, "No group that you may see");
+    await sees(page, "There are no groups");
     await button(page, "Log out").click();
     await button(page, "Log in").waitFor();
     await page.reload();
@@ -55,7 +55,7 @@ journey(
     }
     await link(page.getByRole("banner"), "Access").click();
     await button(page, "Add user").click();
-    await fill(dialog(page), { Name: "alice", Password: "alice-secret", "Password again": "alice-secret" }, "Save");
+    await fill(dialog(page), { Name: "alice", Password: "alice-secret", "Confirm password": "alice-secret" }, "Save");
     await shows(page, "Users", "Name", ["admin super user", "alice"]);
     await examineThemes(page, "users-secured");
     await link(page.getByRole("navigation"), "ACLs").click();
@@ -68,17 +68,17 @@ journey(
     await button(dialog(page), "Remove").click();
     await shows(page, "ACLs", "Operation", ["READ"]);
     await link(page, "Check").click();
-    await fill(page, { May: "alice", Named: "news" }, "Check");
-    await shows(page, "The rule that decides", "Principal", ["User:alice"]);
+    await fill(page, { Principal: "alice", "Resource name": "news" }, "Check");
+    await shows(page, "Deciding ACL", "Principal", ["User:alice"]);
     await link(page, "Quotas").click();
     await button(page, "Set a quota").click();
     await fill(dialog(page), { User: "alice", Limit: "1048576" }, "Save");
-    await shows(page, "Quotas", "Limit on each broker", ["1 MiB/s"]);
+    await shows(page, "Quotas", "Limit per broker", ["1 MiB/s"]);
     await button(page, "Log out").click();
 
     await page.goto("#/");
     await logIn(page, "alice", "alice-secret");
-    await sees(page.getByRole("alert"), "User:alice may not");
+    await sees(page.getByRole("alert"), "User:alice is not authorized");
     await link(page, "topics").click();
     await shows(page, "Topics", "Name", ["news"]);
     await link(page, "news").click();

@@ -53,7 +53,7 @@ journey("CN04 the newest messages come first, and more on demand", shop, async (
   await field(page, "Hex").check();
   await sees(dialog(page), /^000000 {2}7b 22 6f/);
   await field(page, "Auto").check();
-  await link(page, "All with this key").click();
+  await link(page, "Find this key").click();
   await offsets(page, range(119, 12, -10));
 });
 
@@ -67,7 +67,7 @@ journey("CN07 a search begins at an offset or a time, and its address means the 
 
   await field(page, "Time").check();
   await fill(page, { From: "soon" }, "Search");
-  await sees(page.getByRole("alert"), "“soon” is not understood as a time");
+  await sees(page.getByRole("alert"), "“soon” is not a valid time");
   await fill(page, { From: "2026-03-01 12:30", Until: "12:33" }, "Search");
   await shows(
     page,
@@ -103,7 +103,7 @@ journey(
     assert.equal((await downloaded(page, "Download all")).toString().trim().split("\n").length, 2);
 
     await button(page, "Replay").click();
-    await fill(dialog(page), { "To topic": "copies" }, "Preview");
+    await fill(dialog(page), { "Destination topic": "copies" }, "Preview");
     await button(page, "Copy 2 records").waitFor();
     assert.equal(await broker.firn("consume copies"), "");
     await button(page, "Copy 2 records").click();
@@ -126,7 +126,7 @@ journey("a long search shows its progress, stops and goes on", slow, async (page
   for (const stop of [() => button(page, "Stop").click(), () => page.keyboard.press("Escape")]) {
     await Promise.all([page.waitForEvent("requestfailed"), stop()]);
     await sees(page, "Stopped: 1 found");
-    await Promise.all([page.waitForResponse(/cursor=/), button(page, "Go on").click()]);
+    await Promise.all([page.waitForResponse(/cursor=/), button(page, "Continue").click()]);
   }
   await offsets(page, [3]);
 });
@@ -142,7 +142,7 @@ journey("a live search shows what is produced, here or elsewhere", shop, async (
   await fill(dialog(page), { Key: "k", Value: "three", Headers: "from=console" });
   await examineThemes(page, "produce");
   await button(page, "Send").click();
-  await sees(page, "The message is at offset 3 of partition 0.");
+  await sees(page, "Produced the message at offset 3 of partition 0.");
   await offsets(page, [3, 2, 1]);
   await open(page, 3);
   await shows(page, "Headers", "Value", ["console"]);

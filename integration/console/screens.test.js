@@ -44,23 +44,23 @@ const shop = lazily(async () => {
 
 /** screens are the addresses of all screens, each with words that it has once its data is there. */
 const screens = {
-  overview: ["#/", "As a table"],
+  overview: ["#/", "Show as table"],
   topics: ["#/topics", "customers"],
   messages: ["#/topics/orders?start=time&time=-6h", /Done: \d found/],
-  partitions: ["#/topics/orders/partitions", "Local start"],
-  "topic-groups": ["#/topics/orders/groups", "Lag in time"],
+  partitions: ["#/topics/orders/partitions", "Local start offset"],
+  "topic-groups": ["#/topics/orders/groups", "Lag (time)"],
   settings: ["#/topics/orders/settings?search=retention", "retention.bytes"],
-  "topic-access": ["#/topics/orders/access", "No ACL touches this topic."],
+  "topic-access": ["#/topics/orders/access", "No ACLs apply to this topic."],
   groups: ["#/groups", "billing"],
-  group: ["#/groups/billing", "No consumer is in the group"],
-  history: ["#/history", "What lies where"],
-  "topic-history": ["#/history/orders", "What a shorter retention would save"],
+  group: ["#/groups/billing", "The group has no active members"],
+  history: ["#/history", "Data location"],
+  "topic-history": ["#/history/orders", "Savings from a shorter retention"],
   restore: ["#/restore", "Checkpoints in the bucket"],
   users: ["#/access", "There are no users."],
-  acls: ["#/access/acls", "No ACL is in force"],
-  check: ["#/access/check", "Named"],
+  acls: ["#/access/acls", "ACLs are not enforced"],
+  check: ["#/access/check", "Resource name"],
   quotas: ["#/access/quotas", "10 MiB/s"],
-  denials: ["#/access/denials", "Nothing was refused lately."],
+  denials: ["#/access/denials", "No requests were denied recently."],
 };
 
 async function visitAll(page, visit) {
@@ -80,7 +80,7 @@ journey("a topic is found by a part of its name, and lists are sorted", shop, as
   await field(page, "Find a topic").fill("PAY");
   await shows(page, "Topics", "Name", ["payments compacted", "payments-old compacted"]);
   await field(page, "Find a topic").fill("offsets");
-  await sees(page, "Nothing here fits “offsets”.");
+  await sees(page, "No results for “offsets”.");
   await field(page, "Show internal topics (1)").check();
   await link(page, "__consumer_offsets").click();
   await sees(page.getByRole("table"), "62 69 6c 6c 69 6e 67"); // billing
@@ -95,7 +95,7 @@ journey(
     await button(page, "Create topic").click();
     await fill(dialog(page), { Name: "no spaces" }, "Create");
     await dialog(page).getByRole("alert").waitFor();
-    await field(page, "Keep records for ever").check();
+    await field(page, "Keep records forever").check();
     await examineThemes(page, "create");
     await fill(dialog(page), { Name: "returns", Partitions: "3" }, "Create");
     await sees(page, "This topic has no messages.");
@@ -111,12 +111,12 @@ journey(
     await sees(page.getByRole("table"), "172800000 2 d");
 
     await button(page, "Delete").click();
-    await sees(dialog(page), "No group reads it at the moment.");
-    await field(page, "Type the name of the topic").fill("return");
+    await sees(dialog(page), "No active group consumes this topic.");
+    await field(page, "Type the topic name to confirm").fill("return");
     await page.keyboard.press("Enter");
     await examineThemes(page, "delete");
     assert.match(await broker.firn("topic list"), /returns/);
-    await fill(dialog(page), { "Type the name of the topic": "returns" }, "Delete topic");
+    await fill(dialog(page), { "Type the topic name to confirm": "returns" }, "Delete topic");
     await link(page, "customers").waitFor();
     assert.doesNotMatch(await broker.firn("topic list"), /returns/);
   },
@@ -129,25 +129,25 @@ journey(
   async (page) => {
     await page.goto("#/groups");
     await link(page, "audit/eu%20#1").click();
-    await shows(page, "Partitions", "Lag in records", [98, 98, 0]);
-    assert.match((await column(page, "Partitions", "Lag in time")).join(), /^8\.\d d,8\.\d d,0 s$/);
+    await shows(page, "Partitions", "Lag (records)", [98, 98, 0]);
+    assert.match((await column(page, "Partitions", "Lag (time)")).join(), /^8\.\d d,8\.\d d,0 s$/);
     await button(page, "Reset offsets").click();
     await button(page, "Preview").click();
-    await shows(page, "What the reset would do", "Effect", Array(3).fill("reads 2 again"));
-    await field(page, "Go to").selectOption("time");
-    await field(page, "In").selectOption("orders");
+    await shows(page, "Reset preview", "Effect", Array(3).fill("rewinds 2"));
+    await field(page, "Reset to").selectOption("time");
+    await field(page, "Topic").selectOption("orders");
     await fill(dialog(page), { Time: "-20h30m" }, "Preview");
-    await shows(page, "What the reset would do", "Effect", ["skips 88", "skips 88"]);
+    await shows(page, "Reset preview", "Effect", ["skips 88", "skips 88"]);
     await examineThemes(page, "reset");
     assert.match(await page.locator("main > section table").innerText(), /\b98\b/, "the preview has moved the group");
     await button(page, "Reset 2 partitions").click();
     await shows(page, "Partitions", "Committed", [90, 90, 2]);
 
     await button(page, "Delete offsets").click();
-    await fill(dialog(page), { "Type the name of the topic": "orders" }, "Delete offsets");
+    await fill(dialog(page), { "Type the topic name to confirm": "orders" }, "Delete offsets");
     await shows(page, "Partitions", "Topic", ["payments"]);
     await button(page, "Delete").click();
-    await fill(dialog(page), { "Type the name of the group": "audit/eu%20#1" }, "Delete group");
+    await fill(dialog(page), { "Type the group name to confirm": "audit/eu%20#1" }, "Delete group");
     await shows(page, "Groups", "Name", ["billing"]);
   },
   { refusals: /404/ },
@@ -160,11 +160,11 @@ journey(
     const consumer = broker.begin("consume payments --group billing --commit none --follow");
     await page.goto("#/groups/billing");
     await shows(page, "Members", "Partitions", [1]);
-    await shows(page, "Partitions", "Read by", ["nobody", "nobody", "firn at 127.0.0.1"]);
+    await shows(page, "Partitions", "Consumer", ["unassigned", "unassigned", "firn at 127.0.0.1"]);
     await examineThemes(page, "members");
     await button(page, "Delete offsets").click();
     await field(page, "Topic").selectOption("payments");
-    await fill(dialog(page), { "Type the name of the topic": "payments" }, "Delete offsets");
+    await fill(dialog(page), { "Type the topic name to confirm": "payments" }, "Delete offsets");
     await sees(dialog(page).getByRole("alert"), "GROUP_SUBSCRIBED_TO_TOPIC");
     consumer.kill("SIGINT");
     await consumer.ended;
@@ -177,21 +177,21 @@ journey("history is sealed, priced, verified and pinned, and a restore is forese
   await link(page, "orders").click();
   await button(page, "Seal now").click();
   await button(page, "Seal").click();
-  await page.getByRole("img", { name: /in both from/ }).waitFor();
+  await page.getByRole("img", { name: /remote and local from/ }).waitFor();
   await sees(page, "< 0.01 USD");
   await button(page, "Pin").click();
   await button(dialog(page), "Pin").click();
   await button(page, "End").click();
   await button(page, "End the pin").click();
-  await sees(page, "The pin has ended.");
+  await sees(page, "Ended the pin.");
   await button(page, "Verify").click();
   await button(dialog(page), "Verify").click();
-  await sees(page, "The verification has begun.");
+  await sees(page, "Started the verification.");
   await page.goto("#/history");
-  await sees(page, /2 of 2 partitions, nothing wrong/);
+  await sees(page, /2 of 2 partitions, no problems/);
   await link(page, "Restore").click();
   await sees(page, /^firn restore /);
-  await sees(page, "comes back empty: not tiered");
+  await sees(page, "restored empty: not tiered");
 });
 
 journey("each screen is accessible in the light and in the dark, which follow the system", shop, async (page) => {
@@ -257,9 +257,9 @@ journey(
     await page.goto("#/topics/%E0nothing");
     await sees(page.getByRole("alert"), "nothing");
     await link(page.getByRole("navigation"), "Topics").click();
-    await sees(page, "There is no topic that you may see.");
+    await sees(page, "There are no topics that you are authorized to view.");
     await broker.stop();
-    await sees(page.getByRole("alert"), /The broker does not answer.*What follows is from before/);
+    await sees(page.getByRole("alert"), /The broker is not responding.*The data below may be out of date/);
   },
   { refusals: /40[04]|ERR_CONNECTION|ERR_EMPTY/ },
 );

@@ -20,7 +20,7 @@ const typingMs = 120;
 
 type Options = { body?: unknown; signal?: AbortSignal };
 
-const unreachable = "The broker does not answer. Check that it runs, and that this machine reaches it.";
+const unreachable = "The broker is not responding. Check that it is running and reachable from this machine.";
 
 /** link makes a path of the API relative to the page, which a proxy may serve below a folder. */
 export const link = (path: string) => `.${path}`;
@@ -39,7 +39,7 @@ async function send(method: string, path: string, { body, signal }: Options): Pr
   if (answer.ok) return answer;
   if (answer.status === 401 && path !== PathSession) await askWhoCalls();
   const said = await answer.json().catch(() => undefined);
-  const text = said?.error ?? `The answer is ${answer.status} ${answer.statusText}, perhaps from a proxy.`;
+  const text = said?.error ?? `Unexpected response ${answer.status} ${answer.statusText}, possibly from a proxy.`;
   throw new Error(text, { cause: answer.status });
 }
 
@@ -62,7 +62,7 @@ export async function* lines<T extends { end?: string; error?: string }>(
     const { value } = await reader.read().catch(() => ({ value: undefined }));
     options.signal?.throwIfAborted();
     if (value === undefined && ended) return;
-    if (value === undefined) throw new Error("The connection to the broker broke off.");
+    if (value === undefined) throw new Error("The connection to the broker was lost.");
     const complete = value.split("\n");
     complete[0] = rest + complete[0];
     rest = complete.pop()!;

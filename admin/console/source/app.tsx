@@ -4,7 +4,7 @@ import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "
 import { askWhoCalls, call, reason, revision, session } from "./api";
 import { opened } from "./parts/dialog";
 import { Choice } from "./parts/form";
-import { Empty, Loaded, Note, Screen, tell, told } from "./parts/screen";
+import { Empty, Loaded, Note, Screen, tell, titles, told } from "./parts/screen";
 import { Prose, utc } from "./parts/text";
 import { href, route } from "./route";
 import { Access } from "./screens/access";
@@ -25,12 +25,10 @@ import "./style/table.css";
 import "./style/parts.css";
 import "./style/screens.css";
 
-const screens = ["Overview", "Topics", "Groups", "History", "Restore", "Access"];
-
 function Chosen() {
   const [screen = "overview", name, tab] = route.value.path;
   const [error] = useErrorBoundary((cause) => console.error(cause));
-  if (error) return <Note tone="bad">This screen has failed: {reason(error)}. Reload the page.</Note>;
+  if (error) return <Note tone="bad">This screen failed: {reason(error)}. Reload the page.</Note>;
   switch (screen) {
     case "overview":
       return <Overview />;
@@ -46,9 +44,9 @@ function Chosen() {
       return <Access tab={name} />;
   }
   return (
-    <Screen title="No such screen">
+    <Screen title="Page not found">
       <Empty>
-        Check the address, or begin at the <a href="#/">overview</a>.
+        Check the address, or go to the <a href="#/">overview</a>.
       </Empty>
     </Screen>
   );
@@ -71,13 +69,11 @@ function Bar({ inside }: { inside: boolean }) {
       </a>
       {inside && (
         <nav aria-label="Screens">
-          {screens
-            .map((name) => name.toLowerCase())
-            .map((part, i) => (
-              <a href={href(i ? [part] : [])} aria-current={part === chosen ? "page" : undefined}>
-                {screens[i]}
-              </a>
-            ))}
+          {Object.entries(titles).map(([part, title], i) => (
+            <a href={href(i ? [part] : [])} aria-current={part === chosen ? "page" : undefined}>
+              {title}
+            </a>
+          ))}
         </nav>
       )}
       <div class="buttons">
@@ -88,7 +84,7 @@ function Bar({ inside }: { inside: boolean }) {
           </button>
         )}
         <Choice
-          label="Zone of times"
+          label="Time zone"
           options={{ local: "Local", utc: "UTC" }}
           value={utc.value ? "utc" : "local"}
           onValue={(zone) => (utc.value = zone === "utc")}
@@ -126,7 +122,7 @@ function Console() {
   return (
     <>
       <button class="skip" onClick={() => main.current!.focus()}>
-        Skip to the content
+        Skip to content
       </button>
       <Bar inside={who?.needs_login === false} />
       <main ref={main} tabIndex={-1}>

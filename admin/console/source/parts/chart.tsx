@@ -58,7 +58,7 @@ function options({ series, format, base = 1000 }: Props, box: HTMLElement): uPlo
     ],
     // While nothing is pointed at, the legend has the last values.
     series: [
-      { label: "At", value: (plot, at) => time(at ?? plot.data[0].at(-1) ?? -1, utc.value, "clock") },
+      { label: "Time", value: (plot, at) => time(at ?? plot.data[0].at(-1) ?? -1, utc.value, "clock") },
       ...Object.keys(series).map((label, i): uPlot.Series => ({
         label,
         width: 2,
@@ -90,9 +90,9 @@ export function Chart(props: Props) {
   return (
     <figure class="card chart">
       <figcaption>{title}</figcaption>
-      <div ref={box} role="img" aria-label={`${title}: a chart, whose table follows`} />
+      <div ref={box} role="img" aria-label={`${title}: chart, followed by its data as a table`} />
       <details onToggle={(event) => setTabled(event.currentTarget.open)}>
-        <summary>As a table</summary>
+        <summary>Show as table</summary>
         {tabled && (
           <Table
             label={title}

@@ -116,7 +116,7 @@ export function DeleteDialog({ noun, path, name, then, children }: DeleteProps) 
       act={act}
     >
       {children}
-      <Field label={`Type the name of the ${noun}`} name="confirm" value={typed} onValue={setTyped} />
+      <Field label={`Type the ${noun} name to confirm`} name="confirm" value={typed} onValue={setTyped} />
     </FormDialog>
   );
 }

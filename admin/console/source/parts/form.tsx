@@ -97,7 +97,7 @@ export function pairs(text: string | undefined, what: string): [string, string][
     .filter((line) => line.trim())
     .map((line) => {
       const at = line.indexOf("=");
-      if (at < 1) throw new Error(`Write each ${what} as NAME=VALUE in a line of its own: “${line}” is not.`);
+      if (at < 1) throw new Error(`Invalid ${what} “${line}”: enter one NAME=VALUE per line.`);
       return [line.slice(0, at).trim(), line.slice(at + 1)];
     });
 }

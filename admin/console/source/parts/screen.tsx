@@ -9,17 +9,27 @@ import { Prose, type Tone } from "./text";
 
 type Children = { children?: ComponentChildren };
 
-type ScreenProps = Children & { title: string; within?: string; actions?: ComponentChildren };
+/** titles are those of the main screens, by their part of the address. */
+export const titles = {
+  overview: "Overview",
+  topics: "Topics",
+  groups: "Groups",
+  history: "Tiered storage",
+  restore: "Restore",
+  access: "Access",
+};
 
-/** Screen has a heading; within is the title of the list that it belongs to. */
+type ScreenProps = Children & { title: string; within?: keyof typeof titles; actions?: ComponentChildren };
+
+/** Screen has a heading; within is the list that it belongs to. */
 export function Screen({ title, within, actions, children }: ScreenProps) {
   useEffect(() => void (document.title = `${title} · firn`), [title]);
   return (
     <>
       <div class="heading">
         {within && (
-          <a class="within" href={href([within.toLowerCase()])}>
-            {within}
+          <a class="within" href={href([within])}>
+            {titles[within]}
           </a>
         )}
         <h1>{title}</h1>
@@ -45,7 +55,7 @@ export function Section({ title, actions, children }: Children & { title: string
 /** Tabs are links below a path. The first is the path itself. */
 export function Tabs({ path, names, chosen }: { path: string[]; names: string[]; chosen: string }) {
   return (
-    <nav class="tabs" aria-label="Parts of this screen">
+    <nav class="tabs" aria-label="Tabs">
       {names.map((name, i) => (
         <a href={href(i ? [...path, name.toLowerCase()] : path)} aria-current={name === chosen ? "page" : undefined}>
           {name}
@@ -83,7 +93,7 @@ export function Loaded<T extends object>({
     <>
       {error && (
         <Note tone="bad">
-          <Prose text={error} /> {data && "What follows is from before. "}
+          <Prose text={error} /> {data && "The data below may be out of date. "}
           <button class="link" onClick={() => revision.value++}>
             Try again
           </button>
@@ -91,7 +101,7 @@ export function Loaded<T extends object>({
       )}
       {silent.length > 0 && (
         <Note tone="warning">
-          No answer from broker {silent.join(", ")}, so a part is missing here. The <a href="#/">overview</a> says more.
+          No response from broker {silent.join(", ")}, so this data is incomplete. See the <a href="#/">overview</a>.
         </Note>
       )}
       {data
@@ -138,7 +148,7 @@ export function Act({ may, kind, label, onClick, children }: ActProps) {
         {children}
       </button>
       <span class="why" role="tooltip" id={hint}>
-        <Prose text={may.why ?? "You may not do this."} />
+        <Prose text={may.why ?? "You are not authorized to do this."} />
       </span>
     </span>
   );

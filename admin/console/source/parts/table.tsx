@@ -37,7 +37,7 @@ export function listQuery(): Query {
 export function Table<T>({ label, rows, columns, empty, page, pageName = "page" }: TableProps<T>) {
   const [wanted, setWanted] = useState(1);
   const search = route.value.query.search;
-  if (rows.length === 0) return <Empty>{search ? `Nothing here fits “${search}”.` : empty}</Empty>;
+  if (rows.length === 0) return <Empty>{search ? `No results for “${search}”.` : empty}</Empty>;
   const number = Math.min(wanted, Math.ceil(rows.length / pageSize));
   const shown = page ? rows : rows.slice((number - 1) * pageSize, number * pageSize);
   const used = columns.filter((column) => column !== false);

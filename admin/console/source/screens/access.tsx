@@ -27,7 +27,7 @@ function Users() {
   const asked = useDocument<view.Users>(address(view.PathUsers, [], listQuery()));
   const remove = (name: string) => (
     <DeleteDialog noun="user" path={view.PathUsers} name={name}>
-      <p>The user cannot log in any more. Its ACLs and quotas stay.</p>
+      <p>The user will no longer be able to authenticate. Its ACLs and quotas remain.</p>
     </DeleteDialog>
   );
   const buttons = (user: view.User, may: view.Action) =>
@@ -56,7 +56,7 @@ function Users() {
             label="Users"
             rows={users}
             page={page}
-            empty="There are no users. One that you add can log in on listeners with SASL."
+            empty="There are no users. Users that you add can authenticate on SASL listeners."
             columns={[
               {
                 head: "Name",
@@ -68,7 +68,7 @@ function Users() {
               },
               { head: "Mechanisms", cell: (u) => u.mechanisms.join(", ") },
               {
-                head: "Rights",
+                head: "Permissions",
                 cell: (u) => <a href={href(["access", "acls"], { principal: `User:${u.name}` })}>ACLs</a>,
               },
               { head: "Change", kind: "buttons", cell: (u) => buttons(u, alter) },
@@ -83,7 +83,7 @@ function Users() {
 /** Password adds a user, or gives one a new password for the mechanisms that it has. */
 function Password({ user }: { user?: view.User }) {
   const act = ({ name = user?.name ?? "", password = "", again }: Values) => {
-    if (password !== again) throw new Error("The two passwords differ.");
+    if (password !== again) throw new Error("The passwords do not match.");
     const body: view.UserChange = {
       password,
       mechanisms: user?.mechanisms.filter((known) => known.startsWith("SCRAM")),
@@ -93,10 +93,10 @@ function Password({ user }: { user?: view.User }) {
   return (
     <FormDialog title={user ? `New password for ${visible(user.name)}` : "Add a user"} submit="Save" act={act}>
       {!user && (
-        <Field label="Name" name="name" required hint="If there is a user of this name, it gets the new password." />
+        <Field label="Name" name="name" required hint="If this user already exists, its password is replaced." />
       )}
       <Field label="Password" name="password" secret required autocomplete="new-password" />
-      <Field label="Password again" name="again" secret required autocomplete="new-password" />
+      <Field label="Confirm password" name="again" secret required autocomplete="new-password" />
     </FormDialog>
   );
 }
@@ -134,11 +134,11 @@ function Quotas() {
             label="Quotas"
             rows={quotas}
             page={page}
-            empty="There are no quotas: each client takes what it can."
+            empty="There are no quotas: clients are not throttled."
             columns={[
-              { head: "For", cell: ({ quota }) => holder(quota) },
+              { head: "Entity", cell: ({ quota }) => holder(quota) },
               { head: "Quota", cell: ({ quota }) => quota.key },
-              { head: "Limit on each broker", kind: "number", cell: ({ quota }) => amount(quota.key, quota.value) },
+              { head: "Limit per broker", kind: "number", cell: ({ quota }) => amount(quota.key, quota.value) },
               {
                 head: "Used",
                 kind: "number",
@@ -168,7 +168,7 @@ function Quotas() {
 function SetQuota({ quota }: { quota?: view.Quota }) {
   const act = ({ user, client_id, ip, key = "", value = "" }: Values) => {
     if (!(Number(value) >= 0) || !value.trim())
-      throw new Error(`The limit is a number, such as 1048576, not “${value}”.`);
+      throw new Error(`The limit must be a number, such as 1048576, not “${value}”.`);
     const body: view.Quota = { ...(quota ?? { user, client_id, ip, key }), value: Number(value) };
     return call<view.Done>("PUT", view.PathQuotas, { body });
   };
@@ -179,10 +179,11 @@ function SetQuota({ quota }: { quota?: view.Quota }) {
           <div class="row">
             <Field label="User" name="user" />
             <Field label="Client id" name="client_id" />
-            <Field label="Address" name="ip" />
+            <Field label="IP address" name="ip" />
           </div>
           <p class="soft">
-            A user, a client id, both, or an address. <code>{"<default>"}</code> is each that has no quota of its own.
+            Enter a user, a client id, both, or an IP address. <code>{"<default>"}</code> applies to each one that has
+            no quota of its own.
           </p>
           <Field label="Quota" name="key" options={quotaKeys} />
         </>
@@ -192,7 +193,7 @@ function SetQuota({ quota }: { quota?: view.Quota }) {
         name="value"
         required
         value={quota && String(quota.value)}
-        hint="A second, on each broker. 0 removes the quota."
+        hint="Per second and per broker. 0 removes the quota."
       />
     </FormDialog>
   );
@@ -204,13 +205,13 @@ function Denials() {
     <Loaded asked={asked}>
       {({ denials }) => (
         <Table
-          label="Latest denials"
+          label="Recent denials"
           rows={denials}
-          empty="Nothing was refused lately."
+          empty="No requests were denied recently."
           columns={[
-            { head: "Last", cell: (d) => <Time at={d.at} /> },
+            { head: "Last seen", cell: (d) => <Time at={d.at} /> },
             {
-              head: "Who",
+              head: "Principal",
               cell: (d) => (
                 <>
                   {visible(d.principal)}
@@ -220,7 +221,7 @@ function Denials() {
               ),
             },
             {
-              head: "Wanted",
+              head: "Operation",
               cell: (d) => (
                 <>
                   {d.operation} on {d.resource_type} {visible(d.resource)}
@@ -231,8 +232,8 @@ function Denials() {
                 </>
               ),
             },
-            { head: "Times", kind: "number", cell: (d) => count(d.times) },
-            { head: "Why not", kind: "prose", cell: (d) => <Prose text={d.reason} /> },
+            { head: "Count", kind: "number", cell: (d) => count(d.times) },
+            { head: "Reason", kind: "prose", cell: (d) => <Prose text={d.reason} /> },
           ]}
         />
       )}

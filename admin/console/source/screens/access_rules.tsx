@@ -32,7 +32,7 @@ export const aclColumns: Column<view.ACL>[] = [
   },
   { head: "Operation", cell: (acl) => acl.operation },
   { head: "Resource", cell: resourceOf },
-  { head: "From host", cell: (acl) => acl.host },
+  { head: "Host", cell: (acl) => acl.host },
 ];
 
 /** principalOf takes a bare name for a user's. */
@@ -49,21 +49,21 @@ export function ACLs() {
       danger
       act={() => call<view.Done>("DELETE", view.PathACLs, { body: { acls: [acl] } })}
     >
-      <Table label="The ACL" rows={[acl]} columns={aclColumns} />
+      <Table label="ACL to remove" rows={[acl]} columns={aclColumns} />
     </FormDialog>
   );
   return (
     <>
       <Search label="Find an ACL">
         <Choice
-          label="Order"
+          label="Sort order"
           options={{ "": "By principal", resource: "By resource" }}
           value={sort ?? ""}
           onValue={(by) => go(here({ sort: by, page: undefined }), "replaceState")}
         />
         {principal && (
           <span>
-            Of {visible(principal)} only. <a href={here({ principal: undefined })}>Show all</a>
+            Showing only {visible(principal)}. <a href={here({ principal: undefined })}>Show all</a>
           </span>
         )}
         {asked.data && (
@@ -77,7 +77,8 @@ export function ACLs() {
           <>
             {!authorizer && (
               <Note tone="warning">
-                No ACL is in force: all may do everything. <code>authorizer.class.name</code> turns them on.
+                ACLs are not enforced, so all operations are allowed. Set <code>authorizer.class.name</code> to enable
+                them.
               </Note>
             )}
             <Table
@@ -98,7 +99,9 @@ export function ACLs() {
                 },
               ]}
             />
-            {super_users.length > 0 && <p class="soft">No ACL binds the super users: {super_users.join(", ")}.</p>}
+            {super_users.length > 0 && (
+              <p class="soft">ACLs do not apply to the super users: {super_users.join(", ")}.</p>
+            )}
           </>
         )}
       </Loaded>
@@ -123,7 +126,7 @@ function NewACL({ principal }: { principal?: string }) {
           resource: form.resource ?? "",
         })),
     };
-    if (body.acls.length === 0) throw new Error("Tick at least one operation.");
+    if (body.acls.length === 0) throw new Error("Select at least one operation.");
     return call<view.Done>("POST", view.PathACLs, { body });
   };
   return (
@@ -131,18 +134,18 @@ function NewACL({ principal }: { principal?: string }) {
       <div class="row">
         <Field label="Principal" name="principal" required value={principal} placeholder="User:alice" />
         <Field label="Permission" name="permission" options={["ALLOW", "DENY"]} />
-        <Field label="From host" name="host" placeholder="any" />
+        <Field label="Host" name="host" placeholder="any" />
       </div>
       <div class="row">
-        <Field label="Type of resource" name="type" options={Object.keys(operations)} value={type} onValue={setType} />
+        <Field label="Resource type" name="type" options={Object.keys(operations)} value={type} onValue={setType} />
         {type !== "CLUSTER" && <Field label="Resource" name="resource" required placeholder="a name, or *" />}
         {type !== "CLUSTER" && (
           <Field
-            label="Which is"
+            label="Pattern type"
             name="pattern"
             options={[
-              ["LITERAL", "the whole name"],
-              ["PREFIXED", "a prefix"],
+              ["LITERAL", "literal"],
+              ["PREFIXED", "prefixed"],
             ]}
           />
         )}
@@ -169,11 +172,17 @@ export function MayThey() {
         onInput={() => setQuestion(undefined)}
         onSubmit={(event) => (event.preventDefault(), ask(valuesOf(event.currentTarget)))}
       >
-        <Field label="May" name="principal" required placeholder="User:alice" search />
-        <Field label="Do" name="operation" options={operations[type]} />
-        <Field label="On" name="resource_type" options={Object.keys(operations)} value={type} onValue={setType} />
-        {type !== "CLUSTER" && <Field label="Named" name="resource" required />}
-        <Field label="From host" name="host" placeholder="optional" />
+        <Field label="Principal" name="principal" required placeholder="User:alice" search />
+        <Field label="Operation" name="operation" options={operations[type]} />
+        <Field
+          label="Resource type"
+          name="resource_type"
+          options={Object.keys(operations)}
+          value={type}
+          onValue={setType}
+        />
+        {type !== "CLUSTER" && <Field label="Resource name" name="resource" required />}
+        <Field label="Host" name="host" placeholder="optional" />
         <button class="primary">Check</button>
       </form>
       <div aria-live="polite">{question && <Decision question={question} />}</div>
@@ -188,9 +197,9 @@ function Decision({ question }: { question: Values }) {
       {({ allowed, reason, rule }) => (
         <>
           <Note tone={allowed ? "good" : "warning"}>
-            <strong>{allowed ? "Yes." : "No."}</strong> <Prose text={reason} />
+            <strong>{allowed ? "Allowed." : "Denied."}</strong> <Prose text={reason} />
           </Note>
-          {rule && <Table label="The rule that decides" rows={[rule]} columns={aclColumns} />}
+          {rule && <Table label="Deciding ACL" rows={[rule]} columns={aclColumns} />}
         </>
       )}
     </Loaded>

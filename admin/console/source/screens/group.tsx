@@ -18,8 +18,8 @@ export function Group({ name }: { name: string }) {
   const remove = (
     <DeleteDialog noun="group" path={view.PathGroups} name={name} then="#/groups">
       <p>
-        Its offsets in {counted(topics.length, "topic")} are lost. Consumers that come back begin where their{" "}
-        <code>auto.offset.reset</code> says.
+        Deletes the group's committed offsets for {counted(topics.length, "topic")}. Consumers that rejoin start
+        according to their <code>auto.offset.reset</code>.
       </p>
     </DeleteDialog>
   );
@@ -39,7 +39,7 @@ export function Group({ name }: { name: string }) {
     </>
   );
   return (
-    <Screen title={visible(name)} within="Groups" actions={actions}>
+    <Screen title={visible(name)} within="groups" actions={actions}>
       <Loaded asked={asked}>{(group) => <Details group={group} />}</Loaded>
     </Screen>
   );
@@ -55,8 +55,8 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
       <Facts
         facts={{
           State: <State state={summary.state} />,
-          "Lag in records": count(summary.lag),
-          "Lag in time": duration(1000 * summary.lag_seconds),
+          "Lag (records)": count(summary.lag),
+          "Lag (time)": duration(1000 * summary.lag_seconds),
           Members: count(summary.members),
           Coordinator: `broker ${coordinator}`,
         }}
@@ -65,7 +65,7 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
         <Table
           label="Partitions"
           rows={partitions}
-          empty="The group has committed no offset, and nothing is assigned to it."
+          empty="The group has no committed offsets and no assigned partitions."
           columns={[
             { head: "Topic", cell: (p) => <TopicLink name={p.topic} /> },
             { head: "Partition", kind: "number", cell: (p) => p.partition },
@@ -76,14 +76,14 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
                 Number(p.committed) < 0 ? (
                   unknown
                 ) : (
-                  <a href={next(p)} title="The messages that it reads next">
+                  <a href={next(p)} title="Show the next messages that the group will consume">
                     {p.committed}
                   </a>
                 ),
             },
-            { head: "End", kind: "number", cell: (p) => offset(p.end) },
+            { head: "End offset", kind: "number", cell: (p) => offset(p.end) },
             {
-              head: "Lag in records",
+              head: "Lag (records)",
               kind: "number",
               cell: (p) => (
                 <>
@@ -92,11 +92,11 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
               ),
             },
             {
-              head: "Lag in time",
+              head: "Lag (time)",
               kind: "number",
               cell: (p) => `${p.at_least ? "≥ " : ""}${duration(1000 * p.lag_seconds)}`,
             },
-            { head: "Read by", cell: (p) => clients.get(p.member) ?? <span class="soft">nobody</span> },
+            { head: "Consumer", cell: (p) => clients.get(p.member) ?? <span class="soft">unassigned</span> },
           ]}
         />
       </Section>
@@ -111,7 +111,7 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
         <Table
           label="Members"
           rows={members}
-          empty="No consumer is in the group at the moment."
+          empty="The group has no active members."
           columns={[
             { head: "Client", cell: (m) => visible(m.client_id) },
             { head: "Host", cell: (m) => m.host },
@@ -127,12 +127,12 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
 
 /** targets are where a group can go: the words for it, and the field that says more. */
 const targets: Record<string, { words: string; label?: string; hint?: string }> = {
-  start: { words: "The start: read all again" },
-  end: { words: "The end: skip all" },
+  start: { words: "Earliest: consume everything again" },
+  end: { words: "Latest: skip everything" },
   time: { words: "A time", label: "Time", hint: examples },
   offset: { words: "An offset", label: "Offset" },
-  shift: { words: "Back or on by some records", label: "Records", hint: "-100 goes back, 100 skips." },
-  group: { words: "Where another group stands", label: "Group" },
+  shift: { words: "Shift by a number of records", label: "Records", hint: "-100 rewinds, 100 skips ahead." },
+  group: { words: "Another group's offsets", label: "Group" },
 };
 
 function resetQuery({ target, detail = "", topic, partitions }: Values): Query {
@@ -140,7 +140,7 @@ function resetQuery({ target, detail = "", topic, partitions }: Values): Query {
   if (target === "shift" || target === "group") return { ...where, [target]: detail };
   if (target !== "time") return { ...where, to: target === "offset" ? detail : target };
   const at = parseWhen(detail, { now: Date.now(), utc: utc.value });
-  if (at === undefined) throw new Error(`“${detail}” is not understood as a time. Write it like ${examples}.`);
+  if (at === undefined) throw new Error(`“${detail}” is not a valid time. Examples: ${examples}.`);
   return { ...where, to: `@${at}` };
 }
 
@@ -167,7 +167,7 @@ function Reset({ name, topics }: { name: string; topics: string[] }) {
     >
       <div class="row">
         <Field
-          label="Go to"
+          label="Reset to"
           name="target"
           value={target}
           onValue={setTarget}
@@ -176,7 +176,13 @@ function Reset({ name, topics }: { name: string; topics: string[] }) {
         {label && <Field key={target} label={label} name="detail" hint={hint} digits={target === "offset"} required />}
       </div>
       <div class="row">
-        <Field label="In" name="topic" value={topic} onValue={setTopic} options={[["", "All its topics"], ...topics]} />
+        <Field
+          label="Topic"
+          name="topic"
+          value={topic}
+          onValue={setTopic}
+          options={[["", "All of the group's topics"], ...topics]}
+        />
         {topic && <Field label="Partitions" name="partitions" placeholder="all, or 0,1,2" />}
       </div>
       {plan && !plan.reset.allowed && (
@@ -192,24 +198,24 @@ function Reset({ name, topics }: { name: string; topics: string[] }) {
 function Plan({ partitions }: { partitions: view.PlannedOffset[] }) {
   const effect = ({ committed, offset }: view.PlannedOffset) => {
     const moved = BigInt(offset) - BigInt(committed);
-    if (Number(committed) < 0) return "begins there";
+    if (Number(committed) < 0) return "starts there";
     return moved === 0n
-      ? "stays"
+      ? "unchanged"
       : moved < 0n
-        ? `reads ${count(String(-moved))} again`
+        ? `rewinds ${count(String(-moved))}`
         : `skips ${count(String(moved))}`;
   };
   return (
     <Table
-      label="What the reset would do"
+      label="Reset preview"
       rows={partitions}
-      empty="There is no partition to reset."
+      empty="There are no partitions to reset."
       columns={[
         { head: "Topic", cell: (p) => p.topic },
         { head: "Partition", kind: "number", cell: (p) => p.partition },
         { head: "From", kind: "number", cell: (p) => offset(p.committed) },
         { head: "To", kind: "number", cell: (p) => <strong>{p.offset}</strong> },
-        { head: "Lag then", kind: "number", cell: (p) => count(p.lag) },
+        { head: "New lag", kind: "number", cell: (p) => count(p.lag) },
         {
           head: "Effect",
           kind: "prose",
@@ -236,9 +242,9 @@ function DeleteOffsets({ name, topics }: { name: string; topics: string[] }) {
       unready={typed !== topic}
       act={act}
     >
-      <p>The group forgets where it stands in one topic.</p>
+      <p>Deletes the group's committed offsets for one topic.</p>
       <Field label="Topic" name="topic" options={topics} value={topic} onValue={setTopic} />
-      <Field label="Type the name of the topic" name="confirm" value={typed} onValue={setTyped} />
+      <Field label="Type the topic name to confirm" name="confirm" value={typed} onValue={setTyped} />
     </FormDialog>
   );
 }

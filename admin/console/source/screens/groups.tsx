@@ -31,7 +31,7 @@ export function GroupTable({ list, topic }: { list: view.Groups; topic?: string 
       page={list.page}
       empty={
         <>
-          No group that you may see has read {topic ?? "anything"}. This makes one:{" "}
+          There are no groups{topic && ` for ${topic}`} that you are authorized to view. Create one with{" "}
           <code>firn consume {topic ?? "TOPIC"} -g NAME</code>
         </>
       }
@@ -40,8 +40,8 @@ export function GroupTable({ list, topic }: { list: view.Groups; topic?: string 
         { head: "State", sort: sort("state"), cell: (g) => <State state={g.state} /> },
         { head: "Members", sort: sort("members"), kind: "number", cell: (g) => count(g.members) },
         !topic && { head: "Topics", kind: "number", cell: (g) => count(g.topics) },
-        { head: "Lag in records", sort: sort("lag"), kind: "number", cell: (g) => count(g.lag) },
-        { head: "Lag in time", kind: "number", cell: (g) => duration(1000 * g.lag_seconds) },
+        { head: "Lag (records)", sort: sort("lag"), kind: "number", cell: (g) => count(g.lag) },
+        { head: "Lag (time)", kind: "number", cell: (g) => duration(1000 * g.lag_seconds) },
       ]}
     />
   );

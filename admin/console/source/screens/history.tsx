@@ -16,7 +16,7 @@ export function History() {
     </Act>
   );
   return (
-    <Screen title="History" actions={verify}>
+    <Screen title="Tiered storage" actions={verify}>
       <Loaded asked={asked}>
         {(history) => (
           <>
@@ -38,11 +38,11 @@ export function Use({ use, prices }: { use: view.HistoryUse; prices: view.Prices
   return (
     <Facts
       facts={{
-        "In the bucket": size(use.remote_bytes),
+        "Remote size": size(use.remote_bytes),
         Objects: count(use.objects),
-        "On disk": size(use.local_bytes),
-        "Waits for upload": size(use.upload_lag_bytes),
-        "Cost a month": prices ? money(use.cost, prices.currency) : undefined,
+        "Local size": size(use.local_bytes),
+        "Pending upload": size(use.upload_lag_bytes),
+        "Monthly cost": prices ? money(use.cost, prices.currency) : undefined,
       }}
     />
   );
@@ -56,18 +56,18 @@ function TopicTable({ history: { topics, page, prices } }: { history: view.Histo
       page={page}
       empty={
         <>
-          No topic has its history in the bucket. The setting <code>remote.storage.enable=true</code> of a{" "}
-          <a href="#/topics">topic</a> sends it there.
+          No topic uses tiered storage. To enable it, set <code>remote.storage.enable=true</code> on a{" "}
+          <a href="#/topics">topic</a>.
         </>
       }
       columns={[
         { head: "Topic", sort: "name", cell: (t) => <a href={href(["history", t.name])}>{t.name}</a> },
-        { head: "What lies where", kind: "prose", cell: (t) => <Bar topic={t} /> },
-        { head: "In the bucket", sort: "remote_bytes", kind: "number", cell: (t) => size(t.use.remote_bytes) },
-        { head: "On disk", sort: "local_bytes", kind: "number", cell: (t) => size(t.use.local_bytes) },
-        { head: "Waits for upload", sort: "upload_lag", kind: "number", cell: (t) => size(t.use.upload_lag_bytes) },
+        { head: "Data location", kind: "prose", cell: (t) => <Bar topic={t} /> },
+        { head: "Remote size", sort: "remote_bytes", kind: "number", cell: (t) => size(t.use.remote_bytes) },
+        { head: "Local size", sort: "local_bytes", kind: "number", cell: (t) => size(t.use.local_bytes) },
+        { head: "Pending upload", sort: "upload_lag", kind: "number", cell: (t) => size(t.use.upload_lag_bytes) },
         prices !== null && {
-          head: "A month",
+          head: "Monthly cost",
           sort: "cost",
           kind: "number",
           cell: (t) => money(t.use.cost, prices.currency),
@@ -90,11 +90,11 @@ export function Verified({ topic }: { topic: view.HistoryRow }) {
   return topic.verified_at > 0 ? (
     <Time at={topic.verified_at} precision="minute" />
   ) : (
-    <span class="soft">not lately</span>
+    <span class="soft">not recently</span>
   );
 }
 
-const places = { bucket: "in the bucket", both: "in both", disk: "on disk" };
+const places = { bucket: "remote", both: "remote and local", disk: "local" };
 
 export function Legend() {
   return (
@@ -144,15 +144,15 @@ export function Bar({ topic: { oldest, newest, local_from, remote_until } }: { t
 function Requests({ history: { requests, prices, untiered } }: { history: view.History }) {
   return (
     <p class="soft">
-      At their rate so far, the brokers write to the object store {counted(requests.writes, "time")} a month and read
-      from it {counted(requests.reads, "time")}
-      {prices && `, for ${money(requests.cost, prices.currency)}`}.{" "}
+      At their average rate so far, the brokers send {counted(requests.writes, "write")} and{" "}
+      {counted(requests.reads, "read")} per month to the object store
+      {prices && `, which costs ${money(requests.cost, prices.currency)}`}.{" "}
       {!prices && (
         <>
-          Set <code>firn.console.prices</code> to see what history costs.{" "}
+          Set <code>firn.console.prices</code> to see the cost of tiered storage.{" "}
         </>
       )}
-      {untiered > 0 && `On disks only: ${counted(untiered, "topic")}.`}
+      {untiered > 0 && `Without tiered storage: ${counted(untiered, "topic")}.`}
     </p>
   );
 }
@@ -188,7 +188,7 @@ function Verification({ may }: { may: view.Action }) {
                   { head: "Partition", cell: (f) => `${f.topic}-${f.partition}` },
                   { head: "Offsets", cell: (f) => `${f.base_offset}–${f.end_offset - 1}` },
                   {
-                    head: "What",
+                    head: "Details",
                     kind: "prose",
                     cell: (f) => (
                       <>
@@ -208,14 +208,13 @@ function Verification({ may }: { may: view.Action }) {
 
 function Outcome({ last }: { last: view.Verification }) {
   const found = Object.values(last.found ?? {}).reduce((sum, n) => sum + n, 0);
-  if (last.started_at === 0)
-    return <Note>This broker has not compared the bucket with its manifests since its start.</Note>;
+  if (last.started_at === 0) return <Note>No verification has run since this broker started.</Note>;
   return (
     <Note tone={found > 0 || last.error ? "warning" : last.running ? "plain" : "good"}>
-      {last.running ? "Under way since " : "Ended "}
+      {last.running ? "Running since " : "Finished "}
       <Time at={last.running ? last.started_at : last.ended_at} precision="minute" />: {counted(last.objects, "object")}{" "}
       in {count(last.verified)} of {counted(last.partitions, "partition")},{" "}
-      {found > 0 ? counted(found, "finding") : "nothing wrong"}. {last.error && <Prose text={last.error} />}
+      {found > 0 ? counted(found, "finding") : "no problems"}. {last.error && <Prose text={last.error} />}
       {last.running && <Meter part={last.verified} whole={last.partitions} />}
     </Note>
   );
@@ -225,18 +224,18 @@ function Outcome({ last }: { last: view.Verification }) {
 export function Verify({ topic }: { topic?: string }) {
   const act = async ({ depth }: Values) => {
     await call("POST", address(view.PathVerify, [], { topic, depth }));
-    return { done: "The verification has begun." };
+    return { done: "Started the verification." };
   };
   return (
     <FormDialog title={`Verify ${topic ?? "the bucket"}`} submit="Verify" act={act}>
-      <p>Compares the objects in the bucket with what the cluster has noted of them. It changes nothing.</p>
+      <p>Compares the objects in the bucket with the manifests. It changes nothing.</p>
       <Field
-        label="How closely"
+        label="Depth"
         name="depth"
         options={[
           ["listing", "Names and sizes"],
-          ["tails", "Also the end of each object"],
-          ["data", "Every byte: reads the whole bucket"],
+          ["tails", "Names, sizes and the end of each object"],
+          ["data", "All data: reads every object in full"],
         ]}
       />
     </FormDialog>

@@ -33,7 +33,7 @@ export function TopicHistory({ name }: { name: string }) {
     </>
   );
   return (
-    <Screen title={name} within="History" actions={actions}>
+    <Screen title={name} within="history" actions={actions}>
       <Loaded asked={asked}>
         {(history) => (
           <>
@@ -44,7 +44,7 @@ export function TopicHistory({ name }: { name: string }) {
                 <Facts
                   plain
                   facts={{
-                    Kept: Number(history.retention_ms) < 0 ? "for ever" : duration(Number(history.retention_ms)),
+                    Retention: Number(history.retention_ms) < 0 ? "unlimited" : duration(Number(history.retention_ms)),
                     Verified: <Verified topic={history.summary} />,
                   }}
                 />
@@ -66,11 +66,11 @@ export function TopicHistory({ name }: { name: string }) {
 function Months({ history: { months, prices } }: { history: view.TopicHistory }) {
   const most = Math.max(...months.map((month) => month.bytes));
   return (
-    <Section title="By the month of the records">
+    <Section title="Remote data by month">
       <Table
         label="Months"
         rows={months.toReversed()}
-        empty="Nothing is in the bucket. A segment goes there when it is full or old enough, or when it is sealed."
+        empty="There are no remote segments yet. A segment is uploaded when it is full or old enough, or when you seal it."
         columns={[
           { head: "Month", cell: (m) => m.month },
           { head: "Objects", kind: "number", cell: (m) => count(m.objects) },
@@ -83,7 +83,7 @@ function Months({ history: { months, prices } }: { history: view.TopicHistory })
               </>
             ),
           },
-          prices !== null && { head: "Cost a month", kind: "number", cell: (m) => money(m.cost, prices.currency) },
+          prices !== null && { head: "Monthly cost", kind: "number", cell: (m) => money(m.cost, prices.currency) },
         ]}
       />
     </Section>
@@ -93,20 +93,20 @@ function Months({ history: { months, prices } }: { history: view.TopicHistory })
 function Savings({ history, onDays }: { history: view.TopicHistory; onDays: (days?: string) => void }) {
   const { savings, prices, summary } = history;
   return (
-    <Section title="What a shorter retention would save">
+    <Section title="Savings from a shorter retention">
       <Table
         label="Savings"
         rows={savings}
-        empty="None of the usual ones would remove anything."
+        empty="None of the preset retention periods would delete anything."
         columns={[
-          { head: "Kept for", cell: (s) => duration(Number(s.retention_ms)) },
-          { head: "Objects removed", kind: "number", cell: (s) => count(s.objects) },
+          { head: "Retention", cell: (s) => duration(Number(s.retention_ms)) },
+          { head: "Objects deleted", kind: "number", cell: (s) => count(s.objects) },
           { head: "Size", kind: "number", cell: (s) => size(s.bytes) },
-          prices !== null && { head: "Saved a month", kind: "number", cell: (s) => money(s.cost, prices.currency) },
+          prices !== null && { head: "Monthly savings", kind: "number", cell: (s) => money(s.cost, prices.currency) },
         ]}
       />
       <form class="row" onSubmit={(event) => (event.preventDefault(), onDays(valuesOf(event.currentTarget).days))}>
-        <Field label="Another number of days" name="days" digits />
+        <Field label="Custom retention in days" name="days" digits />
         <button>Calculate</button>
         <a class="button" href={href(["topics", summary.name, "settings"], { search: "retention.ms" })}>
           Go to the setting
@@ -123,10 +123,10 @@ function Pins({ topic, may }: { topic: string; may: view.Action }) {
       title="End a pin"
       submit="End the pin"
       danger
-      act={() => call("DELETE", address(view.PathPins, [id])).then(() => ({ done: "The pin has ended." }))}
+      act={() => call("DELETE", address(view.PathPins, [id])).then(() => ({ done: "Ended the pin." }))}
     >
       <p>
-        A program that reads by the pin <code>{id}</code> may miss objects from then on.
+        Objects may then be deleted while a program that uses pin <code>{id}</code> still needs them.
       </p>
     </FormDialog>
   );
@@ -137,11 +137,11 @@ function Pins({ topic, may }: { topic: string; may: view.Action }) {
           <Table
             label="Pins"
             rows={pins.filter((pin) => pin.topic === topic)}
-            empty="They have ended."
+            empty="All pins have ended."
             columns={[
               { head: "Id", cell: (pin) => <code>{pin.id}</code> },
-              { head: "Holds", cell: (pin) => counted(pin.partitions.length, "partition") },
-              { head: "Ends in", kind: "number", cell: (pin) => duration(pin.lease_ms) },
+              { head: "Covers", cell: (pin) => counted(pin.partitions.length, "partition") },
+              { head: "Expires in", kind: "number", cell: (pin) => duration(pin.lease_ms) },
               {
                 head: "End",
                 kind: "buttons",
@@ -166,7 +166,7 @@ function Seal({ topic }: { topic: string }) {
       submit="Seal"
       act={() => call<view.Done>("POST", address(view.PathHistory, [topic, "seal"]))}
     >
-      <p>Closes the segments that are being written, so that all records up to this moment go to the bucket.</p>
+      <p>Seals the active segments, so that all records written so far are uploaded to the bucket.</p>
     </FormDialog>
   );
 }
@@ -175,14 +175,12 @@ function Pin({ topic }: { topic: string }) {
   const act = async ({ hours }: Values) => {
     const body: view.PinRequest = { topic, lease_ms: Number(hours) * hourMs };
     const pin = await call<view.Pin>("POST", view.PathPins, { body });
-    return { done: `The objects of ${topic} are kept for ${duration(pin.lease_ms)}.` };
+    return { done: `Pinned the objects of ${topic} for ${duration(pin.lease_ms)}.` };
   };
   return (
     <FormDialog title={`Pin ${topic}`} submit="Pin" act={act}>
-      <p>
-        Keeps the objects that are in the bucket at this moment from deletion, while a program reads them from there.
-      </p>
-      <Field label="Hours" name="hours" digits required value="6" hint="Seven days, 168 hours, at most." />
+      <p>Protects the topic's current objects from deletion while a program reads them from the bucket.</p>
+      <Field label="Hours" name="hours" digits required value="6" hint="At most 168 hours (seven days)." />
     </FormDialog>
   );
 }

@@ -17,7 +17,7 @@ export function Login({ obstacle }: { obstacle: string }) {
       await call("POST", PathSession, { body: { name, password, token } });
       await askWhoCalls();
       if (session.value?.needs_login)
-        throw new Error("The browser has not kept the cookie: allow cookies for this page.");
+        throw new Error("The browser did not store the session cookie: allow cookies for this site.");
     } catch (error) {
       setState({ error: reason(error) });
     }
@@ -34,10 +34,12 @@ export function Login({ obstacle }: { obstacle: string }) {
             ref={form}
             onSubmit={(event) => (event.preventDefault(), state.busy || logIn(valuesOf(event.currentTarget)))}
           >
-            <p class="soft">As a user of this cluster. You see and may do here what its clients may.</p>
+            <p class="soft">
+              Use your credentials for this cluster. You have the same permissions as with a Kafka client.
+            </p>
             <Choice
               label="Log in with"
-              options={{ password: "A password", token: "A token" }}
+              options={{ password: "User and password", token: "Token" }}
               value={by}
               onValue={setBy}
             />

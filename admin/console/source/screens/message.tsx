@@ -92,7 +92,7 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
               }}
             />
             {message.marker && (
-              <Note>This is no message, but the {message.marker} marker that ends a transaction.</Note>
+              <Note>This is a control record: the {message.marker} marker that ends a transaction.</Note>
             )}
             <div class="toolbar">
               <Choice label="Show as" options={formats} value={format} onValue={setFormat} />
@@ -125,11 +125,11 @@ function Neighbours({ topic, message }: { topic: string; message: view.Message }
             regex: "true",
           })}
         >
-          All with this key
+          Find this key
         </a>
       )}
       <a class="button small" href={href(["topics", topic], { start: "offset", offset, partition })}>
-        Read on from here
+        Read from here
       </a>
     </>
   );
@@ -177,7 +177,7 @@ function Whole({ name, content, path }: { name: string; content: view.Content; p
       )}
       {(text.length < content.text.length || content.cut) && (
         <p class="soft">
-          This is its beginning. {content.cut && `The download has all ${size(content.bytes)}. `}
+          Only the beginning is shown. {content.cut && `The download has all ${size(content.bytes)}. `}
           {text.length < content.text.length && (
             <button class="link" onClick={() => setAll(true)}>
               Show more

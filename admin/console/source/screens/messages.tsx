@@ -57,8 +57,8 @@ export function Messages({ topic }: { topic: view.Topic }) {
 const states: Record<string, string> = {
   stopped: "Stopped",
   [view.EndDone]: "Done",
-  [view.EndLimit]: "So far",
-  [view.EndBudget]: "Paused after a long read",
+  [view.EndLimit]: "More available",
+  [view.EndBudget]: "Paused at the scan limit",
   [view.EndError]: "Failed",
 };
 
@@ -81,7 +81,7 @@ function Progress({ search }: { search: Search }) {
               , at <Time at={progress.at} precision="minute" />
             </>
           )}
-          {search.skipped > 0 && `; ${count(search.skipped)} more came too fast to show`}
+          {search.skipped > 0 && `; ${count(search.skipped)} more arrived too fast to show`}
         </span>
       )}
       {running && progress && !search.live && <Meter part={progress.offsets} whole={progress.total_offsets} />}
@@ -91,7 +91,7 @@ function Progress({ search }: { search: Search }) {
           aria-keyshortcuts={running ? "Escape" : undefined}
           onClick={() => (running ? search.stop() : search.run())}
         >
-          {running ? "Stop" : "Go on"}
+          {running ? "Stop" : "Continue"}
         </button>
       )}
       <Announcer words={words} />
@@ -154,11 +154,11 @@ function Nothing({ search }: { search: Search }) {
   const state = search.state.value;
   const { start, key, value, header, partition, until } = search.query;
   if (state === "running") return <Empty>{search.live ? "Waiting for new messages." : "Reading…"}</Empty>;
-  if (state !== view.EndDone) return <Empty>Nothing was found up to here.</Empty>;
+  if (state !== view.EndDone) return <Empty>No matches so far.</Empty>;
   if (key || value || header || partition || until || start === "time" || start === "offset") {
     return (
       <Empty>
-        No message fits. Widen the search, or <a href={href(["topics", search.topic])}>see the newest</a>.
+        No messages match. Widen the search, or <a href={href(["topics", search.topic])}>see the newest</a>.
       </Empty>
     );
   }
@@ -187,7 +187,7 @@ class Row extends Component<{ message: view.Message; several: boolean; plain: bo
           <tr class="gap">
             <td colSpan={several ? 5 : 4}>
               {counted(message.gap, "offset")} without a record{several && ` in partition ${message.partition}`}:
-              compacted away
+              removed by compaction
             </td>
           </tr>
         )}

@@ -36,7 +36,7 @@ function withTimes(search: Values, times: Times, write: (ms: number) => string):
 
 function problemOf(search: Values, times: Times): string {
   const unread = (["time", "until"] as const).find((name) => search[name] && times[name] === undefined);
-  if (unread) return `“${search[unread]}” is not understood as a time. Write it like ${examples}.`;
+  if (unread) return `“${search[unread]}” is not a valid time. Examples: ${examples}.`;
   return times.time !== undefined && times.until !== undefined && times.until <= times.time
     ? "Until must be later than From."
     : "";
@@ -96,7 +96,7 @@ export function SearchForm({ topic, search, onSearch }: Props) {
             label="Until"
             {...bound("until")}
             placeholder="the end"
-            hint={understood(times.until, "A day counts whole.")}
+            hint={understood(times.until, "A date includes the whole day.")}
           />
         )}
       </div>

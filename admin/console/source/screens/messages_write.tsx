@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import { call, lines } from "../api";
-import { count, counted, size } from "../format";
+import { counted, size } from "../format";
 import { FormDialog } from "../parts/dialog";
 import { Check, Field, pairs, type Values } from "../parts/form";
 import { Note, tell } from "../parts/screen";
@@ -32,21 +32,21 @@ export function Produce({ topic }: { topic: string }) {
     };
     const { partition, offset } = await call<view.Produced>("POST", address(view.PathMessages, [topic]), { body });
     if (route.value.query.start !== "live") produced.value++;
-    return { done: `The message is at offset ${offset} of partition ${partition}.` };
+    return { done: `Produced the message at offset ${offset} of partition ${partition}.` };
   };
   return (
     <FormDialog title={`Produce to ${topic}`} submit="Send" act={act}>
       <div class="row">
         <Field label="Key" name="key" placeholder="null" />
-        <Field label="Key is" name="key_encoding" options={encodings} />
+        <Field label="Key encoding" name="key_encoding" options={encodings} />
       </div>
       {!tombstone && <Field label="Value" name="value" rows={6} />}
-      <Check label="The value is null: a tombstone" checked={tombstone} onChecked={setTombstone} />
+      <Check label="Null value (tombstone)" checked={tombstone} onChecked={setTombstone} />
       <div class="row">
-        {!tombstone && <Field label="Value is" name="value_encoding" options={encodings} />}
-        <Field label="Partition" name="partition" digits placeholder="by the key" />
+        {!tombstone && <Field label="Value encoding" name="value_encoding" options={encodings} />}
+        <Field label="Partition" name="partition" digits placeholder="by key" />
       </div>
-      <Field label="Headers" name="headers" rows={2} hint="NAME=VALUE, one in each line." />
+      <Field label="Headers" name="headers" rows={2} hint="One NAME=VALUE per line." />
     </FormDialog>
   );
 }
@@ -76,7 +76,8 @@ export function Replay({ topic, query }: { topic: string; query: Query }) {
         setNotes((before) => [...new Set([...before, ...said])]);
       }
     } finally {
-      if (plan && signal.aborted) tell(`The replay is stopped. At least ${count(last?.records ?? 0)} were copied.`);
+      if (plan && signal.aborted)
+        tell(`Stopped the replay after copying at least ${counted(last?.records ?? 0, "record")}.`);
       // Without a word on what is left, the same range again would copy records twice.
       if (plan && last) setPlan(last.range ? { ...last, records: plan.records - last.records } : undefined);
     }
@@ -91,19 +92,22 @@ export function Replay({ topic, query }: { topic: string; query: Query }) {
       unready={plan?.records === 0}
       act={act}
     >
-      <p>Copies all that this search finds to another topic, not only the rows that are shown. Closing stops it.</p>
+      <p>
+        Copies all matches of this search to another topic, not only the rows shown. Closing this dialog stops the
+        replay.
+      </p>
       <div
         class="row"
         onInput={(event) =>
           (event.target as HTMLInputElement).name === "to" && (setPlan(undefined), setStep(undefined))
         }
       >
-        <Field label="To topic" name="to" required />
-        <Field label="Records a second, at most" name="rate" digits value="1000" placeholder="no limit" />
+        <Field label="Destination topic" name="to" required />
+        <Field label="Maximum records per second" name="rate" digits value="1000" placeholder="no limit" />
       </div>
       <div>
-        <Check label="Keep each record in the partition of the same number" name="partitions" />
-        <Check label="Keep timestamps, by which retention may remove old records at once" name="timestamps" />
+        <Check label="Keep partition numbers" name="partitions" />
+        <Check label="Keep timestamps (retention may delete old records immediately)" name="timestamps" />
       </div>
       {notes.map((note) => (
         <Note>
@@ -112,7 +116,7 @@ export function Replay({ topic, query }: { topic: string; query: Query }) {
       ))}
       {step && (
         <Note>
-          {step.preview ? "Counted" : "Copied"} <strong>{count(step.records)}</strong>, with {size(step.bytes)}.{" "}
+          {step.preview ? "Counted" : "Copied"} <strong>{counted(step.records, "record")}</strong> ({size(step.bytes)}).{" "}
           {!step.end && <Meter part={step.progress.offsets} whole={step.progress.total_offsets} />}
         </Note>
       )}

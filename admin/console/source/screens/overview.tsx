@@ -18,7 +18,8 @@ export function Overview() {
       <Loaded asked={overview}>{(data) => <Cluster overview={data} />}</Loaded>
       {refused && (
         <Empty>
-          Your <a href="#/topics">topics</a> and <a href="#/groups">groups</a> need no right on the cluster.
+          You can view your <a href="#/topics">topics</a> and <a href="#/groups">groups</a> without permissions on the
+          cluster.
         </Empty>
       )}
     </Screen>
@@ -80,19 +81,19 @@ function Cluster({ overview }: { overview: view.Overview }) {
           "Bytes out": perSecond(last?.bytes_out ?? 0),
         }}
       />
-      <Section title="Traffic of the last hour">
+      <Section title="Traffic in the last hour">
         {traffic.length < 2 ? (
-          <Empty>The charts begin with the second sample, within half a minute.</Empty>
+          <Empty>The charts need two samples, and will appear within 30 seconds.</Empty>
         ) : (
           <div class="columns">
             <Chart
-              title="Records a second"
+              title="Records per second"
               times={times}
               format={rate}
               series={{ Produced: traffic.map((s) => s.records_in) }}
             />
             <Chart
-              title="Bytes a second"
+              title="Bytes per second"
               times={times}
               format={size}
               base={1024}
@@ -124,7 +125,7 @@ function Cluster({ overview }: { overview: view.Overview }) {
             },
             {
               head: "State",
-              cell: (b) => (b.fenced ? <Badge tone="bad">fenced</Badge> : <Badge tone="good">serving</Badge>),
+              cell: (b) => (b.fenced ? <Badge tone="bad">fenced</Badge> : <Badge tone="good">active</Badge>),
             },
             { head: "Listeners", cell: (b) => b.listeners.map((listener) => <div>{listener}</div>) },
             brokers.some((b) => b.rack) && { head: "Rack", cell: (b) => b.rack },

@@ -7,10 +7,10 @@ import { address, route } from "../route";
 import * as view from "../view";
 
 const fates: Record<string, [Tone, string]> = {
-  restored: ["good", "comes back"],
-  empty: ["warning", "comes back empty: not tiered"],
-  missing: ["bad", "in no checkpoint"],
-  revived: ["plain", "deleted since, comes back"],
+  restored: ["good", "restored"],
+  empty: ["warning", "restored empty: not tiered"],
+  missing: ["bad", "not in the checkpoint"],
+  revived: ["plain", "restored, although deleted"],
 };
 
 // It reads the bucket, so it is asked for once and on demand.
@@ -18,9 +18,9 @@ export function Restore() {
   const query = { ...listQuery(), group_page: route.value.query.group_page };
   const asked = useDocument<view.RestorePreview>(address(view.PathRestore, [], query));
   return (
-    <Screen title="Restore" actions={<button onClick={() => revision.value++}>Look again</button>}>
+    <Screen title="Restore" actions={<button onClick={() => revision.value++}>Refresh</button>}>
       <p class="soft">
-        What the bucket alone would bring back if all disks were lost at this moment. This screen changes nothing.
+        A preview of what could be restored from the bucket if all disks were lost now. This screen changes nothing.
       </p>
       <Loaded asked={asked}>
         {(preview) => (
@@ -48,10 +48,10 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
       <div class={`card health ${lost ? "warning" : "good"}`}>
         <p class="verdict">
           {lost
-            ? `Up to ${counted(preview.lost, "record")} would be lost: what is on disks only.`
-            : "Every record would come back."}
+            ? `Up to ${counted(preview.lost, "record")} would be lost, because they are only on local disks.`
+            : "All records would be restored."}
         </p>
-        <p>To restore, run this on a machine with an empty data directory, while this cluster is stopped or gone:</p>
+        <p>To restore, run this on a machine with an empty data directory, while this cluster is not running:</p>
         <Command text={preview.command} />
       </div>
       <Section title="Topics">
@@ -68,11 +68,11 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
               cell: (t) => (
                 <>
                   {fate(t)}{" "}
-                  {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "damaged object")}</Badge>}
+                  {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "corrupt object")}</Badge>}
                 </>
               ),
             },
-            { head: "Records back", kind: "number", cell: (t) => <Estimate offsets={t.offsets} /> },
+            { head: "Records restored", kind: "number", cell: (t) => <Estimate offsets={t.offsets} /> },
             { head: "Size", kind: "number", cell: (t) => size(t.bytes) },
             { head: "Records lost", kind: "number", cell: (t) => <Estimate offsets={t.lost} /> },
             {
@@ -82,24 +82,24 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
           ]}
         />
       </Section>
-      <Section title="Where groups would go on">
+      <Section title="Committed offsets after a restore">
         <Table
           label="Groups after a restore"
           rows={preview.groups}
           page={preview.group_page}
           pageName="group_page"
-          empty="No group has committed an offset."
+          empty="No group has committed offsets."
           columns={[
             { head: "Group", cell: (g) => visible(g.group) },
             { head: "Topic", cell: (g) => g.topic },
             { head: "Partition", kind: "number", cell: (g) => g.partition },
-            { head: "At the moment", kind: "number", cell: (g) => offset(g.committed) },
+            { head: "Current", kind: "number", cell: (g) => offset(g.committed) },
             {
-              head: "Afterwards",
+              head: "Restored",
               kind: "number",
               cell: (g) => (
                 <>
-                  {g.moved_back && <Badge tone="warning">moved back</Badge>} {offset(g.restored)}
+                  {g.moved_back && <Badge tone="warning">rewound</Badge>} {offset(g.restored)}
                 </>
               ),
             },
@@ -121,7 +121,7 @@ function Checkpoints({ checkpoints }: { checkpoints: view.RestoreCheckpoint[] })
             head: "Written",
             cell: (c) => (
               <>
-                <Time at={c.written_at} /> {c.used && <Badge tone="good">a restore begins here</Badge>}
+                <Time at={c.written_at} /> {c.used && <Badge tone="good">used for a restore</Badge>}
               </>
             ),
           },
@@ -134,7 +134,7 @@ function Checkpoints({ checkpoints }: { checkpoints: view.RestoreCheckpoint[] })
                 <code>{c.key}</code>{" "}
                 {c.damaged && (
                   <>
-                    <Badge tone="bad">damaged</Badge> {c.damaged}
+                    <Badge tone="bad">corrupt</Badge> {c.damaged}
                   </>
                 )}
               </>

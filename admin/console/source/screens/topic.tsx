@@ -31,7 +31,7 @@ export function Topic({ name, tab }: { name: string; tab?: string }) {
     </>
   );
   return (
-    <Screen title={name} within="Topics" actions={actions}>
+    <Screen title={name} within="topics" actions={actions}>
       <Loaded asked={asked}>
         {(topic) => (
           <>
@@ -54,8 +54,8 @@ function Summary({ topic }: { topic: view.TopicRow }) {
           Records: <Estimate offsets={topic.offsets} />,
           "Records/s": rate(topic.rate),
           Partitions: count(topic.partitions),
-          "On disk": size(topic.local_bytes),
-          "In the bucket": topic.tiered ? <a href={href(["history", topic.name])}>{inBucket(topic)}</a> : undefined,
+          "Local size": size(topic.local_bytes),
+          "Remote size": topic.tiered ? <a href={href(["history", topic.name])}>{inBucket(topic)}</a> : undefined,
         }}
       />
       <Traits topic={topic} />
@@ -72,7 +72,7 @@ function Tab({ topic, chosen }: { topic: view.Topic; chosen: string }) {
   if (needed && !needed.allowed)
     return (
       <Empty>
-        <Prose text={needed.why ?? "You may not see this."} />
+        <Prose text={needed.why ?? "You are not authorized to view this."} />
       </Empty>
     );
   switch (chosen) {
@@ -130,12 +130,12 @@ function Partitions({ topic }: { topic: view.Topic }) {
           },
           { head: "Leader", cell: (p) => (p.leader < 0 ? <Badge tone="bad">offline</Badge> : p.leader) },
           { head: "Replicas", cell: (p) => p.replicas.join(", ") },
-          { head: "In sync", cell: inSync },
-          { head: "Start", kind: "number", cell: (p) => offset(p.start) },
-          tiered && { head: "Local start", kind: "number", cell: (p) => offset(p.local_start) },
-          { head: "End", kind: "number", cell: (p) => offset(p.end) },
-          { head: "On disk", kind: "number", cell: (p) => size(p.local_bytes) },
-          tiered && { head: "In the bucket", kind: "number", cell: (p) => size(p.remote_bytes) },
+          { head: "ISR", cell: inSync },
+          { head: "Start offset", kind: "number", cell: (p) => offset(p.start) },
+          tiered && { head: "Local start offset", kind: "number", cell: (p) => offset(p.local_start) },
+          { head: "End offset", kind: "number", cell: (p) => offset(p.end) },
+          { head: "Local size", kind: "number", cell: (p) => size(p.local_bytes) },
+          tiered && { head: "Remote size", kind: "number", cell: (p) => size(p.remote_bytes) },
         ]}
       />
     </>
@@ -157,9 +157,9 @@ function TopicAccess({ name }: { name: string }) {
             <Prose text={otherwise} /> <a href="#/access/acls">All ACLs</a>
           </Note>
           <Table
-            label="ACLs that touch this topic"
+            label="ACLs that apply to this topic"
             rows={acls.map(({ acl, why }) => ({ ...acl, why }))}
-            empty="No ACL touches this topic."
+            empty="No ACLs apply to this topic."
             columns={[...aclColumns, { head: "Why it applies", kind: "prose", cell: ({ why }) => why }]}
           />
         </>
@@ -176,10 +176,10 @@ function AddPartitions({ topic }: { topic: view.TopicRow }) {
   return (
     <FormDialog title={`Add partitions to ${topic.name}`} submit="Add" act={act}>
       <p>
-        It has {counted(topic.partitions, "partition")}. None can be taken away again, and keys go to other partitions
-        than before.
+        The topic has {counted(topic.partitions, "partition")}. Partitions cannot be removed, and adding them changes
+        which partition a key maps to.
       </p>
-      <Field label="Partitions afterwards" name="total" digits required value={String(topic.partitions + 1)} />
+      <Field label="New partition count" name="total" digits required value={String(topic.partitions + 1)} />
     </FormDialog>
   );
 }
@@ -187,11 +187,11 @@ function AddPartitions({ topic }: { topic: view.TopicRow }) {
 function Compact({ name }: { name: string }) {
   const act = async () => {
     const { partitions } = await call<view.TopicCompaction>("POST", address(view.PathCompaction, [name]));
-    return { done: `The cleaner passes over ${counted(partitions.length, "partition")} of ${name}.` };
+    return { done: `Requested compaction of ${counted(partitions.length, "partition")} of ${name}.` };
   };
   return (
     <FormDialog title={`Compact ${name}`} submit="Compact" act={act}>
-      <p>The cleaner does not wait for its turn: of each key, all records but the last are removed.</p>
+      <p>Runs the log cleaner now. It keeps only the latest record of each key.</p>
     </FormDialog>
   );
 }
@@ -200,7 +200,7 @@ function DeleteTopic({ name }: { name: string }) {
   const asked = useDocument<view.TopicLoss>(address(view.PathTopics, [name, "loss"]));
   return (
     <DeleteDialog noun="topic" path={view.PathTopics} name={name} then="#/topics">
-      <p>This cannot be undone. The topic goes with all that it has:</p>
+      <p>This cannot be undone. The topic and all its data will be deleted:</p>
       <Loaded asked={asked}>
         {({ summary, readers }) => (
           <>
@@ -208,15 +208,15 @@ function DeleteTopic({ name }: { name: string }) {
               plain
               facts={{
                 Records: <Estimate offsets={summary.offsets} />,
-                "On disk": size(summary.local_bytes),
-                "In the bucket": inBucket(summary),
+                "Local size": size(summary.local_bytes),
+                "Remote size": inBucket(summary),
               }}
             />
             {readers.length === 0 ? (
-              <p>No group reads it at the moment.</p>
+              <p>No active group consumes this topic.</p>
             ) : (
               <Note tone="warning">
-                Read at the moment by {counted(readers.length, "group")}: {readers.join(", ")}
+                Consumed by {counted(readers.length, "active group")}: {readers.join(", ")}
               </Note>
             )}
           </>

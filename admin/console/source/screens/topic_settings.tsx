@@ -52,10 +52,10 @@ export function Settings({ topic }: { topic: string }) {
               },
               { head: "Value", cell: (s) => <Value name={s.name} value={s.value} /> },
               {
-                head: "Set by",
+                head: "Source",
                 cell: (s) => (s.origin === "topic" ? <Badge>this topic</Badge> : <span class="soft">{s.origin}</span>),
               },
-              { head: "Otherwise", cell: (s) => s.origin === "topic" && <Value name={s.name} value={s.default} /> },
+              { head: "Default", cell: (s) => s.origin === "topic" && <Value name={s.name} value={s.default} /> },
               {
                 head: "Change",
                 kind: "buttons",
@@ -85,7 +85,7 @@ function Change({ path, setting }: { path: string; setting: view.Setting }) {
   const act = async () => {
     const body: view.SettingsChange = reset ? { reset: [name] } : { set: { [name]: value.trim() } };
     await call("PATCH", path, { body });
-    return { done: `\`${name}\` is ${reset ? "back at its default" : `\`${value.trim()}\``}.` };
+    return { done: reset ? `Reset \`${name}\` to its default.` : `Set \`${name}\` to \`${value.trim()}\`.` };
   };
   return (
     <FormDialog title={name} submit="Save" act={act}>
@@ -98,15 +98,11 @@ function Change({ path, setting }: { path: string; setting: view.Setting }) {
           name="value"
           value={value}
           onValue={setValue}
-          hint={meaning(name, value) || `Of type ${setting.type}.`}
+          hint={meaning(name, value) || `Type: ${setting.type}.`}
         />
       )}
       {setting.origin === "topic" && (
-        <Check
-          label={`Go back to the default, ${setting.default || "which is empty"}`}
-          checked={reset}
-          onChecked={setReset}
-        />
+        <Check label={`Reset to the default (${setting.default || "empty"})`} checked={reset} onChecked={setReset} />
       )}
     </FormDialog>
   );

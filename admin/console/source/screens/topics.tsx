@@ -33,7 +33,8 @@ export function Topics() {
             page={page}
             empty={
               <>
-                There is no topic that you may see. Create one here, or with <code>firn topic create NAME</code>
+                There are no topics that you are authorized to view. Create one here, or with{" "}
+                <code>firn topic create NAME</code>
               </>
             }
             columns={[
@@ -49,8 +50,8 @@ export function Topics() {
               { head: "Partitions", sort: "partitions", kind: "number", cell: (t) => count(t.partitions) },
               { head: "Records", kind: "number", cell: (t) => <Estimate offsets={t.offsets} /> },
               { head: "Records/s", sort: "rate", kind: "number", cell: (t) => rate(t.rate) },
-              { head: "On disk", sort: "local_bytes", kind: "number", cell: (t) => size(t.local_bytes) },
-              { head: "In the bucket", sort: "remote_bytes", kind: "number", cell: inBucket },
+              { head: "Local size", sort: "local_bytes", kind: "number", cell: (t) => size(t.local_bytes) },
+              { head: "Remote size", sort: "remote_bytes", kind: "number", cell: inBucket },
               { head: "Highest lag", sort: "lag", kind: "number", cell: (t) => <Lags topic={t} /> },
             ]}
           />
@@ -105,29 +106,29 @@ function NewTopic() {
     };
     await call("POST", view.PathTopics, { body });
     go(href(["topics", body.name]));
-    return { done: `Topic ${body.name} is created.` };
+    return { done: `Created topic ${body.name}.` };
   };
   return (
     <FormDialog title="Create a topic" submit="Create" act={act}>
       <Field label="Name" name="name" required hint="Letters, digits, dots, dashes and underscores." />
       <div class="row">
-        <Field label="Partitions" name="partitions" digits placeholder="the broker's default" />
-        <Field label="Replicas" name="replicas" digits placeholder="the broker's default" />
+        <Field label="Partitions" name="partitions" digits placeholder="broker default" />
+        <Field label="Replication factor" name="replicas" digits placeholder="broker default" />
       </div>
       <Field
-        label="History"
+        label="Tiered storage"
         name="tiered"
         options={[
-          ["", "As the broker's default has it"],
-          ["true", "Copied to the bucket"],
-          ["false", "On disks only"],
+          ["", "Broker default"],
+          ["true", "Enabled"],
+          ["false", "Disabled"],
         ]}
       />
       <div>
-        <Check label="Keep records for ever" name="forever" />
-        <Check label="Compact it: keep the last record of each key" name="compacted" />
+        <Check label="Keep records forever" name="forever" />
+        <Check label="Compact: keep the latest record of each key" name="compacted" />
       </div>
-      <Field label="Other settings" name="settings" rows={2} hint="NAME=VALUE, one in each line." />
+      <Field label="Other settings" name="settings" rows={2} hint="One NAME=VALUE per line." />
     </FormDialog>
   );
 }
