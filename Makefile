@@ -280,6 +280,7 @@ $(CACHE)/rdkafka/rdkafka_performance: integration/bench/testdata/rd.h
 references: ## regenerate the generated pages of docs/reference
 	$(GO) test -count=1 . -run '^TestTheSettingsReferenceIsCurrent$$' -args -rewrite
 	$(GO) test -count=1 ./cmd/firn -run '^TestTheCommandReferenceIsCurrent$$' -args -rewrite
+	$(GO) test -count=1 ./node -run '^TestTheHTTPReferenceIsCurrent$$' -args -rewrite
 
 .PHONY: bench-page
 bench-page: ## regenerate both benchmark pages from docs/internals/benchmarks.json

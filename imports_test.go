@@ -89,7 +89,9 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " net/http",
 	},
 	{packages: "broker/api/apitest", may: "broker/record"},
-	{packages: "admin/console/..."}, // files; the page itself knows nothing but the JSON API
+	{packages: "admin/console"}, // files; the page itself knows nothing but the JSON API
+	{packages: "admin/console/typegen", may: "admin/view/syntax"},
+	{packages: "admin/view/syntax", never: "net"},
 	{packages: "admin/view", never: "net net/http os"},
 	{packages: "admin/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
 	{

@@ -9,7 +9,7 @@ func (s *Server) pageRoutes() []call.Route {
 		return nil
 	}
 	return []call.Route{
-		plain("GET /{$}", call.Public, s.options.Console.ServeHTTP),
-		plain("GET /console/{file}", call.Public, s.options.Console.ServeHTTP),
+		plain("GET /{$}", call.Public, s.options.Console.ServeHTTP, "Serves the console."),
+		plain("GET /console/{file}", call.Public, s.options.Console.ServeHTTP, "Serves the console's files."),
 	}
 }

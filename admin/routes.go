@@ -13,9 +13,9 @@ import (
 )
 
 // plain returns a route whose handler needs no call.Caller and writes its own errors.
-func plain(pattern string, permission call.Permission, handler http.HandlerFunc) call.Route {
+func plain(pattern string, permission call.Permission, handler http.HandlerFunc, description string) call.Route {
 	return call.Route{
-		Pattern: pattern, Permission: permission,
+		Pattern: pattern, Permission: permission, Description: description,
 		Handler: func(w http.ResponseWriter, r *http.Request, _ *call.Caller) error {
 			handler(w, r)
 			return nil
@@ -23,35 +23,42 @@ func plain(pattern string, permission call.Permission, handler http.HandlerFunc)
 	}
 }
 
-// table lists all that the listener serves.
-func (s *Server) table() []call.Route {
+// Table returns all routes that the listener serves.
+func (s *Server) Table() []call.Route {
 	metrics := plain("GET /metrics", call.Public, promhttp.HandlerFor(s.options.Gatherer, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, // one collector that fails must not hide what the others tell
 		ErrorLog:      slog.NewLogLogger(s.options.Logger.Handler(), slog.LevelError),
-	}).ServeHTTP)
+	}).ServeHTTP, "Returns the [metrics](metrics.md). With `firn.http.metrics.auth=true` it needs "+
+		"Describe on the cluster.")
 	if s.options.Access.ClosedMetrics {
 		metrics.Permission = call.DescribeCluster
 	}
-	routes := []call.Route{plain("GET /healthz", call.Public, s.healthz), plain("GET /readyz", call.Public, s.readyz)}
+	routes := []call.Route{
+		plain("GET /healthz", call.Public, s.healthz, "Liveness [probe](../guides/monitoring.md#probes): always 200."),
+		plain("GET /readyz", call.Public, s.readyz, "Readiness probe: 200 while the node can serve clients, otherwise 503 "+
+			"with the reason as text. With `replicas=in-sync`, its replicas must also have caught up since it started."),
+	}
 	if s.options.Metadata == nil {
 		if metrics.Permission == call.Public { // users and rights are metadata
 			routes = append(routes, metrics)
 		}
-		return append(routes, plain("/", call.Public, s.notYet))
+		return append(routes, plain("/", call.Public, s.notYet, ""))
 	}
-	routes = append(routes, metrics, plain("/", call.Public, s.notFound),
-		plain("GET "+view.PathSession, call.Public, s.whoAmI),
-		plain("POST "+view.PathSession, call.Public, s.logIn),
-		plain("DELETE "+view.PathSession, call.Public, s.logOut),
+	routes = append(routes, metrics, plain("/", call.Public, s.notFound, ""),
+		plain("GET "+view.PathSession, call.Public, s.whoAmI, "Returns the caller's [Session]."),
+		plain("POST "+view.PathSession, call.Public, s.logIn,
+			"Takes a [Login], sets the session cookie and returns the [Session]. Scripts do not need a session."),
+		plain("DELETE "+view.PathSession, call.Public, s.logOut, "Ends the session and returns a [Session]."),
 	)
 	routes = append(routes, s.options.Routes...)
 	routes = append(routes, s.pageRoutes()...)
 	if s.options.Profiles {
+		const enabled = " Only with `firn.http.pprof=true`."
 		routes = append(routes,
-			plain("GET /debug/pprof/", call.AlterCluster, pprof.Index),
-			plain("GET /debug/pprof/profile", call.AlterCluster, pprof.Profile),
-			plain("GET /debug/pprof/symbol", call.AlterCluster, pprof.Symbol),
-			plain("GET /debug/pprof/trace", call.AlterCluster, pprof.Trace),
+			plain("GET /debug/pprof/", call.AlterCluster, pprof.Index, "Lists and serves Go's profiles."+enabled),
+			plain("GET /debug/pprof/profile", call.AlterCluster, pprof.Profile, "Records a CPU profile."+enabled),
+			plain("GET /debug/pprof/symbol", call.AlterCluster, pprof.Symbol, "Resolves program counters."+enabled),
+			plain("GET /debug/pprof/trace", call.AlterCluster, pprof.Trace, "Records an execution trace."+enabled),
 		)
 	}
 	return routes
@@ -59,7 +66,7 @@ func (s *Server) table() []call.Route {
 
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
-	for _, route := range s.table() {
+	for _, route := range s.Table() {
 		mux.Handle(route.Pattern, s.admit(route))
 	}
 	return s.ownCluster(mux)

@@ -18,6 +18,10 @@ type Route struct {
 	Pattern    string // of http.ServeMux, with the method
 	Permission Permission
 	Handler    Handler
+	// Needs names the permission for docs/reference/http-api.md, if the handler checks it.
+	Needs string
+	// Description is the route's line of Markdown on that page. [Name] links to a document of package view.
+	Description string
 }
 
 // Permission is what the listener checks before it calls the handler of a route. All but Public require authentication

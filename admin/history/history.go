@@ -35,9 +35,23 @@ type API struct {
 // Routes lists its calls.
 func (a *API) Routes() []call.Route {
 	return []call.Route{
-		{Pattern: "GET " + view.PathHistory, Handler: call.JSON(a.list)},
-		{Pattern: "GET " + view.PathHistory + "/{topic}", Handler: call.JSON(a.topic)},
-		{Pattern: "POST " + view.PathHistory + "/{topic}/seal", Handler: call.JSON(a.seal)},
+		{
+			Pattern: "GET " + view.PathHistory, Handler: call.JSON(a.list),
+			Needs: "Describe on the cluster",
+			Description: "Returns the size and [cost](#cost-model) of tiered topics as a [History]. `sort`: `name`, " +
+				"`remote_bytes`, `local_bytes`, `upload_lag`, `cost`.",
+		},
+		{
+			Pattern: "GET " + view.PathHistory + "/{topic}", Handler: call.JSON(a.topic),
+			Needs: "Read on the topic",
+			Description: "Returns a [TopicHistory], with the savings from a retention of 1, 7, 30, 90 and 365 days, and of " +
+				"`retention.ms` if given.",
+		},
+		{
+			Pattern: "POST " + view.PathHistory + "/{topic}/seal", Handler: call.JSON(a.seal),
+			Needs:       "Alter on the cluster, Describe on the topic",
+			Description: "Seals the active segments, so that they are uploaded.",
+		},
 	}
 }
 

@@ -35,11 +35,27 @@ const (
 // Routes returns its routes.
 func (p *Pins) Routes() []call.Route {
 	const one = view.PathPins + "/{id}"
+	const owner = "Read on the pin's topic for its owner, otherwise Alter on the cluster"
 	return []call.Route{
-		{Pattern: "GET " + view.PathPins, Permission: call.DescribeCluster, Handler: call.UntimedJSON(p.pins)},
-		{Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin)},
-		{Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin)},
-		{Pattern: "DELETE " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.endPin)},
+		{
+			Pattern: "GET " + view.PathPins, Permission: call.DescribeCluster, Handler: call.UntimedJSON(p.pins),
+			Description: "Returns [Pins].",
+		},
+		{
+			Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin),
+			Needs:       "Read on the topic",
+			Description: "Takes a [PinRequest] and returns a [Pin]. Fails with 409 at the [limits](#pin-limits).",
+		},
+		{
+			Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin),
+			Needs:       owner,
+			Description: "Renews the lease for `lease.ms` from now, and returns the [PinStatus].",
+		},
+		{
+			Pattern: "DELETE " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.endPin),
+			Needs:       owner,
+			Description: "Ends a pin, and returns its last [PinStatus].",
+		},
 	}
 }
 

@@ -34,13 +34,35 @@ type Tier struct {
 func (t *Tier) Routes() []call.Route {
 	const describe, alter = call.DescribeCluster, call.AlterCluster
 	return []call.Route{
-		{Pattern: "GET " + view.PathTier, Permission: describe, Handler: call.UntimedJSON(t.status)},
-		{Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: call.UntimedJSON(t.objects)},
-		{Pattern: "GET " + view.PathVerify, Permission: describe, Handler: call.UntimedJSON(t.getVerification)},
-		{Pattern: "POST " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.startVerification)},
-		{Pattern: "DELETE " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.stopVerification)},
-		{Pattern: "GET " + view.PathGarbage, Permission: describe, Handler: call.UntimedJSON(t.garbage)},
-		{Pattern: "POST " + view.PathGarbage, Permission: alter, Handler: call.UntimedJSON(t.garbage)},
+		{
+			Pattern: "GET " + view.PathTier, Permission: describe, Handler: call.UntimedJSON(t.status),
+			Description: "Returns the [TierStatus].",
+		},
+		{
+			Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: call.UntimedJSON(t.objects),
+			Description: "Returns a topic's remote segments as [TierObjects].",
+		},
+		{
+			Pattern: "GET " + view.PathVerify, Permission: describe, Handler: call.UntimedJSON(t.getVerification),
+			Description: "Returns the running or last [Verification] of the cluster, or of the node given by `broker`.",
+		},
+		{
+			Pattern: "POST " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.startVerification),
+			Description: "Starts a [Verification] on this node; the cluster runs one at a time. `topic` (repeatable) selects " +
+				"topics. `depth` is `listing`, `tails` or `data`.",
+		},
+		{
+			Pattern: "DELETE " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.stopVerification),
+			Description: "Stops the [Verification], on whichever node it runs, and returns it.",
+		},
+		{
+			Pattern: "GET " + view.PathGarbage, Permission: describe, Handler: call.UntimedJSON(t.garbage),
+			Description: "Returns the [Garbage] that is waiting for deletion.",
+		},
+		{
+			Pattern: "POST " + view.PathGarbage, Permission: alter, Handler: call.UntimedJSON(t.garbage),
+			Description: "Deletes the objects that are due, and returns the [Garbage].",
+		},
 	}
 }
 

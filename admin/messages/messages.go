@@ -45,12 +45,40 @@ func Routes(options Options) []call.Route {
 	s := &service{Options: options, stopping: make(chan struct{})}
 	const topic = view.PathMessages + "/{topic}"
 	return []call.Route{
-		{Pattern: "GET " + topic, Handler: s.search},
-		{Pattern: "GET " + topic + "/download", Handler: s.download},
-		{Pattern: "GET " + topic + "/{partition}/{offset}", Handler: call.JSON(s.message)},
-		{Pattern: "GET " + topic + "/{partition}/{offset}/{field}", Handler: s.field},
-		{Pattern: "POST " + topic, Handler: call.JSON(s.produce)},
-		{Pattern: "POST " + topic + "/replay", Handler: s.replay},
+		{
+			Pattern: "GET " + topic, Handler: s.search,
+			Needs:       "Read on the topic",
+			Description: "Runs a [search](#searching-messages), and streams lines of [MessagesUpdate].",
+		},
+		{
+			Pattern: "GET " + topic + "/download", Handler: s.download,
+			Needs: "Read on the topic",
+			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`. " +
+				"It has no size or time limit. On a failure the connection is aborted.",
+		},
+		{
+			Pattern: "GET " + topic + "/{partition}/{offset}", Handler: call.JSON(s.message),
+			Needs:       "Read on the topic",
+			Description: "Returns one [Message] in the given [`format`](#message-formats).",
+		},
+		{
+			Pattern: "GET " + topic + "/{partition}/{offset}/{field}", Handler: s.field,
+			Needs:       "Read on the topic",
+			Description: "Returns the stored bytes of the field `key` or `value`.",
+		},
+		{
+			Pattern: "POST " + topic, Handler: call.JSON(s.produce),
+			Needs: "Write on the topic",
+			Description: "Produces a [NewMessage] of at most 4 MiB with `acks=all`, and returns [Produced]. It is not " +
+				"idempotent: a broken connection between brokers can duplicate the record.",
+		},
+		{
+			Pattern: "POST " + topic + "/replay", Handler: s.replay,
+			Needs: "Read on the topic, Write on the destination",
+			Description: "Takes a [Replay], copies the matches of the search in the query partition by partition while the " +
+				"connection is open, and streams lines of [ReplayUpdate]. It is not idempotent: a failure can duplicate the last " +
+				"records.",
+		},
 	}
 }
 

@@ -30,7 +30,10 @@ type Health struct {
 
 // Routes returns the route of view.PathHealth.
 func (h *Health) Routes() []call.Route {
-	return []call.Route{{Pattern: "GET " + view.PathHealth, Permission: call.DescribeCluster, Handler: call.JSON(h.get)}}
+	return []call.Route{{
+		Pattern: "GET " + view.PathHealth, Permission: call.DescribeCluster, Handler: call.JSON(h.get),
+		Description: "Returns the [Health], with status 200 whatever it finds. See the [checks](../guides/monitoring.md).",
+	}}
 }
 
 func (h *Health) get(r *http.Request, c *call.Caller) (view.Health, error) {

@@ -25,7 +25,11 @@ type API struct{ Cluster survey.Cluster }
 
 // Routes lists its calls.
 func (a *API) Routes() []call.Route {
-	return []call.Route{{Pattern: "GET " + view.PathOverview, Handler: call.JSON(a.overview)}}
+	return []call.Route{{
+		Pattern: "GET " + view.PathOverview, Handler: call.JSON(a.overview),
+		Needs:       "Describe on the cluster",
+		Description: "Returns the [Overview].",
+	}}
 }
 
 func (a *API) overview(r *http.Request, c *call.Caller) (view.Overview, error) {

@@ -56,7 +56,13 @@ func New(options Options) *API { return &API{options: options, reading: limit.Ne
 
 // Routes lists its calls.
 func (a *API) Routes() []call.Route {
-	return []call.Route{{Pattern: "GET " + view.PathRestore, Handler: call.JSON(a.preview)}}
+	return []call.Route{{
+		Pattern: "GET " + view.PathRestore, Handler: call.JSON(a.preview),
+		Needs: "Describe on the cluster",
+		Description: "Returns a [RestorePreview], and changes nothing. `topic` (repeatable) selects topics, and " +
+			"`group_page` a page of groups. It costs a listing and a read for each tiered partition; the plan is cached for a " +
+			"minute unless the metadata changes.",
+	}}
 }
 
 func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePreview, err error) {

@@ -26,17 +26,63 @@ type API struct {
 // Routes lists its calls.
 func (a *API) Routes() []call.Route {
 	return []call.Route{
-		{Pattern: "GET " + view.PathUsers, Handler: call.JSON(a.users)},
-		{Pattern: "PUT " + view.PathUsers + "/{name}", Handler: call.JSON(a.setUser)},
-		{Pattern: "DELETE " + view.PathUsers + "/{name}", Handler: call.JSON(a.removeUser)},
-		{Pattern: "GET " + view.PathACLs, Handler: call.JSON(a.acls)},
-		{Pattern: "POST " + view.PathACLs, Handler: call.JSON(addACLs)},
-		{Pattern: "DELETE " + view.PathACLs, Handler: call.JSON(removeACLs)},
-		{Pattern: "GET " + view.PathACLCheck, Handler: call.JSON(a.check)},
-		{Pattern: "GET " + view.PathTopics + "/{topic}/acls", Handler: call.JSON(a.ofTopic)},
-		{Pattern: "GET " + view.PathQuotas, Handler: call.JSON(a.quotas)},
-		{Pattern: "PUT " + view.PathQuotas, Handler: call.JSON(setQuota)},
-		{Pattern: "GET " + view.PathDenials, Handler: call.JSON(a.denials)},
+		{
+			Pattern: "GET " + view.PathUsers, Handler: call.JSON(a.users),
+			Needs:       "Describe on the cluster",
+			Description: "Returns [Users].",
+		},
+		{
+			Pattern: "PUT " + view.PathUsers + "/{name}", Handler: call.JSON(a.setUser),
+			Needs:       "Alter on the cluster",
+			Description: "Adds a user or changes its password. Takes a [UserChange].",
+		},
+		{
+			Pattern: "DELETE " + view.PathUsers + "/{name}", Handler: call.JSON(a.removeUser),
+			Needs:       "Alter on the cluster",
+			Description: "Deletes a user. Needs `confirm`.",
+		},
+		{
+			Pattern: "GET " + view.PathACLs, Handler: call.JSON(a.acls),
+			Needs: "Describe on the cluster",
+			Description: "Returns [ACLs]. `principal`, and `resource_type` with `resource`, select those that apply, also by " +
+				"prefix or `*`. `sort`: `principal`, `resource`.",
+		},
+		{
+			Pattern: "POST " + view.PathACLs, Handler: call.JSON(addACLs),
+			Needs:       "Alter on the cluster",
+			Description: "Adds the ACLs of an [ACLChange].",
+		},
+		{
+			Pattern: "DELETE " + view.PathACLs, Handler: call.JSON(removeACLs),
+			Needs:       "Alter on the cluster",
+			Description: "Removes the ACLs of an [ACLChange].",
+		},
+		{
+			Pattern: "GET " + view.PathACLCheck, Handler: call.JSON(a.check),
+			Needs: "Describe on the cluster",
+			Description: "Returns the [ACLDecision] for `principal`, `operation`, `resource_type`, `resource` and, if ACLs " +
+				"name hosts, `host`.",
+		},
+		{
+			Pattern: "GET " + view.PathTopics + "/{topic}/acls", Handler: call.JSON(a.ofTopic),
+			Needs:       "Describe on the cluster",
+			Description: "Returns [TopicACLs].",
+		},
+		{
+			Pattern: "GET " + view.PathQuotas, Handler: call.JSON(a.quotas),
+			Needs:       "DescribeConfigs on the cluster",
+			Description: "Returns [Quotas]. `sort`: `name`, `use`.",
+		},
+		{
+			Pattern: "PUT " + view.PathQuotas, Handler: call.JSON(setQuota),
+			Needs:       "AlterConfigs on the cluster",
+			Description: "Sets a [Quota], or removes it if the value is 0.",
+		},
+		{
+			Pattern: "GET " + view.PathDenials, Handler: call.JSON(a.denials),
+			Needs:       "Describe on the cluster",
+			Description: "Returns the latest 200 [Denials], without resources that the caller may not describe.",
+		},
 	}
 }
 

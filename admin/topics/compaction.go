@@ -28,8 +28,15 @@ type Compaction struct {
 func (c Compaction) Routes() []call.Route {
 	const path = view.PathCompaction + "/{topic}"
 	return []call.Route{
-		{Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(c.handle)},
-		{Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(c.handle)},
+		{
+			Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(c.handle),
+			Description: "Returns the log cleaner's progress as a [TopicCompaction].",
+		},
+		{
+			Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(c.handle),
+			Description: "Requests a compaction pass over all partitions, or those given by `partition`, and returns a " +
+				"[TopicCompaction]. Fails with 503 if a leader is missing, does not respond or runs an older release.",
+		},
 	}
 }
 

@@ -24,13 +24,46 @@ type API struct {
 func (a *API) Routes() []call.Route {
 	const one = view.PathTopics + "/{topic}"
 	return []call.Route{
-		{Pattern: "GET " + view.PathTopics, Handler: call.JSON(a.list)},
-		{Pattern: "POST " + view.PathTopics, Handler: call.JSON(create)},
-		{Pattern: "GET " + one, Handler: call.JSON(a.topic)},
-		{Pattern: "DELETE " + one, Handler: call.JSON(remove)},
-		{Pattern: "GET " + one + "/loss", Handler: call.JSON(a.loss)},
-		{Pattern: "POST " + one + "/partitions", Handler: call.JSON(addPartitions)},
-		{Pattern: "GET " + one + "/settings", Handler: call.JSON(a.settings)},
-		{Pattern: "PATCH " + one + "/settings", Handler: call.JSON(a.alterSettings)},
+		{
+			Pattern: "GET " + view.PathTopics, Handler: call.JSON(a.list),
+			Needs: "lists the topics with Describe",
+			Description: "Returns [Topics]. `sort`: `name`, `partitions`, `rate`, `local_bytes`, `remote_bytes`, `lag`. " +
+				"`internal=true` includes internal topics.",
+		},
+		{
+			Pattern: "POST " + view.PathTopics, Handler: call.JSON(create),
+			Needs:       "Create on the topic or the cluster",
+			Description: "Creates a topic from a [NewTopic].",
+		},
+		{
+			Pattern: "GET " + one, Handler: call.JSON(a.topic),
+			Needs:       "Describe on the topic",
+			Description: "Returns a [Topic], which includes its size and rate.",
+		},
+		{
+			Pattern: "DELETE " + one, Handler: call.JSON(remove),
+			Needs:       "Delete on the topic or the cluster",
+			Description: "Deletes a topic, unless it is internal. Needs `confirm`.",
+		},
+		{
+			Pattern: "GET " + one + "/loss", Handler: call.JSON(a.loss),
+			Needs:       "Describe on the topic",
+			Description: "Returns the [TopicLoss] that a deletion would cause.",
+		},
+		{
+			Pattern: "POST " + one + "/partitions", Handler: call.JSON(addPartitions),
+			Needs:       "Alter on the topic",
+			Description: "Adds partitions to a topic, unless it is internal. Takes [MorePartitions].",
+		},
+		{
+			Pattern: "GET " + one + "/settings", Handler: call.JSON(a.settings),
+			Needs:       "DescribeConfigs on the topic",
+			Description: "Returns [TopicSettings].",
+		},
+		{
+			Pattern: "PATCH " + one + "/settings", Handler: call.JSON(a.alterSettings),
+			Needs:       "AlterConfigs on the topic",
+			Description: "Applies a [SettingsChange] and returns [TopicSettings].",
+		},
 	}
 }

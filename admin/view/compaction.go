@@ -1,41 +1,33 @@
 package view
 
-// PathCompaction + "/{topic}" answers with the TopicCompaction of one topic; POST asks for a pass over its partitions
-// first, or over the one that ?partition= names.
+// PathCompaction is the path of the routes about log compaction.
 const PathCompaction = "/api/v1/compaction"
 
-// TopicCompaction says where the compaction of a topic's partitions stands.
+// TopicCompaction reports the log cleaner's progress on the partitions of a topic.
 type TopicCompaction struct {
 	Topic      string                `json:"topic"`
 	TopicID    string                `json:"topic_id"`
 	Partitions []PartitionCompaction `json:"partitions"`
 }
 
-// PartitionCompaction is one partition: Waiting, Running, SetAside and BrokenOff are of any of its replicas, the rest
-// is the leader's.
-//
-// A pass maps the keys of [StartOffset, EndOffset) and writes everything below
-// EndOffset anew; where the keys did not all fit, EndOffset is below TargetOffset, and another pass goes on from there.
+// PartitionCompaction reports the log cleaner's progress on one partition. `waiting`, `running`, `set_aside` and
+// `broken_off` cover all running replicas; the other fields are the leader's. The fields from `start_offset` on
+// describe the current pass, or the last one.
 type PartitionCompaction struct {
-	Partition int32 `json:"partition"`
-	// Unknown is why the leader has not told; empty if it has.
-	Unknown string `json:"unknown,omitempty"`
-	// Waiting is true while a pass that was asked for is still to come, Running while one is under way.
-	Waiting bool `json:"waiting"`
-	Running bool `json:"running"`
-	// SetAside is why the partition cannot be compacted; empty while it can.
-	SetAside string `json:"set_aside,omitempty"`
-	// BrokenOff is why the last pass did not come to its end, as on a full disk; empty if it did. It is tried again.
-	BrokenOff string `json:"broken_off,omitempty"`
-	// Passes counts those since the broker's start; LastPassAt is when the last one ended.
-	Passes     int64 `json:"passes"`
-	LastPassAt int64 `json:"last_pass_at"`
-	// DirtyBytes could be cleaned now; DirtyRatio is their share, 0 to 1.
-	DirtyRatio float64 `json:"dirty_ratio"`
-	DirtyBytes int64   `json:"dirty_bytes"`
-	// What follows is of the pass under way, or of the last one.
-	StartOffset  int64 `json:"start_offset"`
-	EndOffset    int64 `json:"end_offset"`
+	Partition   int32   `json:"partition"`
+	Unknown     string  `json:"unknown,omitempty"`    // why the leader did not report this partition
+	Waiting     bool    `json:"waiting"`              // a requested pass has not started yet
+	Running     bool    `json:"running"`              // a pass is in progress
+	SetAside    string  `json:"set_aside,omitempty"`  // why the partition is uncleanable
+	BrokenOff   string  `json:"broken_off,omitempty"` // why the last pass was aborted, such as a full disk; it is retried
+	Passes      int64   `json:"passes"`               // number of passes since the broker started
+	LastPassAt  int64   `json:"last_pass_at"`         // end of the last pass
+	DirtyRatio  float64 `json:"dirty_ratio"`          // share of the log that a pass could clean, from 0 to 1
+	DirtyBytes  int64   `json:"dirty_bytes"`          // the same in bytes
+	StartOffset int64   `json:"start_offset"`         // first offset whose keys the pass maps
+	EndOffset   int64   `json:"end_offset"`           // end of the range that the pass rewrites
+	// End of the cleanable range. If it is above `end_offset`, not all keys fit in memory, and another pass continues from
+	// there.
 	TargetOffset int64 `json:"target_offset"`
 	BytesToRead  int64 `json:"bytes_to_read"`
 	BytesRead    int64 `json:"bytes_read"`

@@ -1,6 +1,6 @@
 package view
 
-// PathHealth answers with a Health, whatever that says.
+// PathHealth is the path of the cluster's [Health].
 const PathHealth = "/api/v1/health"
 
 // How bad a finding is, and the status of a cluster.
@@ -14,30 +14,30 @@ const (
 	OK     = "ok"
 )
 
-// Health says what is not well in a cluster, as one of its nodes finds it.
+// Health lists the problems of a cluster, as seen by one of its nodes.
 type Health struct {
-	Status           string `json:"status"` // OK, Warning or Critical
-	Summary          string `json:"summary"`
-	Node             int32  `json:"node"` // that has answered
+	// `ok`, `warning` or `critical`: the severity of the worst finding. Notices leave it `ok`.
+	Status           string `json:"status"`
+	Summary          string `json:"summary"` // one sentence; its counts exclude internal topics
+	Node             int32  `json:"node"`    // the node that responded
 	CheckedAt        int64  `json:"checked_at"`
-	Brokers          int    `json:"brokers"` // that are registered
-	BrokersAnswering int    `json:"brokers_answering"`
-	// Topics and Partitions count those that the caller may describe.
+	Brokers          int    `json:"brokers"`           // number of registered brokers
+	BrokersAnswering int    `json:"brokers_answering"` // those that are not fenced and responded
+	// Number of topics that the caller may describe, including internal ones.
 	Topics     int             `json:"topics"`
-	Partitions int             `json:"partitions"`
-	Findings   []HealthFinding `json:"findings"` // worst first
+	Partitions int             `json:"partitions"` // number of partitions in these topics
+	Findings   []HealthFinding `json:"findings"`   // most severe first
 }
 
-// HealthFinding is one kind of trouble, however many things have it.
+// HealthFinding is one kind of problem, however many objects it affects.
 type HealthFinding struct {
-	Check    string `json:"check"`    // its name for scripts, such as partitions_offline
-	Severity string `json:"severity"` // Critical, Warning or Notice
-	// What and Advice are sentences. Commands and settings stand in backticks.
-	What   string `json:"what"`
-	Advice string `json:"advice"`
-	Count  int    `json:"count"` // of the partitions, brokers or other things that What speaks of
-	// The first ten of each that it is about.
-	Brokers []int32  `json:"brokers"`
-	Topics  []string `json:"topics"`
-	Groups  []string `json:"groups"`
+	Check    string `json:"check"`    // name of the check, such as `partitions_offline`
+	Severity string `json:"severity"` // `critical`, `warning` or `notice`
+	// The problem, in sentences whose wording may change. Commands and settings are in backticks.
+	What    string   `json:"what"`
+	Advice  string   `json:"advice"`  // how to fix it, in the same form
+	Count   int      `json:"count"`   // number of affected partitions, brokers or other objects
+	Brokers []int32  `json:"brokers"` // the first ten affected nodes
+	Topics  []string `json:"topics"`  // the first ten affected topics
+	Groups  []string `json:"groups"`  // the first ten affected groups
 }

@@ -1,94 +1,89 @@
 package view
 
-// PathHistory answers GET with History: ?sort= is name, remote_bytes, local_bytes, upload_lag or cost. Below
-// PathHistory + "/{topic}":
-//
-//	GET ?retention.ms=N  TopicHistory, with what this retention would save beside the usual ones
-//	POST /seal           Done: the active segments are closed, so that they go to the bucket
+// PathHistory is the path of the routes about the use and cost of tiered storage.
 const PathHistory = "/api/v1/history"
 
-// History is a page of the tiered topics that the caller may see.
+// History is a page of the tiered topics that the caller may describe.
 type History struct {
 	Page       Page           `json:"page"`
 	Topics     []HistoryRow   `json:"topics"`
-	Untiered   int            `json:"untiered"` // topics that are on disks only
-	Total      HistoryUse     `json:"total"`    // of all pages
-	Prices     *Prices        `json:"prices"`   // null unless firn.console.prices is set
+	Untiered   int            `json:"untiered"` // number of topics without tiered storage
+	Total      HistoryUse     `json:"total"`    // sum over all pages
+	Prices     *Prices        `json:"prices"`   // null unless `firn.console.prices` is set
 	Requests   StoreRequests  `json:"requests"`
-	VerifiedAt int64          `json:"verified_at"` // end of the last verification of all topics; 0 is never
-	Silent     []int32        `json:"silent"`      // brokers that have not answered, whose part is missing
+	VerifiedAt int64          `json:"verified_at"` // end of the last verification of all topics; 0 if never
+	Silent     []int32        `json:"silent"`      // brokers that did not respond
 	Actions    HistoryActions `json:"actions"`
 }
 
-// HistoryActions are what the caller may do with the bucket.
+// HistoryActions lists the operations that the caller can perform on the bucket.
 type HistoryActions struct {
 	Seal   Action `json:"seal"`
 	Verify Action `json:"verify"`
 }
 
-// Prices are those of firn.console.prices.
+// Prices contains the values of `firn.console.prices`.
 type Prices struct {
 	Currency string  `json:"currency"`
-	GBMonth  float64 `json:"gb_month"` // for 2³⁰ bytes and a month
-	Writes   float64 `json:"writes"`   // for 1000 requests that write or list
-	Reads    float64 `json:"reads"`    // for 1000 that read
+	GBMonth  float64 `json:"gb_month"` // per GiB and month
+	Writes   float64 `json:"writes"`   // per 1,000 write or list requests
+	Reads    float64 `json:"reads"`    // per 1,000 read requests
 }
 
-// StoreRequests are the requests of all brokers to the object store in a month, at the rate since their start.
+// StoreRequests projects the monthly requests of all brokers to the object store from the rate since they started.
 type StoreRequests struct {
-	Writes float64 `json:"writes"` // that write or list, in a month at the rate since the brokers' start
-	Reads  float64 `json:"reads"`  // that read, likewise
-	Cost   float64 `json:"cost"`   // of both; −1 without prices
+	Writes float64 `json:"writes"` // write and list requests, including uploads
+	Reads  float64 `json:"reads"`  // read requests
+	Cost   float64 `json:"cost"`   // monthly cost of both; -1 without prices
 }
 
-// HistoryUse is what history takes.
+// HistoryUse is the storage use and cost of one or more topics.
 type HistoryUse struct {
-	RemoteBytes    int64   `json:"remote_bytes"`     // in the bucket
-	LocalBytes     int64   `json:"local_bytes"`      // on the leaders' disks
-	UploadLagBytes int64   `json:"upload_lag_bytes"` // sealed, and not in the bucket
-	Objects        int64   `json:"objects"`          // segments in the bucket
-	Uploads        float64 `json:"uploads"`          // objects in a month, at the rate of the last hour
-	Cost           float64 `json:"cost"`             // of the bytes and the uploads, a month; −1 without prices
+	RemoteBytes    int64   `json:"remote_bytes"`     // size in the bucket
+	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks
+	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
+	Objects        int64   `json:"objects"`          // number of remote segments
+	Uploads        float64 `json:"uploads"`          // uploads per month, at the rate of the last hour
+	Cost           float64 `json:"cost"`             // monthly cost of storage and uploads; -1 without prices
 }
 
-// HistoryRow says what lies where of a topic. By the timestamps of the records, [Oldest, RemoteUntil] is in the bucket
-// and [LocalFrom, Newest] on disk.
+// HistoryRow describes where the records of a tiered topic are stored, by their timestamps.
 type HistoryRow struct {
 	Name        string     `json:"name"`
 	Use         HistoryUse `json:"use"`
-	Oldest      int64      `json:"oldest"`       // timestamp of the first record; −1 if there is none
-	LocalFrom   int64      `json:"local_from"`   // of the first one on disk
-	RemoteUntil int64      `json:"remote_until"` // of the newest one in the bucket
-	Newest      int64      `json:"newest"`       // of the newest one
-	Pins        int        `json:"pins"`
-	VerifiedAt  int64      `json:"verified_at"` // end of the last verification, if that covered the topic; else 0
-	Findings    int        `json:"findings"`    // of that verification
+	Oldest      int64      `json:"oldest"`       // timestamp of the first record; -1 if there is none
+	LocalFrom   int64      `json:"local_from"`   // timestamp of the first local record
+	RemoteUntil int64      `json:"remote_until"` // timestamp of the newest remote record
+	Newest      int64      `json:"newest"`       // timestamp of the newest record
+	Pins        int        `json:"pins"`         // number of pins
+	VerifiedAt  int64      `json:"verified_at"`  // end of the last verification if it covered the topic, otherwise 0
+	Findings    int        `json:"findings"`     // number of findings of that verification
 }
 
-// TopicHistory is the history of one topic.
+// TopicHistory describes the tiered storage of one topic.
 type TopicHistory struct {
 	Summary     HistoryRow     `json:"summary"`
-	RetentionMs int64          `json:"retention_ms,string"` // −1: for ever
-	Months      []HistoryMonth `json:"months"`
+	RetentionMs int64          `json:"retention_ms,string"` // -1 is unlimited
+	Months      []HistoryMonth `json:"months"`              // oldest first
 	Savings     []Saving       `json:"savings"`
-	Prices      *Prices        `json:"prices"` // null unless firn.console.prices is set
-	Silent      []int32        `json:"silent"` // brokers that have not answered
+	Prices      *Prices        `json:"prices"` // null unless `firn.console.prices` is set
+	Silent      []int32        `json:"silent"` // brokers that did not respond
 	Actions     HistoryActions `json:"actions"`
 	Pin         Action         `json:"pin"`
 }
 
-// HistoryMonth is the objects whose newest record is of one month.
+// HistoryMonth sums the remote segments whose newest record is in one month.
 type HistoryMonth struct {
-	Month   string  `json:"month"` // such as `2026-03`, in UTC, by the newest record of an object; the oldest first
+	Month   string  `json:"month"` // such as `2026-03`, in UTC
 	Objects int64   `json:"objects"`
 	Bytes   int64   `json:"bytes"`
-	Cost    float64 `json:"cost"` // of keeping them, a month; −1 without prices
+	Cost    float64 `json:"cost"` // monthly cost of storing them; -1 without prices
 }
 
-// Saving is what a shorter retention would remove from the bucket.
+// Saving is the data that a shorter retention would delete from the bucket.
 type Saving struct {
-	RetentionMs int64   `json:"retention_ms,string"` // a shorter `retention.ms`
-	Objects     int64   `json:"objects"`             // that it would remove
-	Bytes       int64   `json:"bytes"`               // of these
-	Cost        float64 `json:"cost"`                // saved, a month; −1 without prices
+	RetentionMs int64   `json:"retention_ms,string"` // the shorter `retention.ms`
+	Objects     int64   `json:"objects"`             // number of objects that it would delete
+	Bytes       int64   `json:"bytes"`               // their total size
+	Cost        float64 `json:"cost"`                // monthly saving; -1 without prices
 }

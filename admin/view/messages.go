@@ -1,22 +1,22 @@
 package view
 
-// PathMessages is followed by /TOPIC. GET searches the topic and answers with lines of MessagesUpdate; POST takes a
-// NewMessage. Below the topic lie /download, /replay, /PARTITION/OFFSET and /PARTITION/OFFSET/key or /value.
+// PathMessages is the path of the routes that read and write records.
 const PathMessages = "/api/v1/messages"
 
-// MessagesUpdate is one line of the answer to a search. The last line has End.
+// MessagesUpdate is one line of the response to a search.
 type MessagesUpdate struct {
-	Messages []Message      `json:"messages"` // those found since the line before
+	Messages []Message      `json:"messages"` // the matches since the previous line
 	Progress SearchProgress `json:"progress"`
-	// Notes are sentences on what the search could not do as it was asked. Each comes once.
+	// Sentences on what the search could not do as requested; each appears once.
 	Notes []string `json:"notes,omitempty"`
-	// Command is the same search for `firn consume`; in the first line only.
+	// In the first line: the same search as a `firn consume` command, whose filters see raw bytes and ignore schemas.
 	Command string `json:"command,omitempty"`
-	// Cursor goes on behind the messages that were sent, as ?cursor= beside the same search. It is missing when nothing is
-	// left, and where there are too many partitions for one in each line.
+	// Pass it as `cursor` with the same search to continue after these messages. Omitted when nothing is left. With more
+	// than 256 partitions, only the last line has it.
 	Cursor string `json:"cursor,omitempty"`
-	End    string `json:"end,omitempty"` // one of the constants below
-	Error  string `json:"error,omitempty"`
+	// In the last line: `done`, `limit`, `budget` (the request reached its size or time limit) or `error`.
+	End   string `json:"end,omitempty"`
+	Error string `json:"error,omitempty"`
 }
 
 // Why a search or a replay has ended.
@@ -27,36 +27,34 @@ const (
 	EndError  = "error"
 )
 
-// SearchProgress counts from the beginning of one call.
+// SearchProgress counts from the start of one request.
 type SearchProgress struct {
-	Offsets        int64 `json:"offsets"`       // that were looked at
-	TotalOffsets   int64 `json:"total_offsets"` // that there were to look at; −1 for a live search
-	Bytes          int64 `json:"bytes"`         // that were read
-	TotalBytes     int64 `json:"total_bytes"`   // an estimate from the offsets so far; −1 before there is one
+	Offsets        int64 `json:"offsets"`       // offsets scanned
+	TotalOffsets   int64 `json:"total_offsets"` // offsets to scan in total; -1 for a live search
+	Bytes          int64 `json:"bytes"`         // bytes read
+	TotalBytes     int64 `json:"total_bytes"`   // estimated bytes to read in total; -1 until there is an estimate
 	BytesPerSecond int64 `json:"bytes_per_second"`
-	Found          int64 `json:"found"`
-	// Skipped counts what a live search has found and not sent, since it came faster than anybody reads.
-	Skipped int64 `json:"skipped"`
-	At      int64 `json:"at"` // timestamp of the record that was looked at last; −1 before the first
+	Found          int64 `json:"found"`   // number of matches
+	Skipped        int64 `json:"skipped"` // matches of a live search beyond its `limit`, which were not sent
+	At             int64 `json:"at"`      // timestamp of the last scanned record; -1 before the first
 }
 
-// Message is a record. In a search its key, value and headers are cut to 2 KB each; asked for by itself, to 1 MB.
+// Message is a record. Its key, value and headers are each truncated to 2 KB in a search, and to 1 MB when it is
+// requested alone.
 type Message struct {
 	Partition     int32  `json:"partition"`
 	Offset        int64  `json:"offset,string"`
 	Timestamp     int64  `json:"timestamp"`
-	TimestampType string `json:"timestamp_type"` // CreateTime or LogAppendTime
-	// Marker is commit or abort where the record ends a transaction.
-	Marker string `json:"marker,omitempty"`
-	// Gap is how many offsets have no record between this one and its neighbour on the side from which the search comes:
-	// compaction has removed them.
+	TimestampType string `json:"timestamp_type"`   // `CreateTime` or `LogAppendTime`
+	Marker        string `json:"marker,omitempty"` // `commit` or `abort` for a transaction marker
+	// Number of offsets that compaction removed between this record and the previous one in the direction of the search.
 	Gap           int64           `json:"gap"`
 	Key           Content         `json:"key"`
 	Value         Content         `json:"value"`
 	Headers       []MessageHeader `json:"headers"`
-	HeaderCount   int             `json:"header_count"` // more than there are in Headers if those are cut
+	HeaderCount   int             `json:"header_count"` // exceeds the length of `headers` if that is truncated
 	Compression   string          `json:"compression"`
-	ProducerID    int64           `json:"producer_id,string"` // −1 without idempotence
+	ProducerID    int64           `json:"producer_id,string"` // -1 without idempotence
 	Transactional bool            `json:"transactional"`
 }
 
@@ -66,18 +64,15 @@ type MessageHeader struct {
 	Value Content `json:"value"`
 }
 
-// Content is a key or a value, as text for people.
+// Content is a key or a value in readable form.
 type Content struct {
-	// Format says what Text is: one of the constants below.
-	Format string `json:"format"`
-	// Text is never parsed as JSON by a browser, which would round long numbers.
-	Text  string `json:"text"`
-	Bytes int    `json:"bytes"` // of the whole, as it is stored
-	Cut   bool   `json:"cut"`   // Text is its beginning only
-	// SchemaID is that of the registry, for avro, protobuf and json_schema.
-	SchemaID int32 `json:"schema_id,omitempty"`
-	// Note says why it is not shown in the format that was asked for, or that it seems to have.
-	Note string `json:"note,omitempty"`
+	// `null`, `text`, `json`, `hex`, or JSON decoded from `avro`, `protobuf` or `json_schema`.
+	Format   string `json:"format"`
+	Text     string `json:"text"`                // a string even for JSON, so that large numbers keep their digits
+	Bytes    int    `json:"bytes"`               // size of the whole key or value, as stored
+	Cut      bool   `json:"cut"`                 // `text` is truncated
+	SchemaID int32  `json:"schema_id,omitempty"` // the id in the schema registry
+	Note     string `json:"note,omitempty"`      // why it is not in the requested or apparent format
 }
 
 // The formats of a Content. The last three have JSON as their Text.
@@ -91,50 +86,51 @@ const (
 	FormatJSONSchema = "json_schema"
 )
 
-// NewMessage is a record to be produced.
+// NewMessage is a record to produce.
 type NewMessage struct {
-	Partition *int32      `json:"partition,omitempty"` // missing: by the key, as Kafka's Java client does
-	Key       *string     `json:"key"`
-	Value     *string     `json:"value"`
-	Headers   []NewHeader `json:"headers,omitempty"`
-	// KeyEncoding and ValueEncoding are text, which is the default, hex or base64.
-	KeyEncoding   string `json:"key_encoding,omitempty"`
-	ValueEncoding string `json:"value_encoding,omitempty"`
+	// By default chosen from the key, as in Kafka's Java client.
+	Partition     *int32      `json:"partition,omitempty"`
+	Key           *string     `json:"key"`
+	Value         *string     `json:"value"`
+	Headers       []NewHeader `json:"headers,omitempty"`
+	KeyEncoding   string      `json:"key_encoding,omitempty"`   // `text` (the default), `hex` or `base64`
+	ValueEncoding string      `json:"value_encoding,omitempty"` // the same for the value
 }
 
-// NewHeader is a header of a NewMessage.
+// NewHeader is a header of a [NewMessage].
 type NewHeader struct {
 	Key   string  `json:"key"`
 	Value *string `json:"value"`
 }
 
-// Produced says where a NewMessage is.
+// Produced is the position of a produced record.
 type Produced struct {
 	Partition int32 `json:"partition"`
 	Offset    int64 `json:"offset,string"`
 }
 
-// Replay copies what a search finds to another topic. The search stands in the query.
+// Replay is a request to copy the matches of a search to another topic.
 type Replay struct {
-	To      string `json:"to"`
-	Preview bool   `json:"preview,omitempty"` // only count
-	// Range is that of the preview: the replay then copies what was counted, and nothing that has come since.
+	To      string `json:"to"`                // the destination topic, which must exist
+	Preview bool   `json:"preview,omitempty"` // only count the records
+	// The `range` of a preview, to copy exactly the records that it counted; or of an interrupted replay, to continue it.
 	Range            string `json:"range,omitempty"`
-	RecordsPerSecond int64  `json:"records_per_second,omitempty"` // 0 is no limit
-	// KeepPartitions sends each record to the partition of the same number, not to that of its key.
+	RecordsPerSecond int64  `json:"records_per_second,omitempty"` // 0 is unlimited
+	// Keep partition numbers; otherwise records are partitioned by key.
 	KeepPartitions bool `json:"keep_partitions,omitempty"`
-	// KeepTimestamps leaves records their times, by which retention may remove them at once.
+	// Keep timestamps, in which case retention may delete old records immediately; otherwise records get the time of the
+	// replay.
 	KeepTimestamps bool `json:"keep_timestamps,omitempty"`
 }
 
-// ReplayUpdate is one line of the answer to a Replay. The last line has End.
+// ReplayUpdate is one line of the response to a [Replay].
 type ReplayUpdate struct {
 	Progress SearchProgress `json:"progress"`
-	Records  int64          `json:"records"` // that the other topic has acknowledged; in a preview, that it would get
-	Bytes    int64          `json:"bytes"`   // of their keys, values and headers
+	Records  int64          `json:"records"` // records acknowledged by the destination, or counted by a preview
+	Bytes    int64          `json:"bytes"`   // size of their keys, values and headers
 	Notes    []string       `json:"notes,omitempty"`
-	// Range is what a preview counts, or what a replay has still to copy. It is missing as a Cursor is.
+	// The records that a preview counted, or that remain to be copied. Omitted in the same cases as a search's `cursor`.
 	Range string `json:"range,omitempty"`
-	End   string `json:"end,omitempty"`
+	End   string `json:"end,omitempty"` // in the last line: `done` or `error`
 	Error string `json:"error,omitempty"`
 }

@@ -1,36 +1,37 @@
 package view
 
-// PathOverview answers with an Overview.
+// PathOverview is the path of the [Overview].
 const PathOverview = "/api/v1/overview"
 
-// Overview is the cluster at a glance.
+// Overview summarizes the cluster.
 type Overview struct {
-	ClusterID  string           `json:"cluster_id"` // as Kafka's tools print it
-	Topics     int              `json:"topics"`     // without internal ones
-	Partitions int              `json:"partitions"` // of these
+	ClusterID  string           `json:"cluster_id"`
+	Topics     int              `json:"topics"`     // number of topics, without internal ones
+	Partitions int              `json:"partitions"` // number of partitions in these topics
 	Brokers    []OverviewBroker `json:"brokers"`
-	StepMs     int64            `json:"step_ms"` // between two samples
-	Traffic    []TrafficSample  `json:"traffic"`
-	Silent     []int32          `json:"silent"` // brokers that have not answered, whose part is missing
+	StepMs     int64            `json:"step_ms"` // interval between two samples
+	Traffic    []TrafficSample  `json:"traffic"` // the last hour, oldest first
+	Silent     []int32          `json:"silent"`  // brokers that did not respond
 }
 
 // OverviewBroker is a registered broker.
 type OverviewBroker struct {
 	ID         int32    `json:"id"`
 	Rack       string   `json:"rack"`
-	Listeners  []string `json:"listeners"`   // `NAME://HOST:PORT`
-	Controller bool     `json:"controller"`  // it leads the metadata quorum
-	Fenced     bool     `json:"fenced"`      // it does not serve
-	Leaders    int      `json:"leaders"`     // partitions that it leads
-	Replicas   int      `json:"replicas"`    // partitions of which it has a replica
-	TotalBytes int64    `json:"total_bytes"` // of the disks of its log directories, added up
-	FreeBytes  int64    `json:"free_bytes"`  // of these
+	Listeners  []string `json:"listeners"`   // each as `NAME://HOST:PORT`
+	Controller bool     `json:"controller"`  // it is the active controller
+	Fenced     bool     `json:"fenced"`      // it is fenced, and serves no clients
+	Leaders    int      `json:"leaders"`     // number of partitions that it leads
+	Replicas   int      `json:"replicas"`    // number of replicas that it hosts
+	TotalBytes int64    `json:"total_bytes"` // total capacity of its log directories' disks
+	FreeBytes  int64    `json:"free_bytes"`  // free space on these disks
 }
 
-// TrafficSample is what clients did, on all brokers, in one step. Samples cover the last hour, the oldest first.
+// TrafficSample is the client traffic of all brokers in one interval. Each broker keeps its samples in memory, and
+// loses them when it restarts.
 type TrafficSample struct {
-	At        int64   `json:"at"`         // end of the step; the last hour, the oldest first
-	RecordsIn float64 `json:"records_in"` // produced, a second
-	BytesIn   float64 `json:"bytes_in"`   // produced, a second
-	BytesOut  float64 `json:"bytes_out"`  // consumed, a second
+	At        int64   `json:"at"`         // end of the interval
+	RecordsIn float64 `json:"records_in"` // records produced per second
+	BytesIn   float64 `json:"bytes_in"`   // bytes produced per second
+	BytesOut  float64 `json:"bytes_out"`  // bytes consumed per second
 }

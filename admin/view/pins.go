@@ -1,56 +1,46 @@
 package view
 
-// PathPins answers with the Pins there are. A POST of a PinRequest makes one and answers with a Pin. A POST to
-// PathPins + "/{id}", with the new lease as ?lease.ms=, gives a pin another lease from now on, and answers with its
-// PinStatus; a DELETE there ends it, and answers with what it was.
+// PathPins is the path of the routes about pins.
 const PathPins = "/api/v1/pins"
 
-// PinRequest asks for a snapshot of what of a topic is in the bucket, and that its objects are kept for a while: who
-// has it reads the bucket without asking anybody again.
+// PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
+// so a program can read them directly from the bucket.
 type PinRequest struct {
 	Topic string `json:"topic"`
-	// LeaseMs is for how long the objects are kept, of the time in which the cluster runs. 0 is six hours; seven days is
-	// the most.
-	LeaseMs int64 `json:"lease_ms,omitempty"`
-	// Partitions are the ranges that are wanted; none: all that is there.
-	Partitions []PinRange `json:"partitions,omitempty"`
+	// Duration of the lease, counted while the cluster runs: six hours by default, at most seven days.
+	LeaseMs    int64      `json:"lease_ms,omitempty"`
+	Partitions []PinRange `json:"partitions,omitempty"` // the ranges to pin; by default everything in the bucket
 }
 
-// PinRange is the range [From, To) of a partition. In a request, what is not in the bucket is cut off, and a To of 0 is
-// as far as it goes.
+// PinRange is an offset range of a partition. In a request, it is clipped to the offsets that are in the bucket.
 type PinRange struct {
 	Partition int32 `json:"partition"`
-	From      int64 `json:"from,omitempty"`
-	To        int64 `json:"to,omitempty"`
+	From      int64 `json:"from,omitempty"` // first offset
+	To        int64 `json:"to,omitempty"`   // end of the range; in a request, 0 is the end of the remote log
 }
 
-// Pin is a snapshot of a topic.
+// Pin is a snapshot of a topic's remote segments.
 type Pin struct {
-	ID      string `json:"id"` // 32 hexadecimal digits
-	LeaseMs int64  `json:"lease_ms"`
-	// ClusterID is in hexadecimal, as in the bucket's keys, and so are Origins: the clusters that have written objects of
-	// the topic, at least one. TopicID is as Kafka prints it.
-	ClusterID string   `json:"cluster_id"`
-	Topic     string   `json:"topic"`
-	TopicID   string   `json:"topic_id"`
-	Origins   []string `json:"origins"`
-	// Store is the URL of the object store as the broker knows it (firn.object.store), which never holds credentials.
-	Store      string         `json:"store,omitempty"`
+	ID         string         `json:"id"`
+	LeaseMs    int64          `json:"lease_ms"`   // duration of the lease
+	ClusterID  string         `json:"cluster_id"` // in hexadecimal, as in object keys
+	Topic      string         `json:"topic"`
+	TopicID    string         `json:"topic_id"`
+	Origins    []string       `json:"origins"`         // ids of the clusters that wrote objects of the topic; at least one
+	Store      string         `json:"store,omitempty"` // the broker's `firn.object.store`, without credentials
 	Partitions []PinPartition `json:"partitions"`
 }
 
-// PinPartition is what is pinned of a partition, [Start, End), and where its log is beside that.
+// PinPartition contains the pinned range of a partition and the current offsets of its log.
 type PinPartition struct {
-	Partition int32 `json:"partition"`
-	// LogStart is the log start offset. HighWatermark and LastStableOffset are where consumers come to an end at the
-	// moment, under either isolation level; −1 if the log is offline.
-	LogStart         int64 `json:"log_start"`
-	HighWatermark    int64 `json:"high_watermark"`
-	LastStableOffset int64 `json:"last_stable_offset"`
-	Start            int64 `json:"start"`
-	End              int64 `json:"end"`
-	// Items are the top level of the manifest as far as it reaches into the range, in the binary form that the metadata
-	// log has (docs/internals/format.md): a list, read by command.ParseItems. They may reach beyond the range.
+	Partition        int32 `json:"partition"`
+	LogStart         int64 `json:"log_start"`          // log start offset
+	HighWatermark    int64 `json:"high_watermark"`     // -1 if the log is offline
+	LastStableOffset int64 `json:"last_stable_offset"` // -1 if the log is offline
+	Start            int64 `json:"start"`              // first pinned offset
+	End              int64 `json:"end"`                // end of the pinned range
+	// The top-level manifest items that overlap the range, in the binary format of docs/internals/format.md. They may
+	// extend beyond the range.
 	Items []byte `json:"items"`
 }
 
@@ -59,11 +49,11 @@ type Pins struct {
 	Pins []PinStatus `json:"pins"`
 }
 
-// PinStatus is what a pin keeps, and for how long still.
+// PinStatus describes a pin and its remaining lease.
 type PinStatus struct {
 	ID         string     `json:"id"`
-	Topic      string     `json:"topic"` // empty if it is deleted
+	Topic      string     `json:"topic"` // empty if the topic was deleted
 	TopicID    string     `json:"topic_id"`
-	LeaseMs    int64      `json:"lease_ms"` // that is left
+	LeaseMs    int64      `json:"lease_ms"` // remaining time
 	Partitions []PinRange `json:"partitions"`
 }

@@ -1,49 +1,51 @@
 package view
 
-// PathRestore answers GET with a RestorePreview. ?topic=NAME, which may be repeated, limits it to topics. Topics are
-// paged by ?search=, ?page= and ?size=, groups by ?group_page=.
+// PathRestore is the path of the [RestorePreview].
 const PathRestore = "/api/v1/restore"
 
-// RestorePreview is what `firn restore` would bring back if all disks were lost at this moment.
+// RestorePreview describes what `firn restore` would recover if all disks were lost now.
 type RestorePreview struct {
-	Checkpoints []RestoreCheckpoint `json:"checkpoints"` // the newest first
-	Impossible  string              `json:"impossible"`  // why nothing can be restored; empty if it can
-	Command     string              `json:"command"`     // for a shell; without credentials
-	Lost        int64               `json:"lost,string"` // offsets that would not come back, over all pages
-	Page        Page                `json:"page"`
-	Topics      []RestoreTopic      `json:"topics"` // those that would lose most first
-	GroupPage   Page                `json:"group_page"`
-	Groups      []RestoreGroup      `json:"groups"`
-	Silent      []int32             `json:"silent"` // brokers that have not answered: more may be lost
+	Checkpoints []RestoreCheckpoint `json:"checkpoints"` // newest first
+	Impossible  string              `json:"impossible"`  // why a restore is impossible; empty if it is possible
+	// The shell command for the responding node's machine, without credentials. Add `--config` if the node has a
+	// configuration file.
+	Command   string         `json:"command"`
+	Lost      int64          `json:"lost,string"` // number of offsets that would be lost, over all pages
+	Page      Page           `json:"page"`
+	Topics    []RestoreTopic `json:"topics"` // largest loss first
+	GroupPage Page           `json:"group_page"`
+	Groups    []RestoreGroup `json:"groups"`
+	Silent    []int32        `json:"silent"` // brokers that did not respond: more may be lost
 }
 
 // RestoreCheckpoint is a checkpoint in the bucket.
 type RestoreCheckpoint struct {
-	Key       string `json:"key"`        // of its root; the newest first
-	WrittenAt int64  `json:"written_at"` // −1 if it is damaged
-	Topics    int    `json:"topics"`     // how many it has
-	Used      bool   `json:"used"`       // a restore would begin with this one
+	Key       string `json:"key"`        // name of its root object
+	WrittenAt int64  `json:"written_at"` // -1 if it is corrupt
+	Topics    int    `json:"topics"`     // number of topics in it
+	Used      bool   `json:"used"`       // a restore would use this checkpoint
 	Damaged   string `json:"damaged"`    // why it cannot be read; empty if it can
 }
 
-// RestoreTopic is a topic as it would come back: empty if it is not tiered, missing if it is newer than the checkpoint,
-// revived if it was deleted since.
+// RestoreTopic describes a topic after a restore.
 type RestoreTopic struct {
-	Name     string `json:"name"`
-	Fate     string `json:"fate"`            // `restored`, `empty`, `missing` or `revived`
-	Offsets  int64  `json:"offsets,string"`  // that would come back
-	Bytes    int64  `json:"bytes"`           // of these
-	Lost     int64  `json:"lost,string"`     // offsets that are on disks only
+	Name string `json:"name"`
+	// `restored`; `empty` if it is not tiered; `missing` if it is newer than the checkpoint; `revived` if it was deleted
+	// after the checkpoint.
+	Fate     string `json:"fate"`
+	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
+	Bytes    int64  `json:"bytes"`           // their total size
+	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks
 	LostFrom int64  `json:"lost_from"`       // timestamp of the oldest of them
-	Damaged  int    `json:"damaged_objects"` // that cannot be read
+	Damaged  int    `json:"damaged_objects"` // number of objects that cannot be read
 }
 
-// RestoreGroup is an offset that a group would have.
+// RestoreGroup is a group's committed offset before and after a restore.
 type RestoreGroup struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed,string"` // at the moment; −1: nothing
-	Restored  int64  `json:"restored,string"`  // afterwards; −1: nothing
-	MovedBack bool   `json:"moved_back"`       // to the end of what comes back
+	Committed int64  `json:"committed,string"` // current offset; -1 if there is none
+	Restored  int64  `json:"restored,string"`  // offset after the restore; -1 if there is none
+	MovedBack bool   `json:"moved_back"`       // it would be rewound to the end of the restored log
 }

@@ -1,69 +1,61 @@
 package view
 
-// PathTopics answers GET with Topics: ?sort= is name, partitions, rate, local_bytes, remote_bytes or lag, and
-// ?internal=true lists the internal ones too. POST takes a NewTopic. Below PathTopics + "/{topic}":
-//
-//	GET                  Topic
-//	DELETE ?confirm=NAME Done
-//	GET /groups          TopicGroups
-//	GET /settings        TopicSettings; PATCH takes a SettingsChange and answers the same
-//	GET /acls            TopicACLs
-//	GET /loss            TopicLoss
-//	POST /partitions     takes MorePartitions; Done
+// PathTopics is the path of the routes about topics.
 const PathTopics = "/api/v1/topics"
 
-// Topics is a page of the topics that the caller may see.
+// Topics is a page of the topics that the caller may describe.
 type Topics struct {
 	Page     Page       `json:"page"`
 	Topics   []TopicRow `json:"topics"`
-	Internal int        `json:"internal"` // internal topics that fit the search, listed or not
-	Silent   []int32    `json:"silent"`   // brokers that have not answered, whose part is missing
-	Create   Action     `json:"create"`   // some topic
+	Internal int        `json:"internal"` // number of internal topics that match the search, listed or not
+	Silent   []int32    `json:"silent"`   // brokers that did not respond
+	Create   Action     `json:"create"`   // whether the caller may create any topic
 }
 
-// TopicRow is a topic in a list.
+// TopicRow summarizes a topic.
 type TopicRow struct {
-	Name        string     `json:"name"`
-	Internal    bool       `json:"internal"`
-	Partitions  int        `json:"partitions"`
-	Offline     int        `json:"offline"`        // partitions that nobody leads
-	Replicas    int        `json:"replicas"`       // of its first partition
-	Tiered      bool       `json:"tiered"`         // its history goes to the bucket
-	Compacted   bool       `json:"compacted"`      // `cleanup.policy` has `compact`
-	Offsets     int64      `json:"offsets,string"` // from start to end: at most so many records, as compaction leaves gaps
-	Rate        float64    `json:"rate"`           // records a second that were produced in the last 10 s
-	LocalBytes  int64      `json:"local_bytes"`    // on the leaders' disks
-	RemoteBytes int64      `json:"remote_bytes"`   // in the bucket
-	GroupCount  int        `json:"group_count"`    // groups that have committed an offset in it
-	Groups      []GroupLag `json:"groups"`         // the three with the highest lag
+	Name       string `json:"name"`
+	Internal   bool   `json:"internal"`
+	Partitions int    `json:"partitions"`
+	Offline    int    `json:"offline"`   // number of partitions without a leader
+	Replicas   int    `json:"replicas"`  // replication factor of the first partition
+	Tiered     bool   `json:"tiered"`    // it uses tiered storage
+	Compacted  bool   `json:"compacted"` // `cleanup.policy` includes `compact`
+	// End offsets minus start offsets: an upper bound on the number of records, because compaction leaves gaps.
+	Offsets     int64      `json:"offsets,string"`
+	Rate        float64    `json:"rate"`         // records produced per second in the last 10 s
+	LocalBytes  int64      `json:"local_bytes"`  // size on the leaders' disks
+	RemoteBytes int64      `json:"remote_bytes"` // size in the bucket
+	GroupCount  int        `json:"group_count"`  // number of groups with committed offsets in it
+	Groups      []GroupLag `json:"groups"`       // the three groups with the highest lag
 }
 
-// GroupLag is how far a group is behind in a topic.
+// GroupLag is the lag of a group in one topic.
 type GroupLag struct {
 	Group string `json:"group"`
 	Lag   int64  `json:"lag,string"` // in offsets
 }
 
-// NewTopic asks for a topic.
+// NewTopic is a request to create a topic.
 type NewTopic struct {
 	Name       string            `json:"name"`
-	Partitions int32             `json:"partitions,omitempty"` // 0: the broker's default
-	Replicas   int16             `json:"replicas,omitempty"`   // 0: the broker's default
-	Settings   map[string]string `json:"settings,omitempty"`   // by name
+	Partitions int32             `json:"partitions,omitempty"` // 0 is the broker's default
+	Replicas   int16             `json:"replicas,omitempty"`   // replication factor; 0 is the broker's default
+	Settings   map[string]string `json:"settings,omitempty"`   // values by setting name
 }
 
-// Topic is one topic with its partitions.
+// Topic describes a topic and its partitions.
 type Topic struct {
 	Summary    TopicRow         `json:"summary"`
 	TopicID    string           `json:"topic_id"`
-	Oldest     int64            `json:"oldest"` // timestamp of its first record; −1 if there is none
-	Newest     int64            `json:"newest"` // of its newest one
+	Oldest     int64            `json:"oldest"` // timestamp of the first record; -1 if there is none
+	Newest     int64            `json:"newest"` // timestamp of the newest record
 	Partitions []TopicPartition `json:"partitions"`
-	Silent     []int32          `json:"silent"` // brokers that have not answered
+	Silent     []int32          `json:"silent"` // brokers that did not respond
 	Actions    TopicActions     `json:"actions"`
 }
 
-// TopicActions are what the caller may do with a topic.
+// TopicActions lists the operations that the caller can perform on a topic.
 type TopicActions struct {
 	Read          Action `json:"read"`
 	Produce       Action `json:"produce"`
@@ -75,27 +67,27 @@ type TopicActions struct {
 	Delete        Action `json:"delete"`
 }
 
-// TopicPartition is a partition as its leader has it.
+// TopicPartition describes a partition, as reported by its leader.
 type TopicPartition struct {
 	Partition   int32   `json:"partition"`
-	Leader      int32   `json:"leader"`             // −1: nobody leads
-	Replicas    []int32 `json:"replicas"`           // brokers
-	ISR         []int32 `json:"isr"`                // those that are in sync
+	Leader      int32   `json:"leader"`             // -1 if it has no leader
+	Replicas    []int32 `json:"replicas"`           // broker ids
+	ISR         []int32 `json:"isr"`                // in-sync replicas
 	Start       int64   `json:"start,string"`       // log start offset
 	LocalStart  int64   `json:"local_start,string"` // first offset on the leader's disk
 	End         int64   `json:"end,string"`         // high watermark
-	LocalBytes  int64   `json:"local_bytes"`        // on the leader's disk
-	RemoteBytes int64   `json:"remote_bytes"`       // in the bucket
+	LocalBytes  int64   `json:"local_bytes"`        // size on the leader's disk
+	RemoteBytes int64   `json:"remote_bytes"`       // size in the bucket
 }
 
-// TopicGroups are the groups that have committed offsets in a topic, the highest lag first. Lags are of this topic.
+// TopicGroups is a page of the groups that have committed offsets in a topic, highest lag first.
 type TopicGroups struct {
 	Page   Page       `json:"page"`
-	Groups []GroupRow `json:"groups"`
-	Silent []int32    `json:"silent"` // brokers that have not answered
+	Groups []GroupRow `json:"groups"` // the lag counts only this topic
+	Silent []int32    `json:"silent"` // brokers that did not respond
 }
 
-// TopicSettings are all settings of a topic: its own first, then by name.
+// TopicSettings lists all settings of a topic: first its overrides, then the rest by name.
 type TopicSettings struct {
 	Settings []Setting `json:"settings"`
 	Alter    Action    `json:"alter"`
@@ -106,38 +98,38 @@ type Setting struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
 	Origin  string `json:"origin"`  // `topic`, `broker`, `cluster`, `file` or `default`
-	Default string `json:"default"` // what holds if the topic has no value of its own
-	Type    string `json:"type"`    // Kafka's, such as `long` or `list`
+	Default string `json:"default"` // the value that applies without a topic override
+	Type    string `json:"type"`    // Kafka's type, such as `long` or `list`
 	Help    string `json:"help"`
 }
 
-// SettingsChange changes settings of a topic, all or none.
+// SettingsChange changes the settings of a topic atomically.
 type SettingsChange struct {
-	Set   map[string]string `json:"set,omitempty"`   // values by name
-	Reset []string          `json:"reset,omitempty"` // names that go back to their default
+	Set   map[string]string `json:"set,omitempty"`   // values by setting name
+	Reset []string          `json:"reset,omitempty"` // settings to reset to their defaults
 }
 
-// TopicACLs are the ACLs that touch a topic.
+// TopicACLs lists the ACLs that apply to a topic.
 type TopicACLs struct {
-	Authorizer bool       `json:"authorizer"` // ACLs are in force
+	Authorizer bool       `json:"authorizer"` // ACLs are enforced
 	ACLs       []TopicACL `json:"acls"`
-	Otherwise  string     `json:"otherwise"` // what holds for those whom no ACL names, as a sentence
+	Otherwise  string     `json:"otherwise"` // a sentence on what applies to principals without an ACL
 }
 
-// TopicACL is an ACL with the reason why it touches a topic.
+// TopicACL is an ACL and the reason why it applies to a topic.
 type TopicACL struct {
 	ACL ACL    `json:"acl"`
-	Why string `json:"why"` // by its name, a prefix or `*`
+	Why string `json:"why"` // whether it matches by name, by prefix or by `*`
 }
 
-// TopicLoss is what deleting a topic would lose.
+// TopicLoss describes what deleting a topic would affect.
 type TopicLoss struct {
 	Summary TopicRow `json:"summary"`
-	Readers []string `json:"readers"` // groups with members that have committed offsets in it
-	Silent  []int32  `json:"silent"`  // brokers that have not answered: there may be more
+	Readers []string `json:"readers"` // groups that have members, and committed offsets in the topic
+	Silent  []int32  `json:"silent"`  // brokers that did not respond
 }
 
-// MorePartitions adds partitions to a topic.
+// MorePartitions is a request to add partitions to a topic.
 type MorePartitions struct {
-	Total int32 `json:"total"` // partitions that it has afterwards
+	Total int32 `json:"total"` // the new partition count
 }

@@ -1,57 +1,47 @@
 package view
 
-// PathVerify answers with a Verification. A POST begins one: of the topics named by ?topic=, each once, or of all that
-// are tiered, as closely as ?depth= says. DELETE ends it.
+// PathVerify is the path of the [Verification].
 const PathVerify = "/api/v1/verify"
 
-// Verification is how far a comparison of the bucket with the manifests is, or how the last one went.
+// Verification reports a running or finished comparison of the bucket with the manifests.
 type Verification struct {
-	// Broker is the node that does it, or did; ?broker= asks for that of one node. Unanswered are the brokers that have
-	// not said whether they have a later one.
-	Broker     int32   `json:"broker"`
-	Unanswered []int32 `json:"unanswered"`
-
-	Topics []string `json:"topics"` // none: all
-	Depth  string   `json:"depth"`
-	// Scrub is set if nobody has asked for it.
-	Scrub      bool  `json:"scrub"`
-	Running    bool  `json:"running"`
-	Partitions int   `json:"partitions"` // to verify
-	Verified   int   `json:"verified"`   // of them
-	Objects    int64 `json:"objects"`
-	Bytes      int64 `json:"bytes"` // that were read of objects
-	// StartedAt and EndedAt are Unix milliseconds; 0 is never, or not yet.
-	StartedAt int64 `json:"started_at"`
-	EndedAt   int64 `json:"ended_at"`
-	// Found counts what is wrong by kind; Findings has the first thousand.
-	Found    map[string]int64 `json:"found"`
-	Findings []Finding        `json:"findings"`
-	// Error is why it cannot go on at the moment, or was stopped.
-	Error string `json:"error,omitempty"`
+	Broker     int32            `json:"broker"`     // the node that runs or ran it
+	Unanswered []int32          `json:"unanswered"` // brokers that did not respond, and may have a later verification
+	Topics     []string         `json:"topics"`     // the topics to verify; empty for all
+	Depth      string           `json:"depth"`      // `listing`, `tails` or `data`
+	Scrub      bool             `json:"scrub"`      // the broker started it automatically
+	Running    bool             `json:"running"`
+	Partitions int              `json:"partitions"`      // number of partitions to verify
+	Verified   int              `json:"verified"`        // number of partitions verified so far
+	Objects    int64            `json:"objects"`         // number of objects checked
+	Bytes      int64            `json:"bytes"`           // bytes read from these objects
+	StartedAt  int64            `json:"started_at"`      // 0 if no verification has run
+	EndedAt    int64            `json:"ended_at"`        // 0 if it has not ended
+	Found      map[string]int64 `json:"found"`           // number of findings by kind
+	Findings   []Finding        `json:"findings"`        // the first 1,000 findings
+	Error      string           `json:"error,omitempty"` // why it cannot continue at the moment, or was stopped
 }
 
-// Finding is one thing in the bucket that is not as it should be.
+// Finding is a problem that a verification found in the bucket.
 type Finding struct {
-	Kind       string `json:"kind"` // missing, size, damaged, unknown, manifest
+	Kind       string `json:"kind"` // `missing`, `size`, `damaged`, `unknown` or `manifest`
 	Topic      string `json:"topic"`
 	Partition  int32  `json:"partition"`
 	BaseOffset int64  `json:"base_offset"`
 	EndOffset  int64  `json:"end_offset"`
-	Key        string `json:"key"`
+	Key        string `json:"key"` // object name
 	Detail     string `json:"detail"`
 }
 
-// PathGarbage answers with a Garbage. A POST has what is due deleted now.
+// PathGarbage is the path of the [Garbage] report.
 const PathGarbage = "/api/v1/garbage"
 
-// Garbage is what is in the bucket and belongs to no log any more, by what it waits for: the grace time, two durable
-// checkpoints without it, the end of a bulk read's pin, or nothing.
+// Garbage counts the objects that no longer belong to a log, by the condition that delays their deletion.
 type Garbage struct {
-	Grace       int `json:"grace"`
-	Checkpoints int `json:"checkpoints"`
-	Pins        int `json:"pins"`
-	Due         int `json:"due"`
-	// At is when it was looked at last, in Unix milliseconds; 0 if it never was since the start.
-	At    int64  `json:"at"`
-	Error string `json:"error,omitempty"` // why the last collection failed
+	Grace       int    `json:"grace"`           // waiting for `firn.tier.gc.grace.ms` to pass
+	Checkpoints int    `json:"checkpoints"`     // waiting for two checkpoints that do not refer to them
+	Pins        int    `json:"pins"`            // waiting for a pin to end
+	Due         int    `json:"due"`             // ready to be deleted
+	At          int64  `json:"at"`              // time of the controller's last check; 0 if none since it started
+	Error       string `json:"error,omitempty"` // why the last collection failed
 }

@@ -1,18 +1,15 @@
 // Typegen writes the documents and constants of the JSON API as TypeScript, so that the console and the broker have one
-// description of them: typegen FOLDER FILE. It reads the Go files by their syntax.
+// description of them. Usage: typegen DIRECTORY FILE.
 package main
 
 import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/parser"
-	"go/token"
 	"os"
-	"path/filepath"
-	"reflect"
-	"strconv"
 	"strings"
+
+	"github.com/firnlog/firn/admin/view/syntax"
 )
 
 func main() {
@@ -33,64 +30,31 @@ func run(args []string) error {
 	return os.WriteFile(args[1], []byte(text), 0o644) //nolint:gosec // whoever runs it names the file
 }
 
-// translate gives the exported types and text constants of the package in a folder.
-func translate(folder string) (string, error) {
-	names, err := filepath.Glob(filepath.Join(folder, "*.go"))
+// translate returns the exported types and string constants of the package in a directory.
+func translate(directory string) (string, error) {
+	declarations, err := syntax.Read(directory)
 	if err != nil {
 		return "", err
 	}
 	w := &writer{}
-	w.out.WriteString("// Code generated from admin/view by `go generate ./admin/console`. DO NOT EDIT.\n")
-	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
+	var out strings.Builder
+	out.WriteString("// Code generated from admin/view by `go generate ./admin/console`. DO NOT EDIT.\n")
+	for _, d := range declarations {
+		if d.Type == nil {
+			fmt.Fprintf(&out, "export const %s = %q;\n", d.Name, d.Value)
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return "", err
-		}
-		for _, declaration := range file.Decls {
-			if general, ok := declaration.(*ast.GenDecl); ok {
-				w.declaration(general)
-			}
-		}
+		fmt.Fprintf(&out, "\nexport type %s = %s;\n", d.Name, w.typeOf(d.Type))
 		if w.err != nil {
-			return "", fmt.Errorf("%s: %w", name, w.err)
+			return "", fmt.Errorf("%s: %w", d.Name, w.err)
 		}
 	}
-	return w.out.String(), nil
+	return out.String(), nil
 }
 
+// writer translates types, and keeps the last error.
 type writer struct {
-	out strings.Builder
 	err error
-}
-
-func (w *writer) declaration(declaration *ast.GenDecl) {
-	for _, spec := range declaration.Specs {
-		switch spec := spec.(type) {
-		case *ast.TypeSpec:
-			if spec.Name.IsExported() {
-				fmt.Fprintf(&w.out, "\nexport type %s = %s;\n", spec.Name.Name, w.typeOf(spec.Type))
-			}
-		case *ast.ValueSpec:
-			for i, value := range spec.Values {
-				if text, ok := textOf(value); ok && declaration.Tok == token.CONST && spec.Names[i].IsExported() {
-					fmt.Fprintf(&w.out, "export const %s = %s;\n", spec.Names[i].Name, text)
-				}
-			}
-		}
-	}
-}
-
-// textOf gives a constant that is written as one string.
-func textOf(value ast.Expr) (string, bool) {
-	literal, ok := value.(*ast.BasicLit)
-	if !ok || literal.Kind != token.STRING {
-		return "", false
-	}
-	text, err := strconv.Unquote(literal.Value)
-	return strconv.Quote(text), err == nil
 }
 
 // typeOf is what encoding/json makes of a type.
@@ -128,26 +92,21 @@ func (w *writer) typeOf(expression ast.Expr) string {
 }
 
 func (w *writer) object(structure *ast.StructType) string {
+	all, err := syntax.Fields(structure)
+	if err != nil {
+		w.err = err
+	}
 	var embedded, fields strings.Builder
-	for _, field := range structure.Fields.List {
-		tag := ""
-		if field.Tag != nil {
-			tag = reflect.StructTag(strings.Trim(field.Tag.Value, "`")).Get("json")
+	for _, field := range all {
+		name, kind := field.Name, w.typeOf(field.Type)
+		if name == "" {
+			embedded.WriteString(kind + " & ")
+			continue
 		}
-		name, options, _ := strings.Cut(tag, ",")
-		switch {
-		case tag == "-", len(field.Names) > 0 && !field.Names[0].IsExported():
-			continue
-		case name == "" && len(field.Names) == 0:
-			embedded.WriteString(w.typeOf(field.Type) + " & ")
-			continue
-		case name == "":
-			w.err = fmt.Errorf("field %s has no JSON name", field.Names[0])
-		case strings.Contains(options, "omit"):
+		if field.Optional {
 			name += "?"
 		}
-		kind := w.typeOf(field.Type)
-		if strings.Contains(options, "string") {
+		if field.Quoted {
 			kind = "string"
 		}
 		fmt.Fprintf(&fields, "  %s: %s;\n", name, kind)
