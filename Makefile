@@ -36,9 +36,12 @@ RELEASE ?= 69aaeac
 CLUSTER_RELEASE ?= 49a8531e
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# The packages whose tests need no other program, even with the tag integration.
+IN_PROCESS = $(shell $(GO) list ./... | grep -v /integration/)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
-RACE ?= ./...
-RACE_CI := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration ./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
+RACE ?= $(IN_PROCESS)
+RACE_CI := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
+	./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
 	./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
@@ -74,11 +77,11 @@ build: ## build bin/firn, a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/firn ./cmd/firn
 
 .PHONY: test
-test: ## run the tests that need only Go
+test: ## run the quick tests, which need only Go
 	$(GO) test ./...
 
 .PHONY: integration
-integration: build versitygw gopeers ## test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
+integration: build versitygw gopeers ## run the slow tests, and test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 25m $(TAGGED)
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
 
@@ -201,7 +204,7 @@ RACE_SKIP := ^(TestTI13TheBucketIsGoneForAnHour|TestPassesRunInTheBackground|Tes
 # share the detector's state for that. It finds races with one processor, too.
 .PHONY: race
 race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' \
+	CGO_ENABLED=1 $(GO) test -race -tags integration -vet=off -cpu 1 -timeout 35m -skip '$(RACE_SKIP)' \
 	  -run "$$(tr -s ' ' '|' <<<'$(TESTS)')" $(RACE)
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
@@ -224,7 +227,7 @@ breakages: ## break each replication rule in turn, and check that the simulation
 
 .PHONY: invariants
 invariants: ## run the tests with expensive assertions enabled
-	$(GO) test -tags invariants ./...
+	$(GO) test -tags invariants,integration -timeout 35m $(IN_PROCESS)
 
 FUZZER := $(CACHE)/fuzz/test
 

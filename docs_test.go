@@ -128,8 +128,7 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestRowsOfTheCatalogueAreHeld: each row of docs/internals/cases.md has a test or says what it waits for, and whatever carries
-// the id of a row is listed there.
+// Each row of docs/internals/cases.md names a test, and each test with the id of a row is listed there.
 func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 	page, err := os.ReadFile("docs/internals/cases.md")
 	if err != nil {
@@ -144,9 +143,8 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 		}
 		held[id] = cells[3]
 		count[cells[1]]++
-		if !regexp.MustCompile("`(Test\\w+|\\w+\\.txt)`|\\bwaits? for (a second broker|groups|transactions|compaction|security)").
-			MatchString(cells[3]) {
-			t.Errorf("%s has no test, and docs/internals/cases.md does not say what it waits for", id)
+		if !regexp.MustCompile("`(Test\\w+|\\w+\\.txt)`").MatchString(cells[3]) {
+			t.Errorf("%s has no test in docs/internals/cases.md", id)
 		}
 	}
 	want := map[string]int{

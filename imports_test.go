@@ -461,6 +461,17 @@ func (f *sourceFile) imports() []string {
 // from the test cache after another package had changed.
 func sourceFiles(t *testing.T) []*sourceFile {
 	t.Helper()
+	if parsedFiles == nil {
+		parsedFiles = parseSourceFiles(t)
+	}
+	return parsedFiles
+}
+
+// parsedFiles saves each test two seconds. The tests that use it do not run in parallel.
+var parsedFiles []*sourceFile
+
+func parseSourceFiles(t *testing.T) []*sourceFile {
+	t.Helper()
 	var files []*sourceFile
 	set := token.NewFileSet()
 	eachFile(t, func(name string, text []byte) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package integration
 
 import (
@@ -104,7 +106,7 @@ func inCluster(t *testing.T, seed uint64, voters int, settings []string, body fu
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: FIRN_SEED=%d go test ./integration -run '%s'", seed, anchored(t.Name()))
+			t.Logf("again: FIRN_SEED=%d go test -tags integration ./integration -run '%s'", seed, anchored(t.Name()))
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {

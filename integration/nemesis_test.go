@@ -1,3 +1,5 @@
+//go:build integration
+
 package integration
 
 import (
@@ -23,7 +25,7 @@ func TestNemesis(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("again: FIRN_SEED=%d go test ./integration -run TestNemesis", seed)
+					t.Logf("again: FIRN_SEED=%d go test -tags integration ./integration -run TestNemesis", seed)
 				}
 			})
 			run(t, seed, nil, func(s *scenario) { newNemesis(s).run() })

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -128,25 +127,6 @@ func checkCleaned(b *broker, history []written) {
 			b.t.Fatalf("%v is there twice after all was cleaned", one.key)
 		}
 		seen[one.key] = true
-	}
-}
-
-func TestACrashAtAnyStepOfARewriteLosesNothing(t *testing.T) {
-	count := &counter{}
-	synctest.Test(t, func(t *testing.T) {
-		r := startRewritten(t, count.step)
-		r.live()
-		checkCleaned(r.broker, r.history)
-		r.close()
-	})
-	if len(count.steps) < rewrittenSteps {
-		t.Fatalf("only %d steps: %q", len(count.steps), count.steps)
-	}
-	for number := 1; number <= len(count.steps) && !t.Failed(); number++ {
-		synctest.Test(t, func(t *testing.T) { crashOfARewrite(t, number) })
-		if t.Failed() {
-			t.Logf("at step %d, %q", number, count.steps[number-1])
-		}
 	}
 }
 

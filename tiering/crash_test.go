@@ -235,8 +235,6 @@ func eachStep(t *testing.T, l life, test func(t *testing.T, number int)) {
 
 func TestACrashAtAnyStepLosesNothing(t *testing.T) { crashAtEachStep(t, plain) }
 
-func TestACrashAtAnyStepOfSealingLosesNothing(t *testing.T) { crashAtEachStep(t, sealing) }
-
 func crashAtEachStep(t *testing.T, l life) {
 	eachStep(t, l, func(t *testing.T, number int) {
 		var left *disks
@@ -269,8 +267,6 @@ func crashAtEachStep(t *testing.T, l life) {
 }
 
 func TestAnErrorAtAnyStepIsGotOver(t *testing.T) { failAtEachStep(t, plain) }
-
-func TestAnErrorAtAnyStepOfSealingIsGotOver(t *testing.T) { failAtEachStep(t, sealing) }
 
 func failAtEachStep(t *testing.T, l life) {
 	eachStep(t, l, func(t *testing.T, number int) {

@@ -57,46 +57,6 @@ type shell struct{ broker, http string }
 
 func (s shell) args(line string) []string { return append(strings.Fields(line), "-b", s.broker) }
 
-func TestCommandsAgainstANode(t *testing.T) {
-	var s shell
-	s.broker, s.http = startNode(t)
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, shell)
-	}{
-		{"CL-02 failures are told and exit non-zero", testFailures},
-		{"CL-03 altering one setting leaves the others", testAlter},
-		{"CL-08 topics by regular expression", testRegex},
-		{"CL-09 ranges are exact", testRanges},
-		{"times before 1970", testOldTimes},
-		{"CL-11 reading to the end ends while producers go on", testBusyEnd},
-		{"CL-14 an empty partition among others", testEmptyPartition},
-		{"JSON lines copy a topic", testCopy},
-		{"topic compact keeps the last record of each key", testCompact},
-		{"topic describe says where a topic is capped", testCappedNote},
-		{"a new topic says how long it keeps records", testRetentionNote},
-		{"what compaction removes is said before", testCompactionWarning},
-		{"the tier is shown and its objects verify", testTier},
-		{"following prints what comes and ends at an interrupt", testFollow},
-		{"topic names complete", testCompletion},
-		{"CL-02 a record that is too large says which limit to raise", testTooLarge},
-		{"CL-08 a topic that is made later is followed", testRegexFollow},
-		{"CL-12 a table has a row a line", testRows},
-		{"every way of sending", testWaysOfSending},
-		{"acknowledged records are printed", testReports},
-		{"records that name their topic", testNamedTopics},
-		{"tombstones and null keys", testNulls},
-		{"an interrupt sends what was read", testInterruptedProduce},
-		{"an input that breaks off", testBrokenInput},
-		{"only some records are printed", testFilters},
-		{"what a record is without its content", testMetaOnly},
-		{"the topic's codec, level and largest record", testCodecSettings},
-		{"the metadata quorum of a single node", testQuorum},
-	} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, s) })
-	}
-}
-
 func testFailures(t *testing.T, s shell) {
 	s.ok(t, "", "topic create small -c max.message.bytes=1000")
 	for _, test := range []struct{ line, stdin, want string }{

@@ -1,3 +1,5 @@
+//go:build integration || release
+
 package upgrade
 
 import (

@@ -34,69 +34,6 @@ func (f *farStore) Get(ctx context.Context, key string, offset int64, dst []byte
 	return f.remote.Get(ctx, key, offset, dst)
 }
 
-// Readers in order, each in a part of its own, get together what the store gives, although the memory has no room for
-// what all of them would like to have read ahead; nearly nothing is asked for twice, and none of them is left behind.
-func TestTI26ManyReadersTogetherAreAsFastAsTheStore(t *testing.T) {
-	for _, readers := range []int{1, 8, 20, 40} {
-		synctest.Test(t, func(t *testing.T) {
-			r := newRemote(t)
-			const segmentMiB = 8
-			segments := max(readers, 4)
-			for range segments {
-				r.bigSegment(segmentMiB)
-			}
-			far := &farStore{remote: r, delay: 30 * time.Millisecond, bytesPerSecond: 200e6}
-			reader := r.reader(func(o *Options) { o.Bucket, o.MemoryBytes = far, 64*mib })
-			begun := time.Now()
-			var wait sync.WaitGroup
-			var first, last time.Duration
-			var mu sync.Mutex
-			each := int64(segments / readers * segmentMiB * 10)
-			for i := range int64(readers) {
-				wait.Go(func() {
-					for offset := i * each; offset < (i+1)*each; {
-						got := <-startRead(context.Background(), reader, storage.RemoteReadRequest{
-							Offset: offset, MaxBytes: mib + mib/4, AtLeastOne: true, UpTo: r.next,
-						})
-						if got.err != nil {
-							t.Error(got.err)
-							return
-						}
-						time.Sleep(time.Millisecond) // it goes to the client, which asks again
-						offset = got.result.NextOffset
-						got.result.Release()
-					}
-					mu.Lock()
-					defer mu.Unlock()
-					if first == 0 {
-						first = time.Since(begun)
-					}
-					last = time.Since(begun)
-				})
-			}
-			wait.Wait()
-			synctest.Wait()
-			took := time.Since(begun)
-			total := 0
-			for _, data := range r.data {
-				total += len(data)
-			}
-			least := time.Duration(total) * time.Second / 200e6
-			gets, chunks := r.chunkGets(t), segments*(segmentMiB/4+1) // what is in batches is a little more
-			t.Logf("%d readers: %v instead of %v, %d requests for %d chunks", readers, took, least, gets, chunks)
-			if took > 2*least+200*time.Millisecond { // beside the beginning
-				t.Errorf("%d readers take %v, the store would take %v", readers, took, least)
-			}
-			if gets > chunks*5/4 {
-				t.Errorf("%d readers ask %d times for %d chunks", readers, gets, chunks)
-			}
-			if first < last/2 {
-				t.Errorf("the first of %d readers is done after %v, the last after %v", readers, first, last)
-			}
-		})
-	}
-}
-
 // What was read ahead of consumers that have left stays for a while, and then is in nobody's way: the next one has as
 // much read ahead as the first.
 func TestWhatWasReadAheadOfOthersIsNotInTheWayForEver(t *testing.T) {

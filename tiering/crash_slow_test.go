@@ -1,0 +1,9 @@
+//go:build integration
+
+package tiering_test
+
+import "testing"
+
+func TestACrashAtAnyStepOfSealingLosesNothing(t *testing.T) { crashAtEachStep(t, sealing) }
+
+func TestAnErrorAtAnyStepOfSealingIsGotOver(t *testing.T) { failAtEachStep(t, sealing) }
