@@ -85,7 +85,7 @@ const (
 type Recall func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error)
 
 // ErrRemoteDamaged is the error of a Recall that a retry will not help: an object is corrupt or missing.
-var ErrRemoteDamaged = errors.New("the remote log is damaged")
+var ErrRemoteDamaged = errors.New("the remote log is corrupt")
 
 // RunRecalls has logs that have lost what came before them told by the bucket, until ctx ends. It begins after Load.
 func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {

@@ -111,7 +111,7 @@ func (l *lineInput) doubtAbout(line []byte) string {
 	case bytes.IndexByte(line, 0) >= 0:
 		return "line 1 contains zero bytes, which are sent: if it is UTF-16, save it with a byte order mark, or as UTF-8"
 	case bytes.IndexByte(line, '\r') >= 0:
-		return `line 1 has carriage returns inside, which are sent: if they end lines, give --delimiter '\r'`
+		return `line 1 contains carriage returns, which are sent: if they end lines, use --delimiter '\r'`
 	}
 	return ""
 }

@@ -139,7 +139,7 @@ func TestStrangeInputIsToldOnce(t *testing.T) {
 		{"plain text", FormatText, "", "a\nb\n", ""},
 		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is not UTF-8 (byte 0xE9)"},
 		{"UTF-16 without a mark", FormatText, "", "a\x00\n\x00b\x00\n\x00", "if it is UTF-16"},
-		{"lines of old Macintoshes", FormatText, "", "a\rb\r", `give --delimiter '\r'`},
+		{"lines of old Macintoshes", FormatText, "", "a\rb\r", `use --delimiter '\r'`},
 		{"any bytes with a delimiter", FormatText, ";", "a\r\n\xe9\x00;\xff;", ""},
 		{"a mark with a delimiter", FormatText, `\n`, "\ufeffa\n\ufeffb\n", "the input starts with a byte order mark"},
 		{"a layout and lines of Windows", `%v\n`, "", "a\r\nb\r\n", "the first value ends with a carriage return"},

@@ -196,7 +196,7 @@ func inputFields() []string {
 
 func (i *inputJSON) record() (*kgo.Record, error) {
 	if i.Value == nil {
-		return nil, errors.New(`"value" is missing: null is a record without one`)
+		return nil, errors.New(`"value" is missing: use null for a record without a value`)
 	}
 	if i.Control {
 		return nil, errors.New("it is a control record, which only the cluster writes")
@@ -247,7 +247,7 @@ func timestampOf(raw json.RawMessage) (time.Time, error) {
 	}
 	var ms int64
 	if json.Unmarshal(raw, &ms) != nil {
-		return time.Time{}, fmt.Errorf(`"timestamp" is %s: give whole milliseconds, or text such as "2013-01-31T10:00:00Z"`,
+		return time.Time{}, fmt.Errorf(`"timestamp" is %s: use whole milliseconds, or text such as "2013-01-31T10:00:00Z"`,
 			raw)
 	}
 	return time.UnixMilli(ms), nil

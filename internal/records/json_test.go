@@ -141,7 +141,7 @@ func TestWrongJSONLinesAreRefused(t *testing.T) {
 		{`{"value":"v","key":"?","key_encoding":"base64"}`, "key: "},
 		{`{"value":"v","headers":[{"key":"h","value":"?","value_encoding":"base64"}]}`, "header h: "},
 		{`{"value":"v","partition":"1"}`, `"partition" must not be a string`},
-		{`{"value":"v","timestamp":1.5}`, `"timestamp" is 1.5: give whole milliseconds`},
+		{`{"value":"v","timestamp":1.5}`, `"timestamp" is 1.5: use whole milliseconds`},
 		{`{"value":"v","timestamp":"31.1.2013"}`, `"timestamp": "31.1.2013" is not a time`},
 	} {
 		if record, err := parseRecordJSON([]byte(test.line)); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -36,10 +36,10 @@ const (
 )
 
 // OffsetRangeHelp describes to a user what ParseOffsetRange reads.
-const OffsetRangeHelp = `where to read: FROM or FROM:TO, TO excluded. A side is start, end, an offset, +N (N after the
-start; as TO: N records) or -N (N before the end). With @ in front the sides are times: Unix ms, 2013-01-31,
-RFC 3339, -2h (ago), as TO also 2h (after FROM). A side left out is start, or end. Examples: 47, -10, 5:10,
-:end, @-1h, @2013-01-15:24h, @:-1h`
+const OffsetRangeHelp = `range to read: FROM or FROM:TO, with TO excluded. Each is start, end, an offset,
++N (N after the start; as TO, N records) or -N (N before the end). After a leading @ both are times: Unix ms,
+2013-01-31, RFC 3339, -2h (2 hours ago), and as TO also 2h (after FROM). FROM defaults to start, and TO to end.
+Examples: 47, -10, 5:10, :end, @-1h, @2013-01-15:24h, @:-1h`
 
 // ParseOffsetRange reads what OffsetRangeHelp describes. Relative times count from now.
 func ParseOffsetRange(text string, now time.Time) (OffsetRange, error) {

@@ -43,7 +43,7 @@ func readKeys(from io.Reader) (keys fetchedKeys, err error) {
 		return keys, fmt.Errorf("not a JSON key set of at most %d bytes: %w", maxKeySetBytes, err)
 	}
 	if set.Keys == nil {
-		return keys, errors.New(`it has no "keys": the URL is what the issuer calls jwks_uri`)
+		return keys, errors.New(`it has no "keys": use the URL in the issuer's jwks_uri`)
 	}
 	for _, raw := range set.Keys {
 		var (

@@ -57,7 +57,7 @@ func TestConfigShowsEachValueWithItsOriginAndEffect(t *testing.T) {
 		{"firn.data.dir", "/data", "--data-dir", "acts"},
 		{"firn.object.store", "file:///data/bucket", "default", "acts"},
 		{"log.dirs", "-", "default", "acts"},
-		{"note:", "accepted,", "without", "effect", "here:", "num.io.threads"},
+		{"note:", "accepted,", "but", "without", "effect", "in", "firn:", "num.io.threads"},
 	} {
 		if !hasRow(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
