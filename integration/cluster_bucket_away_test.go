@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -54,6 +55,37 @@ func TestANewGroupCommitsAfterAFailOverWithoutTheBucket(t *testing.T) {
 		defer cancel()
 		if err := commitOffset(ctx, kadm.NewClient(c.client()), 1); err != nil {
 			t.Errorf("a minute after the restart of a broker the first commit of a group fails: %v", err)
+		}
+	})
+}
+
+// The offsets topic is created while a dead broker is not fenced yet, so its first leader never runs.
+func TestANewGroupCommitsWithoutTheBucketAlthoughItsFirstCoordinatorNeverRan(t *testing.T) {
+	settings := []string{"offsets.topic.num.partitions=4", "offsets.topic.replication.factor=3"}
+	besideController(t, settings, func(c *cluster) {
+		c.createOn([]int{2, 3, 4}, "events", nil)
+		refuse := objectstore.Refuse()
+		c.breakBucket(&refuse)
+		defer c.breakBucket(nil)
+		c.crash(loseNothing, 1)
+		ctx, cancel := patient()
+		defer cancel()
+		admin := kadm.NewClient(c.clientOf(4))
+		admin.FindGroupCoordinators(ctx, "a")
+		c.sleep(time.Minute)
+		if !slices.ContainsFunc(c.partitionsBy(4, "__consumer_offsets"), func(p kadm.PartitionDetail) bool {
+			return p.Replicas[0] == 1
+		}) {
+			t.Fatal("broker 1 was not the first leader of a partition")
+		}
+		var offsets kadm.Offsets
+		offsets.AddOffset("events", 0, 1, -1)
+		for _, group := range []string{"a", "b", "c", "d"} { // one for each partition
+			ctx, cancel := patient()
+			if err := admin.CommitAllOffsets(ctx, group, offsets); err != nil {
+				t.Errorf("the first commit of group %s fails: %v", group, err)
+			}
+			cancel()
 		}
 	})
 }

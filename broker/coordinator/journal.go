@@ -33,6 +33,7 @@ type Bounds struct {
 	End           int64 // the log end offset
 	Cleaned       int64 // below it the log cleaner may have removed tombstones
 	Replicated    bool  // another broker has a replica
+	AlwaysInSync  bool  // the log has never missed or lost a committed record
 }
 
 // Journal is one partition of an internal topic while this broker leads it.

@@ -183,6 +183,11 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 		adding: len(spec.Adding), moving: spec.Moving(),
 	}
+	if previous != nil {
+		next.alwaysInSync = next.inSync && previous.alwaysInSync
+	} else {
+		next.alwaysInSync = next.inSync && spec.Epoch == 0 && p.manager.registered(p.manager.newest())
+	}
 	if next.leader == p.manager.options.BrokerID && next.replicas > 1 && !p.manager.registered(p.manager.newest()) {
 		next.leader = kafka.NoBroker
 	}

@@ -48,6 +48,10 @@ func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64,
 // Replicated reports whether the partition has a replica on another broker.
 func (j Journal) Replicated() bool { return j.state.Load().replicas > 1 }
 
+// AlwaysInSync reports whether this log has every record that was ever committed: the broker has been running and in
+// the ISR since the first leader epoch.
+func (j Journal) AlwaysInSync() bool { return j.state.Load().alwaysInSync }
+
 // Cleaned is the offset below which the log cleaner may have removed tombstones.
 func (j Journal) Cleaned() int64 {
 	if j.log == nil {

@@ -66,6 +66,8 @@ type leadership struct {
 	tier     *image.TierState
 	inSync   bool // this broker is in the ISR
 	deleted  bool
+	// alwaysInSync says that this process has had this log in the ISR since the first leader epoch.
+	alwaysInSync bool
 	// elsewhere says of a deleted replica that its partition lives on.
 	elsewhere bool
 	// begin is where the log ended when this broker began to lead, and followers what it knows of the other replicas:

@@ -58,7 +58,7 @@ func (j journal) Bounds() coordinator.Bounds {
 	}
 	return coordinator.Bounds{
 		Start: log.LogStartOffset(), HighWatermark: log.HighWatermark(), End: log.EndOffset(),
-		Cleaned: j.Cleaned(), Replicated: j.Replicated(),
+		Cleaned: j.Cleaned(), Replicated: j.Replicated(), AlwaysInSync: j.AlwaysInSync(),
 	}
 }
 
