@@ -59,7 +59,7 @@ func (t *avroTypes) collect(node *avro.SchemaNode) {
 }
 
 func isNamed(node *avro.SchemaNode) bool {
-	return slices.Contains([]string{"record", "err", "enum", "fixed"}, node.Type)
+	return slices.Contains([]string{"record", "error", "enum", "fixed"}, node.Type)
 }
 
 func fullName(node *avro.SchemaNode) string {

@@ -82,6 +82,10 @@ func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
 		{"a precision above the size", `{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":5}`, "09", `"09"`},
 		{"a logical type of another type", `{"type":"string","logicalType":"timestamp-millis"}`, "\x02x", `"x"`},
 		{"a UUID that is none", `{"type":"string","logicalType":"uuid"}`, "\x02x", `"x"`},
+		{
+			"an error type, and a reference to it", avroRecord(`{"name":"a","type":{"type":"error","name":"Failure","fields":[
+				{"name":"code","type":"int"}]}},{"name":"b","type":"Failure"}`), "\x02\x04", `{"a":{"code":1},"b":{"code":2}}`,
+		},
 		{"an unknown type", avroRecord(`{"name":"a","type":"Missing"}`), "", "Missing"},
 	} {
 		d, err := newAvro(c.schema, referred)
