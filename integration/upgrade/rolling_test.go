@@ -246,7 +246,7 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 		f.replace(l, *clusterBinary, 3)
 	}
 	f.expectHealth(l.user, 1, "Upgrade broker 3.")
-	f.expectHealth(l.user, 3, "The cluster is healthy")
+	f.expectHealth(l.user, 3, "All is well") // broker 3 runs the older release, and responds in its wording
 	f.moveBetweenDirectories(l, 1)
 	l.move(1, 2)
 	l.move(3, 1)
