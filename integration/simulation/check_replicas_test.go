@@ -193,6 +193,9 @@ func expectEpochs(r seenReplica, served logCopy) error {
 func expectAborted(served, indexed logCopy, below int64, replaced func(batch record.Batch, marker int64) bool) error {
 	outcomes := served.outcomes()
 	for _, batch := range indexed.batches {
+		if batch.Count() == 0 {
+			continue // the log cleaner has removed its records from this copy, and their entry in the index
+		}
 		o, decided := outcomes[batch.BaseOffset()]
 		listed := slices.ContainsFunc(indexed.aborted, func(t storage.AbortedTransaction) bool {
 			return t.ProducerID == batch.ProducerID() && t.FirstOffset <= batch.LastOffset() &&
