@@ -43,6 +43,8 @@ type follower struct {
 	leaderEnd int64
 	// advanced is when its log end last changed, or its registration did.
 	advanced time.Time
+	// appended is when its log end last changed.
+	appended time.Time
 }
 
 // Ledger is what the leader of a partition knows of its followers. There is one for each leadership.
@@ -151,7 +153,7 @@ func (l *Ledger) Fetched(broker kafka.BrokerID, epoch, offset int64, now time.Ti
 		f.caughtUp = f.fetched
 	}
 	if offset != f.end {
-		f.advanced = now
+		f.advanced, f.appended = now, now
 	}
 	f.end, f.fetched, f.leaderEnd = offset, now, l.end
 	l.commit(now)
@@ -209,6 +211,6 @@ func (l *Ledger) lags(f *follower, now time.Time) bool {
 // Below the minimum ISR the high watermark stands still, so the follower must also be fetching, and appending what it
 // gets. One that has the whole log is exempt: a fetch session does not report idle partitions.
 func (l *Ledger) joins(f *follower, now time.Time) bool {
-	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax && now.Sub(f.advanced) <= l.lagMax
+	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax && now.Sub(f.appended) <= l.lagMax
 	return fetching && l.admissible(f) && f.end >= l.committed && f.end >= l.begin
 }
