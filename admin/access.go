@@ -136,8 +136,6 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 
 // auditName stands for this listener in the audit log.
 const auditName = "HTTP"
-
-//nolint:gosec // sentences, not secrets
 const (
 	refusedPassword = "authentication failed: check the name and the password"
 	refusedToken    = "authentication failed: check the token's issuer, audience and expiry"

@@ -1,6 +1,6 @@
 // Package brokerinfo encodes what a broker reports about itself in tagged fields of Kafka responses, which other
-// brokers and older releases ignore. broker/api writes the fields; cluster/peers and the command line read them. It opens
-// no connection. docs/internals/format.md has the layouts.
+// brokers and older releases ignore. broker/api writes the fields; cluster/peers and the command line read them. It
+// opens no connection. docs/internals/format.md has the layouts.
 package brokerinfo
 
 import "github.com/twmb/franz-go/pkg/kmsg"

@@ -22,7 +22,10 @@ import (
 )
 
 // Accepted says which URLs Open takes.
-const Accepted = "s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME&path_style=true|false&checksum=on|off&sse=s3|kms|c, minio://BUCKET/PREFIX?endpoint=https://HOST:PORT with the same parameters, file:///DIRECTORY, or mem: (for tests)"
+const Accepted = "s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME&path_style=true|false" +
+	"&checksum=on|off&sse=s3|kms|c, " +
+	"minio://BUCKET/PREFIX?endpoint=https://HOST:PORT with the same " +
+	"parameters, file:///DIRECTORY, or mem: (for tests)"
 
 // The schemes of stores that speak Amazon's protocol: they differ in the library that makes the requests, and with it
 // in where credentials are taken from.
