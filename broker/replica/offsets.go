@@ -157,6 +157,9 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 // and where it ended.
 func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage.EpochEndOffset, error) {
 	log, err := p.leaderLog(current)
+	if err == nil && p.mayBeOvertaken(log, unknownOffset, epoch) {
+		err = ErrIsolated
+	}
 	if err != nil {
 		return storage.EpochEndOffset{Epoch: kafka.NoLeaderEpoch, EndOffset: unknownOffset}, err
 	}

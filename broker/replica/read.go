@@ -109,6 +109,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if err != nil {
 		return failed(err), nil
 	}
+	if params.Follower == nil && f.Partition.mayBeOvertaken(log, f.Offset, f.LastFetchedEpoch) {
+		return failed(ErrIsolated), nil
+	}
 	result = borders(log)
 	if params.Follower != nil && f.Partition.Config().CleanupCompact {
 		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)

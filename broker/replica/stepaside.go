@@ -6,13 +6,15 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // A broker whose disk hangs, or that is cut off, cannot follow the metadata and would go on acting as a leader. The
 // methods here end that without Apply. They take no lock of a log, since a write that hangs holds it.
 
-// ErrIsolated rejects acks=all on a leader that has lost both the controller and its in-sync followers.
+// ErrIsolated rejects acks=all, and consumers that are ahead of the log, on a leader that has lost both the controller
+// and its in-sync followers.
 var ErrIsolated = fmt.Errorf("this broker is isolated from the controller and from the in-sync followers: %w",
 	kafka.NotLeaderOrFollower)
 
@@ -66,6 +68,12 @@ func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPar
 		}
 	}
 	return successors
+}
+
+// mayBeOvertaken reports whether a consumer may have its offset or leader epoch from a successor of this leader. It
+// must not be told that its position does not exist, because it would reset it.
+func (p *Partition) mayBeOvertaken(log *storage.Log, offset int64, epoch kafka.LeaderEpoch) bool {
+	return p.isolated.Load() && (offset > log.EndOffset() || epoch > p.state.Load().epoch)
 }
 
 func (m *Manager) wakeSoon() {
