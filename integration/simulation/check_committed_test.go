@@ -18,15 +18,26 @@ type committedRange struct {
 	leader     seenReplica // in the previous sample; zero if there was none
 	// unconfirmed are the brokers that have led, and have not been seen as followers since.
 	unconfirmed []kafka.BrokerID
+
+	id kafka.TopicIDPartition
+	// formerStart is what leaders had declared before the metadata was recovered. The replicas that have not been seen
+	// since may still start there, although the new leader does not.
+	formerStart int64
+	unseen      []kafka.BrokerID
 }
 
 // committedEverywhere checks that every replica that may be elected has all committed records, on its disk or in the
 // bucket.
 func committedEverywhere(a *actor) {
 	known := remember[committedRange](a)
+	var all []*committedRange // including those that known has forgotten
 	a.eachSample(func(a *actor, s *sample) {
 		for _, p := range s.partitions {
 			c := known.of(p.placed)
+			if c.id != p.id {
+				c.succeed(p, all)
+				all = append(all, c)
+			}
 			c.learn(p)
 			for _, r := range p.replicas {
 				// A restarted replica is compared with others before it may lead.
@@ -36,6 +47,16 @@ func committedEverywhere(a *actor) {
 			}
 		}
 	})
+}
+
+// succeed takes over from the earlier ranges of the same partition.
+func (c *committedRange) succeed(p sampled, earlier []*committedRange) {
+	c.id, c.unseen = p.id, slices.Clone(p.Replicas)
+	for _, former := range earlier {
+		if former.id == p.id {
+			c.formerStart = max(c.formerStart, former.start)
+		}
+	}
 }
 
 func (c *committedRange) learn(p sampled) {
@@ -51,6 +72,12 @@ func (c *committedRange) learn(p sampled) {
 		c.unconfirmed = append(c.unconfirmed, p.Leader)
 	}
 	for _, r := range p.replicas {
+		if at := slices.Index(c.unseen, r.broker()); at >= 0 {
+			c.unseen = slices.Delete(c.unseen, at, at+1)
+			if p.Tier == nil { // else the log start offset is in the metadata
+				c.start = max(c.start, min(r.LogStart, c.formerStart))
+			}
+		}
 		leads, at := r.Leader == r.broker(), slices.Index(c.unconfirmed, r.broker())
 		if leads || !watched || at >= 0 {
 			c.start = max(c.start, r.LogStart)
