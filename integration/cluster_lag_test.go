@@ -52,7 +52,7 @@ func TestLagIsMeasuredAtTheLeader(t *testing.T) {
 			t.Errorf("the leader reports %+v", followers)
 		}
 		expectWords(t, c.findings(1), "critical replication_stalled: 2 in-sync replicas of topic t on brokers 2 and 3 have "+
-			"fetched nothing from leader 1 for 15 seconds, and lack 14 records", "warning replication_failing: ", "refused")
+			"fetched nothing from leader 1 for 15 seconds, and are 14 records behind", "warning replication_failing: ", "refused")
 
 		c.wrongAddresses.Store(nil)
 		c.sleep(3 * time.Second)
