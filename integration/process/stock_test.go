@@ -179,7 +179,7 @@ func TestASingleNodeGrowsIntoACluster(t *testing.T) {
 	s.start(3, s.voters(1, 2, 3))
 	s.areOne("by-0")
 	Eventually(t, "all three vote", func(context.Context) bool {
-		status := s.nodes[1].CLI("cluster", "status").Output(t)
+		_, status, _ := strings.Cut(s.nodes[1].CLI("cluster", "status").Output(t), "DIRECTORY")
 		return strings.Count(status, "voter") == 2 && strings.Count(status, "leader") == 1
 	})
 	s.nodes[1].Kill()
