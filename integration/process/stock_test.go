@@ -185,7 +185,7 @@ func TestASingleNodeGrowsIntoACluster(t *testing.T) {
 	s.nodes[1].Kill()
 	alone := ServeCommand(t, s.dirs[1], Options{Set: []string{"log.dirs=" + filepath.Join(s.dirs[1], "kraft-combined-logs")}})
 	result := Command{Path: alone.Path, Args: alone.Args[1:]}.Run(t)
-	if last := lastLine(result.Stderr); result.Status != 1 || !strings.Contains(last, "set controller.quorum.voters") {
+	if last := lastLine(result.Stderr); result.Status != 1 || !strings.Contains(last, "restore controller.quorum.voters") {
 		t.Errorf("without the others it ends with status %d and %q", result.Status, last)
 	}
 	s.start(1, s.voters(1, 2, 3)).AwaitReady()
