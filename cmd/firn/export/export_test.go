@@ -251,7 +251,7 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 	_, err = c.admin.CreateTopic(t.Context(), 1, 1, nil, "plan")
 	must(t, err)
 	for line, want := range map[string]string{
-		"t --to out --schema raw": "begun with --schema infer", "t --to out --partition-by day": "begun with --partition-by none",
+		"t --to out --schema raw": "created with --schema infer", "t --to out --partition-by day": "created with --partition-by none",
 		"t --to out --binary": "has the type string", "--to out -- plan": "contains topic t", "t --to out -p 1": "no partition 1",
 		"missing --to new": "UNKNOWN_TOPIC", "commit .": "has no plan", "commit " + names[0]: "is not the JSON",
 		"commit new": "read the plan", "t --to other --scratch new": "with --scratch", "t --to " + names[0]: "not a directory",

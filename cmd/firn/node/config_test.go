@@ -104,7 +104,7 @@ func TestConfigRefusesWhatAStartWouldRefuse(t *testing.T) {
 	emptyEnvironment(t)
 	for _, test := range []struct{ args, want string }{
 		{"--set num.partition=3", "did you mean num.partitions?"},
-		{"--set ssl.engine.factory.class=a.B", "is refused"},
+		{"--set ssl.engine.factory.class=a.B", "is rejected"},
 		{"--config /does/not/exist", "/does/not/exist"},
 		{"extra", "firn config"},
 	} {
