@@ -123,7 +123,8 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 			return nil, err
 		}
 	}
-	layers := h.options.Layers(h.options.Metadata.Image())
+	img := h.options.Metadata.Image()
+	layers := h.options.Layers(img)
 	lookup := layers.Lookup
 	ops, err := resolveOps(asked, settings.LookupBroker, func(name string) string {
 		value, _ := lookup(name)
@@ -143,6 +144,9 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := checkLevels(img, nil, withOps(nil, ops)); err != nil {
+		return nil, err
 	}
 	altered := &layers.Dynamic
 	if asked.ResourceName == "" {

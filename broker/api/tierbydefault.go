@@ -34,6 +34,9 @@ func (h *Handlers) tierNewTopic(img *image.Image, configs map[string]string) {
 
 // checkTopicChange checks the settings that a topic is to have, by themselves and in this cluster.
 func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]string) error {
+	if err := checkLevels(img, before, after); err != nil {
+		return err
+	}
 	broker := h.options.Layers(img).Lookup
 	if err := settings.CheckTopicChange(before, after, broker); err != nil {
 		return err

@@ -54,6 +54,8 @@ func ownRows() []row {
 				"of it are not merged. 0 disables merging."},
 		{"firn.tier.gc.grace.ms", Long, "900000", ReadOnly, atLeast(0), Acts,
 			"Milliseconds that an object is kept after its last reference is removed, for readers that still use it."},
+		{DefaultUndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
+			"Default of the topic setting firn.undo.ms. It takes effect from feature level 3."},
 		{"firn.tier.scrub.interval.ms", Long, "604800000", ReadOnly, atLeast(0), Acts,
 			"Milliseconds between two automatic verifications of the bucket against the manifests; 0 verifies only on request."},
 		{"firn.tier.scrub.depth", String, "listing", ReadOnly, oneOf("listing", "tails", "data"), Acts,

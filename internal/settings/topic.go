@@ -44,6 +44,11 @@ type TopicConfig struct {
 	RemoteStorageEnable, RemoteCopyDisable, RemoteLogDeleteOnDisable bool
 	// RemoteDelete has the objects go when the topic is deleted.
 	RemoteDelete bool
+	// RemotePack and UndoMs take effect from feature level 3, which the caller checks. See also UndoOf.
+	RemotePack bool
+	UndoMs     int64
+	// Hold stops everything that would remove records.
+	Hold bool
 	// RemoteCopyLagMs and RemoteCopyLagBytes hold a sealed segment back; 0 is at once, −1 as local retention.
 	RemoteCopyLagMs, RemoteCopyLagBytes int64
 	// UncleanLeaderElection lets a replica lead that lacks acknowledged records.
@@ -124,6 +129,9 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		RemoteCopyDisable:           r.boolean("remote.log.copy.disable"),
 		RemoteLogDeleteOnDisable:    r.boolean("remote.log.delete.on.disable"),
 		RemoteDelete:                r.boolean(remoteDelete),
+		RemotePack:                  r.boolean(RemotePack),
+		UndoMs:                      r.long(UndoMs),
+		Hold:                        r.boolean(Hold),
 		RemoteCopyLagMs:             r.long("remote.copy.lag.ms"),
 		RemoteCopyLagBytes:          r.long("remote.copy.lag.bytes"),
 		UncleanLeaderElection:       r.boolean("unclean.leader.election.enable"),

@@ -29,7 +29,7 @@ func topicSettings() []Setting {
 // internalSegmentBytes goes below the limit of segment.bytes, for tests that want many small segments.
 const internalSegmentBytes = "internal.segment.bytes"
 
-// remoteDelete is the one topic setting that Kafka has no name for.
+// remoteDelete is a topic setting that Kafka has no name for.
 const remoteDelete = Prefix + "remote.delete"
 
 // brokerSynonyms names the broker settings that a topic setting inherits from, the strongest first.
@@ -44,6 +44,8 @@ func brokerSynonyms(topicSetting string) []string {
 		return []string{topicSetting}
 	case "delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms":
 		return []string{"log.cleaner." + topicSetting}
+	case UndoMs:
+		return []string{DefaultUndoMs}
 	case "file.delete.delay.ms":
 		return []string{"log.segment.delete.delay.ms"}
 	case "flush.messages":
@@ -109,6 +111,14 @@ func topicRetentionRows() []row {
 			"Bytes of newer data before a sealed segment may be uploaded; -1 uses local.retention.bytes."},
 		{remoteDelete, Boolean, "true", ClusterWide, nil, Acts,
 			"Whether deleting the topic deletes its objects from the object store."},
+		{UndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
+			"Maximum milliseconds for which a deleted tiered topic, or its removed records, can be brought back; 0 disables " +
+				"undo, which is the default for topics named *-repartition. Requires feature level 3."},
+		{Hold, Boolean, "false", ClusterWide, nil, Acts,
+			"Whether the topic is under a legal hold, which stops everything that would remove its records. Requires " +
+				"feature level 3."},
+		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
+			"Whether uploads compress the chunks of a segment with zstd where that saves space. Requires feature level 3."},
 	}
 }
 

@@ -17,6 +17,8 @@ const (
 	Level1 = 1
 	// Level2 has the formats and RPCs of the fixes that SafetyFixes lists for it.
 	Level2 = 2
+	// Level3 has the formats and settings of undo, legal hold and packed objects.
+	Level3 = 3
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
@@ -36,11 +38,27 @@ func NeedLevel(what string, needed, level int16) error {
 // CheckLevel rejects a command that would stop the older nodes of a cluster at a level. The commands of level 1 are not
 // checked: some of them are written on the way to that level.
 func CheckLevel(cmd Command, level int16) error {
-	if cmd.Type() == TypeSetSickness {
-		return NeedLevel("the command "+cmd.Type().String(), Level2, level)
+	needed := int16(0)
+	switch kind := cmd.Type(); {
+	case kind == TypeSetSickness:
+		needed = Level2
+	case kind >= firstTypeOfLevel3:
+		needed = Level3
 	}
-	return nil
+	if c, ok := cmd.(leveled); ok {
+		needed = max(needed, c.neededLevel())
+	}
+	if level >= needed {
+		return nil
+	}
+	return NeedLevel("the command "+cmd.Type().String(), needed, level)
 }
+
+// firstTypeOfLevel3 is the lowest number of a command that requires Level3.
+const firstTypeOfLevel3 Type = 41
+
+// leveled is a command that requires a higher level for some of its contents.
+type leveled interface{ neededLevel() int16 }
 
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What
 // they would say is not remembered there.

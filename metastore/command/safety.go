@@ -12,5 +12,7 @@ type SafetyFix struct {
 func SafetyFixes() []SafetyFix {
 	return []SafetyFix{
 		{Level2, "a broker whose disk hangs or is full, or that its followers cannot reach, keeps leading its partitions"},
+		{Level3, "deleted topics and records cannot be brought back, topics cannot be put under a legal hold, and uploads " +
+			"are not compressed"},
 	}
 }

@@ -1,0 +1,72 @@
+package settings
+
+import (
+	"strings"
+)
+
+// The settings that require feature level 3.
+const (
+	UndoMs        = Prefix + "undo.ms"
+	DefaultUndoMs = Prefix + "tier.undo.ms"
+	Hold          = Prefix + "hold"
+	RemotePack    = Prefix + "remote.pack"
+)
+
+// undoLevel is command.Level3, which this package cannot import.
+const undoLevel = 3
+
+// LevelOf returns the feature level from which a topic or broker setting may be stored in the metadata.
+func LevelOf(name string) int16 {
+	switch name {
+	case UndoMs, DefaultUndoMs, Hold, RemotePack:
+		return undoLevel
+	}
+	return 0
+}
+
+// IsHeld reports whether a topic with these overrides is under a legal hold.
+func IsHeld(overrides map[string]string) bool {
+	value, set := overrides[Hold]
+	return set && isTrue(value)
+}
+
+// Undo bounds the time for which removed records of a topic can be brought back. The zero value keeps nothing.
+type Undo struct {
+	// MinMs is firn.tier.gc.grace.ms. MaxMs is firn.undo.ms, and wins if it is lower.
+	MinMs, MaxMs int64
+}
+
+// UndoOf returns the bounds for a topic in a cluster at a feature level. Only tiered topics have any.
+func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
+	if level < undoLevel || !isTrue(overrides["remote.storage.enable"]) {
+		return Undo{}
+	}
+	return UndoOfRemote(topic, overrides, broker, level)
+}
+
+// UndoOfRemote is UndoOf for remote segments, which a topic still has just after tiered storage was disabled.
+func UndoOfRemote(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
+	// Kafka Streams purges its repartition topics all the time, and can rebuild them.
+	if _, set := overrides[UndoMs]; level < undoLevel || !set && strings.HasSuffix(topic, "-repartition") {
+		return Undo{}
+	}
+	// Both values were validated when they were set.
+	limit, _ := ParseLong(topicValue(UndoMs, overrides, broker))
+	grace, _ := ParseLong(brokerValue("firn.tier.gc.grace.ms", broker))
+	return Undo{MinMs: min(grace, limit), MaxMs: limit}
+}
+
+// On reports whether removed records are kept at all.
+func (u Undo) On() bool { return u.MaxMs > 0 }
+
+// WaitMs returns how long records are kept that are removed at nowMs: a tenth of the age of the oldest, within the
+// bounds. Both times are Unix milliseconds. A negative timestamp is unknown, and gets the longest wait.
+func (u Undo) WaitMs(nowMs, oldestTimestampMs int64) int64 {
+	if oldestTimestampMs < 0 {
+		return u.MaxMs
+	}
+	return min(max((nowMs-oldestTimestampMs)/10, u.MinMs), u.MaxMs)
+}
+
+// longestUndoMs is ten years. The limit keeps due times far from an overflow.
+const longestUndoMs = 10 * 365 * 24 * 3_600_000
