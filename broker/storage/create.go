@@ -239,6 +239,10 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	if saved.FlushedOffset > start {
 		return &MissingError{Folder: l.folder().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}
+	// An earlier log of the partition, now stray or lost, may have left state that describes its files.
+	if err := deleteKeys(l.env.store, l.keys, checkpointKind, producerKind, homeKind, wishKind, moveKind); err != nil {
+		return err
+	}
 	if err := l.env.fs.MkdirAll(l.folder().path()); err != nil {
 		return err
 	}

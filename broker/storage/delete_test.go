@@ -1,9 +1,12 @@
 package storage
 
 import (
+	"errors"
 	"maps"
+	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -24,5 +27,33 @@ func TestADeletedLogCanBeCreatedAgainAfterAPowerLoss(t *testing.T) {
 	}
 	if _, again := left.open(t, Config{}); again.EndOffset() != 0 {
 		t.Errorf("the new log ends at %d", again.EndOffset())
+	}
+}
+
+// A replica is removed while its broker is unregistered, and later assigned to it again.
+func TestANewLogDoesNotInheritTheLeaderEpochsOfAStrayOne(t *testing.T) {
+	d := newDisk()
+	m, l := d.open(t, Config{})
+	appendBatch(t, l, batchOf(2, 1), 2, 1)
+	closeManager(t, m) // saves the epochs in the state database
+	if err := d.fs.Rename(l.folder().path(), l.folder().path()+strayFolderSuffix); err != nil {
+		t.Fatal(err)
+	}
+
+	m, l = d.open(t, Config{}, func(o *ManagerOptions) {
+		o.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) {
+			return RemoteRange{StartOffset: 50, EndOffset: 50}, true
+		}
+	})
+	appendBatch(t, l, batchOf(2, 1), 9, 1)
+	if err := errors.Join(l.Roll(), l.Flush()); err != nil { // writes the epoch file, so the shutdown saves none
+		t.Fatal(err)
+	}
+	closeManager(t, m)
+
+	m, l = d.restart(t, true)
+	defer closeManager(t, m)
+	if want := []EpochEntry{{Epoch: 9, StartOffset: 50}}; !slices.Equal(l.Epochs(), want) {
+		t.Errorf("the epochs are %v, want %v", l.Epochs(), want)
 	}
 }
