@@ -35,6 +35,7 @@ func progress(a *actor) {
 		for _, p := range a.allPartitions() {
 			probe(func(a *actor) {
 				o.expect(a, fmt.Sprint("a write to ", p), func() error { return a.writeOne(p, o.brokers) }, p.name)
+				o.expectConfirmedISR(a, p)
 			})
 		}
 		probe(o.useNewTopic)
@@ -79,7 +80,7 @@ func (o outlook) promises(a *actor, p sampled) bool {
 	usable := slices.DeleteFunc(slices.Clone(p.Original()), func(id kafka.BrokerID) bool { return !healthy(id) })
 	if a.bucketFails() && (p.Tier != nil || p.topic == offsetsTopic) {
 		// A log that was lost, or that starts anew, needs the bucket.
-		if a.mayHaveLost(p.topic, p.id.Partition) {
+		if a.mayHaveLost(p.topic, p.id.Partition) || p.topic == offsetsTopic && a.mayLookLost(p) {
 			return false
 		}
 		if p.Tier != nil && p.Leader != kafka.NoBroker {
@@ -99,6 +100,41 @@ func (o outlook) promises(a *actor, p sampled) bool {
 		return true
 	}
 	return !slices.ContainsFunc(o.outcasts, func(n *node) bool { return a.mayWaitFor(n, p.name()) })
+}
+
+// mayLookLost reports whether the leader of an empty partition cannot know that nothing was ever written: a fault may
+// have kept the first leader from loading it, and this one has not been running and in the ISR all the time.
+func (s *simulation) mayLookLost(p sampled) bool {
+	leader, led := p.leader()
+	if !led || leader.End > 0 {
+		return false
+	}
+	s.model.mu.Lock()
+	h := s.model.historyByID[p.id]
+	created, stayed := h.created, slices.Contains(h.alwaysInSync, p.Leader)
+	s.model.mu.Unlock()
+	var unloaded bool
+	for _, c := range s.conditions() {
+		if c.kind == bucketAway || !c.until.IsZero() && c.until.Before(created.Add(-s.session)) {
+			continue
+		}
+		unloaded = unloaded || c.since.Before(created.Add(s.session))
+		stayed = stayed && c.node != leader.on && c.peer != leader.on
+	}
+	return unloaded && !stayed
+}
+
+// expectConfirmedISR waits until a partition with a healthy leader would no longer wait, after a power loss, for
+// replicas that have left its ISR.
+func (o outlook) expectConfirmedISR(a *actor, p *partition) {
+	a.within(progressTimeout, fmt.Sprint("the leader of ", p, " confirms its ISR"), func() error {
+		spec, found := a.newestImage().PartitionByID(p.id)
+		if !found || spec.Leader == kafka.NoBroker || slices.Contains(o.outcasts, a.nodeOf(spec.Leader)) ||
+			!slices.ContainsFunc(spec.Witnesses, func(id kafka.BrokerID) bool { return !spec.CountsOn(id) }) {
+			return nil
+		}
+		return fmt.Errorf("the ISR is %v, and the witnesses are %v", spec.ISR, spec.Witnesses)
+	})
 }
 
 // minimumISR is that of the topic's settings, not what the controller has made of them.

@@ -55,7 +55,7 @@ type faultHistory struct {
 	changed    chan struct{} // closed and replaced when a condition begins or ends
 	skew       time.Duration
 	image      *image.Image
-	// awaited has the replicas that were in sync or eligible when another one crashed last.
+	// awaited has the replicas that were in sync, eligible or witnesses when another one crashed last.
 	awaited map[crashedReplica][]kafka.BrokerID
 }
 
@@ -117,6 +117,17 @@ func (s *simulation) calmExceptFor(n *node) (time.Time, bool) {
 		}
 	}
 	return since, true
+}
+
+// lastCalm returns the start of the latest interval of a length without any condition. It may precede the run.
+func (s *simulation) lastCalm(length time.Duration) time.Time {
+	from, until := time.Now().Add(-length), time.Now()
+	for _, c := range slices.Backward(s.conditions()) {
+		if c.since.Before(until) && (c.until.IsZero() || c.until.After(from)) {
+			from, until = c.since.Add(-length), c.since
+		}
+	}
+	return from
 }
 
 // clockSkew returns the largest amount by which a clock has been wrong so far.
@@ -187,13 +198,14 @@ func (s *simulation) noteCrash(nodes []*node) {
 			if p.Leader != kafka.NoBroker {
 				delete(h.awaited, key)
 			}
-			h.awaited[key] = slices.Concat(h.awaited[key], p.ISR, p.Eligible)
+			h.awaited[key] = slices.Concat(h.awaited[key], p.ISR, p.Eligible, p.Witnesses)
 		}
 	}
 }
 
-// mayWaitFor reports whether docs/reference/guarantees.md allows a partition to have no leader while a node is away: the node is
-// in sync or eligible, or was so when another replica crashed.
+// mayWaitFor reports whether the guarantees allow a partition to have no leader while a node is away: the node is in
+// sync or eligible, or was so when another replica crashed, or its removal was not confirmed then. expectConfirmedISR
+// checks that removals do not stay unconfirmed.
 func (s *simulation) mayWaitFor(n *node, name kafka.TopicPartition) bool {
 	p, exists := s.newestImage().Partition(name)
 	if !exists || p.CountsOn(n.brokerID()) {

@@ -48,6 +48,9 @@ type history struct {
 	epochSince time.Time
 	lastStale  time.Time // when a replaced leader was last seen to lead
 
+	created      time.Time // when it was first seen
+	alwaysInSync []kafka.BrokerID
+
 	ledger
 	removal
 	lossHistory
@@ -122,6 +125,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			if h.spec = spec; spec.Epoch != before.Epoch {
 				h.epochSince = time.Now()
 			}
+			h.followISR()
 			h.followSettings(topic.Configs, before)
 			h.followLeadership(before)
 			h.followEligible()
@@ -131,6 +135,17 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 	case m.changed <- struct{}{}:
 	default:
 	}
+}
+
+func (h *history) followISR() {
+	if h.created.IsZero() {
+		if h.created = time.Now(); h.spec.Epoch == 0 {
+			h.alwaysInSync = slices.Clone(h.spec.ISR)
+		}
+	}
+	h.alwaysInSync = slices.DeleteFunc(h.alwaysInSync, func(id kafka.BrokerID) bool {
+		return !slices.Contains(h.spec.ISR, id)
+	})
 }
 
 // sampleReplicas updates the model with the state of all replicas.

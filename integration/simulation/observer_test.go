@@ -53,6 +53,9 @@ func (p placed) name() kafka.TopicPartition {
 func (p placed) String() string {
 	text := fmt.Sprintf("%v (leader %d, epoch %d, replicas %v, ISR %v, eligible %v", p.name(), p.Leader, p.Epoch,
 		p.Replicas, p.ISR, p.Eligible)
+	if len(p.Witnesses) > 0 {
+		text += fmt.Sprintf(", witnesses %v, restarted %v", p.Witnesses, p.Restarted)
+	}
 	if p.Tier != nil {
 		text += fmt.Sprintf(", remote [%d, %d)", p.Tier.Start, p.Tier.End)
 	}
