@@ -71,12 +71,23 @@ func lossAllowed(a *actor, _ *node, record slog.Record) bool {
 	dash := strings.LastIndex(name, "-")
 	number, err := strconv.ParseInt(name[dash+1:], 10, 32)
 	a.must("find the partition of a log line", err)
-	return a.mayHaveLost(name[:dash], int32(number))
+	since := a.excusedSince()
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	return slices.ContainsFunc(a.model.historiesOf(name[:dash]), func(h *history) bool {
+		return h.name.Partition == int32(number) && h.lost(anyOffset, since)
+	})
 }
 
-// diskHarmed reports whether a disk of the node has failed, lost flushed data or been full at some time.
+// excusedSince returns the time before which a fault excuses no alarm: the cluster has been calm for long enough since.
+func (s *simulation) excusedSince() time.Time { return s.lastCalm(15 * s.session) }
+
+// diskHarmed reports whether a disk of the node has recently failed, lost flushed data or been full.
 func diskHarmed(a *actor, n *node, _ slog.Record) bool {
+	since := a.excusedSince()
+	latent := a.has("corrupt-log") || a.has("removed-directory") // a broker may notice their damage at any later time
 	return slices.ContainsFunc(a.conditions(), func(c condition) bool {
-		return c.node == n && (c.kind == diskFailed || c.kind == diskFull)
+		recent := c.until.IsZero() || !c.until.Before(since)
+		return c.node == n && (c.kind == diskFailed && (recent || latent) || c.kind == diskFull && recent)
 	})
 }

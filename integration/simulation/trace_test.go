@@ -58,7 +58,7 @@ func (t *trace) applied(n *node, applied metastore.AppliedCommand) {
 	t.mu.Unlock()
 	if !known {
 		content, _ := json.Marshal(applied.Command) // fmt would print the addresses of pointers
-		text += fmt.Sprintf(" %.600s", content)
+		text += fmt.Sprintf(" %.6000s", content)
 	}
 	if applied.Err != nil {
 		text += fmt.Sprint(", rejected: ", applied.Err)
