@@ -87,7 +87,7 @@ func (s *Store) callLeader(ctx context.Context, kind byte, request []byte) (uint
 	if leader.Address == "" {
 		return 0, applied{err: ErrNotLeader}
 	}
-	answer, err := s.peers.CallNode(ctx, leader.ID, leader.Address, kind, request)
+	answer, err := s.callUntilReplaced(ctx, leader, kind, request)
 	if err == nil {
 		var index uint64
 		var outcome applied

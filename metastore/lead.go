@@ -136,6 +136,9 @@ func (s *Store) lostLeadership(message string, args ...any) {
 // publishController tells the watchers who leads, after all commands before the barrier. It does not wait for them.
 func (s *Store) publishController(controller kafka.BrokerID) {
 	s.watchers.publish(update{controller: controller})
+	if controller != kafka.NoBroker {
+		s.succession.elected(controller)
+	}
 }
 
 // ElapsedMs is the time that commands carry: milliseconds during which the cluster has been running, from the highest

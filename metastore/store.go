@@ -82,6 +82,7 @@ type Store struct {
 	leaderFound atomic.Pointer[quorum.Voter]
 	locator     locator
 	newest      newest
+	succession  succession
 
 	sick       atomic.Bool   // see SetSick
 	stalled    atomic.Bool   // a write to the metadata disk hangs

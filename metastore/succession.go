@@ -1,0 +1,80 @@
+package metastore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
+)
+
+// formerLeaderTimeout is how long a replaced leader has to show that it is alive. One that has handed over in order
+// still responds to the calls that it has accepted, and their outcome would otherwise be unknown.
+const formerLeaderTimeout = 250 * time.Millisecond
+
+var errLeaderReplaced = errors.New("the leader of the metadata quorum was replaced and does not respond")
+
+// succession tells the calls to a leader that another one was elected.
+type succession struct {
+	mu      sync.Mutex // guards the field below; a leaf
+	tenures map[kafka.BrokerID]tenure
+}
+
+type tenure struct {
+	ctx context.Context
+	end context.CancelFunc
+}
+
+// tenureOf returns a context that ends at the next election of another node.
+func (s *succession) tenureOf(leader kafka.BrokerID) context.Context {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t, found := s.tenures[leader]
+	if !found {
+		if s.tenures == nil {
+			s.tenures = map[kafka.BrokerID]tenure{}
+		}
+		t.ctx, t.end = context.WithCancel(context.Background())
+		s.tenures[leader] = t
+	}
+	return t.ctx
+}
+
+func (s *succession) elected(leader kafka.BrokerID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, t := range s.tenures {
+		if id != leader {
+			t.end()
+			delete(s.tenures, id)
+		}
+	}
+}
+
+// callUntilReplaced calls a leader. It gives up when another one is elected and this one is silent.
+func (s *Store) callUntilReplaced(ctx context.Context, leader quorum.Voter, kind byte, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	tenure := s.succession.tenureOf(leader.ID)
+	defer context.AfterFunc(tenure, func() {
+		ping, stop := context.WithTimeout(ctx, formerLeaderTimeout)
+		defer stop()
+		if _, err := s.peers.CallNode(ping, leader.ID, leader.Address, callGreet, nil); err != nil && ping.Err() != nil {
+			cancel(errLeaderReplaced)
+		}
+	})()
+	response, err := s.peers.CallNode(ctx, leader.ID, leader.Address, kind, request)
+	switch {
+	case err == nil || tenure.Err() == nil:
+		return response, err
+	case errors.Is(err, peer.ErrNotSent) || kind == callIndex: // which changes nothing, and can go to the new leader
+		return nil, fmt.Errorf("%w: %w", peer.ErrNotSent, errLeaderReplaced)
+	case context.Cause(ctx) == errLeaderReplaced:
+		return nil, errLeaderReplaced
+	}
+	return nil, err
+}
