@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -92,5 +93,90 @@ func TestLeaderHintsInASession(t *testing.T) {
 	if kafka.Errno(p.ErrorCode) != kafka.FencedLeaderEpoch || p.CurrentLeader.LeaderID != int32(testBroker) ||
 		p.CurrentLeader.LeaderEpoch != 1 {
 		t.Errorf("%v, leader %+v", kafka.Errno(p.ErrorCode), p.CurrentLeader)
+	}
+}
+
+func TestWaitingRequestsCompleteWithTheNewLeader(t *testing.T) {
+	const hour, version = 3_600_000, 17
+	id := kafka.TopicID{5}
+	fetch := func(change func(*testNode, *kmsg.FetchRequest)) func(*testNode) kmsg.Request {
+		return func(n *testNode) kmsg.Request {
+			req := fetchRequest("a", id, 0)
+			req.MaxWaitMillis, req.Version = hour, version
+			change(n, req)
+			return req
+		}
+	}
+	inSession := func(n *testNode, req *kmsg.FetchRequest) {
+		req.MaxWaitMillis, req.SessionEpoch = 0, 0
+		req.SessionID = ask[*kmsg.FetchResponse](n, req, version).SessionID
+		req.MaxWaitMillis, req.SessionEpoch, req.Topics = hour, 1, nil
+	}
+	asFollower := func(n *testNode, req *kmsg.FetchRequest) {
+		follower, _ := n.meta.Image().Broker(8)
+		req.ReplicaState.ID, req.ReplicaState.Epoch = 8, follower.Epoch
+		req.Topics[0].Partitions[0].CurrentLeaderEpoch = 0
+	}
+	requests := map[string]func(*testNode) kmsg.Request{
+		"produce": func(*testNode) kmsg.Request {
+			req := produceRequest("a", id, 0, acksAll, batch("x"))
+			req.TimeoutMillis, req.Version = hour, 13
+			return req
+		},
+		"consumer":              fetch(func(*testNode, *kmsg.FetchRequest) {}),
+		"consumer in a session": fetch(inSession),
+		"consumer with a rack":  fetch(func(_ *testNode, req *kmsg.FetchRequest) { req.Rack = "far" }),
+		"follower":              fetch(asFollower),
+		"follower in a session": fetch(func(n *testNode, req *kmsg.FetchRequest) { asFollower(n, req); inSession(n, req) }),
+	}
+	for name, request := range requests {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNode(t, nil)
+			must(n.meta.Propose(n.conn.Context, command.RegisterBroker{
+				ID: 8, Directories: []kafka.UUID{{8}}, Listeners: []command.Endpoint{
+					{Name: "INTERNAL", Host: "inside.example", Port: 9094, Protocol: "PLAINTEXT"},
+					{Name: "PLAINTEXT", Host: "other.example", Port: 9093, Protocol: "PLAINTEXT"},
+				},
+			}))
+			created := must(n.meta.Propose(n.conn.Context, command.CreateTopics{Topics: []command.NewTopic{{
+				ID: id, Name: "a", Partitions: []command.NewPartition{{
+					Replicas: []kafka.BrokerID{testBroker, 8}, Directories: []kafka.UUID{n.logs.Directories()[0].ID, {8}},
+				}},
+			}}}))
+			check(t, created.([]command.TopicResult)[0].Err)
+			req := request(n)
+			reply := n.send(req, req.GetVersion())
+			if reply.Wait == nil {
+				t.Fatal("the request does not wait")
+			}
+
+			state, _ := n.meta.Image().PartitionByID(kafka.TopicIDPartition{ID: id})
+			must(n.meta.Propose(n.conn.Context, command.ChangePartitions{Changes: []command.PartitionChange{{
+				Partition: kafka.TopicIDPartition{ID: id}, PartitionEpoch: state.PartitionEpoch,
+				Leader: 8, LeaderEpoch: 1, ISR: []kafka.BrokerID{8},
+			}}}))
+			select {
+			case <-reply.Wait:
+			default:
+				t.Fatal("the request still waits")
+			}
+			var got string
+			const format = "%s: leader %d in epoch %d at %s:%d"
+			switch resp := decodeReply[kmsg.Response](n, req, reply, req.GetVersion()).(type) {
+			case *kmsg.ProduceResponse:
+				for _, b := range resp.Brokers {
+					p := resp.Topics[0].Partitions[0]
+					got += fmt.Sprintf(format, kafka.Errno(p.ErrorCode).Name(), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, b.Host, b.Port)
+				}
+			case *kmsg.FetchResponse:
+				for _, b := range resp.Brokers {
+					p := resp.Topics[0].Partitions[0]
+					got += fmt.Sprintf(format, kafka.Errno(p.ErrorCode).Name(), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, b.Host, b.Port)
+				}
+			}
+			if want := fmt.Sprintf(format, "NOT_LEADER_OR_FOLLOWER", 8, 1, "other.example", 9093); got != want {
+				t.Errorf("%q, want %q", got, want)
+			}
+		})
 	}
 }

@@ -55,6 +55,7 @@ type Coordinators struct {
 
 	options        Options
 	journals       []journals
+	leaders        *leaders
 	topics         atomic.Pointer[topics] // as groups see them
 	groupIntervals atomic.Pointer[groupIntervals]
 	leading        sync.Mutex // held while the coordinators are told which journals are led
@@ -71,7 +72,7 @@ type journals struct {
 
 // New makes the coordinators. They lead no journal before the first Apply.
 func New(options Options) *Coordinators {
-	c := &Coordinators{options: options}
+	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
 	img := options.Metadata.Image()
 	c.topics.Store(&topics{img})
 	c.groupIntervals.Store(c.intervalsAt(img))
@@ -89,7 +90,7 @@ func New(options Options) *Coordinators {
 		Logger: options.Logger, Registerer: options.Registerer,
 		ProducerIDs: options.ProducerIDs, Config: options.Transactions, Now: options.Now,
 		Markers: markers{
-			broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, peers: options.Peers,
+			broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, leaders: c.leaders,
 		},
 	})
 	c.journals = []journals{
@@ -110,6 +111,7 @@ func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 		return
 	}
 	c.topics.Store(&topics{img})
+	c.leaders.apply(img)
 	c.LeadJournals()
 	if len(delta.TopicsDeleted) > 0 {
 		c.Groups.TopicsDeleted()
@@ -119,7 +121,7 @@ func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 // Joiner reaches the coordinators of transactions on all brokers.
 func (c *Coordinators) Joiner() api.TransactionJoiner {
 	return joiner{
-		broker: c.options.BrokerID, metadata: c.options.Metadata, here: c.Transactions, peers: c.options.Peers,
+		broker: c.options.BrokerID, metadata: c.options.Metadata, here: c.Transactions, leaders: c.leaders,
 	}
 }
 

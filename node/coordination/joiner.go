@@ -20,7 +20,7 @@ type joiner struct {
 	broker   kafka.BrokerID // this one
 	metadata Metadata
 	here     transactions
-	peers    Peers
+	leaders  *leaders
 }
 
 // transactions are those that this broker coordinates (txn.Coordinator).
@@ -34,8 +34,10 @@ func (j joiner) AddPartitions(ctx context.Context, id string, producer txn.Produ
 	partitions []kafka.TopicPartition, verifyOnly bool,
 ) []error {
 	leader := j.broker // also as long as there is no topic: then the answer is NOT_COORDINATOR
-	if topic, exists := j.metadata.Image().Topic(kafka.TransactionStateTopic); exists {
-		leader = topic.Partitions[kafka.CoordinatorPartition(id, int32(len(topic.Partitions)))].Leader
+	journal := kafka.TopicPartition{Topic: kafka.TransactionStateTopic}
+	if topic, exists := j.metadata.Image().Topic(journal.Topic); exists {
+		journal.Partition = kafka.CoordinatorPartition(id, int32(len(topic.Partitions)))
+		leader = topic.Partitions[journal.Partition].Leader
 	}
 	var err error
 	switch leader {
@@ -45,7 +47,8 @@ func (j joiner) AddPartitions(ctx context.Context, id string, producer txn.Produ
 		err = fmt.Errorf("the coordinator partition of %q has no leader: %w", id, kafka.CoordinatorNotAvailable)
 	default:
 		var errs []error
-		if errs, err = j.ask(ctx, leader, joinRequest(id, producer, partitions, verifyOnly), partitions); err == nil {
+		request := joinRequest(id, producer, partitions, verifyOnly)
+		if errs, err = j.ask(ctx, leader, journal, request, partitions); err == nil {
 			return errs
 		}
 	}
@@ -74,12 +77,10 @@ func joinRequest(id string, producer txn.Producer, partitions []kafka.TopicParti
 }
 
 // ask sends a request for one transaction to its coordinator.
-func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, request *kmsg.AddPartitionsToTxnRequest,
-	partitions []kafka.TopicPartition,
+func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, journal kafka.TopicPartition,
+	request *kmsg.AddPartitionsToTxnRequest, partitions []kafka.TopicPartition,
 ) ([]error, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	answer, err := j.peers.Send(ctx, leader, request)
+	answer, err := j.leaders.send(ctx, leader, []kafka.TopicPartition{journal}, request)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", err.Error(), kafka.CoordinatorNotAvailable)
 	}

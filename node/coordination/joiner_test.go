@@ -109,7 +109,7 @@ func TestTheCoordinatorOfATransactionIsAskedWhereverItIs(t *testing.T) {
 		"it does not answer": {image: led(2), err: errors.New("cut off"), want: []kafka.Errno{again, again, again}},
 	} {
 		c := &coordinators{cluster: &cluster{image: test.image}, codes: test.codes, err: test.err}
-		j := joiner{broker: 1, metadata: c, here: c, peers: c}
+		j := joiner{broker: 1, metadata: c, here: c, leaders: newLeaders(c, c)}
 		var got []kafka.Errno
 		partitions := []kafka.TopicPartition{at("a", 0), at("a", 1), at("b", 0)}
 		for _, err := range j.AddPartitions(t.Context(), "id", txn.Producer{ID: 7, Epoch: 1}, partitions, test.verify) {

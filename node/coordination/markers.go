@@ -33,7 +33,7 @@ type markers struct {
 	broker     kafka.BrokerID // this one
 	metadata   Metadata
 	partitions markedPartitions
-	peers      Peers
+	leaders    *leaders
 }
 
 // markedPartitions are the partitions that this broker leads (replica.Manager).
@@ -94,11 +94,11 @@ func (m markers) writeHere(ctx context.Context, list []txn.Marker, indexes []int
 
 // send has another broker write some markers of a list.
 func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Marker, indexes []int, errs []error) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
 	request := kmsg.NewPtrWriteTxnMarkersRequest()
 	request.SetVersion(markersVersion)
-	for _, i := range indexes {
+	partitions := make([]kafka.TopicPartition, len(indexes))
+	for n, i := range indexes {
+		partitions[n] = list[i].Partition
 		marker := kmsg.NewWriteTxnMarkersRequestMarker()
 		marker.ProducerID, marker.ProducerEpoch = list[i].Producer.ID, list[i].Producer.Epoch
 		marker.Committed = list[i].Type == record.Commit
@@ -108,7 +108,7 @@ func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Mar
 		marker.Topics = append(marker.Topics, topic)
 		request.Markers = append(request.Markers, marker)
 	}
-	response, err := m.peers.Send(ctx, leader, request)
+	response, err := m.leaders.send(ctx, leader, partitions, request)
 	if err == nil {
 		err = readMarked(response.(*kmsg.WriteTxnMarkersResponse), indexes, errs)
 	}

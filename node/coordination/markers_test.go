@@ -124,7 +124,7 @@ func (c *cluster) mark(t *testing.T, partitions ...kafka.TopicPartition) []kafka
 			Partition: tp, Producer: txn.Producer{ID: 7, Epoch: 1}, Type: record.Commit, CoordinatorEpoch: 5, Version: 2,
 		}
 	}
-	m := markers{broker: 1, metadata: c, partitions: c, peers: c}
+	m := markers{broker: 1, metadata: c, partitions: c, leaders: newLeaders(c, c)}
 	var codes []kafka.Errno
 	for _, err := range m.Write(t.Context(), list) {
 		codes = append(codes, kafka.CodeOf(err))
