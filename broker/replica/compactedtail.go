@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"sort"
 
 	"github.com/firnlog/firn/broker/record"
@@ -30,13 +29,9 @@ func epochsAhead(log *storage.Log, f *FetchPartition) []storage.EpochEntry {
 
 // appendWithEpochs appends the records of a response, and starts their epochs where the leader does.
 func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) error {
-	from := log.EndOffset()
-	err := p.appendFetched(log, epoch, response)
-	if len(response.Epochs) == 0 || len(response.Records) < record.HeaderSize {
-		return err
-	}
-	first := record.Batch(response.Records).BaseOffset()
-	return errors.Join(err, log.AdoptEpochs(epoch, from, first, response.Epochs)) // some batches may have been appended
+	return log.AppendWithEpochs(epoch, response.Records, response.Epochs, func() error {
+		return p.appendFetched(log, epoch, response)
+	})
 }
 
 // hasUnprovenTail reports whether a compacted log ends with records of an earlier epoch that are not known to be

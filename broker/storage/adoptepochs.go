@@ -2,26 +2,75 @@ package storage
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sort"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AdoptEpochs corrects the leader epochs from an offset to the log end by those of the leader, who knows where an epoch
-// started whose first batches compaction has removed. Entries that contradict the batches are ignored. The first
-// of those batches starts at firstBatch.
-func (l *Log) AdoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders []EpochEntry) error {
+// AppendWithEpochs calls appendAll, which appends fetched batches, and starts their leader epochs where the leader does.
+// Only the leader knows where an epoch started whose first batches compaction has removed. Recovery cannot find such a
+// start in the batches, so it reaches the epoch file before they are written. Entries that contradict them are ignored.
+func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []EpochEntry,
+	appendAll func() error,
+) error {
+	first, _, err := record.Next(records)
+	if err != nil || len(leaders) == 0 {
+		return appendAll()
+	}
+	from := l.EndOffset()
+	if l.announceEpochs(epoch, records, leaders) {
+		err = l.Flush()
+	}
+	if err == nil {
+		err = appendAll()
+	}
+	if l.adoptEpochs(epoch, from, first.BaseOffset(), leaders) { // some batches may have been appended
+		err = errors.Join(err, l.Flush())
+	}
+	return err
+}
+
+// announceEpochs makes the next flush write the epochs that the log will have after some batches, and reports true,
+// unless the batches alone imply them. Recovery ignores entries beyond the log end.
+func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []EpochEntry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkFollowing(epoch); err != nil {
-		return err
+	from := l.endOffset.Load()
+	coming, end := leaderEpochs{entries: l.epochs.entries}, from
+	for batch, rest, err := record.Next(records); err == nil; batch, rest, err = record.Next(rest) {
+		coming.assign(batch.LeaderEpoch(), batch.BaseOffset())
+		end = batch.NextOffset()
 	}
-	if l.epochs.adopt(leaders, from, firstBatch, l.endOffset.Load()) {
-		l.epochsStale = epochsAllStale // recovery cannot find them in the batches
-		l.at.Load().request()
+	if l.checkFollowing(epoch) != nil || !coming.adopt(leaders, from, record.Batch(records).BaseOffset(), end) {
+		return false
 	}
-	return nil
+	l.announcedEpochs, l.epochsStale = coming.entries, epochsAllStale
+	return true
+}
+
+// adoptEpochs corrects the epochs from an offset to the log end, and reports whether the epoch file must be rewritten.
+func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders []EpochEntry) (stale bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	stale = l.checkFollowing(epoch) == nil && l.epochs.adopt(leaders, from, firstBatch, l.endOffset.Load())
+	if l.announcedEpochs != nil {
+		stale, l.announcedEpochs = !slices.Equal(l.announcedEpochs, l.epochs.written()), nil
+	}
+	if stale {
+		l.epochsStale = epochsAllStale
+	}
+	return stale
+}
+
+// epochsToWrite returns the entries of the epoch file. It needs mu.
+func (l *Log) epochsToWrite() []EpochEntry {
+	if l.announcedEpochs != nil {
+		return l.announcedEpochs
+	}
+	return l.epochs.written()
 }
 
 // adopt merges a leader's entries into those of the offsets [from, end), and reports whether anything has changed.

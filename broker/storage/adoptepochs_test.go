@@ -29,6 +29,60 @@ func TestAFollowerAdoptsTheEpochStartsOfItsLeader(t *testing.T) {
 	}
 }
 
+// appendAfterGap appends a batch of epoch 4 at offset 8, and calls appended before the log adopts the leader's epochs.
+func appendAfterGap(l *Log, leaders []EpochEntry, appended func() error) error {
+	batch := sent(batchOf(1, 1000), 8, 4)
+	return l.AppendWithEpochs(5, batch, leaders, func() error {
+		_, err := l.AppendFetched(5, batch)
+		return errors.Join(err, appended())
+	})
+}
+
+// epochsAfterKill returns the epochs that the log would have if its process were killed now.
+func epochsAfterKill(t *testing.T, d *disk) []EpochEntry {
+	t.Helper()
+	killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: &memoryStore{values: maps.Clone(d.store.values)}}
+	m, l := killed.open(t, Config{})
+	epochs := l.Epochs()
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return epochs
+}
+
+func TestAKillRightAfterAnAppendKeepsTheEpochStartsOfTheLeader(t *testing.T) {
+	d, m, l := follower(t, Config{})
+	want := []EpochEntry{{2, 0}, {3, 3}, {4, 5}}
+	err := appendAfterGap(l, want, func() error {
+		if got := epochsAfterKill(t, d); !slices.Equal(got, want) {
+			t.Errorf("the epochs are %v, want %v", got, want)
+		}
+		return nil
+	})
+	if err := errors.Join(err, m.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The next leader may have records of the previous epoch at those offsets.
+func TestTheEpochStartsOfAFailedAppendAreForgotten(t *testing.T) {
+	d, m, l := follower(t, Config{})
+	err := l.AppendWithEpochs(5, sent(batchOf(1, 1000), 8, 4), []EpochEntry{{4, 5}}, func() error { return ErrNoSpace })
+	if !errors.Is(err, ErrNoSpace) {
+		t.Fatal(err)
+	}
+	l.Follow(6)
+	if _, err := l.AppendFetched(6, sent(batchOf(9, 1000), 3, 2)); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := epochsAfterKill(t, d), []EpochEntry{{2, 0}}; !slices.Equal(got, want) {
+		t.Errorf("the epochs are %v, want %v", got, want)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Retention has emptied the follower's log, which keeps its last epoch at the log start offset.
 func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 	_, m, l := follower(t, Config{})
@@ -39,11 +93,8 @@ func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 	if err := l.MoveLogStart(3); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.AppendFetched(5, sent(batchOf(1, 1000), 8, 4)); err != nil {
-		t.Fatal(err)
-	}
 	want := []EpochEntry{{4, 3}}
-	if err := l.AdoptEpochs(5, 3, 8, want); err != nil || !slices.Equal(l.Epochs(), want) {
+	if err := appendAfterGap(l, want, func() error { return nil }); err != nil || !slices.Equal(l.Epochs(), want) {
 		t.Errorf("the epochs are %v, want %v; error: %v", l.Epochs(), want, err)
 	}
 	if err := m.Close(); err != nil {
@@ -54,21 +105,15 @@ func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 // The epoch file starts at the log start offset, and recovery also reads the batches below it.
 func TestRecoveryKeepsTheStartOfAnEpochWhoseFirstBatchesAreCompacted(t *testing.T) {
 	d, m, l := follower(t, Config{})
-	_, err := l.AppendFetched(5, sent(batchOf(1, 1000), 8, 4))
-	if err := errors.Join(err, l.AdoptEpochs(5, 3, 8, []EpochEntry{{4, 3}}), l.Flush()); err != nil {
+	if err := appendAfterGap(l, []EpochEntry{{4, 3}}, l.Flush); err != nil {
 		t.Fatal(err)
 	}
 	l.SetHighWatermark(9)
 	if err := errors.Join(l.MoveLogStart(1), l.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: &memoryStore{values: maps.Clone(d.store.values)}}
-	if err := m.Close(); err != nil {
-		t.Fatal(err)
-	}
-	m, l = killed.open(t, Config{})
-	if want := []EpochEntry{{2, 1}, {4, 3}}; !slices.Equal(l.Epochs(), want) {
-		t.Errorf("the epochs are %v, want %v", l.Epochs(), want)
+	if got, want := epochsAfterKill(t, d), []EpochEntry{{2, 1}, {4, 3}}; !slices.Equal(got, want) {
+		t.Errorf("the epochs are %v, want %v", got, want)
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)

@@ -136,7 +136,7 @@ func (l *Log) planFlush() (flushWork, error) {
 		return work, nil
 	}
 	if l.epochsDue() {
-		work.epochFile, work.epochStale = appendEpochFile(nil, l.epochs.written()), l.epochsStale
+		work.epochFile, work.epochStale = appendEpochFile(nil, l.epochsToWrite()), l.epochsStale
 		l.epochsStale = epochsCurrent
 	}
 	for _, segment := range l.segments[l.unflushedFrom:] {

@@ -59,6 +59,7 @@ type Log struct {
 	segments          []*segment        // ascending, never empty; the last is active
 	newest            newestBatch
 	epochs            leaderEpochs
+	announcedEpochs   []EpochEntry // set while the epoch file is ahead of epochs: see adoptepochs.go
 	producers         *producerState
 	closing           bool // the next flush writes the active segment's indexes, too
 	closed            bool
