@@ -25,6 +25,7 @@ func (l *Log) Lead(epoch kafka.LeaderEpoch) {
 		return
 	}
 	l.leads, l.epoch = l.endOffset.Load() >= remoteEnd, epoch
+	l.publishStableBound(l.highWatermark.Load())
 	if !l.leads {
 		l.epochs.dropAssigned()
 		l.env.logger.Error("log rejects appends because it ends before the remote end offset",
@@ -54,6 +55,7 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 		return
 	}
 	l.leads, l.epoch = false, epoch
+	l.publishStableBound(l.highWatermark.Load())
 	l.epochs.dropAssigned() // nothing was written under it, and the leader may have records of older ones
 }
 

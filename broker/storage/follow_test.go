@@ -199,3 +199,29 @@ func TestAFollowerLearnsTheProducerEpochFromACompactedMarker(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A leader that copied the log after the records were deleted does not know the transaction, and never ends it.
+func TestAFollowerDoesNotWaitForATransactionWhoseRecordsAreDeleted(t *testing.T) {
+	_, m, l := follower(t, Config{})
+	expect := func(when string, err error, want int64) {
+		t.Helper()
+		err = errors.Join(err, l.Flush())
+		l.SetHighWatermark(l.EndOffset())
+		if got := l.LastStableOffset(); got != want || err != nil {
+			t.Fatalf("the last stable offset %s is %d, want %d; error: %v", when, got, want, err)
+		}
+	}
+	_, err := l.AppendFetched(5, joined(sent(inTransaction(produced(1, 0, 0, 2)), 3, 2), sent(batchOf(3, 1000), 5, 2)))
+	expect("at first", err, 3)
+	expect("with one record left", l.MoveLogStart(4), 4)
+	expect("with no record left", l.MoveLogStart(5), 8)
+	l.Lead(6)
+	expect("of a leader, which can end the transaction,", nil, 5)
+	l.Follow(7)
+	expect("of a former leader", nil, 8)
+	_, err = l.AppendFetched(7, sent(inTransaction(produced(1, 0, 2, 1)), 8, 7))
+	expect("after another record", err, 5)
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -193,8 +193,14 @@ func (l *Log) publishHighWatermark(highWatermark int64) {
 	l.unsaved.Store(true)
 }
 
+// publishStableBound needs mu. A follower does not wait for a transaction whose records are all deleted: a leader that
+// copied the log afterwards does not know it, and writes no marker if it is orphaned.
 func (l *Log) publishStableBound(highWatermark int64) {
-	bound, found := l.producers.firstUnstable(highWatermark)
+	var deletedBelow int64
+	if !l.leads {
+		deletedBelow = l.logStart.Load()
+	}
+	bound, found := l.producers.firstUnstable(highWatermark, deletedBelow)
 	if !found {
 		bound = noUnstable
 	}

@@ -227,14 +227,21 @@ func (s *producerState) endTransaction(id int64, p *producer, markerOffset int64
 func (t unstableTransaction) isOpen() bool { return t.markerOffset < 0 }
 
 // firstUnstable is where the last stable offset ends under a high watermark, which it forgets settled transactions by.
-func (s *producerState) firstUnstable(highWatermark int64) (offset int64, found bool) {
+// It ignores an open transaction whose records are all below deletedBelow.
+func (s *producerState) firstUnstable(highWatermark, deletedBelow int64) (offset int64, found bool) {
 	s.unstable = slices.DeleteFunc(s.unstable, func(t unstableTransaction) bool {
 		return t.markerOffset >= 0 && t.markerOffset < highWatermark
 	})
-	if len(s.unstable) == 0 {
-		return 0, false
+	for _, t := range s.unstable {
+		if t.firstOffset >= deletedBelow || !t.isOpen() || s.producers[t.producerID].mayHaveRecordsFrom(deletedBelow) {
+			return t.firstOffset, true
+		}
 	}
-	return s.unstable[0].firstOffset, true
+	return 0, false
+}
+
+func (p *producer) mayHaveRecordsFrom(offset int64) bool {
+	return p.count == 0 || p.batches[p.count-1].lastOffset >= offset
 }
 
 func (s *producerState) expired(p *producer, now int64) bool {

@@ -23,6 +23,7 @@ func (l *Log) MoveLogStart(offset int64) error {
 		return nil
 	}
 	l.logStart.Store(offset)
+	l.publishStableBound(l.highWatermark.Load())
 	l.unsaved.Store(true)
 	if l.epochs.cutStart(offset) {
 		l.epochsStale = epochsAllStale
@@ -41,6 +42,7 @@ func (l *Log) RestoreLogStart() error {
 	}
 	l.mu.Lock()
 	moved := l.logStart.CompareAndSwap(start, remote.StartOffset)
+	l.publishStableBound(l.highWatermark.Load())
 	if moved && l.env.recalls {
 		l.lacksEpochs.Store(true)
 		signal(l.env.recall)
