@@ -18,6 +18,8 @@ type committedRange struct {
 	leader     seenReplica // in the previous sample; zero if there was none
 	// unconfirmed are the brokers that have led, and have not been seen as followers since.
 	unconfirmed []kafka.BrokerID
+	// current are the replicas that the previous sample has seen in the partition's epoch.
+	current []kafka.BrokerID
 
 	id kafka.TopicIDPartition
 	// formerStart is what leaders had declared before the metadata was recovered. The replicas that have not been seen
@@ -65,6 +67,7 @@ func (c *committedRange) learn(p sampled) {
 	// return much later.
 	watched := led && leader.process == c.leader.process && leader.LeaderEpoch == c.leader.LeaderEpoch
 	c.leader = leader
+	var current []kafka.BrokerID
 	if p.Tier != nil {
 		c.start = max(c.start, p.Tier.Start)
 	}
@@ -72,6 +75,11 @@ func (c *committedRange) learn(p sampled) {
 		c.unconfirmed = append(c.unconfirmed, p.Leader)
 	}
 	for _, r := range p.replicas {
+		// A follower takes the log start offset of a replaced leader until it learns of the election.
+		misled := !slices.Contains(c.current, r.broker()) && (p.Tier == nil || p.Tier.Segments == 0)
+		if r.LeaderEpoch == p.Epoch {
+			current = append(current, r.broker())
+		}
 		if at := slices.Index(c.unseen, r.broker()); at >= 0 {
 			c.unseen = slices.Delete(c.unseen, at, at+1)
 			if p.Tier == nil { // else the log start offset is in the metadata
@@ -79,7 +87,7 @@ func (c *committedRange) learn(p sampled) {
 			}
 		}
 		leads, at := r.Leader == r.broker(), slices.Index(c.unconfirmed, r.broker())
-		if leads || !watched || at >= 0 {
+		if leads || !watched || misled || at >= 0 {
 			c.start = max(c.start, r.LogStart)
 		}
 		if at >= 0 && !leads && r.broker() != p.Leader {
@@ -93,7 +101,7 @@ func (c *committedRange) learn(p sampled) {
 			c.endEpoch = max(c.endEpoch, r.LeaderEpoch)
 		}
 	}
-	if led {
+	if c.current = current; led {
 		c.sampled = time.Now()
 	}
 }
