@@ -161,6 +161,7 @@ var imports = []importRow{
 			"cluster/rebalance",
 		never: pebbleAndRaft + " " + buckets,
 	},
+	{packages: "admin/hidden", may: "admin/survey metastore/command metastore/image tiering/manifest", never: pebbleAndRaft},
 	{packages: "admin/health", may: "admin/view metastore/command metastore/image", never: pebbleAndRaft + " net os sync"},
 	{packages: "node/lifecycle", never: pebbleAndRaft + " " + buckets + " net os"},
 	{

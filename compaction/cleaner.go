@@ -216,6 +216,9 @@ func (c *Cleaner) look(now time.Time) (all []seen) {
 			if err != nil {
 				continue // it is offline, and who looks after logs says so
 			}
+			if state.Held || state.Deferred && !at.forced {
+				continue
+			}
 			at.begin = state.begin()
 			at.assessed, at.minRatio = assess(state, c.options.Now().UnixMilli()), state.Settings.MinDirtyRatio
 			all = append(all, at)

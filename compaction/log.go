@@ -59,8 +59,10 @@ type LogState struct {
 	// Replicated is set if other replicas may build their producer state from the batches of this copy.
 	Replicated bool
 	// Awaited says that more of what is sealed may be cleaned in a moment: who asks for a pass waits for that.
-	Awaited  bool
-	Settings Settings
+	Awaited bool
+	// Held rules out every pass, and Deferred those that nobody has requested.
+	Held, Deferred bool
+	Settings       Settings
 }
 
 // begin is the first offset.

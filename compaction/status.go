@@ -91,6 +91,9 @@ func (c *Cleaner) statusOf(at target, log Log) (Status, error) {
 		DirtyRatio: assessed.Ratio(), DirtyBytes: assessed.CleanableBytes,
 		DelayMs: assessed.DelayMs,
 	}
+	if state.Held || state.Deferred {
+		status.DelayMs, status.Waiting = 0, status.Waiting && !state.Held
+	}
 	if !job.cleanedAt.IsZero() {
 		status.LastPassAt = job.cleanedAt.UnixMilli()
 	}

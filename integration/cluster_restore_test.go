@@ -18,7 +18,7 @@ func (c *cluster) tryRestore(id int, options firn.RestoreOptions) (*firn.Restore
 	return firn.Restore(c.context(), c.config(m), firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		FS:     m.disks.Files, PebbleFS: m.disks.Metadata(),
-		Network: c.network.Host(host(id)), Bucket: c.bucket,
+		Network: c.network.Host(host(id)), Bucket: c.bucket, Features: m.features,
 	}, options)
 }
 

@@ -165,7 +165,11 @@ func standingText(p *image.Partition) string {
 
 // tierText prints a tier state, and what it has at level 1 only if somebody has told.
 func tierText(tier image.TierState) string {
-	text := fmt.Sprintf("%+v", tier)
+	text, _, _ := strings.Cut(fmt.Sprintf("%+v", tier), " Undo:")
+	if tier.Undo.Hides() {
+		text += fmt.Sprintf(" Hidden:%+v", tier.Undo.Ranges())
+	}
+	text += "}"
 	none := fmt.Sprintf(" Cleaned:%+v", image.Cleaned{})
 	return strings.NewReplacer(none, "", " EndEpoch:0", "", " EndsInEpochZero:false", "").Replace(text)
 }

@@ -130,6 +130,8 @@ func parseCommand(t *testing.T, d *datadriven.TestData) command.Command {
 		return a.voters()
 	case "next-producer-id":
 		return command.SetNextProducerID{AtLeast: a.number("least")}
+	case "hide", "expire", "show", "drop", "clamp":
+		return a.hiddenCommand()
 	case "admit", "change-broker", "change-partitions", "unregister", "feature", "want":
 		return a.decision()
 	}

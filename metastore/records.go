@@ -225,6 +225,8 @@ func parseConfigs(value []byte) (map[string]string, error) {
 func encodeTier(tier *image.TierState) []byte {
 	version := byte(recordVersion)
 	switch {
+	case tier.Undo != (image.Undo{}):
+		version = recordVersion4
 	case tier.HasEndEpoch():
 		version = recordVersion3
 	case tier.Cleaned != (image.Cleaned{}):
@@ -241,14 +243,21 @@ func encodeTier(tier *image.TierState) []byte {
 		dst = command.AppendCleaned(dst, command.Cleaned(tier.Cleaned))
 	}
 	if version > recordVersion2 {
-		dst = binary.AppendVarint(dst, int64(tier.EndEpoch))
+		endEpoch := int64(kafka.NoLeaderEpoch) // only in version 4
+		if tier.HasEndEpoch() {
+			endEpoch = int64(tier.EndEpoch)
+		}
+		dst = binary.AppendVarint(dst, endEpoch)
+	}
+	if version > recordVersion3 {
+		dst = command.AppendUndo(dst, command.Undo(tier.Undo))
 	}
 	return dst
 }
 
 func parseTier(value []byte) (*image.TierState, error) {
 	return parseVersions("a tiered storage state",
-		value, recordVersion3, func(c *command.Cursor, version uint8) *image.TierState {
+		value, recordVersion4, func(c *command.Cursor, version uint8) *image.TierState {
 			tier := &image.TierState{
 				Start: c.Int64(), End: c.Int64(), LeaderEpoch: c.LeaderEpoch(),
 				Version: c.Int64(), Bytes: c.Int64(), Segments: c.Int64(),
@@ -259,6 +268,9 @@ func parseTier(value []byte) (*image.TierState, error) {
 			if version > recordVersion2 {
 				tier.EndEpoch = c.LeaderEpoch()
 				tier.EndsInEpochZero = tier.EndEpoch == 0
+			}
+			if version > recordVersion3 {
+				tier.EndEpoch, tier.Undo = max(tier.EndEpoch, 0), image.Undo(c.Undo())
 			}
 			return tier
 		})

@@ -219,6 +219,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 		version := max(found.Version, tierOf(topic.Partitions[tp.Partition]).Version) + epochJump
 		t.setTier(tp, next.Partitions[tp.Partition].Epoch, image.TierState{
 			Start: found.Start, End: found.End, Version: version, Bytes: found.Bytes, Segments: found.Segments,
+			Undo: t.restoredUndo(&found),
 		})
 		return nil
 	})

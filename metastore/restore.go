@@ -38,7 +38,7 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 	}
 	next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
 		for i := range restored.Partitions {
-			partitions = append(partitions, restoredPartition(&restored.Partitions[i]))
+			partitions = append(partitions, t.restoredPartition(&restored.Partitions[i]))
 		}
 		return partitions
 	})
@@ -125,12 +125,13 @@ func checkRestored(p *command.RestoredPartition, origins int) error {
 	return checkBelow(p.Items, p.Start, hidden)
 }
 
-func restoredPartition(p *command.RestoredPartition) *image.Partition {
+func (t *transition) restoredPartition(p *command.RestoredPartition) *image.Partition {
 	partition := newPartition(&command.NewPartition{Replicas: p.Replicas, Directories: p.Directories})
 	partition.Epoch = p.LeaderEpoch
 	if p.Tiered {
 		partition.Tier = &image.TierState{
 			Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Bytes: p.Bytes, Segments: p.Segments,
+			Undo: t.restoredUndo(p),
 		}
 	}
 	return partition

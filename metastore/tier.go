@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -234,7 +235,7 @@ func (t *transition) advanceStart(cmd command.AdvanceStart) (any, error) {
 		t.discard(cmd.Partition, expiredPart(kept[0].(command.Reference), newlyBelow, tier.Start, cmd.Start), elapsedMs)
 	}
 	tier.Segments, tier.Bytes = totals(kept, cmd.Below)
-	tier.Start = cmd.Start
+	tier.Start, tier.Undo = cmd.Start, tier.Undo.Within(cmd.Start, math.MaxInt64)
 	if tier.Start > tier.End {
 		tier.End, tier.EndEpoch, tier.EndsInEpochZero = tier.Start, 0, false
 	}
@@ -245,6 +246,9 @@ func (t *transition) emptyTier(cmd command.EmptyTier) (any, error) {
 	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
 	start := max(tier.Start, cmd.Start)
 	if err != nil || tier.Start == start && tier.End == start {
+		return tier, err
+	}
+	if err := t.checkEmptyTier(cmd.Partition, tier); err != nil {
 		return tier, err
 	}
 	elapsedMs := t.observe(cmd.ElapsedMs)

@@ -21,6 +21,9 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, refusal error) {
+	if err := t.checkHold(cmd); err != nil {
+		return nil, err
+	}
 	switch cmd := cmd.(type) {
 	case command.InitCluster:
 		return t.initCluster(cmd)
@@ -68,9 +71,12 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 	case command.CommitSegment:
 		return t.commitSegment(cmd)
 	case command.AdvanceStart:
-		return t.advanceStart(cmd)
+		return t.advanceShown(cmd)
 	case command.EmptyTier:
 		return t.emptyTier(cmd)
+	case command.HideRecords, command.ExpireHidden, command.ShowRecords, command.DropRecords, command.ClampHidden,
+		command.DelayCleaner:
+		return t.applyHidden(cmd)
 	case command.TierCleaned:
 		return t.tierCleaned(cmd)
 	case command.Seal:

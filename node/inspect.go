@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/firnlog/firn/admin/hidden"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
@@ -33,6 +34,9 @@ func (i Inspector) Watch(observe func(*image.Image, image.Delta)) {
 func (i Inspector) Items(id kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
 	return i.node.base.Meta.Items(id)
 }
+
+// Hidden returns what the routes of undo use to bring hidden records back, or to drop them.
+func (i Inspector) Hidden() *hidden.Records { return i.node.partitions.reports.hidden }
 
 // Reserved lists the upload ids that are reserved for a partition.
 func (i Inspector) Reserved(id kafka.TopicIDPartition) ([]kafka.UUID, error) {

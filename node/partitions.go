@@ -42,6 +42,7 @@ type partitions struct {
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
+	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
@@ -62,7 +63,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)
 	parts.OnStop(p.questions.Stop)
 	p.replicas = replica.NewManager(replica.Options{
-		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Heavy: b.Heavy, Logger: b.Logger,
+		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Hide: h.tier.Hide, Heavy: b.Heavy, Logger: b.Logger,
 		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
 		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
 		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
@@ -104,7 +105,9 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	parts.OnStop(p.coordinators.Drain)
 	looked := &upkeep.Partitions{
 		Image: b.Meta.Image, Logs: b.Logs, Replicas: p.replicas, Manifests: h.tier.Manifests(), Rewriter: h.rewriter,
+		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire,
 	}
+	p.upkeep = looked
 	p.retention = retention.New(retention.Options{
 		Logger: b.Logger, Registerer: b.Registerer, Interval: b.Config.Log.RetentionCheckInterval,
 		Partitions: looked.All, Find: looked.Retained, Now: b.Now,

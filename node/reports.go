@@ -1,11 +1,15 @@
 package node
 
 import (
+	"context"
+
+	"github.com/firnlog/firn/admin/hidden"
 	adminhistory "github.com/firnlog/firn/admin/history"
 	"github.com/firnlog/firn/admin/overview"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
 )
@@ -15,6 +19,7 @@ type reports struct {
 	leaders    *survey.Leaders
 	tier       *adminhistory.Tier
 	compaction topics.Compaction
+	hidden     *hidden.Records
 	health     *overview.Health
 	watch      *survey.Watch
 }
@@ -32,7 +37,13 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			Leaders: leaders,
 		},
 		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
-		health:     &overview.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener},
+		hidden: &hidden.Records{
+			Metadata: b.Meta, Layers: b.Layers, Brokers: p.questions, Manifests: h.tier.Manifests(),
+			RetainedFrom: func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error) {
+				return p.upkeep.RetainedFrom(ctx, tp, ms, bytes, b.Now().UnixMilli())
+			},
+		},
+		health: &overview.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,
 			CertificateEnds: b.Channels.CertificateEnds, IgnoredSettings: cfg.Settings.Ignored,
@@ -47,6 +58,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	r.leaders.Serve()
 	r.tier.Serve()
 	r.compaction.Serve()
+	r.hidden.Serve()
 	survey.HealthRPC.Serve(nodes, r.watch.Report)
 	return r
 }

@@ -48,6 +48,7 @@ func (n *Node) follow() {
 		n.partitions.coordinators.Apply, // leads the journals that are led
 		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
 		n.applySettings,
+		n.partitions.upkeep.WakeForDue(n.partitions.retention),
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
 		n.front.metrics.Apply,

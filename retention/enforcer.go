@@ -21,11 +21,13 @@ var ErrUnknown = errors.New("the log's segments are not known yet")
 type Log interface {
 	// State is the log at this moment. An error leaves the log alone in this run: what is not known for sure is kept.
 	State(ctx context.Context) (PartitionState, error)
+	// Expire removes the hidden records that are due.
+	Expire(ctx context.Context) error
 	// Roll seals the active segment.
 	Roll() error
 	// MoveLogStart moves the log start offset: the leader's by a commit of the metastore where the log is tiered.
 	MoveLogStart(ctx context.Context, offset int64) error
-	// MoveLocalStart removes local segments that end at or before the offset.
+	// MoveLocalStart removes local segments that end at or before the offset, except the only copy of hidden records.
 	MoveLocalStart(offset int64) error
 }
 
@@ -126,6 +128,11 @@ func (e *Enforcer) enforce(ctx context.Context, tp kafka.TopicPartition) (retain
 	if log == nil {
 		return 0, nil
 	}
+	if err := log.Expire(ctx); err != nil {
+		e.metrics.failures.Inc()
+		e.options.Logger.Warn("failed to remove hidden records that are due; the next retention run retries",
+			"partition", tp.String(), "err", err)
+	}
 	state, err := log.State(ctx)
 	if err != nil {
 		return 0, err
@@ -151,7 +158,7 @@ func (e *Enforcer) enforce(ctx context.Context, tp kafka.TopicPartition) (retain
 	if err != nil {
 		return retained, err
 	}
-	if start > state.LogStart {
+	if start > state.LogStart && (state.Follower || start > state.ShownStart) {
 		if err := log.MoveLogStart(ctx, start); err != nil {
 			return retained, fmt.Errorf("advance the log start offset to %d: %w", start, err)
 		}

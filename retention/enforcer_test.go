@@ -32,6 +32,8 @@ func (f *fakeLog) State(context.Context) (PartitionState, error) {
 	return v, f.err
 }
 
+func (f *fakeLog) Expire(context.Context) error { return nil }
+
 func (f *fakeLog) Roll() error {
 	f.calls = append(f.calls, "roll")
 	if f.full != nil {

@@ -29,6 +29,7 @@ type Segment struct {
 // PartitionState is a log at one moment.
 type PartitionState struct {
 	LogStart      int64
+	ShownStart    int64 // records below it are hidden, and stay until the log start offset passes them; 0 if none are
 	HighWatermark int64
 	Local         []Segment // ascending; the last one is the active one
 	// Tiered logs have a remote part: Remote ascending, ending at RemoteEnd. Local segments below RemoteEnd are copies.
@@ -43,7 +44,7 @@ type PartitionState struct {
 	// is known here.
 	Follower    bool
 	LeaderStart int64
-	// KeepsAll is set when the cleanup policy has no delete: only the log start offset removes segments.
+	// KeepsAll is set when the cleanup policy has no delete, or under a legal hold: only the log start offset removes segments.
 	KeepsAll bool
 }
 
@@ -113,6 +114,7 @@ func Start(v PartitionState, now int64) (int64, []Loss, error) {
 	if v.Follower {
 		return max(v.LogStart, min(v.LeaderStart, v.HighWatermark)), nil, nil
 	}
+	v.LogStart = max(v.LogStart, v.ShownStart)
 	segments := v.whole()
 	c := cursor{state: v, now: now, excess: bytesOf(segments) - v.Limits.Bytes, start: v.LogStart}
 	for _, segment := range segments {
@@ -181,7 +183,7 @@ func bytesOf(segments []Segment) (total int64) {
 }
 
 // LocalStart is where the local part of the log should begin: past the segments that lie below the log start offset
-// and, where the bucket has them, past those that are too old or too large for local disk.
+// and, where the bucket has them, past those that are hidden, too old or too large for local disk.
 func LocalStart(v PartitionState, now int64) int64 {
 	start := int64(0)
 	excess := bytesOf(v.Local) - v.Limits.LocalBytes
@@ -189,7 +191,7 @@ func LocalStart(v PartitionState, now int64) int64 {
 		covered := v.Tiered && segment.EndOffset <= v.RemoteEnd
 		tooLarge := v.Limits.LocalBytes != Unlimited && excess >= segment.Bytes
 		goes := segment.EndOffset <= v.LogStart ||
-			covered && (tooLarge || segment.Expired(v.Limits.LocalMs, now))
+			covered && (tooLarge || segment.EndOffset <= v.ShownStart || segment.Expired(v.Limits.LocalMs, now))
 		if segment.Active || !goes {
 			break
 		}

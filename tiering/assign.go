@@ -93,10 +93,12 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 		return nil
 	}
 	if !cfg.RemoteStorageEnable {
-		return &upload.Settings{Off: true}
+		return &upload.Settings{Off: true, Paused: cfg.Hold, Compacted: cfg.CleanupCompact}
 	}
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
-	return &upload.Settings{Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen}
+	return &upload.Settings{
+		Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen, Compacted: cfg.CleanupCompact,
+	}
 }
 
 func (m *Manager) assignPartition(

@@ -56,7 +56,7 @@ func New(options Options) *Manager {
 		MaxTopicSeries: options.MaxTopicSeries,
 		Logger:         options.Logger, Registerer: options.Registerer, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Logs: options.Logs.Log, NewUploadID: options.NewUploadID,
-		Checkpointed: options.Checkpointed, Now: options.Now,
+		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m},
 		Events: upload.Events{
 			Uploaded: events.SegmentUploaded, Committed: events.SegmentCommitted, Failed: events.UploadFailed,
 		},
@@ -166,6 +166,13 @@ func (m *Manager) Manifests() *manifest.Manifests { return m.manifests }
 // AdvanceStart moves the log start offset of a tiered partition by a commit of the metastore; objects wholly below it
 // are collected later. If the outcome is unknown it may be called again: a start that is reached already stays.
 func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error {
+	return m.advanceStart(ctx, tp, offset, func(cmd command.AdvanceStart) command.Command { return cmd })
+}
+
+// advanceStart proposes the command that as makes of an AdvanceStart.
+func (m *Manager) advanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64,
+	as func(command.AdvanceStart) command.Command,
+) error {
 	partition, found := m.options.Metadata.Image().PartitionByID(tp)
 	if !found {
 		return fmt.Errorf("advance the log start offset of %s: %w", tp, kafka.UnknownTopicOrPartition)
@@ -174,7 +181,7 @@ func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, o
 		return fmt.Errorf("advance the log start offset of %s: %w", tp, kafka.NotLeaderOrFollower)
 	}
 	for attempt := 1; ; attempt++ {
-		err := m.proposeStart(ctx, tp, partition, offset)
+		err := m.proposeStart(ctx, tp, partition, offset, as)
 		switch {
 		case err == nil:
 			m.collector.Wake()
@@ -191,6 +198,7 @@ func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, o
 const advanceAttempts = 3
 
 func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, partition *image.Partition, offset int64,
+	as func(command.AdvanceStart) command.Command,
 ) error {
 	var below command.Below
 	if partition.Tier != nil {
@@ -202,9 +210,9 @@ func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, p
 			return err
 		}
 	}
-	_, err := m.options.Metadata.Propose(ctx, command.AdvanceStart{
+	_, err := m.options.Metadata.Propose(ctx, as(command.AdvanceStart{
 		Partition: tp, LeaderEpoch: partition.Epoch, Start: offset, ElapsedMs: m.options.Metadata.ElapsedMs(), Below: below,
-	})
+	}))
 	return err
 }
 

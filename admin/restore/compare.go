@@ -63,7 +63,7 @@ func comingBack(topic *planning.Topic, fate string) *row {
 	one := &row{RestoreTopic: view.RestoreTopic{Name: topic.Name, Fate: fate, LostFrom: -1}}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]
-		one.Offsets, one.Bytes, one.Damaged = one.Offsets+p.End-p.Start, one.Bytes+p.Bytes, one.Damaged+len(p.Damaged)
+		one.Offsets, one.Bytes, one.Damaged = one.Offsets+p.End-p.ShownStart(), one.Bytes+p.Bytes, one.Damaged+len(p.Damaged)
 	}
 	return one
 }

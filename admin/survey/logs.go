@@ -138,7 +138,7 @@ func (b *Broker) stamp(ctx context.Context, place Place) (stamp Stamp, known boo
 	if err != nil {
 		return stamp, false
 	}
-	offset := max(place.Offset, log.LogStartOffset())
+	offset := max(place.Offset, log.ShownStartOffset())
 	if stamp.AtMost = offset < log.LocalLogStartOffset(); stamp.AtMost {
 		if tree, err := b.options.Manifests.Get(ctx, p.ID()); err == nil {
 			if entry, found, err := tree.Find(ctx, offset); err == nil && found {

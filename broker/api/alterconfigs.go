@@ -34,7 +34,7 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 				err = missingValue(asked)
 			}
 			if err == nil {
-				err = h.alter(ctx, who, incremental, i)
+				err = h.alter(ctx, c, who, incremental, i)
 			}
 			answer := kmsg.NewAlterConfigsResponseResource()
 			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
@@ -72,7 +72,7 @@ func (h *Handlers) incremental(request *kmsg.AlterConfigsRequest) *kmsg.Incremen
 			})
 		}
 		for name := range overrides(img, asked) {
-			if !named[name] {
+			if !named[name] && !staysIfOmitted(name) {
 				resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 					Name: name, Op: kmsg.IncrementalAlterConfigOpDelete,
 				})

@@ -34,7 +34,7 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 			asked := &request.Resources[i]
 			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
 			if err == nil {
-				err = h.alter(ctx, who, request, i)
+				err = h.alter(ctx, c, who, request, i)
 			}
 			answer := kmsg.NewIncrementalAlterConfigsResponseResource()
 			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
@@ -45,7 +45,8 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
-func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest, i int,
+func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest,
+	i int,
 ) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
@@ -68,6 +69,9 @@ func (h *Handlers) alter(ctx context.Context, who audit.Who, request *kmsg.Incre
 		return h.alterLoggers(who, asked, request.ValidateOnly)
 	default:
 		err = unsupportedResource(change.Resource)
+	}
+	if err == nil {
+		err = h.checkProtection(c, change)
 	}
 	if err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err

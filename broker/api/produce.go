@@ -257,7 +257,7 @@ func logStartFor(p *replica.Partition, err error) int64 {
 	if err != nil {
 		return -1
 	}
-	return log.LogStartOffset()
+	return log.ShownStartOffset()
 }
 
 // finish answers after the commit. A partition whose commit failed loses its offset: what became of its records is

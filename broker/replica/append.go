@@ -49,6 +49,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	if err != nil {
 		return Appended{}, record.Summary{}, err
 	}
+	if log.EndOffset() < state.hiddenEnd() {
+		return Appended{}, record.Summary{}, p.errAppendHidden()
+	}
 	cfg := p.config.Load()
 	if request.AwaitCommit {
 		if err := p.checkInsyncReplicas(state); err != nil {
@@ -115,7 +118,7 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 	return Appended{
 		BaseOffset:     info.BaseOffset,
 		LogAppendTime:  info.LogAppendTime,
-		LogStartOffset: info.LogStartOffset,
+		LogStartOffset: max(info.LogStartOffset, state.hiddenEnd()),
 		RequiredOffset: info.EndOffset,
 		LeaderEpoch:    state.epoch,
 	}, nil

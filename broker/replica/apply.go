@@ -206,6 +206,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		return
 	}
 	p.log.SetConfig(LogConfig(cfg))
+	p.log.SetShownStart(next.hiddenEnd())
 	p.flushByPlaces(spec)
 	p.beginLeadership(previous, next, spec)
 	p.state.Store(next)

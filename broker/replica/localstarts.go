@@ -75,15 +75,15 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 	if !known || s.Config().RemoteStorageEnable {
 		return 0, false, nil
 	}
-	start, highest := max(slices.Min(s.starts), s.state.tier.Start), slices.Max(s.starts)
+	start, highest := max(slices.Min(s.starts), s.neededFrom(s.state.tier)), slices.Max(s.starts)
 	if s.state.tier.Segments > 0 { // no replica is re-replicated for records that local retention was free to delete
 		start = max(start, min(highest, expiredLocally(s.log, s.Config())))
 	}
 	if highest <= start {
 		return start, true, nil
 	}
-	if start > s.state.tier.Start {
-		if err := s.MoveLogStart(ctx, start); err != nil {
+	if start > s.state.tier.ShownStart() {
+		if err := s.moveLogStart(ctx, 0, start, true); err != nil {
 			return 0, false, err
 		}
 	}

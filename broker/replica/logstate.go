@@ -2,7 +2,7 @@ package replica
 
 import "github.com/firnlog/firn/broker/storage"
 
-// LogState is the offsets and the size of a partition's log on one broker. −1 is unknown.
+// LogState is the offsets and the size of a partition's log on one broker, as clients see them. −1 is unknown.
 type LogState struct {
 	LogStartOffset, LocalLogStartOffset int64
 	HighWatermark, LastStableOffset     int64
@@ -18,8 +18,8 @@ const NoUploadLag = -1
 func DescribeLog(log *storage.Log, remoteEnd int64) LogState {
 	// Lower offsets are read first, so that concurrent appends do not put them out of order.
 	state := LogState{
-		LogStartOffset: log.LogStartOffset(), LocalLogStartOffset: log.LocalLogStartOffset(),
-		LastStableOffset: log.LastStableOffset(), HighWatermark: log.HighWatermark(), LogEndOffset: log.EndOffset(),
+		LogStartOffset: log.ShownStartOffset(), LocalLogStartOffset: log.ShownLocalStartOffset(),
+		LastStableOffset: log.ShownStableOffset(), HighWatermark: log.HighWatermark(), LogEndOffset: log.EndOffset(),
 		Bytes: log.Size(),
 	}
 	if remoteEnd == NoUploadLag {

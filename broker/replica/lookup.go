@@ -22,7 +22,7 @@ func (m *Manager) Borders(tp kafka.TopicPartition) (start, highWatermark int64, 
 	if !ok {
 		return 0, 0, false
 	}
-	return log.LogStartOffset(), log.HighWatermark(), true
+	return log.ShownStartOffset(), log.HighWatermark(), true
 }
 
 // TimestampAt returns the timestamp of the batch that holds an offset, in Unix milliseconds. If that batch lies in the

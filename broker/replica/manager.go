@@ -26,7 +26,10 @@ type Options struct {
 	BrokerID kafka.BrokerID
 	Logs     *storage.Manager
 	Remote   RemoteLog
-	Logger   *slog.Logger
+	// Hide hides the records of a tiered partition below an offset, and returns false if they are to be removed at once
+	// instead (tiering.Manager.Hide). Nil hides nothing.
+	Hide   func(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error)
+	Logger *slog.Logger
 	// FlushByPlaces has the disk waited for as long as the in-sync replicas of a partition are in one place. Without it
 	// the logs keep the policy that they have.
 	FlushByPlaces bool

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // The timestamps of ListOffsets that are not times.
@@ -78,11 +79,11 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 			Offset: query.limit(log), Timestamp: noTimestamp, Epoch: log.LatestEpoch(),
 		}, nil
 	case TimestampEarliest:
-		return at(log, log.LogStartOffset()), nil
+		return at(log, log.ShownStartOffset()), nil
 	case TimestampEarliestLocal:
-		return at(log, log.LocalLogStartOffset()), nil
+		return at(log, log.ShownLocalStartOffset()), nil
 	case TimestampLatestTiered:
-		if state.tier == nil || state.tier.End == state.tier.Start {
+		if state.tier == nil || state.tier.End <= state.tier.ShownStart() {
 			return notFound, nil
 		}
 		return at(log, state.tier.End-1), nil
@@ -90,7 +91,7 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 		if state.tier == nil {
 			return notFound, nil
 		}
-		return at(log, max(state.tier.End, log.LogStartOffset())), nil
+		return at(log, max(state.tier.End, log.ShownStartOffset())), nil
 	case TimestampMax:
 		return p.maxTimestamp(ctx, log, query.limit(log))
 	}
@@ -113,7 +114,7 @@ func remotePart(log *storage.Log) bool { return log.LogStartOffset() < log.Local
 func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, query OffsetQuery) (
 	storage.TimestampOffset, error,
 ) {
-	if remotePart(log) {
+	if showsRemote(log) {
 		found, ok, err := p.manager.options.Remote.OffsetForTimestamp(ctx, p.id, query.Timestamp)
 		if err != nil {
 			return notFound, fmt.Errorf("look up timestamp %d of %s in tiered storage: %w",
@@ -137,7 +138,7 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 	if err != nil {
 		return notFound, err
 	}
-	if remotePart(log) {
+	if showsRemote(log) {
 		remote, found, err := p.manager.options.Remote.MaxTimestamp(ctx, p.id)
 		if err != nil {
 			return notFound, fmt.Errorf("look up the maximum timestamp of %s in tiered storage: %w", p.topicPartition, err)
@@ -202,6 +203,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 		return unknownOffset, fmt.Errorf("cannot delete records of %s: its cleanup.policy is only compact: %w",
 			p.topicPartition, kafka.PolicyViolation)
 	}
+	if p.Config().Hold {
+		return unknownOffset, settings.HeldError(p.topicPartition.Topic)
+	}
 	highWatermark := log.HighWatermark()
 	if offset == -1 {
 		offset = highWatermark
@@ -210,30 +214,11 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 		return unknownOffset, fmt.Errorf("delete records of %s below %d with high watermark %d: %w",
 			p.topicPartition, offset, highWatermark, kafka.OffsetOutOfRange)
 	}
-	if offset <= log.LogStartOffset() {
-		return log.LogStartOffset(), nil
+	if start := log.ShownStartOffset(); offset <= start {
+		return start, nil
 	}
 	if err := p.MoveLogStart(ctx, offset); err != nil {
 		return unknownOffset, fmt.Errorf("delete records of %s: %w", p.topicPartition, err)
 	}
-	return log.LogStartOffset(), nil
-}
-
-// MoveLogStart moves the log start offset, whoever wants it: a client or retention. The start of a tiered log belongs
-// to the metastore, so it is committed there first.
-func (p *Partition) MoveLogStart(ctx context.Context, offset int64) error {
-	log, err := p.leaderLog(kafka.NoLeaderEpoch)
-	if err != nil {
-		return err
-	}
-	if p.state.Load().tier != nil {
-		if err := p.manager.options.Remote.AdvanceStart(ctx, p.id, offset); err != nil {
-			return err
-		}
-	}
-	if err := log.MoveLogStart(offset); err != nil {
-		return err
-	}
-	p.changed()
-	return nil
+	return max(offset, log.ShownStartOffset()), nil
 }

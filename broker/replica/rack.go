@@ -67,7 +67,7 @@ func referred(log *storage.Log, why Referral, to kafka.BrokerID) FetchResult {
 func (m *Manager) nearFollower(log *storage.Log, state *leadership, f *FetchPartition, params *FetchParams) (
 	near kafka.BrokerID, found bool,
 ) {
-	if !m.options.ReadByRack || state.followers == nil || m.cutOff.Load() || f.Offset < log.LogStartOffset() {
+	if !m.options.ReadByRack || state.followers == nil || m.cutOff.Load() || f.Offset < log.ShownStartOffset() {
 		return 0, false
 	}
 	img := m.newest()
@@ -104,7 +104,7 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 ) (FetchResult, *coldRead) {
 	result, tier := borders(log), state.tier
 	if tier != nil {
-		result.LogStartOffset = max(result.LogStartOffset, tier.Start)
+		result.LogStartOffset = max(result.LogStartOffset, tier.ShownStart())
 	}
 	remote := tier != nil && f.Offset < tier.End
 	switch {

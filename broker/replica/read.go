@@ -113,6 +113,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return failed(ErrIsolated), nil
 	}
 	result = borders(log)
+	if params.Follower != nil {
+		result.LogStartOffset = log.LogStartOffset() // it replicates hidden records too
+	}
 	if params.Follower != nil && f.Partition.Config().CleanupCompact {
 		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
 	}
@@ -127,6 +130,10 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 			return result, nil
 		}
 	}
+	if params.Follower == nil && f.Offset < result.LogStartOffset {
+		return failed(fmt.Errorf("fetch %s from %d, below its log start offset %d: %w",
+			f.Partition.topicPartition, f.Offset, result.LogStartOffset, kafka.OffsetOutOfRange)), nil
+	}
 	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
 	if params.Follower != nil && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
 		result.Epochs = epochsAhead(log, f)
@@ -140,8 +147,8 @@ func borders(log *storage.Log) FetchResult {
 	highWatermark := log.HighWatermark()
 	return FetchResult{
 		HighWatermark:    highWatermark,
-		LastStableOffset: min(log.LastStableOffset(), highWatermark),
-		LogStartOffset:   log.LogStartOffset(),
+		LastStableOffset: min(log.ShownStableOffset(), highWatermark),
+		LogStartOffset:   log.ShownStartOffset(),
 	}
 }
 

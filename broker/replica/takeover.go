@@ -27,7 +27,7 @@ func (p *Partition) lead(previous, next *leadership) {
 	}
 	p.log.Lead(next.epoch)
 	if next.tier != nil {
-		p.log.SetHighWatermark(next.tier.End)
+		p.log.SetHighWatermark(max(next.tier.End, next.hiddenEnd())) // only committed records are hidden
 	}
 }
 

@@ -33,6 +33,7 @@ type Log struct {
 
 	// Copies of what the lock guards, for those who only look.
 	logStart      atomic.Int64
+	shownStart    atomic.Int64 // of the metadata: see shown.go
 	localStart    atomic.Int64 // base of the oldest segment, or above it while the log start lies within
 	endOffset     atomic.Int64
 	highWatermark atomic.Int64

@@ -17,18 +17,18 @@ type TimestampOffset struct {
 }
 
 // OffsetForTimestamp finds the first local record below upTo whose timestamp is at or after the one asked for. Records
-// below the log start offset do not count. No such record is not an error.
+// that clients do not see do not count. No such record is not an error.
 func (l *Log) OffsetForTimestamp(timestamp, upTo int64) (TimestampOffset, bool, error) {
-	base := l.LocalLogStartOffset()
+	base := l.ShownLocalStartOffset()
 	for {
 		view, more, err := l.viewForTimestamp(base, timestamp)
 		if err != nil || !more {
 			return TimestampOffset{}, false, err
 		}
-		found, ok, err := view.offsetForTimestamp(timestamp, l.LocalLogStartOffset())
+		found, ok, err := view.offsetForTimestamp(timestamp, l.ShownLocalStartOffset())
 		switch {
 		case err == errSegmentRemoved:
-			base = l.LocalLogStartOffset()
+			base = l.ShownLocalStartOffset()
 			continue
 		case err != nil:
 			return TimestampOffset{}, false, l.readError(view.segment, err)
@@ -136,7 +136,7 @@ func (l *Log) maxTimestamp(upTo int64) (largest TimestampOffset, ok, retry bool,
 	}
 	views, largest := l.viewsForMaxTimestamp(upTo)
 	for _, view := range views {
-		found, ok, err := view.maxTimestampBefore(upTo, l.LocalLogStartOffset())
+		found, ok, err := view.maxTimestampBefore(upTo, l.ShownLocalStartOffset())
 		if err == errSegmentRemoved {
 			return TimestampOffset{}, false, true, nil
 		}
@@ -161,7 +161,7 @@ func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest Tim
 		return nil, largest
 	}
 	l.settleMaxTimestamp(l.active())
-	start := l.LocalLogStartOffset()
+	start := l.ShownLocalStartOffset()
 	for i, s := range l.segments {
 		if s.state.MaxTimestampLast < 0 || s.state.EndOffset <= start || s.baseOffset >= upTo {
 			continue

@@ -18,6 +18,8 @@ const (
 	TwoMinimums = false
 	// StaleISR has a broker be in sync by what it had before its last start (KIP-903).
 	StaleISR = false
+	// ExpireEarly has hidden records removed before they are due.
+	ExpireEarly = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

@@ -18,6 +18,7 @@ var (
 	EpochTwice                = chosen == "epoch-twice"
 	TwoMinimums               = chosen == "two-minimums"
 	StaleISR                  = chosen == "stale-isr"
+	ExpireEarly               = chosen == "expire-early"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

@@ -19,6 +19,7 @@ const (
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
+	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
@@ -75,6 +76,7 @@ func Table() []Spec {
 		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
+		{RetainedFrom, "RetainedFrom", ToBroker, JSON, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
 		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
 		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},

@@ -1,8 +1,6 @@
 package settings
 
-import (
-	"strings"
-)
+import "strings"
 
 // The settings that require feature level 3.
 const (
@@ -24,12 +22,6 @@ func LevelOf(name string) int16 {
 	return 0
 }
 
-// IsHeld reports whether a topic with these overrides is under a legal hold.
-func IsHeld(overrides map[string]string) bool {
-	value, set := overrides[Hold]
-	return set && isTrue(value)
-}
-
 // Undo bounds the time for which removed records of a topic can be brought back. The zero value keeps nothing.
 type Undo struct {
 	// MinMs is firn.tier.gc.grace.ms. MaxMs is firn.undo.ms, and wins if it is lower.
@@ -38,7 +30,7 @@ type Undo struct {
 
 // UndoOf returns the bounds for a topic in a cluster at a feature level. Only tiered topics have any.
 func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
-	if level < undoLevel || !isTrue(overrides["remote.storage.enable"]) {
+	if level < undoLevel || !IsTiered(overrides) {
 		return Undo{}
 	}
 	return UndoOfRemote(topic, overrides, broker, level)

@@ -45,6 +45,12 @@ const (
 	TypeAlterCredentials    Type = 34
 	TypeAlterQuotas         Type = 35
 	TypeSetSickness         Type = 40
+	TypeHideRecords         Type = 41
+	TypeShowRecords         Type = 42
+	TypeDropRecords         Type = 43
+	TypeExpireHidden        Type = 44
+	TypeClampHidden         Type = 51
+	TypeDelayCleaner        Type = 52
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -86,6 +92,12 @@ func (t Type) String() string {
 		TypeAlterCredentials:    "alter_credentials",
 		TypeAlterQuotas:         "alter_quotas",
 		TypeSetSickness:         "set_sickness",
+		TypeHideRecords:         "hide_records",
+		TypeShowRecords:         "show_records",
+		TypeDropRecords:         "drop_records",
+		TypeExpireHidden:        "expire_hidden",
+		TypeClampHidden:         "clamp_hidden",
+		TypeDelayCleaner:        "delay_cleaner",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -104,10 +116,9 @@ const (
 // newestVersion is the highest version of a command's body that is read.
 func (t Type) newestVersion() uint8 {
 	switch t {
-	case TypeCreateTopics, TypeDeleteTopic, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeRestoreTopics,
-		TypeCommitSegment:
+	case TypeCreateTopics, TypeDeleteTopic, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment:
 		return version2
-	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions:
+	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
 		return version3
 	}
 	return version1
@@ -198,6 +209,9 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAccessBody(kind, c)
 	default:
 		if cmd := readClusterBody(kind, version, c); cmd != nil {
+			return cmd
+		}
+		if cmd := readHiddenBody(kind, c); cmd != nil {
 			return cmd
 		}
 		return readTierBody(kind, version, c)

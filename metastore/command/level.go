@@ -63,6 +63,9 @@ type leveled interface{ neededLevel() int16 }
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What
 // they would say is not remembered there.
 func AtLevel(cmd Command, level int16) Command {
+	if restore, ok := cmd.(RestoreTopics); ok && level < Level3 {
+		cmd = restore.withoutUndo()
+	}
 	if level > 0 {
 		return cmd
 	}

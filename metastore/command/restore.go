@@ -40,6 +40,7 @@ type RestoredPartition struct {
 	Bytes       int64 // of the segments that are part of the log; items may list more, below the start
 	Segments    int64
 	Items       []Item
+	Undo        Undo // its times count from the restore; it belongs to level 3
 }
 
 // Type is TypeRestoreTopics.
@@ -48,12 +49,32 @@ func (RestoreTopics) Type() Type { return TypeRestoreTopics }
 // minRestoredTopicBytes: id, an empty name, a flag, two empty lists, a number and an empty list.
 const minRestoredTopicBytes = 16 + 1 + 1 + 1 + 1 + 1 + 1
 
-// bodyVersion is 2 if a topic has a replication factor.
+// bodyVersion is 3 if a partition has an Undo, and else 2 if a topic has a replication factor.
 func (c RestoreTopics) bodyVersion() uint8 {
+	for i := range c.Topics {
+		if slices.ContainsFunc(c.Topics[i].Partitions, func(p RestoredPartition) bool { return p.Undo != Undo{} }) {
+			return version3
+		}
+	}
 	if slices.ContainsFunc(c.Topics, func(topic RestoredTopic) bool { return topic.ReplicationFactor != 0 }) {
 		return version2
 	}
 	return version1
+}
+
+// withoutUndo returns the command for a cluster below level 3, in which hidden records are visible again.
+func (c RestoreTopics) withoutUndo() RestoreTopics {
+	if c.bodyVersion() < version3 {
+		return c
+	}
+	c.Topics = slices.Clone(c.Topics)
+	for i := range c.Topics {
+		c.Topics[i].Partitions = slices.Clone(c.Topics[i].Partitions)
+		for j := range c.Topics[i].Partitions {
+			c.Topics[i].Partitions[j].Undo = Undo{}
+		}
+	}
+	return c
 }
 
 func (c RestoreTopics) appendBody(dst []byte) []byte {
@@ -70,6 +91,9 @@ func (c RestoreTopics) appendBody(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(topic.Partitions)))
 		for j := range topic.Partitions {
 			dst = appendRestoredPartition(dst, &topic.Partitions[j])
+			if version > version2 {
+				dst = AppendUndo(dst, topic.Partitions[j].Undo)
+			}
 		}
 		if version > version1 {
 			dst = binary.AppendVarint(dst, int64(topic.ReplicationFactor))
@@ -82,13 +106,19 @@ func readRestoreTopics(c *Cursor, version uint8) Command {
 	const minPartitionBytes = 2 + 1 + 1 // two empty lists, an epoch and a flag
 	return RestoreTopics{Topics: readList(c, minRestoredTopicBytes, func(c *Cursor) RestoredTopic {
 		topic := RestoredTopic{
-			ID:         c.UUID(),
-			Name:       c.String(),
-			Internal:   c.Bool(),
-			Configs:    c.Configs(),
-			Origins:    c.UUIDs(),
-			First:      c.Int32(),
-			Partitions: readList(c, minPartitionBytes, readRestoredPartition),
+			ID:       c.UUID(),
+			Name:     c.String(),
+			Internal: c.Bool(),
+			Configs:  c.Configs(),
+			Origins:  c.UUIDs(),
+			First:    c.Int32(),
+			Partitions: readList(c, minPartitionBytes, func(c *Cursor) RestoredPartition {
+				p := readRestoredPartition(c)
+				if version > version2 {
+					p.Undo = c.Undo()
+				}
+				return p
+			}),
 		}
 		if version > version1 {
 			topic.ReplicationFactor = c.Int16()

@@ -166,7 +166,8 @@ func (p *Partition) Directory(broker kafka.BrokerID) kafka.UUID {
 	return kafka.UUID{}
 }
 
-// TierState is what of a partition is remote: the range [Start, End). Start is also the log start offset.
+// TierState is what of a partition is remote: the range [Start, End). Start is also the log start offset,
+// but clients see ShownStart.
 type TierState struct {
 	Start       int64
 	End         int64
@@ -179,6 +180,7 @@ type TierState struct {
 	// unless EndsInEpochZero is set: see HasEndEpoch.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
+	Undo            Undo
 }
 
 // HasEndEpoch reports whether EndEpoch is known.

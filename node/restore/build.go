@@ -234,7 +234,7 @@ func restoredPartition(broker kafka.BrokerID, directory kafka.UUID, from *plan.P
 	return command.RestoredPartition{
 		Replicas: []kafka.BrokerID{broker}, Directories: []kafka.UUID{directory}, LeaderEpoch: from.LeaderEpoch,
 		Tiered: from.Tiered, Start: from.Start, End: from.End, Version: from.Version,
-		Bytes: from.Bytes, Segments: from.Segments, Items: from.Items,
+		Bytes: from.Bytes, Segments: from.Segments, Items: from.Items, Undo: command.Undo(from.Undo),
 	}
 }
 

@@ -283,7 +283,8 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 	}
 	before := int64(-1)
 	if tier != nil {
-		if before = tier.End; tier.Start == found.Start && slices.Equal(items, found.Items) {
+		sameStart := tier.Start == found.Start && min(tier.ShownStart(), tier.End) == found.ShownStart()
+		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
 			return nil
 		}
 	}
@@ -294,6 +295,6 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 func restoredHistory(found *plan.Partition) command.RestoredPartition {
 	return command.RestoredPartition{
 		LeaderEpoch: found.LeaderEpoch, Tiered: found.Tiered, Start: found.Start, End: found.End, Version: found.Version,
-		Bytes: found.Bytes, Segments: found.Segments, Items: found.Items,
+		Bytes: found.Bytes, Segments: found.Segments, Items: found.Items, Undo: command.Undo(found.Undo),
 	}
 }

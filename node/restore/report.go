@@ -111,7 +111,7 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 			damaged = []string{}
 		}
 		restored.Partitions = append(restored.Partitions, RestoredPartition{
-			Partition: int32(i), Start: p.Start, End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
+			Partition: int32(i), Start: p.ShownStart(), End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
 			Found: p.Found, Bytes: p.Bytes, LeaderEpoch: int32(p.LeaderEpoch), Damaged: damaged,
 			CompleteUntil: timeText(p.CompleteUntil),
 		})

@@ -15,6 +15,7 @@ import (
 type compactedLog struct {
 	*storage.Log
 	partition *replica.Partition
+	deferred  bool
 	tiered    bool
 	// If it is tiered:
 	remoteEnd     int64
@@ -31,6 +32,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 	state := compaction.LogState{
 		LastStable: min(l.LastStableOffset(), l.FlushedOffset()), Cleaned: l.Cleaned(storage.LocalCopy),
 		CleanedElsewhere: l.partition.CleanedElsewhere(), Settings: cleanedBy(l.partition.Config()),
+		Held: l.partition.Config().Hold, Deferred: l.deferred,
 	}
 	state.Replicated = state.CleanedElsewhere != math.MaxInt64
 	segments := l.Segments()
@@ -108,7 +110,7 @@ func (l *compactedLog) Replace(firstBase, endBase int64) (compaction.Sink, error
 	if err != nil {
 		return nil, err
 	}
-	return sink, nil
+	return heldSink{sink, l.partition}, nil
 }
 
 // SetCleaned implements compaction.Log.

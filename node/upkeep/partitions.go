@@ -1,6 +1,8 @@
 package upkeep
 
 import (
+	"context"
+
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/compaction"
@@ -17,6 +19,9 @@ type Partitions struct {
 	Replicas  *replica.Manager
 	Manifests *manifest.Manifests // what is in the bucket
 	Rewriter  *rewrite.Rewriter   // cleans what is in the bucket
+	ElapsedMs func() int64        // of the metadata
+	// Expire removes the hidden records of a led partition that are due.
+	Expire func(context.Context, kafka.TopicIDPartition) error
 }
 
 // All lists the partitions of this broker.
@@ -50,6 +55,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	}
 	tier := p.tierOf(partition)
 	local := &compactedLog{Log: log, partition: partition, remoteCleaned: remoteCleaned(log, tier)}
+	local.deferred = p.cleanerWaits(partition)
 	if tier != nil {
 		local.tiered, local.remoteEnd = true, tier.End
 	}
@@ -62,7 +68,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	}
 	return []compaction.Log{local, &compactedTier{
 		Log: remote, local: log, partition: partition, cleaned: local.remoteCleaned,
-		noteLocally: !rewrite.KeepsCleaned(p.Image()),
+		noteLocally: !rewrite.KeepsCleaned(p.Image()), deferred: local.deferred,
 	}}
 }
 

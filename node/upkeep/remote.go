@@ -14,6 +14,7 @@ type compactedTier struct {
 	partition   *replica.Partition
 	cleaned     storage.Cleaned
 	noteLocally bool // how far it is cleaned
+	deferred    bool
 }
 
 var _ compaction.Log = (*compactedTier)(nil)
@@ -25,6 +26,7 @@ func (l *compactedTier) State() (compaction.LogState, error) {
 		return compaction.LogState{}, err
 	}
 	state := compaction.LogState{Cleaned: l.cleaned, Settings: cleanedBy(l.partition.Config())}
+	state.Held, state.Deferred = l.partition.Config().Hold, l.deferred
 	restorable, err := l.CleanedInRestore(state.Cleaned.Offset)
 	if err != nil {
 		return compaction.LogState{}, err
@@ -65,7 +67,7 @@ func (l *compactedTier) Replace(firstBase, endBase int64) (compaction.Sink, erro
 	if err != nil {
 		return nil, err
 	}
-	return sink, nil
+	return heldSink{sink, l.partition}, nil
 }
 
 // SetCleaned implements compaction.Log. A node alone that loses its local log cleans once more.

@@ -25,7 +25,7 @@ func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 	if _, err := partition.Log(); err != nil {
 		return nil
 	}
-	return &retainedLog{partition: partition, image: p.Image, manifests: p.Manifests}
+	return &retainedLog{partition: partition, image: p.Image, manifests: p.Manifests, expire: p.Expire}
 }
 
 // retainedLog shows retention a partition: its local log, and its remote part where it has one.
@@ -33,6 +33,8 @@ type retainedLog struct {
 	partition *replica.Partition
 	image     func() *image.Image
 	manifests *manifest.Manifests
+	expire    func(context.Context, kafka.TopicIDPartition) error
+	seen      int64 // the shown start of the tier state on which State was based
 }
 
 var _ retention.Log = (*retainedLog)(nil)
@@ -44,6 +46,8 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if err != nil {
 		return retention.PartitionState{}, err
 	}
+	// In this order: an undo follows the change of the settings that allows it.
+	r.seen = r.partition.HiddenEnd()
 	cfg := r.partition.Config()
 	spec, known := r.image().PartitionByID(r.partition.ID())
 	if !known {
@@ -54,7 +58,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		return retention.PartitionState{}, retention.ErrUnknown
 	}
 	state := retention.PartitionState{
-		LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(), KeepsAll: !cfg.CleanupDelete,
+		LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(), KeepsAll: !cfg.CleanupDelete || cfg.Hold,
 		Follower: r.follows(), LeaderStart: log.LogStartOffset(), // as the leader's answers have moved it
 		Limits: retention.Limits{
 			Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes,
@@ -71,6 +75,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		return state, nil
 	}
 	state.Tiered, state.RemoteEnd, state.LeaderStart = true, tier.End, tier.Start
+	state.ShownStart = r.seen
 	if !cfg.RemoteStorageEnable { // what is remote is about to go, so that no local copy may
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
@@ -141,6 +146,14 @@ func (r *retainedLog) follows() bool {
 	return errors.Is(r.partition.CheckLeader(kafka.NoLeaderEpoch), kafka.NotLeaderOrFollower)
 }
 
+// Expire implements retention.Log.
+func (r *retainedLog) Expire(ctx context.Context) error {
+	if r.partition.HiddenEnd() == 0 || r.follows() {
+		return nil
+	}
+	return r.expire(ctx, r.partition.ID())
+}
+
 // Roll implements retention.Log.
 func (r *retainedLog) Roll() error {
 	return r.withLog(func(log *storage.Log) error { return log.Roll() })
@@ -151,12 +164,16 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 	if r.follows() {
 		return r.withLog(func(log *storage.Log) error { return log.MoveLogStart(offset) })
 	}
-	return r.partition.MoveLogStart(ctx, offset)
+	return r.partition.MoveLogStartFrom(ctx, r.seen, offset)
 }
 
 // MoveLocalStart implements retention.Log.
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
+		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
+		if spec, known := r.image().PartitionByID(r.partition.ID()); known && spec.Tier != nil {
+			offset = min(offset, max(spec.Tier.End, log.LogStartOffset()))
+		}
 		if _, err := log.MoveLocalStart(offset, "retention"); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
 		}

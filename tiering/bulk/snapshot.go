@@ -96,7 +96,7 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 		from := &found.Partitions[i]
 		snapshot.Damaged = append(snapshot.Damaged, from.Damaged...)
 		snapshot.Partitions = append(snapshot.Partitions, Partition{
-			Partition: int32(i), Start: from.Start, End: from.End, Items: from.Items,
+			Partition: int32(i), Start: from.ShownStart(), End: from.End, Items: from.Items,
 		})
 	}
 	return snapshot, nil

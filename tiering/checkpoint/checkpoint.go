@@ -91,6 +91,7 @@ func (t *Topic) image() *image.Topic {
 func (p *Partition) tier() *image.TierState {
 	return &image.TierState{
 		Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Segments: p.Segments, Bytes: p.Bytes,
+		Undo: p.Undo,
 	}
 }
 
@@ -114,6 +115,7 @@ type Partition struct {
 	Segments    int64          // that are part of the log; the manifest may list more, below Start
 	Bytes       int64          // of their objects
 	Items       []command.Item // the manifest, by offset
+	Undo        image.Undo     // with the times that were left when the shard was written
 }
 
 // Group is a consumer group with what it has committed.

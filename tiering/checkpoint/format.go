@@ -73,7 +73,8 @@ const (
 	oldestVersion   = 1 // that is still read
 	versionOfLevel0 = 2
 	versionOfLevel1 = 3
-	formatVersion   = 4
+	formatVersion   = 4 // the lowest that holds ACLs, credentials and quotas
+	versionOfLevel3 = 5
 	digestSize      = 16
 )
 
@@ -126,8 +127,11 @@ func shardOfGroup(name string) shardID {
 
 // versionAt is the version that is written at a feature level.
 func versionAt(level int16) int {
-	if level == 0 {
+	switch {
+	case level == 0:
 		return versionOfLevel0
+	case level >= command.Level3:
+		return versionOfLevel3
 	}
 	return versionOfLevel1
 }
@@ -164,9 +168,9 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
-	if version < oldestVersion || version > formatVersion {
+	if version < oldestVersion || version > versionOfLevel3 {
 		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d",
-			version, oldestVersion, formatVersion)
+			version, oldestVersion, versionOfLevel3)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {
@@ -178,7 +182,7 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 // version is the version that the root is written in.
 func (r *Root) version() int {
 	if r.hasAccess() {
-		return formatVersion
+		return max(formatVersion, versionAt(r.FeatureLevel))
 	}
 	return versionAt(r.FeatureLevel)
 }

@@ -95,6 +95,7 @@ func (w *Writer) fill(s *shard) error {
 		p := &record.partition
 		p.Tiered, p.Start, p.End, p.Version = true, tier.Start, tier.End, tier.Version
 		p.Segments, p.Bytes, p.Items = tier.Segments, tier.Bytes, items
+		p.Undo = tier.Undo.Shifted(-w.options.Metadata.ElapsedMs())
 	}
 	slices.SortFunc(s.topics, func(a, b topicRecord) int { return bytes.Compare(a.topic.ID[:], b.topic.ID[:]) })
 	slices.SortFunc(s.partitions, func(a, b partitionRecord) int {

@@ -78,7 +78,15 @@ func TestTheFormatIsForEver(t *testing.T) {
 	since3[0].topics[0].topic.ReplicationFactor = 3
 	guarded := sampleRoot(0)
 	guarded.shards[0].kind = shardOfAccess
-	for root, shards := range map[*Root][]*shard{sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}} {
+	hiding := sampleShards()[:1]
+	for i := range hiding[0].partitions {
+		if p := &hiding[0].partitions[i].partition; p.Tiered {
+			p.Undo.Hidden[0].End, p.Undo.Hidden[0].DueMs, p.Undo.CleanAfterMs = p.Start+1, 900, -1
+		}
+	}
+	for root, shards := range map[*Root][]*shard{
+		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
+	} {
 		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}
 		for _, s := range shards {

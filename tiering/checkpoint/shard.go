@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -66,12 +67,12 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(s.partitions)))
 	for _, record := range s.partitions {
 		dst = command.AppendPartition(dst, record.tp)
-		dst = record.partition.append(dst)
+		dst = record.partition.append(dst, version)
 	}
 	return dst
 }
 
-func (p *Partition) append(dst []byte) []byte {
+func (p *Partition) append(dst []byte, version int) []byte {
 	dst = binary.AppendVarint(dst, int64(p.LeaderEpoch))
 	dst = command.AppendBool(dst, p.Tiered)
 	if !p.Tiered {
@@ -80,7 +81,11 @@ func (p *Partition) append(dst []byte) []byte {
 	for _, number := range []int64{p.Start, p.End, p.Version, p.Segments, p.Bytes} {
 		dst = binary.AppendVarint(dst, number)
 	}
-	return command.AppendItems(dst, p.Items)
+	dst = command.AppendItems(dst, p.Items)
+	if version >= versionOfLevel3 {
+		dst = command.AppendUndo(dst, command.Undo(p.Undo))
+	}
+	return dst
 }
 
 func (s *shard) appendGroups(dst []byte) []byte {
@@ -117,7 +122,9 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 	switch s.kind {
 	case shardOfTopics:
 		s.topics = list(&c, minTopicBytes, func(c *command.Cursor) topicRecord { return readTopic(c, version) })
-		s.partitions = list(&c, minPartitionBytes, readPartition)
+		s.partitions = list(&c, minPartitionBytes, func(c *command.Cursor) partitionRecord {
+			return readPartition(c, version)
+		})
 	case shardOfOffsets:
 		s.journals = readJournals(&c, s.number)
 		s.groups = readGroups(&c, version)
@@ -149,7 +156,7 @@ func readTopic(c *command.Cursor, version int) topicRecord {
 	return record
 }
 
-func readPartition(c *command.Cursor) partitionRecord {
+func readPartition(c *command.Cursor, version int) partitionRecord {
 	record := partitionRecord{
 		tp:        c.Partition(),
 		partition: Partition{LeaderEpoch: c.LeaderEpoch(), Tiered: c.Bool()},
@@ -158,6 +165,9 @@ func readPartition(c *command.Cursor) partitionRecord {
 		p := &record.partition
 		p.Start, p.End, p.Version = c.Int64(), c.Int64(), c.Int64()
 		p.Segments, p.Bytes, p.Items = c.Int64(), c.Int64(), c.Items()
+		if version >= versionOfLevel3 {
+			p.Undo = image.Undo(c.Undo())
+		}
 	}
 	return record
 }

@@ -20,7 +20,7 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	found storage.TimestampOffset, ok bool, err error,
 ) {
 	err = r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
-		from := tree.Start
+		from := tree.ShownStart
 		for {
 			entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
 			if !may || err != nil {
@@ -123,7 +123,7 @@ func (r *Reader) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (
 ) {
 	err = r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
 		found.Timestamp = record.NoTimestamp
-		peak, has, err := tree.MaxTimestamp(ctx, tree.Start)
+		peak, has, err := tree.MaxTimestamp(ctx, tree.ShownStart)
 		if err != nil {
 			return err
 		}
@@ -132,11 +132,11 @@ func (r *Reader) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (
 				Offset: peak.Offset, Timestamp: peak.Timestamp, Epoch: r.localEpoch(tp, peak.Offset),
 			}
 		}
-		cut, straddles, err := tree.Straddling(ctx, tree.Start)
+		cut, straddles, err := tree.Straddling(ctx, tree.ShownStart)
 		if !straddles || err != nil || cut.MaxTimestamp < found.Timestamp {
 			return err
 		}
-		rest, has, err := r.maxTimestampIn(ctx, segmentOf(tree, cut), tree.Start)
+		rest, has, err := r.maxTimestampIn(ctx, segmentOf(tree, cut), tree.ShownStart)
 		if has && rest.Timestamp >= found.Timestamp { // of two with the same time this one comes first
 			found, ok = rest, true
 		}

@@ -16,6 +16,7 @@ import (
 // objects are loaded when a look-up needs them.
 type Tree struct {
 	Start, End int64 // what is remote of the log, as the tier state says
+	ShownStart int64 // the log start offset that clients see; it may be above End
 	Version    int64
 	Bytes      int64 // of all objects of segments that are part of the log
 	Count      int64 // of these segments
@@ -193,6 +194,11 @@ func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry
 // lies replaced by what of it lies past the start. It loads at most a manifest node and a leaf.
 func (t *Tree) Live(ctx context.Context) ([]command.Item, error) {
 	return t.live(ctx, t.items, t.Start)
+}
+
+// From is Live for a log that starts at an offset.
+func (t *Tree) From(ctx context.Context, start int64) ([]command.Item, error) {
+	return t.live(ctx, t.items, start)
 }
 
 func (t *Tree) live(ctx context.Context, items []command.Item, start int64) ([]command.Item, error) {

@@ -82,7 +82,7 @@ func describe(left manifest.Source, topic *image.Topic) (checkpoint.Topic, error
 		}
 		*to = checkpoint.Partition{
 			LeaderEpoch: to.LeaderEpoch, Tiered: true, Start: tier.Start, End: tier.End, Version: tier.Version,
-			Segments: tier.Segments, Bytes: tier.Bytes, Items: items,
+			Segments: tier.Segments, Bytes: tier.Bytes, Items: items, Undo: tier.Undo.Shifted(-left.Image().ElapsedMs),
 		}
 	}
 	return described, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -80,7 +81,11 @@ type Partition struct {
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. Later ones may be lost, or the
 	// partition was idle: the bucket does not tell. It is 0 if no segment comes back.
 	CompleteUntil int64
+	Undo          image.Undo // with the times that are left
 }
+
+// ShownStart returns the log start offset that clients see.
+func (p *Partition) ShownStart() int64 { return p.Undo.ShownStart(p.Start) }
 
 // Clamp is a committed offset that is past what comes back.
 type Clamp struct {
@@ -269,6 +274,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	} else if last, err = p.lastTail(ctx, topic, tp, to); err != nil {
 		return err
 	}
+	to.Undo = from.Undo.Within(to.Start, to.End)
 	if last != nil {
 		to.Epochs = epochEntries(last.LeaderEpochs)
 		if last.EndOffset == to.End {

@@ -86,7 +86,7 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		}
 		for i := range group.Offsets {
 			offset := &group.Offsets[i]
-			start := topics[offset.Topic].Partitions[offset.Partition].Start
+			start := topics[offset.Topic].Partitions[offset.Partition].ShownStart()
 			target, found := older[keyOf(group.Name, offset)]
 			if !found || target.Offset < start { // out of range, a consumer might reset to the end
 				target = checkpoint.Offset{Offset: start, LeaderEpoch: kafka.NoLeaderEpoch}

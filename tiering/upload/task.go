@@ -25,9 +25,10 @@ type Partition struct {
 
 // Settings are what may change while a task runs.
 type Settings struct {
-	Hold   Hold
-	Paused bool // remote.log.copy.disable: nothing more is copied, and local data stays
-	Off    bool // remote.storage.enable is false: nothing is copied, and what is remote goes
+	Hold      Hold
+	Paused    bool // remote.log.copy.disable: nothing more is copied, and local data stays
+	Off       bool // remote.storage.enable is false: nothing is copied, and what is remote goes unless Paused
+	Compacted bool // cleanup.policy includes compact
 }
 
 // Task copies one partition's sealed segments, oldest first, for as long as this broker leads it in one epoch.
@@ -129,8 +130,11 @@ func (t *Task) log() (*storage.Log, error) {
 
 // round does what there is to do, and tells how long there may be nothing.
 func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
+	if err := t.tend(ctx); err != nil {
+		return 0, err
+	}
 	switch settings := t.settings.Load(); {
-	case settings.Off:
+	case settings.Off && !settings.Paused:
 		t.awaited.Store(0)
 		return t.options.Interval, t.empty(ctx)
 	case settings.Paused:
@@ -145,6 +149,9 @@ func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
 		t.uploader.replicas.RepairLocalStarts(ctx, t.partition.ID)
 	}
 	tier, err := t.openTier(ctx, log)
+	if err == nil && tier.Version == 1 { // it may have been opened just now
+		err = t.tend(ctx)
+	}
 	if err == nil {
 		tier, err = t.handOver(ctx, log, tier)
 	}
@@ -155,6 +162,15 @@ func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
 		return 0, err
 	}
 	return idle, t.copyAll(ctx, log, tier)
+}
+
+func (t *Task) tend(ctx context.Context) error {
+	if t.options.Undo == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	return t.options.Undo.Tend(ctx, t.partition.ID, t.partition.Epoch, t.settings.Load().Compacted)
 }
 
 // copyAll copies what there is, from wherever the remote end is.
@@ -220,6 +236,11 @@ func (t *Task) empty(ctx context.Context) error {
 	}
 	if tier == nil || tier.Segments == 0 && start <= tier.End {
 		return nil
+	}
+	if t.options.Undo != nil {
+		if keeps, err := t.options.Undo.KeepsRemote(ctx, t.partition.ID, start); keeps || err != nil {
+			return err
+		}
 	}
 	t.reserved.forget(ctx) // the ids lapse also if the response is lost
 	if _, err := t.propose(ctx, command.EmptyTier{

@@ -40,6 +40,15 @@ type Replicas interface {
 	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
+// Undo delays the removal of records; tiering.Manager implements it.
+type Undo interface {
+	// Tend brings the undo state of a partition in line with its log and its cleanup policy.
+	Tend(ctx context.Context, id kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error
+	// KeepsRemote hides the records below start of a partition whose tiered storage was disabled, and reports whether
+	// its remote segments have to stay for now.
+	KeepsRemote(ctx context.Context, id kafka.TopicIDPartition, start int64) (bool, error)
+}
+
 // Events are told of what uploads do; each func is optional and must not block.
 type Events struct {
 	// Uploaded: the object is in the bucket and not yet part of the log.
@@ -62,6 +71,7 @@ type Options struct {
 	// Checkpointed waits until a checkpoint knows the topic as it is now, since a restore could do nothing with a segment
 	// of a topic that it does not know; nil does not wait.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
+	Undo         Undo // nil delays nothing
 	Events       Events
 	Now          func() time.Time // the wall clock
 

@@ -1,0 +1,226 @@
+package hidden
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/admin/survey"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+var (
+	// ErrNothingHidden says that a topic has no hidden records, or only some whose time is over.
+	ErrNothingHidden = errors.New("no hidden records can be brought back")
+	// ErrRetention says that the settings of a topic would hide the records again at once.
+	ErrRetention = errors.New("the records would be hidden again")
+)
+
+// Metadata is the part of the metadata that Records uses (metastore.Store).
+type Metadata interface {
+	Image() *image.Image
+	ElapsedMs() int64
+	CatchUp(ctx context.Context) error
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// Records acts on the hidden records of a cluster.
+type Records struct {
+	Metadata  Metadata
+	Layers    func(*image.Image) settings.BrokerLayers
+	Brokers   rpc.Brokers
+	Manifests *manifest.Manifests
+	// RetainedFrom returns the offset below which retention with these limits would remove the records of a partition
+	// that this broker leads, hidden ones included.
+	RetainedFrom func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error)
+}
+
+// Range is the hidden offsets [From, To) of a partition.
+type Range struct {
+	Topic     string
+	TopicID   kafka.TopicID
+	Partition int32
+	From, To  int64
+	LeftMs    int64 // until the records are due; 0 if they are
+	Held      bool  // a legal hold keeps them beyond that time
+}
+
+// List returns the ranges that can be brought back at an elapsed time, by topic, partition and offset.
+func List(img *image.Image, elapsedMs int64) (ranges []Range) {
+	for topic := range img.Topics() {
+		ranges = append(ranges, Of(topic, elapsedMs)...)
+	}
+	return ranges
+}
+
+// Of is List for one topic.
+func Of(topic *image.Topic, elapsedMs int64) (ranges []Range) {
+	held := settings.IsHeld(topic.Configs)
+	for i, partition := range topic.Partitions {
+		if partition.Tier == nil {
+			continue
+		}
+		from := partition.Tier.Start
+		for _, hidden := range partition.Tier.Undo.Ranges() {
+			if left := max(hidden.DueMs-elapsedMs, 0); left > 0 || held {
+				ranges = append(ranges, Range{
+					Topic: topic.Name, TopicID: topic.ID, Partition: int32(i), From: from, To: hidden.End, LeftMs: left, Held: held,
+				})
+			}
+			from = hidden.End
+		}
+	}
+	return ranges
+}
+
+// Bytes returns the size of the objects that are deleted with a range, or −1 if the manifest cannot be read. Records
+// that are not uploaded yet do not count.
+func (r *Records) Bytes(ctx context.Context, hidden Range) int64 {
+	tree, err := r.Manifests.Get(ctx, kafka.TopicIDPartition{ID: hidden.TopicID, Partition: hidden.Partition})
+	if err != nil {
+		return -1
+	}
+	from, fromErr := tree.From(ctx, hidden.From)
+	to, toErr := tree.From(ctx, hidden.To)
+	if fromErr != nil || toErr != nil {
+		return -1
+	}
+	return objectBytes(from) - objectBytes(to)
+}
+
+func objectBytes(items []command.Item) (bytes int64) {
+	for _, item := range items {
+		bytes += item.Summary().ObjectBytes
+	}
+	return bytes
+}
+
+// Shown is the outcome of Records.Show. Its ranges are joined: a partition has at most one in each list.
+type Shown struct {
+	Ranges []Range
+	// HiddenAgain are the parts of Ranges that the topic's retention covers. Its next run hides them again.
+	HiddenAgain []Range
+	Skipped     []Skip
+	// GroupsUnknown says that a coordinator did not respond, so Skipped may be incomplete.
+	GroupsUnknown bool
+}
+
+// Skip is a range that a group does not read unless its offset is reset, because it has committed an offset above it.
+// The group may have read the records before they were hidden: only its latest commit is known.
+type Skip struct {
+	Group     string
+	Partition int32
+	From, To  int64
+}
+
+// Show brings back the hidden records of a topic. It moves no group.
+func (r *Records) Show(ctx context.Context, topic *image.Topic) (Shown, error) {
+	img, topic, err := r.newest(ctx, topic)
+	if err != nil {
+		return Shown{}, err
+	}
+	ranges := joined(Of(topic, r.Metadata.ElapsedMs()))
+	if len(ranges) == 0 {
+		return Shown{}, fmt.Errorf("topic %s: %w", topic.Name, ErrNothingHidden)
+	}
+	again, err := r.checkRetention(ctx, img, topic, ranges)
+	if err != nil {
+		return Shown{}, err
+	}
+	_, err = r.Metadata.Propose(ctx, command.ShowRecords{TopicID: topic.ID, ElapsedMs: r.Metadata.ElapsedMs()})
+	if errors.Is(err, command.ErrTierMoved) {
+		return Shown{}, fmt.Errorf("topic %s: %w", topic.Name, ErrNothingHidden)
+	}
+	if err != nil {
+		return Shown{}, fmt.Errorf("bring back the records of topic %s: %w", topic.Name, err)
+	}
+	look := survey.Cluster{Image: r.Metadata.Image, Brokers: r.Brokers}.Look()
+	shown := Shown{Ranges: visible(look.Image, ranges), HiddenAgain: visible(look.Image, again)}
+	shown.Skipped = skipped(look.Groups(ctx, topic.Name), shown.Ranges)
+	shown.GroupsUnknown = len(look.Silent()) > 0
+	return shown, nil
+}
+
+// Drop ends the wait for the hidden records of a topic, and returns them. Their leaders remove them at once.
+func (r *Records) Drop(ctx context.Context, topic *image.Topic) ([]Range, error) {
+	_, topic, err := r.newest(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	ranges := joined(Of(topic, r.Metadata.ElapsedMs()))
+	if len(ranges) == 0 {
+		return nil, fmt.Errorf("topic %s: %w", topic.Name, ErrNothingHidden)
+	}
+	drop := command.DropRecords{TopicID: topic.ID, ElapsedMs: r.Metadata.ElapsedMs()}
+	if _, err := r.Metadata.Propose(ctx, drop); err != nil {
+		return nil, fmt.Errorf("drop the hidden records of topic %s: %w", topic.Name, err)
+	}
+	return ranges, nil
+}
+
+// newest returns a topic with every change that was acknowledged before the call, such as a new retention.ms.
+func (r *Records) newest(ctx context.Context, topic *image.Topic) (*image.Image, *image.Topic, error) {
+	if err := r.Metadata.CatchUp(ctx); err != nil {
+		return nil, nil, fmt.Errorf("read the latest metadata: %w", err)
+	}
+	img := r.Metadata.Image()
+	if err := command.NeedLevel("undo", command.Level3, img.FeatureLevel(command.Feature)); err != nil {
+		return nil, nil, err
+	}
+	latest, found := img.TopicByID(topic.ID)
+	if !found {
+		return nil, nil, fmt.Errorf("topic %s was deleted: %w", topic.Name, kafka.UnknownTopicID)
+	}
+	return img, latest, nil
+}
+
+// joined returns one range for each partition, with the time that its oldest records have left.
+func joined(ranges []Range) (all []Range) {
+	for _, next := range ranges {
+		if n := len(all); n > 0 && all[n-1].Partition == next.Partition {
+			all[n-1].To = next.To
+		} else {
+			all = append(all, next)
+		}
+	}
+	return all
+}
+
+// visible cuts ranges to the offsets that clients see: some may have become due since they were listed.
+func visible(img *image.Image, ranges []Range) (cut []Range) {
+	for _, one := range ranges {
+		partition, found := img.PartitionByID(kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition})
+		if !found {
+			continue
+		}
+		if one.From = max(one.From, partition.Tier.ShownStart()); one.From < one.To {
+			cut = append(cut, one)
+		}
+	}
+	return cut
+}
+
+func skipped(groups []survey.Group, ranges []Range) (skips []Skip) {
+	of := map[int32]Range{}
+	for _, one := range ranges {
+		of[one.Partition] = one
+	}
+	for _, group := range groups {
+		for _, place := range group.Offsets {
+			if one, found := of[place.Partition]; found && place.Offset >= one.To {
+				skips = append(skips, Skip{Group: group.Name, Partition: one.Partition, From: one.From, To: one.To})
+			}
+		}
+	}
+	slices.SortFunc(skips, func(a, b Skip) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
+	})
+	return skips
+}

@@ -1,0 +1,80 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// staysIfOmitted reports whether AlterConfigs leaves a setting that the request does not list. Tools that do not know
+// these settings would else switch off the protection against their own mistakes.
+func staysIfOmitted(name string) bool {
+	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs
+}
+
+// checkProtection checks a change of the settings that protect records. Weakening them requires Alter on the cluster.
+func (h *Handlers) checkProtection(c caller, change command.AlterConfigs) error {
+	img := h.options.Metadata.Image()
+	var weakens string
+	switch change.Resource {
+	case command.ResourceTopic:
+		topic, found := img.Topic(change.Name)
+		if !found {
+			return unknownTopicError(change.Name)
+		}
+		after := withOps(topic.Configs, change.Ops)
+		if err := settings.CheckHoldChange(topic.Name, topic.Configs, after); err != nil {
+			return err
+		}
+		if settings.IsHeld(after) && kafka.IsInternalTopic(topic.Name) {
+			return fmt.Errorf("%s is an internal topic, which has to be compacted and cannot be put under a legal hold: %w",
+				topic.Name, kafka.InvalidConfig)
+		}
+		weakens = h.weakensTopic(img, topic, after)
+	case command.ResourceBroker:
+		weakens = h.weakensBroker(img, change)
+	}
+	if weakens == "" {
+		return nil
+	}
+	if err := c.need(access.Alter, acl.Cluster()); err != nil {
+		return fmt.Errorf("%s requires the permission Alter on the cluster: %w", weakens, err)
+	}
+	return nil
+}
+
+func (h *Handlers) weakensTopic(img *image.Image, topic *image.Topic, after map[string]string) string {
+	limit := func(overrides map[string]string) int64 {
+		return settings.UndoOfRemote(topic.Name, overrides, h.options.Layers(img).Lookup, command.Level3).MaxMs
+	}
+	switch {
+	case settings.IsHeld(topic.Configs) && !settings.IsHeld(after):
+		return "ending a legal hold"
+	case limit(after) < limit(topic.Configs):
+		return "lowering " + settings.UndoMs
+	}
+	return ""
+}
+
+func (h *Handlers) weakensBroker(img *image.Image, change command.AlterConfigs) string {
+	before := h.options.Layers(img)
+	after := before
+	if change.Name == "" {
+		before.Dynamic = nil // this broker's own value must not hide the change for the others
+		after.Dynamic, after.DynamicDefault = nil, withOps(before.DynamicDefault, change.Ops)
+	} else {
+		after.Dynamic = withOps(before.Dynamic, change.Ops)
+	}
+	limit := func(layers settings.BrokerLayers) int64 {
+		return settings.UndoOfRemote("", nil, layers.Lookup, command.Level3).MaxMs
+	}
+	if limit(after) < limit(before) {
+		return "lowering " + settings.DefaultUndoMs
+	}
+	return ""
+}

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// hiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
+func (s *leadership) hiddenEnd() int64 {
+	if s.tier == nil {
+		return 0
+	}
+	return s.tier.Undo.ShownStart(0)
+}
+
+// HiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
+func (p *Partition) HiddenEnd() int64 { return p.state.Load().hiddenEnd() }
+
+// showsRemote reports whether clients see records that only the object store has.
+func showsRemote(log *storage.Log) bool { return log.ShownStartOffset() < log.LocalLogStartOffset() }
+
+// errAppendHidden rejects records that would be hidden as they are appended. The leader has lost the end of a hidden
+// range, and its upload task is about to shorten that range.
+func (p *Partition) errAppendHidden() error {
+	return fmt.Errorf("the log of %s ends below its log start offset, which is being corrected: %w", p.topicPartition,
+		kafka.LeaderNotAvailable)
+}
+
+// MoveLogStart moves the log start offset, whoever wants it: a client or retention. The start of a tiered log belongs
+// to the metastore, so it is committed there first, and the records may only be hidden.
+func (p *Partition) MoveLogStart(ctx context.Context, offset int64) error {
+	return p.moveLogStart(ctx, 0, offset, false)
+}
+
+// MoveLogStartFrom is MoveLogStart for a decision that was made when HiddenEnd was seen. It fails if records were
+// brought back since.
+func (p *Partition) MoveLogStartFrom(ctx context.Context, seen, offset int64) error {
+	return p.moveLogStart(ctx, seen, offset, false)
+}
+
+func (p *Partition) moveLogStart(ctx context.Context, seen, offset int64, disabling bool) error {
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	if err != nil {
+		return err
+	}
+	if p.Config().Hold {
+		return settings.HeldError(p.topicPartition.Topic)
+	}
+	if state.tier != nil {
+		if hide := p.manager.options.Hide; hide != nil {
+			if hidden, err := hide(ctx, p.id, seen, offset, disabling); hidden || err != nil {
+				return err
+			}
+		}
+		if err := p.manager.options.Remote.AdvanceStart(ctx, p.id, offset); err != nil {
+			return err
+		}
+	}
+	if err := log.MoveLogStart(offset); err != nil {
+		return err
+	}
+	p.changed()
+	return nil
+}

@@ -1,0 +1,53 @@
+package command
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+func sampleRestoreWithUndo() RestoreTopics {
+	partition := RestoredPartition{Replicas: []kafka.BrokerID{1}, Directories: []kafka.UUID{{2}}, Tiered: true, Version: 1}
+	partition.Undo.Hidden[0].End, partition.Undo.Hidden[0].DueMs, partition.Undo.CleanAfterMs = 70, 900, -1
+	return RestoreTopics{Topics: []RestoredTopic{{ID: kafka.TopicID{1}, Name: "a", Partitions: []RestoredPartition{partition}}}}
+}
+
+func TestCommandsAboutHiddenRecordsKeepTheirEncodingAndNeedLevel3(t *testing.T) {
+	tp := kafka.TopicIDPartition{ID: kafka.TopicID{1}, Partition: 2}
+	commands := []Command{
+		HideRecords{Partition: tp, LeaderEpoch: 3, From: 4, To: 500, ElapsedMs: 6000, WaitMs: 70000},
+		ExpireHidden{Partition: tp, LeaderEpoch: 3, Start: 500, ElapsedMs: 6000,
+			Below: Below{Reference: kafka.UUID{7}, Segments: 8, Bytes: 900}},
+		ShowRecords{TopicID: tp.ID, ElapsedMs: 6000}, DropRecords{TopicID: tp.ID, ElapsedMs: 6000},
+		ClampHidden{Partition: tp, LeaderEpoch: 3, LogEnd: 400},
+		DelayCleaner{Partition: tp, LeaderEpoch: 3, CleanAfterMs: -1},
+		sampleRestoreWithUndo(),
+	}
+	var names []string
+	var encoded [][]byte
+	for _, cmd := range commands {
+		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
+		err := CheckLevel(cmd, Level2)
+		if cmd.Type() != TypeRestoreTopics && !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level3) != nil {
+			t.Errorf("%s at level 2: %v", cmd.Type(), err)
+		}
+	}
+	for i, stored := range checkGolden(t, "hidden.golden", names, encoded) {
+		got, err := Decode(stored)
+		if diff := cmp.Diff(commands[i], got); err != nil || diff != "" {
+			t.Errorf("%s reads back differently (-want +got): %v\n%s", names[i], err, diff)
+		}
+	}
+}
+
+func TestARestoreBelowLevel3IsWrittenWithoutHiddenRanges(t *testing.T) {
+	restore := sampleRestoreWithUndo()
+	for level, want := range map[int16]byte{0: version1, Level2: version1, Level3: version3} {
+		if version := Encode(AtLevel(restore, level))[1]; version != want {
+			t.Errorf("version %d at level %d, want %d", version, level, want)
+		}
+	}
+}

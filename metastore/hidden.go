@@ -1,0 +1,156 @@
+package metastore
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+func (t *transition) hideRecords(cmd command.HideRecords) (any, error) {
+	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
+	if err != nil {
+		return tier, err
+	}
+	switch shown := tier.ShownStart(); {
+	case cmd.From > shown:
+		return tier, fmt.Errorf("the log start offset has moved back from %d to %d: %w", cmd.From, shown,
+			command.ErrTierMoved)
+	case cmd.WaitMs < 0 || cmd.WaitMs > math.MaxInt64-max(cmd.ElapsedMs, t.image.ElapsedMs):
+		return tier, fmt.Errorf("invalid wait of %d ms: %w", cmd.WaitMs, kafka.InvalidRequest)
+	case cmd.To <= shown:
+		return tier, nil
+	}
+	tier.Undo = tier.Undo.WithHidden(image.HiddenRange{End: cmd.To, DueMs: t.observe(cmd.ElapsedMs) + cmd.WaitMs})
+	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
+}
+
+// advanceShown is AdvanceStart, which is for logs without hidden records.
+func (t *transition) advanceShown(cmd command.AdvanceStart) (any, error) {
+	if tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch); err == nil && tier.Undo.Hides() && cmd.Start > tier.Start {
+		return tier, hiddenError(tier)
+	}
+	return t.advanceStart(cmd)
+}
+
+func hiddenError(tier image.TierState) error {
+	return fmt.Errorf("the offsets [%d, %d) are hidden and must expire first: %w", tier.Start, tier.ShownStart(),
+		command.ErrTierMoved)
+}
+
+func (t *transition) expireHidden(cmd command.ExpireHidden) (any, error) {
+	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
+	if err != nil || cmd.Start <= tier.Start {
+		return tier, err
+	}
+	if cmd.Start > tier.Undo.DueEnd(max(cmd.ElapsedMs, t.image.ElapsedMs)) && !breakage.ExpireEarly {
+		return tier, fmt.Errorf("the records below offset %d are not all hidden and due: %w", cmd.Start, command.ErrTierMoved)
+	}
+	return t.advanceStart(command.AdvanceStart(cmd))
+}
+
+// checkEmptyTier rejects the removal of all remote segments while some are hidden, or after tiered storage was enabled
+// again: the proposer may have waited for days.
+func (t *transition) checkEmptyTier(tp kafka.TopicIDPartition, tier image.TierState) error {
+	if tier.Undo.Hides() {
+		return hiddenError(tier)
+	}
+	if topic, _ := t.image.HeadingByID(tp.ID); t.atLevel3() && settings.IsTiered(topic.Configs) {
+		return fmt.Errorf("tiered storage is enabled: %w", command.ErrTierMoved)
+	}
+	return nil
+}
+
+func (t *transition) atLevel3() bool { return t.image.FeatureLevel(command.Feature) >= command.Level3 }
+
+func (t *transition) showRecords(cmd command.ShowRecords) error {
+	topic, found := t.image.HeadingByID(cmd.TopicID)
+	if !found {
+		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
+	}
+	elapsedMs, held := max(cmd.ElapsedMs, t.image.ElapsedMs), settings.IsHeld(topic.Configs)
+	changed := t.changeHidden(cmd.TopicID, func(tier *image.TierState) image.Undo {
+		if held {
+			return tier.Undo.Within(tier.Start, tier.Start)
+		}
+		return tier.Undo.Within(tier.Start, tier.Undo.DueEnd(elapsedMs))
+	})
+	if !changed {
+		return fmt.Errorf("topic %q has no hidden records that can be brought back: %w", topic.Name, command.ErrTierMoved)
+	}
+	t.observe(elapsedMs)
+	return nil
+}
+
+func (t *transition) dropRecords(cmd command.DropRecords) error {
+	if _, found := t.image.HeadingByID(cmd.TopicID); !found {
+		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
+	}
+	// Other nodes' clocks may lag behind this one, and 0 is due by all of them.
+	t.observe(cmd.ElapsedMs)
+	t.changeHidden(cmd.TopicID, func(tier *image.TierState) image.Undo { return tier.Undo.DueBy(0) })
+	return nil
+}
+
+// changeHidden changes the hidden ranges of all partitions of a topic, and reports whether any has changed.
+func (t *transition) changeHidden(id kafka.TopicID, change func(*image.TierState) image.Undo) (changed bool) {
+	topic, _ := t.image.TopicByID(id)
+	for i, partition := range topic.Partitions {
+		tier := tierOf(partition)
+		if undo := change(&tier); undo != tier.Undo {
+			tier.Undo, changed = undo, true
+			t.setTier(kafka.TopicIDPartition{ID: id, Partition: int32(i)}, tier.LeaderEpoch, tier)
+		}
+	}
+	return changed
+}
+
+func (t *transition) clampHidden(cmd command.ClampHidden) (any, error) {
+	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
+	undo := tier.Undo.Within(tier.Start, max(cmd.LogEnd, tier.End))
+	if err != nil || undo == tier.Undo {
+		return tier, err
+	}
+	tier.Undo = undo
+	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
+}
+
+func (t *transition) delayCleaner(cmd command.DelayCleaner) (any, error) {
+	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
+	if err != nil {
+		return tier, err
+	}
+	tier.Undo.CleanAfterMs = cmd.CleanAfterMs
+	t.storeTier(cmd.Partition, tier)
+	return tier, nil
+}
+
+// applyHidden runs a command about hidden records.
+func (t *transition) applyHidden(cmd command.Command) (result any, refusal error) {
+	switch cmd := cmd.(type) {
+	case command.HideRecords:
+		return t.hideRecords(cmd)
+	case command.ExpireHidden:
+		return t.expireHidden(cmd)
+	case command.ShowRecords:
+		return nil, t.showRecords(cmd)
+	case command.DropRecords:
+		return nil, t.dropRecords(cmd)
+	case command.ClampHidden:
+		return t.clampHidden(cmd)
+	default:
+		return t.delayCleaner(cmd.(command.DelayCleaner))
+	}
+}
+
+// restoredUndo returns the hidden ranges of a restored partition, with their due times in this cluster's elapsed time.
+func (t *transition) restoredUndo(p *command.RestoredPartition) image.Undo {
+	if !t.atLevel3() {
+		return image.Undo{}
+	}
+	return image.Undo(p.Undo).Within(p.Start, p.End).Shifted(t.image.ElapsedMs)
+}

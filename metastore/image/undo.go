@@ -1,0 +1,118 @@
+package image
+
+// MaxHiddenRanges bounds the hidden ranges of a partition, and so the size of its tier state.
+const MaxHiddenRanges = 8
+
+// HiddenRange is a run of records that clients do not see and that can still be brought back. It starts where the
+// range before it ends, or at TierState.Start. From DueMs on, in elapsed time, its records may be removed.
+type HiddenRange = struct{ End, DueMs int64 }
+
+// NotCompacted is the CleanAfterMs of a partition whose cleanup.policy does not include compact. The cleaner leaves
+// such a partition alone until its leader has seen the policy change, and has set a time.
+const NotCompacted = -1
+
+// Undo is the part of a tier state that delays the removal of records. It is zero below feature level 3.
+type Undo struct {
+	// Hidden has rising ends and due times that never fall. Unused entries are zero, and come last.
+	Hidden [MaxHiddenRanges]HiddenRange
+	// CleanAfterMs is the elapsed time before which the log cleaner waits, 0, or NotCompacted.
+	CleanAfterMs int64
+}
+
+// Ranges returns the hidden ranges, oldest first. The caller must not change them.
+func (u *Undo) Ranges() []HiddenRange {
+	n := 0
+	for n < len(u.Hidden) && u.Hidden[n].End > 0 {
+		n++
+	}
+	return u.Hidden[:n]
+}
+
+// Hides reports whether there is a hidden range.
+func (u *Undo) Hides() bool { return u.Hidden[0].End > 0 }
+
+// ShownStart returns the log start offset that clients see.
+func (t *TierState) ShownStart() int64 { return t.Undo.ShownStart(t.Start) }
+
+// ShownStart returns the end of the hidden ranges of a log that starts at an offset.
+func (u *Undo) ShownStart(start int64) int64 {
+	for _, hidden := range u.Ranges() {
+		start = max(start, hidden.End)
+	}
+	return start
+}
+
+// DueEnd returns the end of the ranges that are due at an elapsed time, or 0 if none is.
+func (u *Undo) DueEnd(elapsedMs int64) (end int64) {
+	for _, hidden := range u.Ranges() {
+		if hidden.DueMs <= elapsedMs {
+			end = hidden.End
+		}
+	}
+	return end
+}
+
+// CleanerWaits reports whether the log cleaner has to leave the partition alone at an elapsed time.
+func (u *Undo) CleanerWaits(elapsedMs int64) bool {
+	return u.CleanAfterMs == NotCompacted || u.CleanAfterMs > elapsedMs
+}
+
+func (u Undo) with(ranges []HiddenRange) Undo {
+	u.Hidden = [MaxHiddenRanges]HiddenRange{}
+	copy(u.Hidden[:], ranges)
+	return u
+}
+
+// WithHidden adds a range above the others. It is not due before them, since a log is only cut at its start. If there
+// is no room, the two neighbours that span the least time are joined under the later due time. The oldest range is
+// never joined, so the removal of records cannot be put off for ever.
+func (u Undo) WithHidden(added HiddenRange) Undo {
+	ranges := u.Ranges()
+	if n := len(ranges); n > 0 && ranges[n-1].DueMs >= added.DueMs {
+		ranges[n-1].End = added.End
+		return u
+	}
+	ranges = append(ranges[:len(ranges):len(ranges)], added)
+	if len(ranges) > MaxHiddenRanges {
+		span := func(i int) int64 { return ranges[i+1].DueMs - ranges[i-1].DueMs }
+		joined := 1
+		for i := 2; i < len(ranges)-1; i++ {
+			if span(i) < span(joined) {
+				joined = i
+			}
+		}
+		ranges = append(ranges[:joined], ranges[joined+1:]...)
+	}
+	return u.with(ranges)
+}
+
+// Within cuts the ranges to the offsets [start, end).
+func (u Undo) Within(start, end int64) Undo {
+	var kept []HiddenRange
+	for _, hidden := range u.Ranges() {
+		if hidden.End = min(hidden.End, end); hidden.End > start {
+			kept, start = append(kept, hidden), hidden.End
+		}
+	}
+	return u.with(kept)
+}
+
+// DueBy makes every range due at an elapsed time at the latest.
+func (u Undo) DueBy(elapsedMs int64) Undo {
+	for i := range u.Ranges() {
+		u.Hidden[i].DueMs = min(u.Hidden[i].DueMs, elapsedMs)
+	}
+	return u
+}
+
+// Shifted moves all times, which stay at or above 0. Each cluster has its own elapsed time, so checkpoints and restores
+// carry the time that is left.
+func (u Undo) Shifted(byMs int64) Undo {
+	for i := range u.Ranges() {
+		u.Hidden[i].DueMs = max(u.Hidden[i].DueMs+byMs, 0)
+	}
+	if u.CleanAfterMs > 0 {
+		u.CleanAfterMs = max(u.CleanAfterMs+byMs, 0)
+	}
+	return u
+}

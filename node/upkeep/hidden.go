@@ -1,0 +1,66 @@
+package upkeep
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/compaction"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/retention"
+)
+
+// WakeForDue returns a watcher of the metadata that runs retention at once where hidden records were dropped.
+func (p *Partitions) WakeForDue(enforcer *retention.Enforcer) func(*image.Image, image.Delta) {
+	return func(img *image.Image, delta image.Delta) {
+		for _, id := range delta.TierChanged {
+			spec, found := img.PartitionByID(id)
+			if !found || spec.Tier == nil || spec.Tier.Undo.DueEnd(img.ElapsedMs) == 0 {
+				continue
+			}
+			if partition, err := p.Replicas.PartitionByID(id); err == nil {
+				enforcer.Wake(partition.TopicPartition())
+			}
+		}
+	}
+}
+
+// RetainedFrom returns the offset below which retention with these limits would remove the records of a led partition,
+// if none of them were hidden.
+func (p *Partitions) RetainedFrom(ctx context.Context, tp kafka.TopicPartition, ms, bytes, nowMs int64) (int64, error) {
+	log := p.Retained(tp)
+	if log == nil {
+		return 0, retention.ErrUnknown
+	}
+	state, err := log.State(ctx)
+	if err != nil {
+		return 0, err
+	}
+	state.ShownStart, state.Follower, state.KeepsAll, state.Limits.Ms, state.Limits.Bytes = 0, false, false, ms, bytes
+	if retention.RollDue(state, nowMs) {
+		state.Local[len(state.Local)-1].Active = false
+	}
+	start, _, err := retention.Start(state, nowMs)
+	return start, err
+}
+
+// cleanerWaits reports whether the policy of a partition has become compact so recently that the change can be undone.
+func (p *Partitions) cleanerWaits(partition *replica.Partition) bool {
+	spec, found := p.Image().PartitionByID(partition.ID())
+	return found && spec.Tier != nil && spec.Tier.Undo.CleanerWaits(p.ElapsedMs())
+}
+
+// heldSink ends a pass of the cleaner that was in progress when a legal hold began.
+type heldSink struct {
+	compaction.Sink
+	partition *replica.Partition
+}
+
+// Commit implements compaction.Sink.
+func (s heldSink) Commit() error {
+	if s.partition.Config().Hold {
+		return storage.ErrSegmentsChanged
+	}
+	return s.Sink.Commit()
+}

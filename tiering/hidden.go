@@ -1,0 +1,193 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// led is a tiered partition that this broker leads, as of one image.
+type led struct {
+	id    kafka.TopicIDPartition
+	img   *image.Image
+	topic image.Heading
+	epoch kafka.LeaderEpoch
+	tier  image.TierState // zero if tiering has not begun
+	log   *storage.Log
+}
+
+func (m *Manager) led(tp kafka.TopicIDPartition) (*led, error) {
+	img := m.options.Metadata.Image()
+	partition, found := img.PartitionByID(tp)
+	if !found {
+		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
+	}
+	if partition.Leader != m.options.BrokerID {
+		return nil, fmt.Errorf("partition %s: %w", tp, kafka.NotLeaderOrFollower)
+	}
+	p := &led{id: tp, img: img, epoch: partition.Epoch}
+	p.topic, _ = img.HeadingByID(tp.ID)
+	if partition.Tier != nil {
+		p.tier = *partition.Tier
+	}
+	var err error
+	p.log, err = m.localLog(tp)
+	return p, err
+}
+
+// undoOf returns how long the removed records of a partition are kept. Once tiered storage is disabled, that holds only
+// for records that some replica has only in the bucket: routine retention would else keep the remote segments for ever.
+func (m *Manager) undoOf(p *led, onlyRemote bool) settings.Undo {
+	of := settings.UndoOf
+	if onlyRemote && p.tier.Segments > 0 {
+		of = settings.UndoOfRemote
+	}
+	return of(p.topic.Name, p.topic.Configs, m.options.Layers(p.img).Lookup, p.img.FeatureLevel(command.Feature))
+}
+
+// Hide hides the records below an offset from clients, and returns false if they are to be removed at once instead.
+// seen is the log start offset on which the decision was based, and disabling says that the reason is the end of
+// tiered storage.
+func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error) {
+	p, err := m.led(tp)
+	if err != nil {
+		return false, err
+	}
+	shown := p.tier.ShownStart()
+	if seen > shown || disabling && settings.IsTiered(p.topic.Configs) {
+		return false, fmt.Errorf("hide the records of %s below offset %d: %w", tp, offset, command.ErrTierMoved)
+	}
+	undo := m.undoOf(p, disabling || shown < p.log.LocalLogStartOffset())
+	if !undo.On() && !p.tier.Undo.Hides() {
+		return false, nil
+	}
+	if offset <= shown {
+		return p.tier.Undo.Hides(), nil
+	}
+	waitMs := undo.WaitMs(m.options.Now().UnixMilli(), m.oldestTimestamp(ctx, p, shown, offset))
+	if _, err := m.options.Metadata.Propose(ctx, command.HideRecords{
+		Partition: tp, LeaderEpoch: p.epoch, From: shown, To: offset, ElapsedMs: m.options.Metadata.ElapsedMs(),
+		WaitMs: waitMs,
+	}); err != nil {
+		return false, fmt.Errorf("hide the records of %s below offset %d: %w", tp, offset, err)
+	}
+	m.options.Logger.Info("hid records; `firn undo records` brings them back", "topic", p.topic.Name,
+		"partition", tp.Partition, "from", shown, "to", offset, "wait", time.Duration(waitMs)*time.Millisecond)
+	return true, nil
+}
+
+// findTimeout bounds the wait for a sealed part of a manifest: clients must see a deletion without the bucket, too.
+const findTimeout = 2 * time.Second
+
+// oldestTimestamp returns a time, in Unix milliseconds, that is not after the oldest record in [from, to). It is
+// negative if that is unknown, and math.MaxInt64 if there are no records.
+func (m *Manager) oldestTimestamp(ctx context.Context, p *led, from, to int64) int64 {
+	oldest := int64(math.MaxInt64)
+	note := func(timestamp, appendedAt int64) {
+		if timestamp < 0 || appendedAt < 0 {
+			oldest = min(oldest, max(timestamp, appendedAt))
+		} else {
+			oldest = min(oldest, timestamp, appendedAt) // a producer's clock may be ahead
+		}
+	}
+	for _, segment := range p.log.Segments() {
+		if segment.Size > 0 && segment.EndOffset > max(from, p.tier.End) && segment.BaseOffset < to {
+			note(segment.FirstTimestamp, segment.FirstAppendedAt)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	tree, err := m.manifests.Get(ctx, p.id)
+	if err != nil {
+		return -1
+	}
+	items, err := tree.From(ctx, from)
+	if err != nil {
+		items = tree.Items() // their times cover more records, which only makes the wait longer
+	}
+	for _, item := range items {
+		if s := item.Summary(); s.EndOffset > from && s.BaseOffset < to {
+			note(s.MinTimestamp, s.FirstAppendedAt)
+		}
+	}
+	return oldest
+}
+
+// Expire removes the hidden records of a led partition that are due, unless its topic is under a legal hold.
+func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
+	p, err := m.led(tp)
+	if err != nil {
+		return err
+	}
+	now := m.options.Metadata.ElapsedMs()
+	end := p.tier.Undo.DueEnd(now)
+	if breakage.ExpireEarly {
+		end = p.tier.ShownStart()
+	}
+	if end <= p.tier.Start || settings.IsHeld(p.topic.Configs) {
+		return nil
+	}
+	return m.advanceStart(ctx, tp, end, func(cmd command.AdvanceStart) command.Command {
+		return command.ExpireHidden(cmd)
+	})
+}
+
+// undoDuties are what the upload task of a partition does for undo.
+type undoDuties struct{ *Manager }
+
+// KeepsRemote implements upload.Undo.
+func (d undoDuties) KeepsRemote(ctx context.Context, tp kafka.TopicIDPartition, start int64) (bool, error) {
+	return d.Hide(ctx, tp, 0, start, true)
+}
+
+// Tend implements upload.Undo.
+func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error {
+	if img := d.options.Metadata.Image(); img.FeatureLevel(command.Feature) < command.Level3 {
+		return nil
+	}
+	p, err := d.led(tp)
+	if err != nil || p.epoch != epoch || p.tier.Version == 0 {
+		return nil //nolint:nilerr // the task finds out by itself that it has no log, or no longer leads
+	}
+	if end := p.log.EndOffset(); p.tier.Undo.Hides() && max(end, p.tier.End) < p.tier.ShownStart() {
+		clamp := command.ClampHidden{Partition: tp, LeaderEpoch: epoch, LogEnd: end}
+		if _, err := d.options.Metadata.Propose(ctx, clamp); err != nil {
+			return fmt.Errorf("end the hidden records of %s at offset %d: %w", tp, end, err)
+		}
+		d.options.Logger.Warn("hidden records are lost: the elected leader does not have them", "topic", p.topic.Name,
+			"partition", tp.Partition, "from", end, "to", p.tier.ShownStart())
+	}
+	after := d.cleanAfter(ctx, p, compacted)
+	if after == p.tier.Undo.CleanAfterMs {
+		return nil
+	}
+	_, err = d.options.Metadata.Propose(ctx, command.DelayCleaner{Partition: tp, LeaderEpoch: epoch, CleanAfterMs: after})
+	return err
+}
+
+// cleanAfter returns what image.Undo.CleanAfterMs should be. A partition is marked while it is not compacted, so that
+// no replica starts to clean between a change of the policy and the leader's reaction to it.
+func (m *Manager) cleanAfter(ctx context.Context, p *led, compacted bool) int64 {
+	undo, current := m.undoOf(p, true), p.tier.Undo.CleanAfterMs
+	switch {
+	case !compacted && undo.On():
+		return image.NotCompacted
+	case current != image.NotCompacted:
+		return current
+	case !undo.On():
+		return 0
+	}
+	oldest := m.oldestTimestamp(ctx, p, p.tier.Start, math.MaxInt64)
+	if oldest == math.MaxInt64 {
+		return 0
+	}
+	return m.options.Metadata.ElapsedMs() + undo.WaitMs(m.options.Now().UnixMilli(), oldest)
+}
