@@ -179,12 +179,15 @@ func (p *process) end() error {
 		return nil
 	}
 	p.cancel()
-	if <-p.started; p.err != nil {
-		return nil
-	}
 	// A Stop that times out leaves its goroutines to the end of the process. This one goes on after the kill.
 	stopped := make(chan error, 1)
-	p.owner.s.behind.Go(func() { stopped <- p.node.Stop(context.Background()) })
+	p.owner.s.behind.Go(func() {
+		if <-p.started; p.err != nil { // a cancelled start may wait for a hung disk, too
+			stopped <- nil
+			return
+		}
+		stopped <- p.node.Stop(context.Background())
+	})
 	select {
 	case err := <-stopped:
 		return err
