@@ -272,14 +272,19 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica) {
 			h.lookalikes[i].refetched = true
 		}
 	}
-	const propagation = 20 * time.Millisecond // of metadata; no client completes two requests in less
-	if oldest < h.spec.Epoch && time.Since(h.epochSince) > propagation {
-		h.lastStale = time.Now()
-	}
+	h.noteLeaderOf(oldest)
 	for _, e := range h.excuses {
 		if e.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > e.epoch {
 			e.settled = time.Now()
 		}
+	}
+}
+
+// noteLeaderOf notes that a broker acts as the leader of an epoch.
+func (h *history) noteLeaderOf(epoch kafka.LeaderEpoch) {
+	const propagation = 20 * time.Millisecond // of metadata; no client completes two requests in less
+	if epoch < h.spec.Epoch && time.Since(h.epochSince) > propagation {
+		h.lastStale = time.Now()
 	}
 }
 

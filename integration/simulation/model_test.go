@@ -170,6 +170,9 @@ func (a *actor) sampleReplicas() {
 			observed[n].replicas = replicas
 		}
 		if seen := observed[n]; seen == nil || n.serving() != seen.node {
+			if _, p := n.current(); seen != nil && p == seen.process {
+				m.noteStopping(n, seen)
+			}
 			continue
 		}
 		for _, r := range observed[n].replicas {
@@ -183,6 +186,18 @@ func (a *actor) sampleReplicas() {
 	for _, h := range m.histories {
 		h.sampleLeadership(samples[h])
 		h.sampleRemoval(a, samples[h])
+	}
+}
+
+// noteStopping covers a node that is shutting down, and cannot be inspected. It acts on its last metadata meanwhile.
+// It needs mu.
+func (m *model) noteStopping(n *node, seen *observedNode) {
+	for _, r := range seen.replicas {
+		h := m.historyOf(r.Topic, r.ID)
+		if own, found := seen.image.PartitionByID(r.ID); found && own.Leader == n.brokerID() {
+			h.noteLeaderOf(own.Epoch)
+			h.seeLimits(limitsOf(r.Config))
+		}
 	}
 }
 

@@ -108,7 +108,9 @@ func (m *groupMember) take(record *kgo.Record) {
 	if o == nil {
 		return // it was revoked a moment ago
 	}
-	if o.next == 0 && record.Offset < o.from.offset && !m.a.hadStaleLeader(offsetsTopic, o.since) {
+	// A replaced coordinator returns old offsets, and a replaced leader rejects new ones as out of range.
+	if o.next == 0 && record.Offset < o.from.offset && !m.a.hadStaleLeader(offsetsTopic, o.since) &&
+		!m.a.hadStaleLeader(m.topic, o.since) {
 		m.suspectStart(o.partition, o.from, record.Offset)
 	}
 	o.next, o.sent = record.Offset+1, record.Timestamp
