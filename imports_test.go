@@ -182,7 +182,8 @@ var imports = []importRow{
 		never:    buckets + " net os", // a node that only keeps metadata has it, too
 	},
 	{
-		packages: "cluster/registration", may: "metastore metastore/command metastore/controller metastore/image",
+		packages: "cluster/registration",
+		may:      "metastore metastore/command metastore/controller metastore/image metastore/peer",
 		testsMay: "metastore/quorum metastore/state", // with several real metastores
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},

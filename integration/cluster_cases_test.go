@@ -48,7 +48,7 @@ func (c *cluster) diverge() (sent []*kgo.Record) {
 
 // RP-02: the offset that a follower asks for commits nothing while its log is another than the leader's.
 func TestRP02AFollowerThatHasDivergedIsNotCaughtUp(t *testing.T) {
-	besideController(t, nil, func(c *cluster) {
+	besideController(t, []string{fullSessions}, func(c *cluster) {
 		c.diverge()
 		o := c.operator(2)
 		request, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
@@ -68,7 +68,7 @@ func TestRP02AFollowerThatHasDivergedIsNotCaughtUp(t *testing.T) {
 
 // RP-04: fetches that brought nothing do not make a follower forget the epoch of its last record.
 func TestRP04AnIdleFollowerFindsThatItHasDiverged(t *testing.T) {
-	besideController(t, nil, func(c *cluster) {
+	besideController(t, []string{fullSessions}, func(c *cluster) {
 		sent := c.diverge()
 		c.heal()
 		sent = append(sent, c.batches("t", 0, 30, 20)...)

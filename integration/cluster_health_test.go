@@ -33,7 +33,8 @@ func (c *cluster) expectHealth(id int, checks ...string) string {
 }
 
 func TestHealthFollowsBrokersThatGoAndComeBack(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
+	inCluster(t, 1, 3, []string{fullSessions}, func(c *cluster) {
+		c.begin(1, 2, 3)
 		c.createReplicated("t", 3)
 		c.sleep(5 * time.Second)
 		for _, id := range c.running() {

@@ -171,10 +171,12 @@ func TestAConsumerLeavesAFollowerThatIsOutOfSync(t *testing.T) {
 				reader := c.readerIn(rackOf(follower))
 				reader.expect(sent, follower, time.Second)
 				c.network.Partition(host(leader), host(follower))
-				if test.fromAll {
+				within := 5 * time.Second
+				if test.fromAll { // it leaves the ISR early, and notices that only after a session
 					c.cut(follower)
+					within = 9 * time.Second
 				}
-				reader.expect(c.batches("t", 0, 20, 20), leader, 5*time.Second)
+				reader.expect(c.batches("t", 0, 20, 20), leader, within)
 				c.heal()
 				c.inSync("t")
 				reader.client.ForceMetadataRefresh()

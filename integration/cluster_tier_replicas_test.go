@@ -14,7 +14,7 @@ import (
 // History 15: A has put an object, and B is elected before A's commit. B uploads the range, and A's object is collected.
 func TestHistory15NoSecondCopyOfASegmentStays(t *testing.T) {
 	settings := []string{"firn.tier.gc.grace.ms=1000", "firn.tier.upload.deadline.ms=30000", "firn.tier.reservation.ms=120000"}
-	besideController(t, settings, func(c *cluster) {
+	besideController(t, append(settings, fullSessions), func(c *cluster) {
 		c.createOn([]int{1, 2, 3}, "t", tiered(nil))
 		putting := c.holdUp(1, objectstore.KeyContains(".seg"), 2*time.Second)
 		sent := c.batches("t", 0, 0, 200)

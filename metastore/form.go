@@ -175,7 +175,7 @@ func (s *Store) greet(ctx context.Context, address string) (peer.Identity, greet
 
 // greeting is what this node says of itself.
 func (s *Store) greeting() greeting {
-	said := greeting{owner: s.options.Cluster.Owner, leader: s.leader(), level: s.options.Cluster.InitialLevel}
+	said := greeting{owner: s.options.Cluster.Owner, leader: s.trustedLeader(), level: s.options.Cluster.InitialLevel}
 	for _, voter := range s.listed() {
 		said.listed = append(said.listed, command.Voter(voter))
 	}

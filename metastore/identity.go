@@ -38,6 +38,8 @@ type Cluster struct {
 	OwnAddress string
 	// DiskTimeout is how long a write may take before this node suspends its part in the quorum; 0: for ever.
 	DiskTimeout time.Duration
+	// EarlyElections has a voter replace a dead or silent leader before raft's timeout, if a majority agrees.
+	EarlyElections bool
 }
 
 // Keys of our own in the stable space of the raft database. They lie beside log and vote, so that a node that loses

@@ -16,6 +16,8 @@ type metrics struct {
 	propose      prometheus.Histogram
 	appliedIndex prometheus.Gauge
 	leader       prometheus.Gauge
+
+	earlyElections prometheus.Counter
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -37,6 +39,10 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		leader: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_metastore_leader",
 			Help: "1 while this node is the leader of the metadata quorum, otherwise 0.",
+		}),
+		earlyElections: factory.NewCounter(prometheus.CounterOpts{
+			Name: "firn_metastore_early_elections_total",
+			Help: "Elections that this voter started early, because the leader of the metadata quorum was dead or silent.",
 		}),
 	}
 }

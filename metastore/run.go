@@ -89,6 +89,7 @@ func (s *Store) serve(
 	parts.Go(func() { s.watchDisk(quorum, transport) })
 	parts.Go(func() { s.probeDisk(quorum) })
 	parts.Go(func() { s.yield(quorum) })
+	parts.Go(func() { s.watchLeader(quorum, transport) })
 	parts.Go(s.locator.run)
 	parts.Go(func() { s.watchLog(quorum) })
 	defer parts.Wait()
@@ -149,10 +150,7 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 	default:
 		return nil
 	}
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	err := transport.TimeoutNow(
-		serverID(s.options.NodeID), transport.LocalAddr(), request, &raft.TimeoutNowResponse{})
-	if err != nil {
+	if err := s.standForElection(transport); err != nil {
 		// It only costs time: raft stands for election by itself a little later.
 		s.options.Logger.Warn("the only voter of the metadata quorum is still waiting to be elected", "err", err)
 	}

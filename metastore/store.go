@@ -90,6 +90,7 @@ type Store struct {
 	suspension chan struct{} // has room for one: suspended has changed
 
 	ledUntil atomic.Pointer[time.Time] // when this node last stopped leading; nil: never
+	givenUp  atomic.Pointer[time.Time] // the last contact with a leader that this node is trying to replace
 
 	shown     atomic.Pointer[image.Image]
 	proposals chan *proposal

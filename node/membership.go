@@ -24,6 +24,7 @@ import (
 type membership struct {
 	base      *base.Base
 	registrar *registration.Registrar
+	probing   *registration.Probing // nil without early fail-over
 	member    *registration.Member
 	link      registration.Link  // to the registrar of whichever node leads the quorum
 	listening []net.Addr         // of the listeners; set before the broker joins
@@ -34,6 +35,9 @@ type membership struct {
 
 func newMembership(b *base.Base) *membership {
 	m := &membership{base: b}
+	if b.Config.Quorum.EarlyFailOver && b.Meta.Clustered() {
+		m.probing = &registration.Probing{Connections: b.Meta, Refuses: m.refuses}
+	}
 	var recalled []string
 	if _, shared := b.Config.Settings.Lookup("firn.object.store"); shared && b.Config.Tier.Enabled {
 		recalled = append(recalled, kafka.GroupMetadataTopic) // checkpoints have the offsets of groups
@@ -54,7 +58,7 @@ func newMembership(b *base.Base) *membership {
 			}
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
-		Recalled: recalled,
+		Recalled: recalled, Probing: m.probing, Registerer: b.Registerer,
 		Unclean: func(img *image.Image, topic image.Heading) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},
@@ -116,6 +120,9 @@ func (m *membership) control(parts *lifecycle.Parts) {
 		}
 	})
 	parts.Run("registrations", m.registrar.Run)
+	if m.probing != nil {
+		parts.Run("broker probes", m.registrar.Probe)
+	}
 }
 
 // drainPatience is how long a broker that has closed its listeners remains a leader, so that requests in progress can

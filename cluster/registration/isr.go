@@ -68,7 +68,7 @@ func (r *Registrar) ChangeISR(
 	var decision controller.ISRDecision
 	result, err := r.ask(ctx, broker, func(img *image.Image) (command.Command, error) {
 		var err error
-		decision, err = controller.ChangeISR(img, broker, epoch, wishes)
+		decision, err = controller.ChangeISR(controller.WithLost(img, r.lost), broker, epoch, wishes)
 		if err != nil || len(decision.Changes) == 0 {
 			return nil, err
 		}

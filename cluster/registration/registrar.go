@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -45,6 +47,9 @@ type RegistrarOptions struct {
 	Recalled []string
 	// Unclean tells whether partitions of a topic may be led although acknowledged records are lost by that; nil: none.
 	Unclean func(*image.Image, image.Heading) bool
+	// Probing turns early fail-over on, together with Probe; nil: every broker has its full session.
+	Probing    *Probing
+	Registerer prometheus.Registerer // nil: metrics go nowhere
 }
 
 // Registrar is the controller's side. It decides about one thing at a time, each on an image that has what it decided
@@ -55,11 +60,15 @@ type Registrar struct {
 	requests chan request
 	wake     chan struct{} // has room for one: the leader of the quorum is another one
 	look     chan struct{} // has room for one: something is unsettled
+	recheck  chan struct{} // has room for one: the brokers to probe may have changed
+	metrics  failOverMetrics
 	sessions *controller.Sessions
 	// testimonies are forgotten with the sessions: witnesses say again what they have.
 	testimonies controller.Testimonies
 	statuses    controller.Statuses // likewise
 	balanced    time.Time           // the last look at the balance of leaders
+	detector    controller.Detector
+	lost        []kafka.BrokerID // as the detector last found
 
 	mu          sync.Mutex     // guards the fields below
 	leader      kafka.BrokerID // of the quorum
@@ -67,7 +76,8 @@ type Registrar struct {
 	unsettled   unsettled
 	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for the metadata disks,
 	// and a slow disk must not look like the silence of all brokers.
-	arrived map[kafka.BrokerID]int64
+	arrived  map[kafka.BrokerID]int64
+	contacts controller.Contacts // of the last check; replaced, never changed
 }
 
 // request is a question of a broker.
@@ -86,7 +96,7 @@ type outcome struct {
 func NewRegistrar(options RegistrarOptions) *Registrar {
 	return &Registrar{
 		options: options, begun: time.Now(), requests: make(chan request), wake: make(chan struct{}, 1),
-		look:   make(chan struct{}, 1),
+		look: make(chan struct{}, 1), recheck: make(chan struct{}, 1), metrics: newFailOverMetrics(options.Registerer),
 		leader: kafka.NoBroker, predecessor: kafka.NoBroker, arrived: map[kafka.BrokerID]int64{},
 	}
 }
@@ -102,11 +112,15 @@ func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
 			raise(r.look)
 		}
 	}
+	if len(delta.BrokersChanged) > 0 {
+		raise(r.recheck)
+	}
 	if !delta.Reset && !delta.ControllerChanged {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	raise(r.recheck)
 	if img.Controller == r.leader {
 		return
 	}
@@ -176,7 +190,7 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 		return nil
 	}
 	r.balanced = time.Now()
-	changes := controller.Balance(img, r.sessions)
+	changes := controller.Balance(controller.WithLost(img, r.lost), r.sessions)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -196,7 +210,7 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 	}
 	if r.sessions == nil {
 		r.testimonies, r.balanced = controller.Testimonies{}, time.Now()
-		r.statuses = controller.Statuses{}
+		r.statuses, r.lost = controller.Statuses{}, nil
 		r.unsettle(everything()) // the one before may have left something undone
 		r.mu.Lock()
 		predecessor := r.predecessor
@@ -214,6 +228,9 @@ func (r *Registrar) owed(img *image.Image) []command.Command {
 		r.options.Logger.Warn("fenced broker that is not sending heartbeats; it leads no partitions until it returns",
 			"broker", broker.ID)
 		return []command.Command{controller.ChangeState(img, r.sessions, broker, command.BrokerState{Fenced: true})}
+	}
+	if cmd := r.failOver(img); cmd != nil {
+		return []command.Command{cmd}
 	}
 	if cmd := r.statuses.Reachability(img, r.sessions, r.now()); cmd != nil {
 		r.logSickness(cmd)
@@ -372,6 +389,7 @@ func (r *Registrar) Beat(ctx context.Context, heartbeat controller.Heartbeat) er
 		r.mu.Unlock()
 	}
 	_, err := r.ask(ctx, heartbeat.ID, func(img *image.Image) (command.Command, error) {
+		r.noteReturn(heartbeat)
 		return controller.Beat(img, r.sessions, heartbeat)
 	})
 	if err != nil || heartbeat.Phase != controller.Stopping {

@@ -29,12 +29,19 @@ func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (
 	return verdict, nil
 }
 
+// silentEpoch marks the silent brokers among the unreachable ones of an encoded status. No registration has this epoch,
+// so a controller without early fail-over ignores them.
+const silentEpoch = -1
+
 func encodeStatus(status *controller.Status) []byte {
 	dst := binary.AppendVarint([]byte{questionVersion}, int64(status.ID))
 	dst = append(binary.AppendVarint(dst, status.Epoch), byte(status.Sickness))
-	dst = binary.AppendUvarint(dst, uint64(len(status.Unreachable)))
+	dst = binary.AppendUvarint(dst, uint64(len(status.Unreachable)+len(status.Silent)))
 	for _, peer := range status.Unreachable {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(peer.ID)), peer.Epoch)
+	}
+	for _, id := range status.Silent {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(id)), silentEpoch)
 	}
 	return appendLeaderships(dst, status.Led)
 }
@@ -43,7 +50,11 @@ func readStatus(c *command.Cursor) controller.Status {
 	const minPeerBytes = 2 // two numbers
 	status := controller.Status{ID: c.Broker(), Epoch: c.Int64(), Sickness: image.Sickness(c.Uint8())}
 	for range c.Count(minPeerBytes) {
-		status.Unreachable = append(status.Unreachable, controller.Peer{ID: c.Broker(), Epoch: c.Int64()})
+		if peer := (controller.Peer{ID: c.Broker(), Epoch: c.Int64()}); peer.Epoch == silentEpoch {
+			status.Silent = append(status.Silent, peer.ID)
+		} else {
+			status.Unreachable = append(status.Unreachable, peer)
+		}
 	}
 	status.Led = readLeaderships(c)
 	return status

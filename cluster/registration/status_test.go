@@ -47,3 +47,16 @@ func TestAStatusAndItsVerdictKeepTheirEncoding(t *testing.T) {
 		t.Errorf("the verdict (-want +got):\n%s", diff)
 	}
 }
+
+func TestSilentBrokersAreSentAsPeersWithoutARegistration(t *testing.T) {
+	unreachable := []controller.Peer{{ID: 2, Epoch: 7}}
+	status := controller.Status{ID: 3, Epoch: 78, Unreachable: unreachable, Silent: []kafka.BrokerID{2, 4}}
+	encoded := encodeStatus(&status)
+	if diff := cmp.Diff(status, must(parseQuestion(encoded, readStatus))); diff != "" {
+		t.Errorf("the status reads back differently (-want +got):\n%s", diff)
+	}
+	status.Unreachable, status.Silent = append(unreachable, controller.Peer{ID: 2, Epoch: -1}, controller.Peer{ID: 4, Epoch: -1}), nil
+	if diff := cmp.Diff(encodeStatus(&status), encoded); diff != "" {
+		t.Errorf("the encoding is not that of feature level 2 (-want +got):\n%s", diff)
+	}
+}

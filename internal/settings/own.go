@@ -31,6 +31,9 @@ func ownRows() []row {
 		{"firn.disk.timeout.ms", Int, "5000", ReadOnly, atLeast(1000), Acts,
 			"Milliseconds that one disk operation may take before a node of a cluster is unhealthy and gives up its " +
 				"leaderships. At least 1000. Raise it if a healthy flush can take that long."},
+		{"firn.early.failover.enable", Boolean, "true", ReadOnly, nil, Acts,
+			"Whether a cluster replaces a dead or silent node as soon as it detects it, instead of after " +
+				"broker.session.timeout.ms. Set it to the same value on every node."},
 		{"firn.record.validation", String, "full", ReadOnly, oneOf("full", "header"), Acts,
 			"full validates the records inside a compressed batch. header validates only its header and checksum."},
 		{"firn.socket.max.requests.in.flight", Int, "15", ReadOnly, between(1, 100000), Acts,

@@ -19,6 +19,8 @@ type Status struct {
 	Sickness image.Sickness // of its own disks
 	// Unreachable are the brokers that do not respond to it.
 	Unreachable []Peer
+	// Silent are the leaders and in-sync followers that it has not heard for a moment. That alone proves nothing.
+	Silent []kafka.BrokerID
 	// Led are the partitions that it believes it leads.
 	Led []Leadership
 }
@@ -126,6 +128,7 @@ type Statuses map[kafka.BrokerID]heardStatus
 type heardStatus struct {
 	at          int64
 	unreachable map[Peer]int64 // since when each has been reported
+	silent      []kafka.BrokerID
 }
 
 // Take notes a status, and returns the command that it calls for, or nil.
@@ -141,7 +144,7 @@ func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *
 	case status.Sickness > image.FullDisk:
 		return nil, fmt.Errorf("invalid broker health status %d: %w", status.Sickness, kafka.InvalidRequest)
 	}
-	heard := heardStatus{at: now, unreachable: map[Peer]int64{}}
+	heard := heardStatus{at: now, unreachable: map[Peer]int64{}, silent: status.Silent}
 	for _, peer := range status.Unreachable {
 		if since, reported := s.reported(status.ID, peer, now); reported {
 			heard.unreachable[peer] = since

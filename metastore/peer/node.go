@@ -52,6 +52,10 @@ type Node struct {
 	open   map[net.Conn]struct{}
 	closed bool
 	calls  map[target]*callConn
+
+	contacts     map[kafka.BrokerID]*contact
+	incoming     map[net.Conn]*contact // the connections that count as open
+	disconnected chan struct{}         // closed and replaced when a node's last one ends
 }
 
 // New makes a node that neither listens nor dials yet.
@@ -61,6 +65,7 @@ func New(options Options) *Node {
 		options: options, ctx: ctx, cancel: cancel, offers: newOffers(),
 		notices: newNotices(options.Logger),
 		open:    map[net.Conn]struct{}{}, calls: map[target]*callConn{},
+		contacts: map[kafka.BrokerID]*contact{}, incoming: map[net.Conn]*contact{}, disconnected: make(chan struct{}),
 	}
 	n.raft = &stream{node: n, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	return n
@@ -140,6 +145,7 @@ func (n *Node) keep(conn net.Conn) bool {
 }
 
 func (n *Node) drop(conn net.Conn) {
+	n.uncount(conn)
 	n.mu.Lock()
 	delete(n.open, conn)
 	n.mu.Unlock()
@@ -149,7 +155,17 @@ func (n *Node) drop(conn net.Conn) {
 // owned is a connection that raft closes when it likes, and the node at the latest when it is closed itself.
 type owned struct {
 	net.Conn
-	node *Node
+	node  *Node
+	other *contact
+}
+
+// Read implements net.Conn.
+func (o owned) Read(p []byte) (int, error) {
+	n, err := o.Conn.Read(p)
+	if n > 0 {
+		o.other.hear()
+	}
+	return n, err
 }
 
 // Close implements net.Conn.
@@ -179,13 +195,14 @@ func (n *Node) receive(conn net.Conn) (handedOver bool) {
 		return false
 	}
 	_ = conn.SetDeadline(time.Time{})
+	other := n.meet(p.from, conn)
 	switch p.purpose {
 	case purposeOffer:
 		return n.offers.hold(p.from.Directory, conn)
 	case purposeRaft:
-		return n.raft.deliver(conn)
+		return n.raft.deliver(conn, other)
 	}
-	n.serveCalls(conn, p.from)
+	n.serveCalls(owned{Conn: conn, node: n, other: other}, p.from)
 	return false
 }
 

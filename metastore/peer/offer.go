@@ -94,7 +94,8 @@ func (o *offers) take(ctx context.Context, node *Node, directory kafka.UUID) (ne
 		}
 		_ = offer.conn.SetReadDeadline(time.Unix(1, 0))
 		<-offer.released
-		conn := owned{Conn: offer.conn, node: node}
+		// Nothing reads it between two messages from now on, so its end would go unnoticed.
+		conn := owned{Conn: offer.conn, node: node, other: node.uncount(offer.conn)}
 		deadline, _ := ctx.Deadline()
 		_ = conn.SetDeadline(deadline)
 		_, err := conn.Write([]byte{taken})
@@ -154,7 +155,7 @@ func (n *Node) offer(ctx context.Context, address string) (again bool) {
 	if _, err = conn.Read(first); err == nil {
 		err = conn.SetReadDeadline(time.Time{})
 	}
-	if !stop() || err != nil || first[0] != taken || !n.raft.deliver(conn) {
+	if !stop() || err != nil || first[0] != taken || !n.raft.deliver(conn, nil) {
 		n.drop(conn)
 		return errors.Is(err, os.ErrDeadlineExceeded)
 	}

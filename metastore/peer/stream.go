@@ -32,11 +32,11 @@ var _ raft.StreamLayer = (*stream)(nil)
 func (n *Node) Raft() raft.StreamLayer { return n.raft }
 
 // deliver hands a connection to raft. Nobody takes it as long as raft does not run here.
-func (s *stream) deliver(conn net.Conn) (handedOver bool) {
+func (s *stream) deliver(conn net.Conn, other *contact) (handedOver bool) {
 	timer := time.NewTimer(greetingTimeout)
 	defer timer.Stop()
 	select {
-	case s.incoming <- owned{Conn: conn, node: s.node}:
+	case s.incoming <- owned{Conn: conn, node: s.node, other: other}:
 		return true
 	case <-timer.C:
 	case <-s.closed:
@@ -80,8 +80,9 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	defer cancel()
 	self := s.node.options.Self()
 	var conn net.Conn
+	var by Identity
 	if address := s.node.options.Address(directory); address != "" {
-		conn, _, err = s.node.dial(ctx, address, preamble{purpose: purposeRaft, from: self, to: directory})
+		conn, by, err = s.node.dial(ctx, address, preamble{purpose: purposeRaft, from: self, to: directory})
 	} else {
 		return s.node.offers.take(ctx, s.node, directory)
 	}
@@ -94,5 +95,5 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	if !s.node.keep(conn) {
 		return nil, net.ErrClosed
 	}
-	return owned{Conn: conn, node: s.node}, nil
+	return owned{Conn: conn, node: s.node, other: s.node.meet(by, nil)}, nil
 }

@@ -23,7 +23,7 @@ func (o Options) cluster(ctx context.Context, guard func(listener string) channe
 	}
 	cluster := &metastore.Cluster{
 		Network: o.Channels.ToControllers(o.Network, o.Config), Voters: o.voters(listener), Features: o.Features,
-		DiskTimeout:  o.Config.Log.DiskTimeout,
+		DiskTimeout: o.Config.Log.DiskTimeout, EarlyElections: o.Config.Quorum.EarlyFailOver,
 		InitialLevel: o.initialLevel(), AutoJoin: o.Config.JoinsVoters(),
 	}
 	meta, err := storage.ReadMetaProperties(o.FS, o.Config.MetadataDir)

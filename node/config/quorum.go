@@ -37,6 +37,8 @@ type Quorum struct {
 	// SessionTimeout is the time without a heartbeat after which the controller fences a broker
 	// (broker.session.timeout.ms, 9 s).
 	SessionTimeout time.Duration
+	// EarlyFailOver replaces dead and silent nodes before their timeouts (firn.early.failover.enable, true).
+	EarlyFailOver bool
 	// BalanceLeaders has leadership go back to preferred replicas (auto.leader.rebalance.enable, true).
 	BalanceLeaders bool
 	// BalanceInterval is the time between two looks at that (leader.imbalance.check.interval.seconds, 300 s).

@@ -48,6 +48,7 @@ func (r *reader) quorum(cfg *Config) {
 		"broker.heartbeat.interval.ms":            into(&q.HeartbeatInterval, milliseconds),
 		"controller.quorum.auto.join.enable":      into(&q.AutoJoin, settings.ParseBool),
 		"broker.session.timeout.ms":               into(&q.SessionTimeout, milliseconds),
+		"firn.early.failover.enable":              into(&q.EarlyFailOver, settings.ParseBool),
 		"auto.leader.rebalance.enable":            into(&q.BalanceLeaders, settings.ParseBool),
 		"leader.imbalance.check.interval.seconds": into(&q.BalanceInterval, seconds),
 	} {

@@ -33,6 +33,7 @@ func TestKafkasOwnFilesSayWhoKeepsTheMetadata(t *testing.T) {
 			test.want.Servers, test.want.BrokerListener = []string{"localhost:9093"}, "PLAINTEXT"
 			test.want.HeartbeatInterval, test.want.SessionTimeout = 2*time.Second, 9*time.Second
 			test.want.BalanceLeaders, test.want.BalanceInterval = true, 5*time.Minute
+			test.want.EarlyFailOver = true
 			if diff := cmp.Diff(test.want, cfg.Quorum); diff != "" {
 				t.Error(diff)
 			}
@@ -52,7 +53,7 @@ func TestAQuorumOfThree(t *testing.T) {
 		Voters:   []Voter{{1, "a:9093"}, {2, "b:9093"}, {3, "c:9093"}},
 		Listener: &Listener{Name: "CONTROLLER", Address: ":9093", Advertised: &HostPort{"a", 9093}}, BrokerListener: "PLAINTEXT",
 		HeartbeatInterval: 500 * time.Millisecond, SessionTimeout: 3 * time.Second,
-		BalanceLeaders: true, BalanceInterval: 5 * time.Minute,
+		EarlyFailOver: true, BalanceLeaders: true, BalanceInterval: 5 * time.Minute,
 	}
 	if diff := cmp.Diff(want, cfg.Quorum); diff != "" || cfg.Alone() {
 		t.Errorf("alone %v: %s", cfg.Alone(), diff)

@@ -25,6 +25,7 @@ func changed() map[string]string {
 		"firn.http.advertised.listener": ":2",
 		"firn.http.security.listener":   "A", "firn.http.write": "true", "firn.http.metrics.auth": "true",
 		"firn.console.prices":         "reads=1",
+		"firn.early.failover.enable":  "false",
 		"firn.disk.timeout.ms":        "7000",
 		"firn.log.dirs.reserve.bytes": "5", "firn.log.flush.policy": "os", "firn.metrics.partitions.max": "5",
 		"firn.object.store": "s3://b", "firn.record.validation": "header", "firn.remote.storage.default": "true",

@@ -55,6 +55,8 @@ type Options struct {
 	// DiskTimeout is firn.disk.timeout.ms, SessionTimeout broker.session.timeout.ms, and FetchWait
 	// replica.fetch.wait.max.ms.
 	DiskTimeout, SessionTimeout, FetchWait time.Duration
+	// ReportSilence has the broker report silent peers, for early fail-over.
+	ReportSilence bool
 	// Overdue returns the leaders that have owed this broker a fetch response for some time.
 	Overdue func(atLeast time.Duration) []kafka.BrokerID
 	// Ping sends a request to a broker over a new connection.
@@ -79,6 +81,8 @@ type findings struct {
 	// unreachable are the peers whose last ping has failed, and reached is when one has last succeeded.
 	unreachable []controller.Peer
 	reached     time.Time
+	// stopped are the in-sync followers that have recently stopped fetching.
+	stopped []kafka.BrokerID
 	// verdict is the controller's last one, and heard when this node has last been in contact with a controller.
 	verdict controller.Verdict
 	heard   time.Time

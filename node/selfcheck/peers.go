@@ -41,9 +41,10 @@ func (c *contacts) check(context.Context) {
 	if img.Controller == c.options.NodeID {
 		heard = time.Now()
 	}
+	stopped := c.stoppedFollowers(img)
 	var before, found findings
 	c.note(func(f *findings) {
-		before = *f
+		before, f.stopped = *f, stopped
 		if heard.After(f.heard) {
 			f.heard = heard
 		}
@@ -73,6 +74,44 @@ func (c *contacts) countFetches(img *image.Image) (followed bool) {
 	}
 	c.followers = next
 	return followed
+}
+
+// silentAfter is how long a fetch or its response must be overdue before the peer is reported as silent.
+const silentAfter = time.Second
+
+// stoppedFollowers returns the in-sync followers whose next fetch is overdue. After a session the controller needs no
+// report, so brokers that follow nothing here do not cost a pass over the partitions for ever.
+func (c *contacts) stoppedFollowers(img *image.Image) (stopped []kafka.BrokerID) {
+	if !c.options.ReportSilence {
+		return nil
+	}
+	var led map[kafka.TopicIDPartition]kafka.LeaderEpoch
+	for _, broker := range img.Brokers {
+		silent := c.followers[broker.ID].silent
+		if broker.ID == c.options.NodeID || silent < c.options.FetchWait+silentAfter || silent > c.options.SessionTimeout {
+			continue
+		}
+		if led == nil {
+			led = c.options.Replicas.Led()
+		}
+		for id := range led {
+			if p, found := img.PartitionByID(id); found && slices.Contains(p.ISR, broker.ID) {
+				stopped = append(stopped, broker.ID)
+				break
+			}
+		}
+	}
+	return stopped
+}
+
+// silentPeers returns the leaders and followers to report as silent.
+func (m *Monitor) silentPeers(found *findings) []kafka.BrokerID {
+	if !m.options.ReportSilence {
+		return nil
+	}
+	silent := slices.Concat(found.stopped, m.options.Overdue(silentAfter))
+	slices.Sort(silent)
+	return slices.Compact(silent)
 }
 
 // isolate gives up the partitions whose in-sync followers are silent, but only without a controller: that would take

@@ -21,7 +21,7 @@ const (
 // reporter sends the broker's status to the controller and acts on the verdict. In a healthy cluster it sends nothing.
 type reporter struct {
 	*Monitor
-	accused      bool // the last status has named unreachable peers
+	accused      bool // the last status has named unreachable or silent peers
 	disconnected bool // clients have been disconnected since a disk became slow
 }
 
@@ -32,11 +32,13 @@ func (r *reporter) report(ctx context.Context) {
 	}
 	status := controller.Status{ID: r.options.NodeID, Epoch: r.options.BrokerEpoch(), Unreachable: found.unreachable}
 	status.Sickness, _ = found.disk()
+	status.Silent = r.silentPeers(&found)
+	accuses := len(status.Unreachable) > 0 || len(status.Silent) > 0
 	if r.mayBeReplaced(img, &found) {
 		for id, epoch := range r.options.Replicas.Led() {
 			status.Led = append(status.Led, controller.Leadership{Partition: id, Leader: status.ID, Epoch: epoch})
 		}
-	} else if !r.accused && len(found.unreachable) == 0 && !slices.ContainsFunc(img.Brokers, isUnreachable) {
+	} else if !r.accused && !accuses && !slices.ContainsFunc(img.Brokers, isUnreachable) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -46,7 +48,7 @@ func (r *reporter) report(ctx context.Context) {
 		r.options.Logger.Debug("failed to send the broker status to the controller", "err", err)
 		return
 	}
-	r.accused = len(status.Unreachable) > 0
+	r.accused = accuses
 	r.note(func(f *findings) { f.verdict, f.heard = verdict, time.Now() })
 	r.stepAside(&verdict, found.slow != nil)
 }

@@ -1,0 +1,111 @@
+package registration
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/peer"
+)
+
+const (
+	// checkInterval is the time between two checks of the brokers, and quickInterval that while one has no connection.
+	checkInterval = 250 * time.Millisecond
+	quickInterval = 50 * time.Millisecond
+)
+
+// Connections are those between the nodes of the quorum (metastore.Store).
+type Connections interface {
+	Contact(node kafka.BrokerID) peer.Contact
+	Disconnected() <-chan struct{}
+}
+
+// Probing is what the controller needs to detect lost brokers early.
+type Probing struct {
+	Connections Connections
+	// Refuses reports, within a fraction of a second, whether no process serves a broker's port.
+	Refuses func(ctx context.Context, broker *image.Broker) bool
+}
+
+// Probe checks the other brokers while this node is the controller, until ctx ends. It needs RegistrarOptions.Probing.
+// It has no timer on other nodes, or without other brokers.
+func (r *Registrar) Probe(ctx context.Context) error {
+	var contacts controller.Contacts
+	for {
+		disconnected := r.options.Probing.Connections.Disconnected()
+		contacts = r.check(ctx, contacts)
+		r.mu.Lock()
+		changed := contacts.Doubtful() || r.contacts.Doubtful()
+		r.contacts = contacts
+		r.mu.Unlock()
+		if changed {
+			raise(r.look)
+		}
+		var next <-chan time.Time
+		if len(contacts) > 0 {
+			next = time.After(checkInterval)
+		}
+		if anyDisconnected(contacts) {
+			if retry.Sleep(ctx, quickInterval) != nil {
+				return nil
+			}
+			continue
+		}
+		select {
+		case <-next:
+		case <-disconnected:
+		case <-r.recheck:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func anyDisconnected(contacts controller.Contacts) bool {
+	for _, contact := range contacts {
+		if !contact.Connected {
+			return true
+		}
+	}
+	return false
+}
+
+// check returns the contacts after one more check. It probes the port of each broker that has no connection open.
+func (r *Registrar) check(ctx context.Context, before controller.Contacts) controller.Contacts {
+	img, connections := r.options.Metadata.Image(), r.options.Probing.Connections
+	if img.Controller != r.options.NodeID {
+		return nil
+	}
+	brokers := slices.DeleteFunc(slices.Clone(img.Brokers), func(broker *image.Broker) bool {
+		return broker.Fenced || broker.ID == r.options.NodeID
+	})
+	refused := make([]bool, len(brokers))
+	var probing sync.WaitGroup
+	for i, broker := range brokers {
+		if !connections.Contact(broker.ID).Connected {
+			probing.Go(func() { refused[i] = r.options.Probing.Refuses(ctx, broker) })
+		}
+	}
+	probing.Wait()
+	r.mu.Lock()
+	predecessor := r.predecessor
+	r.mu.Unlock()
+	contacts := make(controller.Contacts, len(brokers))
+	for i, broker := range brokers {
+		now, contact := r.now(), connections.Contact(broker.ID)
+		sighting := controller.Sighting{
+			At: now, Heard: contact.Heard.Sub(r.begun).Milliseconds(), Connected: contact.Connected, Refused: refused[i],
+		}
+		if last, known := before[broker.ID]; known {
+			contacts[broker.ID] = last.Next(sighting)
+		} else {
+			contacts[broker.ID] = controller.FirstContact(sighting, before == nil && broker.ID == predecessor)
+		}
+	}
+	return contacts
+}

@@ -1,0 +1,236 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The detector finds brokers that are lost before their sessions expire. It may be wrong: see FailOver for what is done
+// with its findings. All times are milliseconds of the controller's monotonic clock.
+
+const (
+	// deadAfter is how long a port must refuse connections. A live node responds to a raft heartbeat within this time.
+	deadAfter = 200
+	// minSilence is the shortest silence that counts, whatever the session timeout.
+	minSilence = 2000
+	// recently is how long ago a broker may have been heard to count as reachable: a few raft heartbeats.
+	recently = 500
+	// lateCheck is the time between two checks that shows that the controller itself was not running.
+	lateCheck = 1000
+	// alarmMemory is the time without a false alarm after which the earlier ones are forgotten.
+	alarmMemory = 10 * 60 * 1000
+	// maxDoublings makes every wait longer than the default of the timeout that it anticipates.
+	maxDoublings = 6
+)
+
+// Patience lengthens the waits of a detector after repeated false alarms. The zero value has seen none.
+type Patience struct {
+	alarms int
+	last   int64
+}
+
+// FalseAlarm records that a node which was taken for lost has returned before its regular timeout.
+func (p *Patience) FalseAlarm(now int64) {
+	if now >= p.last+alarmMemory {
+		p.alarms = 0
+	}
+	p.alarms, p.last = p.alarms+1, now
+}
+
+// Factor is what the waits are multiplied by. It doubles with each false alarm after the first.
+func (p *Patience) Factor(now int64) int64 {
+	if p.alarms == 0 || now >= p.last+alarmMemory {
+		return 1
+	}
+	return 1 << min(p.alarms-1, maxDoublings)
+}
+
+// Sighting is the result of one check of a broker.
+type Sighting struct {
+	At    int64
+	Heard int64 // when its node last sent anything to the controller
+	// Connected says that its node has a connection open to the controller, and Refused that its port refuses new ones.
+	Connected, Refused bool
+}
+
+// Contact sums up the checks of a broker.
+type Contact struct {
+	Sighting
+	// SilentSince and RefusedSince are the first of the consecutive checks that found it so.
+	SilentSince, RefusedSince int64
+	// Deposed says that the broker's node was the controller until just now, and has not been heard since.
+	Deposed bool
+}
+
+// FirstContact returns the contact after a new controller's first check.
+func FirstContact(first Sighting, predecessor bool) Contact {
+	// After a longer time the voters were probably cut off from each other too, and the predecessor may return in a moment.
+	deposed := predecessor && first.At < first.Heard+2*minSilence
+	return Contact{Sighting: first, SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}
+}
+
+// Next returns the contact after another check. A controller that was suspended or starved of CPU starts over.
+func (c Contact) Next(check Sighting) Contact {
+	if check.Heard != c.Heard || check.At >= c.At+lateCheck {
+		return FirstContact(check, false)
+	}
+	if !c.gone() {
+		c.RefusedSince = check.At
+	}
+	c.Sighting = check
+	return c
+}
+
+func (s Sighting) gone() bool { return s.Refused && !s.Connected }
+
+// Contacts are those of the unfenced brokers on other nodes than the controller.
+type Contacts map[kafka.BrokerID]Contact
+
+// Doubtful reports whether any broker may be lost.
+func (c Contacts) Doubtful() bool {
+	for _, contact := range c {
+		if contact.gone() || contact.At >= contact.Heard+recently {
+			return true
+		}
+	}
+	return false
+}
+
+// Cause is why a broker counts as lost. It is the label of a metric.
+type Cause string
+
+// The causes.
+const (
+	// Dead: its connections have closed and its port refuses new ones.
+	Dead Cause = "dead"
+	// Silent: neither the controller nor the brokers that replicate with it hear it.
+	Silent Cause = "silent"
+)
+
+// Loss is a finding of the detector.
+type Loss struct {
+	Peer
+	Cause Cause
+	Heard int64
+}
+
+// Evidence is what the controller knows about the brokers.
+type Evidence struct {
+	Image    *image.Image
+	Sessions *Sessions
+	Statuses Statuses
+	Contacts Contacts
+}
+
+// inContact reports whether the controller hears a broker's node at present.
+func (e *Evidence) inContact(id kafka.BrokerID) bool {
+	c, known := e.Contacts[id]
+	return id == e.Sessions.self || known && c.Connected && c.At < c.Heard+recently
+}
+
+// cutOff reports whether the controller hears fewer than half of the brokers. The fault is then more likely its own.
+func (e *Evidence) cutOff() bool {
+	balance := 0
+	for _, broker := range e.Image.Brokers {
+		switch {
+		case broker.Fenced:
+		case e.inContact(broker.ID):
+			balance++
+		default:
+			balance--
+		}
+	}
+	return balance < 0
+}
+
+// contact returns the contact of a broker, unless a request has arrived from it since the last check.
+func (e *Evidence) contact(id kafka.BrokerID) (Contact, bool) {
+	c, known := e.Contacts[id]
+	return c, known && e.Sessions.heard[id] < c.At
+}
+
+// cause returns why a broker is lost, or "". patience multiplies the waits.
+func (e *Evidence) cause(id kafka.BrokerID, patience int64) Cause {
+	c, current := e.contact(id)
+	silence := patience * max(minSilence, e.Sessions.timeout/4)
+	switch {
+	case !current:
+	case c.gone() && c.At >= c.RefusedSince+patience*deadAfter:
+		return Dead
+	case c.Deposed && c.At >= c.Heard+silence && c.At >= c.SilentSince+silence/2:
+		return Silent // a majority of the voters agreed when they replaced it
+	case c.At >= c.SilentSince+silence && e.agreed(id):
+		return Silent
+	}
+	return ""
+}
+
+// agreed reports whether all healthy brokers that replicate with a broker report it as silent. One of them must be on
+// another node than the controller.
+func (e *Evidence) agreed(id kafka.BrokerID) (agreed bool) {
+	partners := map[kafka.BrokerID]bool{}
+	for _, p := range among(e.Image, nil) {
+		if p.Leader == id {
+			for _, follower := range p.ISR {
+				partners[follower] = true
+			}
+		} else if slices.Contains(p.ISR, id) {
+			partners[p.Leader] = true
+		}
+	}
+	for _, broker := range e.Image.Brokers {
+		if !partners[broker.ID] || broker.ID == id || !isHealthy(broker) || !e.inContact(broker.ID) {
+			continue
+		}
+		status := e.Statuses[broker.ID]
+		if e.Sessions.now >= status.at+statusLifetime || !slices.Contains(status.silent, id) {
+			return false
+		}
+		agreed = agreed || broker.ID != e.Sessions.self
+	}
+	return agreed
+}
+
+// Detector remembers the losses, and the false alarms among them. The zero value is ready to use.
+type Detector struct {
+	Patience Patience
+	losses   map[kafka.BrokerID]Loss
+}
+
+// Detect returns the brokers that count as lost at present, and the findings that are new.
+func (d *Detector) Detect(e *Evidence) (lost []kafka.BrokerID, found []Loss) {
+	if !e.Contacts.Doubtful() || e.cutOff() {
+		return nil, nil
+	}
+	for _, broker := range e.Image.Brokers {
+		c, current := e.contact(broker.ID)
+		if broker.Fenced || !current {
+			continue
+		}
+		loss := Loss{Peer: Peer{broker.ID, broker.Epoch}, Heard: c.Heard}
+		// A finding holds until the broker is heard, because the others stop reporting a broker that has left their ISRs.
+		if before, known := d.losses[broker.ID]; !known || before.Peer != loss.Peer || before.Heard != loss.Heard {
+			if loss.Cause = e.cause(broker.ID, d.Patience.Factor(c.At)); loss.Cause == "" {
+				continue
+			}
+			if d.losses == nil {
+				d.losses = map[kafka.BrokerID]Loss{}
+			}
+			d.losses[broker.ID], found = loss, append(found, loss)
+		}
+		lost = append(lost, broker.ID)
+	}
+	return lost, found
+}
+
+// Beat records a heartbeat, and reports whether it shows a false alarm: the same process is back within its session.
+func (d *Detector) Beat(sessions *Sessions, h Heartbeat) (falseAlarm bool) {
+	loss, known := d.losses[h.ID]
+	delete(d.losses, h.ID)
+	if falseAlarm = known && loss.Epoch == h.Epoch && sessions.now < loss.Heard+sessions.timeout; falseAlarm {
+		d.Patience.FalseAlarm(sessions.now)
+	}
+	return falseAlarm
+}

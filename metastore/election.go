@@ -1,0 +1,234 @@
+package metastore
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/peer"
+	"github.com/firnlog/firn/metastore/quorum"
+)
+
+const (
+	// leaderDeadAfter is the time between the two probes that must both find the leader gone.
+	leaderDeadAfter = 50 * time.Millisecond
+	// leaderSilentAfter is the silence after which a voter gives up the leader. A leader that has been out of contact for a
+	// third of this time steps down by itself.
+	leaderSilentAfter = 1500 * time.Millisecond
+	// raftNotices is the silence after which raft has certainly given up the leader.
+	raftNotices = 3 * time.Second
+	// leaderCheckInterval is the longest time between two checks of the leader.
+	leaderCheckInterval = 500 * time.Millisecond
+	// probeTimeout bounds a greeting to the leader or to another voter.
+	probeTimeout = 250 * time.Millisecond
+	// candidacyStagger is the time that each voter leaves to the one before it, so that they do not split the vote.
+	candidacyStagger = 250 * time.Millisecond
+	// pollInterval is how often a voter that has given up the leader asks the others.
+	pollInterval = 20 * time.Millisecond
+)
+
+// Contact returns what this node's connections show of another node.
+func (s *Store) Contact(node kafka.BrokerID) peer.Contact { return s.peers.Contact(node) }
+
+// Disconnected returns a channel that is closed the next time that the last connection from any node closes.
+func (s *Store) Disconnected() <-chan struct{} { return s.peers.Disconnected() }
+
+// trustedLeader is the leader, unless this node has given it up and heard nothing since.
+func (s *Store) trustedLeader() kafka.BrokerID {
+	if heard := s.givenUp.Load(); heard != nil && heard.Equal(s.LeaderHeard()) {
+		return kafka.NoBroker
+	}
+	return s.leader()
+}
+
+// leaderWatch starts an election before raft's timeout, if a majority of the voters have lost the leader.
+type leaderWatch struct {
+	store     *Store
+	raft      *raft.Raft
+	transport *peer.Transport
+	begun     time.Time
+	patience  controller.Patience
+	leader    kafka.BrokerID // the last one known; raft forgets it at its own timeout
+	term      uint64         // in which it led
+	handled   time.Time      // the last contact with the leader that was given up most recently
+	deposed   *deposedLeader // nil unless it remains to be seen whether that was a false alarm
+}
+
+type deposedLeader struct {
+	id    kafka.BrokerID
+	epoch int64 // of its registration as a broker, if it has one
+	at    time.Time
+}
+
+// watchLeader runs until the store stops. It has no timer while this node leads.
+func (s *Store) watchLeader(running *raft.Raft, transport *peer.Transport) {
+	if s.options.Cluster == nil || !s.options.Cluster.EarlyElections {
+		return
+	}
+	w := &leaderWatch{store: s, raft: running, transport: transport, begun: time.Now(), leader: kafka.NoBroker}
+	for {
+		disconnected, changed := s.peers.Disconnected(), s.changed.wait()
+		w.review()
+		var next <-chan time.Time
+		if wait := w.check(); !s.leads.Load() || w.deposed != nil {
+			next = time.After(wait)
+		}
+		select {
+		case <-next:
+		case <-disconnected:
+		case <-changed:
+		case <-s.stopping:
+			return
+		}
+	}
+}
+
+func (w *leaderWatch) now() int64 { return time.Since(w.begun).Milliseconds() }
+
+// check replaces the leader if it is lost, and returns the time until the next check.
+func (w *leaderWatch) check() time.Duration {
+	s := w.store
+	term := w.raft.CurrentTerm()
+	if leader := s.leader(); leader != kafka.NoBroker {
+		w.leader, w.term = leader, term
+	}
+	heard, factor := s.LeaderHeard(), time.Duration(w.patience.Factor(w.now()))
+	electing := w.raft.CurrentTerm() != w.term // a vote counts as contact, and must not start another election
+	if w.leader == kafka.NoBroker || w.leader == s.options.NodeID || electing || heard.Equal(w.handled) ||
+		time.Since(heard) >= raftNotices {
+		return leaderCheckInterval
+	}
+	if server, listed := s.server(w.raft); !listed || server.Suffrage != raft.Voter {
+		return leaderCheckInterval
+	}
+	switch left := factor*leaderSilentAfter - time.Since(heard); {
+	case left <= 0:
+		w.replace(heard, controller.Silent)
+	case s.Contact(w.leader).Connected:
+		return min(left, leaderCheckInterval)
+	case w.gone(heard) && s.pause(factor*leaderDeadAfter) && w.gone(heard):
+		w.replace(heard, controller.Dead)
+	}
+	return leaderDeadAfter
+}
+
+// gone reports whether the leader's port refuses connections, or has been taken by a new process that does not lead.
+func (w *leaderWatch) gone(heard time.Time) bool {
+	s := w.store
+	ctx, cancel := context.WithTimeout(s.running, probeTimeout)
+	defer cancel()
+	by, said, err := s.greet(ctx, s.addressOf(w.leader))
+	restarted := err == nil && by.Node == w.leader && said.leader == kafka.NoBroker
+	return (restarted || peer.Refused(err) && !s.Contact(w.leader).Connected) && heard.Equal(s.LeaderHeard())
+}
+
+// replace gives up the leader, and stands for election when it is this voter's turn. It returns as soon as this node
+// hears from a leader or votes for a candidate. The poll takes the place of raft's pre-vote, which a voter rejects until
+// its own timeout.
+func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
+	s := w.store
+	w.handled = heard
+	s.givenUp.Store(&heard)
+	defer s.givenUp.Store(nil)
+	var agreed time.Time
+	for time.Since(heard) < raftNotices {
+		turn, majority := candidacyTurn(s.options.NodeID, w.leader, w.poll())
+		switch {
+		case !heard.Equal(s.LeaderHeard()) || w.raft.State() == raft.Leader:
+			return
+		case !majority:
+			agreed = time.Time{}
+		case agreed.IsZero():
+			agreed = time.Now()
+			w.deposed = &deposedLeader{id: w.leader, epoch: w.brokerEpoch(w.leader), at: agreed}
+		}
+		if majority && time.Since(agreed) >= time.Duration(turn)*candidacyStagger && w.raft.State() == raft.Follower &&
+			!s.sick.Load() {
+			s.options.Logger.Warn("starting an early election: a majority of the voters have lost the leader of the "+
+				"metadata quorum", "leader", w.leader, "cause", string(cause))
+			s.metrics.earlyElections.Inc()
+			if err := s.standForElection(w.transport); err != nil {
+				s.options.Logger.Warn("failed to start an early election", "err", err)
+			}
+			return
+		}
+		if !s.pause(pollInterval) {
+			return
+		}
+	}
+}
+
+// opinion is what another voter says about the leader.
+type opinion struct {
+	voter     kafka.BrokerID
+	responded bool
+	leader    kafka.BrokerID
+}
+
+// poll asks the other voters who leads. The lost leader is not asked.
+func (w *leaderWatch) poll() []opinion {
+	s := w.store
+	ctx, cancel := context.WithTimeout(s.running, probeTimeout)
+	defer cancel()
+	voters := s.fellowVoters(w.raft)
+	opinions := make([]opinion, len(voters))
+	ask := func(voter quorum.Server) opinion {
+		if voter.ID == w.leader {
+			return opinion{voter: voter.ID}
+		}
+		by, said, err := s.greet(ctx, s.addressOf(voter.ID))
+		return opinion{voter.ID, err == nil && by.Directory == voter.Directory, said.leader}
+	}
+	var asking sync.WaitGroup
+	for i, voter := range voters {
+		asking.Go(func() { opinions[i] = ask(voter) })
+	}
+	asking.Wait()
+	return opinions
+}
+
+// candidacyTurn reports whether a majority of the voters have no leader, and how many of them stand before this one.
+func candidacyTurn(self, lost kafka.BrokerID, others []opinion) (turn int, majority bool) {
+	leaderless := []kafka.BrokerID{self}
+	for _, other := range others {
+		switch {
+		case !other.responded, other.leader == lost:
+		case other.leader == kafka.NoBroker:
+			leaderless = append(leaderless, other.voter)
+		default:
+			return 0, false // a successor has been elected
+		}
+	}
+	slices.Sort(leaderless)
+	return slices.Index(leaderless, self), 2*len(leaderless) > len(others)+1
+}
+
+// review counts a false alarm if the deposed leader has returned about as soon as raft would have given it up.
+func (w *leaderWatch) review() {
+	deposed := w.deposed
+	if deposed == nil || time.Since(deposed.at) < raftNotices {
+		return
+	}
+	w.deposed = nil
+	if w.store.Contact(deposed.id).Heard.After(deposed.at) && w.brokerEpoch(deposed.id) == deposed.epoch {
+		w.patience.FalseAlarm(w.now())
+	}
+}
+
+func (w *leaderWatch) brokerEpoch(id kafka.BrokerID) int64 {
+	if broker, known := w.store.Latest().Broker(id); known {
+		return broker.Epoch
+	}
+	return -1
+}
+
+// standForElection makes this voter a candidate now, without a pre-vote.
+func (s *Store) standForElection(transport *peer.Transport) error {
+	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	return transport.TimeoutNow(serverID(s.options.NodeID), transport.LocalAddr(), request, &raft.TimeoutNowResponse{})
+}

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/peer"
+)
+
+const (
+	// probeTimeout bounds the connect of a probe.
+	probeTimeout = 200 * time.Millisecond
+	// probeLinger is how long a proxy without a backend has to close the connection.
+	probeLinger = 50 * time.Millisecond
+)
+
+// refuses reports whether no process serves a broker's inter-broker listener. It sends nothing, so a dedicated
+// controller needs no credentials. Such a controller may not know the listener's name, and then probes the first.
+func (m *membership) refuses(ctx context.Context, broker *image.Broker) bool {
+	at := max(0, slices.IndexFunc(broker.Listeners, func(endpoint image.Endpoint) bool {
+		return endpoint.Name == m.base.Config.Quorum.BrokerListener
+	}))
+	if len(broker.Listeners) == 0 || broker.Listeners[at].Host == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	address := net.JoinHostPort(broker.Listeners[at].Host, strconv.Itoa(int(broker.Listeners[at].Port)))
+	conn, err := m.base.Network.Dial(ctx, address)
+	if err == nil {
+		defer conn.Close()
+		_ = conn.SetReadDeadline(time.Now().Add(probeLinger))
+		_, err = conn.Read(make([]byte, 1))
+	}
+	return peer.Refused(err)
+}
