@@ -146,9 +146,9 @@ func TestALostBrokerGivesUpOnlyWhatHealthyInSyncReplicasCanTake(t *testing.T) {
 		"it is eligible":           {p: image.Partition{Leader: 2, ISR: ids{2}, Eligible: ids{1}, MinISR: 2}},
 		"there is no leader":       {p: image.Partition{Leader: kafka.NoBroker, Witnesses: ids{1, 2}}},
 		"nothing depends on it":    {p: image.Partition{Leader: 2, ISR: ids{2, 3}, MinISR: 2}, want: "fenced with 0 changes"},
-		"the next replica is sick": {p: image.Partition{Leader: 1, ISR: all}, sick: ids{2}, want: "3 leads [2 3] in epoch 1"},
-		"all others are sick":      {p: image.Partition{Leader: 1, ISR: all}, sick: ids{2, 3}},
-		"the other one restarts":   {p: image.Partition{Leader: 1, ISR: ids{1, 2}}, starting: ids{2}},
+		"the next replica is sick": {p: image.Partition{Leader: 1, ISR: all, MinISR: 1}, sick: ids{2}, want: "3 leads [2 3] in epoch 1"},
+		"all others are sick":      {p: image.Partition{Leader: 1, ISR: all, MinISR: 1}, sick: ids{2, 3}},
+		"the other one restarts":   {p: image.Partition{Leader: 1, ISR: ids{1, 2}, MinISR: 1}, starting: ids{2}},
 	} {
 		c.p.Replicas = all
 		w := watch(withSickBrokers(all, 1, c.sick...).WithChanged(kafka.TopicID{1}, map[int32]*image.Partition{0: &c.p}))
