@@ -10,6 +10,10 @@ import (
 // deletions are the topics that were deleted while a node was away, as it learns before it opens its logs. That a topic
 // is missing in a snapshot does not say so much: a recovery of the quorum may have lost it.
 type deletions struct {
+	// image decides both which logs are opened and which are deleted. By a later one, a replica that was removed and is
+	// assigned again would be neither. It is set only while the logs are opened.
+	image *image.Image
+
 	mu     sync.Mutex             // guards the field below
 	topics map[kafka.TopicID]bool // nil once the logs are open
 }
@@ -37,5 +41,5 @@ func (d *deletions) has(id kafka.TopicID) bool {
 func (d *deletions) end() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.topics = nil
+	d.topics, d.image = nil, nil
 }

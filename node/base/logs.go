@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/lifecycle"
 )
@@ -71,7 +72,8 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		return err
 	}
 	parts.OnClose("the logs", logs.Close)
-	loaded, err := logs.Load(ctx, m.knownLogs())
+	m.deleted.image = m.Meta.Image()
+	loaded, err := logs.Load(ctx, m.knownLogs(m.deleted.image))
 	m.deleted.end()
 	if err != nil {
 		return err
@@ -123,8 +125,7 @@ func (m *Metadata) hasPartitions() bool {
 
 // knownLogs tells the log manager which folders belong to this broker, and with which settings. The settings of each
 // topic are resolved once.
-func (m *Metadata) knownLogs() storage.Known {
-	img := m.Meta.Image()
+func (m *Metadata) knownLogs(img *image.Image) storage.Known {
 	var (
 		mu      sync.Mutex // guards configs
 		configs = map[kafka.TopicID]storage.Config{}
@@ -149,7 +150,7 @@ func (m *Metadata) knownLogs() storage.Known {
 // wasDeleted tells the log manager which of the folders that it does not know are of no use to anybody. A broker that
 // the cluster has forgotten may have been given up as lost, with the only copy of some records.
 func (m *Metadata) wasDeleted(id kafka.TopicIDPartition) bool {
-	img := m.Meta.Image()
+	img := m.deleted.image
 	partition, found := img.PartitionByID(id)
 	_, registered := img.Broker(m.Config.NodeID)
 	return m.deleted.has(id.ID) || found && registered && !slices.Contains(partition.Replicas, m.Config.NodeID)
