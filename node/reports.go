@@ -43,7 +43,10 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 				return p.upkeep.RetainedFrom(ctx, tp, ms, bytes, b.Now().UnixMilli())
 			},
 		},
-		health: &overview.Health{Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener},
+		health: &overview.Health{
+			Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
+			OwnLevel: b.KnownLevel(),
+		},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,
 			CertificateEnds: b.Channels.CertificateEnds, IgnoredSettings: cfg.Settings.Ignored,

@@ -22,6 +22,8 @@ type Facts struct {
 	Rejecting []kafka.BrokerID
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
+	// OwnLevel is the highest feature level that Node supports.
+	OwnLevel int16
 	// Cordoned brokers are being emptied.
 	Cordoned []kafka.BrokerID
 }

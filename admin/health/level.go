@@ -11,18 +11,23 @@ import (
 )
 
 // featureLevel reports a cluster whose brokers know a higher feature level than it uses, and names each safety fix that
-// is off for that reason. A single node registers without its levels, and none of the fixes concerns it.
+// is off for that reason. A single node registers without its levels, and only the fixes from level 3
+// on concern it.
 func (j *judge) featureLevel() {
 	level, highest := j.Image.FeatureLevel(command.Feature), int16(0)
 	for _, broker := range j.Image.Brokers {
 		highest = max(highest, knownLevel(broker))
+	}
+	alone := j.Image.Alone()
+	if alone && j.OwnLevel >= command.Level3 {
+		highest = j.OwnLevel
 	}
 	if highest <= level {
 		return
 	}
 	var older []kafka.BrokerID
 	for _, broker := range j.Image.Brokers {
-		if knownLevel(broker) < highest {
+		if !alone && knownLevel(broker) < highest {
 			older = append(older, broker.ID)
 		}
 	}
@@ -35,7 +40,7 @@ func (j *judge) featureLevel() {
 	}
 	var risks []string
 	for _, fix := range command.SafetyFixes() {
-		if level < fix.Level && fix.Level <= highest {
+		if level < fix.Level && fix.Level <= highest && (!alone || fix.Level >= command.Level3) {
 			risks = append(risks, fix.Risk)
 		}
 	}

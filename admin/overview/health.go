@@ -24,6 +24,8 @@ type Health struct {
 	Cordoned func(*image.Image) []kafka.BrokerID
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
+	// OwnLevel is the highest feature level that this node supports.
+	OwnLevel int16
 
 	gathering singleflight.Group // callers who come together share the questions
 }
@@ -61,7 +63,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()
 	facts.Now, facts.Image = time.Now(), meta.Image()
-	facts.Cordoned = h.Cordoned(facts.Image)
+	facts.Cordoned, facts.OwnLevel = h.Cordoned(facts.Image), h.OwnLevel
 	for _, answer := range answers {
 		result := survey.HealthRPC.Decode(answer)
 		_, alive := facts.Image.Alive(answer.Broker)

@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// knownLevel returns the highest feature level that this program knows.
-func (o Options) knownLevel() int16 {
+// KnownLevel returns the highest feature level that this program knows.
+func (o Options) KnownLevel() int16 {
 	for _, feature := range o.Features {
 		if feature.Name == command.Feature {
 			return feature.Max
@@ -17,7 +17,7 @@ func (o Options) knownLevel() int16 {
 }
 
 func (o Options) checkInitialLevel() error {
-	if level, known := o.Config.InitialLevel, o.knownLevel(); level > known {
+	if level, known := o.Config.InitialLevel, o.KnownLevel(); level > known {
 		return fmt.Errorf("firn.initial.version is %d, but this release supports feature levels 0 to %d: lower or remove "+
 			"the setting", level, known)
 	}
@@ -31,7 +31,7 @@ func (o Options) initialLevel() int16 {
 	case o.Restoring:
 		return 0
 	case o.Config.InitialLevel < 0:
-		return o.knownLevel()
+		return o.KnownLevel()
 	}
 	return o.Config.InitialLevel
 }
