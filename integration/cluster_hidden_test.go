@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/hidden"
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
@@ -283,5 +284,23 @@ func TestAHeldTopicLosesNothingUntilTheHoldEnds(t *testing.T) {
 		expectSame(t, c.everything("t", 0), sent)
 		c.configure(4, "t", "firn.hold=false")
 		c.awaitStart(600)
+	})
+}
+
+// An object is deleted only as a whole, so one that joined hidden records with others would keep them past their time.
+func TestHiddenObjectsAreNotMerged(t *testing.T) {
+	withHistory(t, nil, func(c *cluster, _ []*kgo.Record) {
+		for i := range 20 {
+			c.batches("t", 0, 300+100*i, 100)
+			c.sleep(4 * time.Second)
+		}
+		must(t, c.deleteBelow(200))
+		before := c.tierOfT().Segments
+		c.setForAll("firn.tier.merge.bytes", "100000")
+		c.within(time.Minute, "objects are merged", func() bool { return c.tierOfT().Segments < before })
+		_, items, err := c.inspect(4).Items(kafka.TopicIDPartition{ID: c.topicT().ID})
+		if must(t, err); items[0].Summary().EndOffset != 100 || items[1].Summary().EndOffset != 200 {
+			t.Errorf("the manifest starts with %+v", items[:2])
+		}
 	})
 }
