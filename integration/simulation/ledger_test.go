@@ -171,6 +171,7 @@ type contents struct {
 	records    []*kgo.Record
 	// The fields below may be zero.
 	committedOnly bool            // read with read_committed
+	undone        bool            // read after an undo, so records that were allowed to go must be there
 	asked         time.Time       // before the leader was asked
 	bytes         map[int64]int64 // by offset: the record's share of its batch
 }
@@ -202,7 +203,10 @@ func (p *partition) judge(a *actor, c contents) {
 }
 
 func (h *history) judgeGap(a *actor, c contents, from, to int64) {
-	for offset := max(from, h.removable); offset < to; offset++ {
+	if !c.undone {
+		from = max(from, h.removable)
+	}
+	for offset := from; offset < to; offset++ {
 		f := h.factAt(offset)
 		if f == nil || h.mayBeCompacted(offset) {
 			continue

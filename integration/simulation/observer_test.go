@@ -37,6 +37,9 @@ type change struct {
 	by    *node
 	index uint64
 	at    time.Time
+	// The fields below are those of the same image.
+	elapsedMs int64
+	held      bool
 }
 
 // placed is a partition as an image describes it.
@@ -144,7 +147,8 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 		}
 	}
 	for _, p := range changed {
-		o.queue = append(o.queue, change{p, n, img.Index, time.Now()})
+		topic, _ := img.HeadingByID(p.id.ID)
+		o.queue = append(o.queue, change{p, n, img.Index, time.Now(), img.ElapsedMs, topic.Configs["firn.hold"] == "true"})
 	}
 	if len(delta.PartitionsChanged) > 0 {
 		select {

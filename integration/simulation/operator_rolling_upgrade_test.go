@@ -54,7 +54,7 @@ func raiseLevel(a *actor) error {
 	request := kmsg.NewPtrUpdateFeaturesRequest()
 	request.TimeoutMillis = a.operatorTimeoutMs()
 	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: command.Feature, MaxVersionLevel: command.Level2, UpgradeType: 1},
+		{Feature: command.Feature, MaxVersionLevel: a.newestLevel(), UpgradeType: 1},
 	}
 	response, err := operate[*kmsg.UpdateFeaturesResponse](a, request)
 	if err != nil {

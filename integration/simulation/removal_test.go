@@ -111,7 +111,7 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	h.regimes = slices.DeleteFunc(h.regimes, func(r regime) bool { return time.Since(r.seen) > lingering })
 	switch {
 	case tier != nil:
-		h.judgeStart(a, tier.Start, "in the metadata")
+		h.judgeStart(a, tier.ShownStart(), "in the metadata")
 	case led:
 		h.judgeStart(a, leader.LogStart, "on the leader")
 	}
@@ -223,4 +223,16 @@ func (p *partition) noteDeletion(offset int64, asked time.Time) {
 	if offset > p.deletedUpTo {
 		p.deletedUpTo, p.deletedAt = offset, asked
 	}
+}
+
+// removableOf returns how high the log start offset of a partition was allowed to be so far.
+func (a *actor) removableOf(id kafka.TopicIDPartition) int64 {
+	for _, p := range a.allPartitions() {
+		if p.id == id {
+			p.model.mu.Lock()
+			defer p.model.mu.Unlock()
+			return p.removable
+		}
+	}
+	return 0
 }

@@ -1,0 +1,67 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// legalHold puts topics under a hold for a while. A leader that knows of it must keep every record that it has.
+// hiddenRecords checks the log start offset in the metadata.
+func legalHold(a *actor) {
+	a.work(func(a *actor) {
+		admin, client := a.admin(kgo.RequestRetries(0)), a.rawClient()
+		defer admin.Close()
+		defer client.Close()
+		for ; !a.over(); time.Sleep(upTo(a.random, 8*a.session)) {
+			p := oneOf(a.random, a.sharedPartitions()...)
+			_, err := alterTopic(admin, p.topic.name, []string{"firn.hold=true"})
+			if a.tracef("put %s under a hold: %v", p.topic.name, err); err == nil {
+				time.Sleep(lingering)
+				expectNothingRemoved(a, client, p)
+			}
+			_, err = alterTopic(admin, p.topic.name, []string{"firn.hold=false"})
+			a.tracef("ended the hold of %s: %v", p.topic.name, err)
+		}
+	})
+}
+
+func expectNothingRemoved(a *actor, client *rawClient, p *partition) {
+	epoch, held := heldLeader(a, p)
+	before, err := client.scan(a, p, false)
+	if !held || err != nil {
+		return
+	}
+	time.Sleep(upTo(a.random, 5*a.session))
+	after, err := client.scan(a, p, false)
+	if now, held := heldLeader(a, p); err != nil || !held || now != epoch {
+		return
+	}
+	for _, record := range before.records {
+		if !slices.ContainsFunc(after.records, func(r *kgo.Record) bool { return r.Offset == record.Offset }) {
+			a.failf("%v has lost offset %d under a hold: it has [%d, %d)", p, record.Offset, after.start, after.end)
+		}
+	}
+	a.reach("a held partition was read twice", 1)
+}
+
+// heldLeader returns the leader epoch of a partition whose replicas all know that it is under a hold. Compacted tiered
+// ones are left out: local retention may expose a remote segment that was compacted further than its local copy.
+func heldLeader(a *actor, p *partition) (kafka.LeaderEpoch, bool) {
+	s := a.sample()
+	if s == nil {
+		return 0, false
+	}
+	for _, one := range s.partitions {
+		if one.id == p.id {
+			_, led := one.leader()
+			unaware := slices.ContainsFunc(one.replicas, func(r seenReplica) bool { return !r.Config.Hold })
+			mixed := one.Tier != nil && a.observer.wasCompacted(p.id.ID)
+			return one.Epoch, led && len(one.replicas) == len(one.Replicas) && !unaware && !mixed
+		}
+	}
+	return 0, false
+}
