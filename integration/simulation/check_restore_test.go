@@ -188,11 +188,14 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 			a.reach(restoreFoundSegments, p.Found)
 		}
 	}
+	img := product.Inspect(restored).Image()
 	for _, log := range b.logs {
-		a.expectRestoredLog(log, ends[log.name()])
+		// Settings are as of the checkpoint. If tiered storage was still disabled then, the remote segments are deleted.
+		if topic, _ := img.Heading(log.topic); topic.Configs["remote.storage.enable"] != "false" {
+			a.expectRestoredLog(log, ends[log.name()])
+		}
 	}
 	if b.configs != nil {
-		img := product.Inspect(restored).Image()
 		for _, name := range slices.Sorted(maps.Keys(b.configs)) {
 			if topic, found := img.Heading(name); !found || !maps.Equal(topic.Configs, b.configs[name]) {
 				a.failf("topic %s had the settings %v, and comes back as %+v", name, b.configs[name], topic)
