@@ -19,6 +19,8 @@ type rarePath struct {
 	logs string
 	// changes recognizes it in a change of a partition. With neither, a part counts it with reach.
 	changes func(from, to placed) bool
+	// level3 marks a path that only the seeds with the part level-3 have to reach.
+	level3 bool
 }
 
 func rarePaths() []rarePath {
@@ -71,11 +73,11 @@ func rarePaths() []rarePath {
 		{name: leaksSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
-		{name: "hidden records were read after an undo"},
-		{name: "an undo was rejected because of retention"},
-		{name: "the objects of hidden records were read"},
-		{name: "hidden records expired"},
-		{name: "a held partition was read twice"},
+		{name: "hidden records were read after an undo", level3: true},
+		{name: "an undo was rejected because of retention", level3: true},
+		{name: "the objects of hidden records were read", level3: true},
+		{name: "hidden records expired", level3: true},
+		{name: "a held partition was read twice", level3: true},
 		{name: "a permitted loss was observed"},
 		{name: "a pinned topic was read from the bucket"},
 		{name: "a broker joined"},
@@ -102,7 +104,13 @@ const (
 
 // countRarePaths puts the count of each rare path into the result of the run.
 func countRarePaths(a *actor) {
-	paths := rarePaths()
+	paths := slices.DeleteFunc(rarePaths(), func(path rarePath) bool {
+		absent := path.level3 && !a.has("level-3")
+		if absent {
+			delete(a.reached, path.name)
+		}
+		return absent
+	})
 	a.onLog = append(a.onLog, func(_ *node, record slog.Record) {
 		for _, path := range paths {
 			if path.logs != "" && strings.HasPrefix(record.Message, path.logs) {

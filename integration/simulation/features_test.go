@@ -26,6 +26,6 @@ func features() []part {
 		{name: "files-disagree", chance: 0.2, begin: filesDisagree},
 		{name: "two-directories", chance: 0.4, begin: twoDirectories},
 		{name: "old-level", chance: 0.12, begin: oldLevel},
-		{name: "level-3", chance: 0.7, begin: level3},
+		{name: "level-3", chance: onRequest, begin: level3},
 	}
 }

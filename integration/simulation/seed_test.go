@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
+
+	"github.com/firnlog/firn/internal/breakage"
 )
 
 var (
@@ -29,6 +31,9 @@ func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
 	if !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
+	}
+	if breakage.ExpireEarly { // it needs parts that are not drawn by chance
+		p.with = append(p.with, "undo-records", "delete-records")
 	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)
