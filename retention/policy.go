@@ -44,7 +44,8 @@ type PartitionState struct {
 	// is known here.
 	Follower    bool
 	LeaderStart int64
-	// KeepsAll is set when the cleanup policy has no delete, or under a legal hold: only the log start offset removes segments.
+	// KeepsAll is set when the cleanup policy has no delete, or under a legal hold: only the log start offset removes
+	// segments.
 	KeepsAll bool
 }
 

@@ -56,7 +56,9 @@ func (m *Manager) undoOf(p *led, onlyRemote bool) settings.Undo {
 // Hide hides the records below an offset from clients, and returns false if they are to be removed at once instead.
 // seen is the log start offset on which the decision was based, and disabling says that the reason is the end of
 // tiered storage.
-func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error) {
+func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (
+	bool, error,
+) {
 	p, err := m.led(tp)
 	if err != nil {
 		return false, err
@@ -149,13 +151,14 @@ func (d undoDuties) KeepsRemote(ctx context.Context, tp kafka.TopicIDPartition, 
 }
 
 // Tend implements upload.Undo.
-func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error {
+func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool,
+) error {
 	if img := d.options.Metadata.Image(); img.FeatureLevel(command.Feature) < command.Level3 {
 		return nil
 	}
 	p, err := d.led(tp)
 	if err != nil || p.epoch != epoch || p.tier.Version == 0 {
-		return nil //nolint:nilerr // the task finds out by itself that it has no log, or no longer leads
+		return nil // the task finds out by itself that it has no log, or no longer leads
 	}
 	if end := p.log.EndOffset(); p.tier.Undo.Hides() && max(end, p.tier.End) < p.tier.ShownStart() {
 		clamp := command.ClampHidden{Partition: tp, LeaderEpoch: epoch, LogEnd: end}
