@@ -33,6 +33,10 @@ func rarePaths() []rarePath {
 		{name: "a log moved to another directory", logs: "moved log to another directory"},
 		{name: "a sick broker handed over", logs: "broker is unhealthy"},
 		{name: "a broker noticed that it was cut off", logs: "rejecting acks=all and sending producers to other brokers"},
+		{name: "a broker was lost before its session expired", logs: "lost a broker"},
+		{name: "a lost broker was fenced early", logs: "fenced broker that is lost"},
+		{name: falseAlarmNoticed, logs: "lost broker returned within its session"},
+		{name: earlyElection, logs: "starting an early election"},
 		{name: "a voter was suspended", logs: "suspended this node's participation in the metadata quorum"},
 		{name: "a leader discarded its log for the bucket's", logs: "discarding local log"},
 		{name: "tiered storage was disabled", logs: "tiered storage was disabled"},
@@ -64,6 +68,8 @@ func rarePaths() []rarePath {
 		}},
 
 		{name: snapshotInstalled},
+		{name: deadReplacedInTime},
+		{name: silentReplacedInTime},
 		{name: allowedLoss},
 		{name: rejoinedISR},
 		{name: uploadRetried},
@@ -91,6 +97,10 @@ func rarePaths() []rarePath {
 
 const (
 	snapshotInstalled     = "a running node installed a snapshot of the metadata"
+	falseAlarmNoticed     = "the controller noticed a false alarm"
+	earlyElection         = "a voter started an early election"
+	deadReplacedInTime    = "a dead broker was replaced in time"
+	silentReplacedInTime  = "a silent broker was replaced in time"
 	allowedLoss           = "committed records were lost as the settings allow"
 	rejoinedISR           = "a follower returned to the ISR of the same leader"
 	uploadRetried         = "an upload was repeated under a new id"

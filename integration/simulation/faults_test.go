@@ -7,6 +7,7 @@ func faults() []part {
 		{name: "kill", chance: 0.3, strike: kill},
 		{name: "power-loss", chance: 0.3, strike: powerLoss},
 		{name: "lost-node", chance: 0.3, early: true, strike: lostNode},
+		{name: "timed-loss", chance: 0.3, needs: []string{"early-failover"}, early: true, strike: timedLoss},
 		{name: "remount", chance: 0.25, strike: remount},
 		{name: "interrupted-stop", chance: 0.1, strike: interruptedStop},
 		{name: "slow-start", chance: 0.25, strike: slowStart},
@@ -31,6 +32,7 @@ func faults() []part {
 		{name: "cut-off-leader", chance: 0.2, strike: cutOffLeader},
 		{name: "missed-changes", chance: 0.25, early: true, strike: missedChanges},
 		{name: "firewall", chance: 0.12, strike: firewall},
+		{name: "false-alarm", chance: 0.3, needs: []string{"early-failover"}, strike: falseAlarm},
 		{name: "packet-loss", chance: 0.15, strike: packetLoss},
 		{name: "swapped-addresses", chance: 0.1, strike: swappedAddresses},
 

@@ -11,7 +11,11 @@ func cluster(a *actor) {
 		a.addNode(true, true)
 	}
 	a.session = oneOf(a.random, time.Second, time.Second, 2*time.Second)
+	if a.has("long-session") {
+		a.session = longSession
+	}
 	a.set(
+		"firn.early.failover.enable=false", // a feature of its own
 		fmt.Sprint("broker.session.timeout.ms=", a.session.Milliseconds()),
 		fmt.Sprint("broker.heartbeat.interval.ms=", a.session.Milliseconds()/4),
 		fmt.Sprint("replica.lag.time.max.ms=", a.session.Milliseconds()*oneOf[int64](a.random, 1, 1, 3)),

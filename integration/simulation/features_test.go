@@ -6,6 +6,8 @@ func features() []part {
 		{name: "cluster", chance: 1, begin: cluster},
 		{name: "model", chance: 1, begin: followCluster},
 		{name: "topics", chance: 1, begin: drawTopics},
+		{name: "early-failover", chance: 0.75, begin: earlyFailOver},
+		{name: "long-session", chance: 0.15, needs: []string{"early-failover"}, begin: func(*actor) {}}, // see cluster
 		{name: "more-brokers", chance: 0.5, begin: moreBrokers},
 		{name: "dedicated-controllers", chance: 0.25, begin: dedicatedControllers},
 		{name: "one-voter", chance: 0.15, begin: oneVoter},

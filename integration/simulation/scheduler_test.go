@@ -31,7 +31,7 @@ const faultsTimeout = 3 * time.Hour
 // storm starts episodes of the drawn faults, and returns when all have ended that are not permanent.
 func (s *simulation) storm() {
 	random := s.plan.random("storm")
-	length := time.Duration(oneOf(random, 10, 20, 40)) * s.session
+	length := min(time.Duration(oneOf(random, 10, 20, 40))*s.session, 80*time.Second)
 	s.faults.permanence = oneOf(random, 0, 0, 0.3, 0.7)
 	for _, p := range s.drawnFaults() {
 		a := s.actor(p.name)

@@ -19,6 +19,7 @@ import (
 type wires struct {
 	mu      sync.Mutex // guards the fields below
 	cuts    map[[2]string]int
+	refused map[[2]string]int // pairs of hosts that cannot connect to each other
 	blocked map[string]int    // addresses that other nodes cannot connect to
 	wrong   map[string]string // addresses that lead to another one
 	outages []*outage
@@ -83,6 +84,31 @@ func (w *wires) blocks(address string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.blocked[address] > 0
+}
+
+// refuse resets the connections between two nodes, and refuses new ones until heal is called.
+func (a *actor) refuse(one, other *node) (heal func()) {
+	count := func(by int) {
+		w := &a.wires
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.refused == nil {
+			w.refused = map[[2]string]int{}
+		}
+		w.refused[[2]string{one.host(), other.host()}] += by
+		w.refused[[2]string{other.host(), one.host()}] += by
+	}
+	there, back := a.afflict(lineCut, one, other), a.afflict(lineCut, other, one)
+	count(1)
+	a.network.Disconnect(one.host(), other.host())
+	return func() { count(-1); there(); back() }
+}
+
+func (w *wires) refuses(from *node, address string) bool {
+	to, _, _ := net.SplitHostPort(address)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.refused[[2]string{from.host(), to}] > 0
 }
 
 func (w *wires) misdirect(wrong map[string]string) {
@@ -155,6 +181,10 @@ func (n nodeNetwork) Dial(ctx context.Context, address string) (net.Conn, error)
 	var err error
 	if c.Conn, err = n.Network.Dial(ctx, address); err != nil {
 		return nil, err
+	}
+	if owner.s.wires.refuses(owner, address) {
+		_ = c.Conn.Close()
+		return nil, syscall.ECONNREFUSED
 	}
 	return c, nil
 }

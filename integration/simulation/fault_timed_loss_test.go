@@ -1,0 +1,98 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// How soon a lost broker must have been replaced. With longSession, no session has expired by then.
+const (
+	deadTimeout   = 900 * time.Millisecond
+	silentTimeout = 3500 * time.Millisecond
+)
+
+// timedLoss kills a broker of a calm cluster or cuts its power, and checks that early fail-over replaces it in time.
+// The check is left out if another fault interferes.
+func timedLoss(e *episode) {
+	n := e.victim(e.brokers())
+	if n == nil || !e.maintain() {
+		return
+	}
+	promised := e.soon(e.isSettled) && e.canSpare(n) && e.isImpatient()
+	before, conditions := e.newestImage(), len(e.conditions())
+	timeout, path := deadTimeout, deadReplacedInTime
+	if e.has("long-session") && e.random.IntN(3) > 0 {
+		timeout, path = silentTimeout, silentReplacedInTime
+		promised = promised && before.FeatureLevel(command.Feature) >= command.Level2 && hasReporter(before, n.brokerID())
+		e.cutPower(n)
+	} else {
+		promised = promised && !e.wasDownLately(n)
+		e.crash(machine.LoseNothing, n)
+	}
+	time.Sleep(timeout)
+	after := e.newestImage()
+	if promised && len(e.conditions()) == conditions+1 && (path == deadReplacedInTime || !gainedISRs(before, after, n.brokerID())) {
+		for _, p := range placedIn(before) {
+			now, exists := after.PartitionByID(p.id)
+			if !exists || p.Leader != n.brokerID() || !hasSuccessor(before, p.Partition) {
+				continue
+			}
+			if now.Leader == p.Leader && hasSuccessor(after, now) {
+				e.failf("%v still leads %v, %v after it was lost", n, p, timeout)
+			}
+			e.reach(path, 1)
+		}
+	}
+	e.release(maintenance)
+	e.last(n)
+	n.start()
+}
+
+// isSettled reports whether no fault has been in force for a while, and all brokers are healthy.
+func (s *simulation) isSettled() bool {
+	since, calm := s.calmSince()
+	return calm && time.Since(since) > max(s.session, 3*time.Second) &&
+		!slices.ContainsFunc(s.newestImage().Brokers, func(b *image.Broker) bool { return b.Fenced || b.Sick() })
+}
+
+// isImpatient reports whether there cannot have been enough false alarms to lengthen the waits of a detector.
+func (s *simulation) isImpatient() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reached[falseAlarmNoticed] < 2 && s.reached[earlyElection] < 2
+}
+
+// wasDownLately reports whether connections from before a power loss may still look open, until TCP's keep-alive.
+func (s *simulation) wasDownLately(n *node) bool {
+	return slices.ContainsFunc(s.conditions(), func(c condition) bool {
+		return c.kind == nodeDown && c.node == n && time.Since(c.until) < 20*time.Second
+	})
+}
+
+func hasSuccessor(img *image.Image, p *image.Partition) bool {
+	return slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
+		broker, alive := img.Alive(id)
+		return id != p.Leader && alive && !broker.Sick() && !broker.Stopping
+	})
+}
+
+// hasReporter reports whether a broker has an in-sync follower other than the controller.
+func hasReporter(img *image.Image, lost kafka.BrokerID) bool {
+	return slices.ContainsFunc(placedIn(img), func(p placed) bool {
+		return p.Leader == lost &&
+			slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool { return id != lost && id != img.Controller })
+	})
+}
+
+// gainedISRs reports whether a broker is in sync with a leader that may never have heard from it, and cannot miss it.
+func gainedISRs(before, after *image.Image, lost kafka.BrokerID) bool {
+	return slices.ContainsFunc(placedIn(after), func(p placed) bool {
+		was, existed := before.PartitionByID(p.id)
+		return slices.Contains(p.ISR, lost) && (!existed || was.Leader != p.Leader && was.Leader != lost)
+	})
+}
