@@ -26,8 +26,7 @@ func hangAt(t *testing.T, s shell, id int) {
 
 // Without a quorum nobody is fenced, so the metadata goes on naming a broker that is down and one that hangs.
 func TestCommandsReturnPartialResultsWithoutAQuorum(t *testing.T) {
-	s, stops, _ := startThree(t, "offsets.topic.num.partitions=3", "broker.session.timeout.ms=5000",
-		"firn.early.failover.enable=false")
+	s, stops, _ := startThree(t, "offsets.topic.num.partitions=3", "broker.session.timeout.ms=5000")
 	s.ok(t, "", "topic create t -p 3 -r 3")
 	s.ok(t, "a\nb\nc\n", "produce t --partitioner round-robin")
 	for _, group := range []string{"a", "b", "c"} { // one for each coordinator

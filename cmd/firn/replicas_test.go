@@ -21,6 +21,7 @@ func startMember(t *testing.T, id, port int, dir string, settings ...string) (st
 		"firn.http.listener=127.0.0.1:0",
 		// A stop looks like a death.
 		"controlled.shutdown.enable=false", "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500",
+		"firn.early.failover.enable=false", // so that all partitions change at once, when it is fenced
 	}, settings...)})
 	if err != nil {
 		return nil, err
