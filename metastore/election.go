@@ -17,8 +17,8 @@ import (
 const (
 	// leaderDeadAfter is the time between the two probes that must both find the leader gone.
 	leaderDeadAfter = 50 * time.Millisecond
-	// leaderSilentAfter is the silence after which a voter gives up the leader. A leader that has been out of contact for a
-	// third of this time steps down by itself.
+	// leaderSilentAfter is the silence after which a voter gives up the leader. A leader that has been out of contact for
+	// a third of this time steps down by itself.
 	leaderSilentAfter = 1500 * time.Millisecond
 	// raftNotices is the silence after which raft has certainly given up the leader.
 	raftNotices = 3 * time.Second
@@ -128,8 +128,8 @@ func (w *leaderWatch) gone(heard time.Time) bool {
 }
 
 // replace gives up the leader, and stands for election when it is this voter's turn. It returns as soon as this node
-// hears from a leader or votes for a candidate. The poll takes the place of raft's pre-vote, which a voter rejects until
-// its own timeout.
+// hears from a leader or votes for a candidate. The poll takes the place of raft's pre-vote, which a voter rejects
+// until its own timeout.
 func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 	s := w.store
 	w.handled = heard

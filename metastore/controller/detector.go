@@ -66,7 +66,7 @@ type Contact struct {
 
 // FirstContact returns the contact after a new controller's first check.
 func FirstContact(first Sighting, predecessor bool) Contact {
-	// After a longer time the voters were probably cut off from each other too, and the predecessor may return in a moment.
+	// After a longer time the voters were probably cut off from each other too, and the predecessor may return soon.
 	deposed := predecessor && first.At < first.Heard+2*minSilence
 	return Contact{Sighting: first, SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // FailOver returns the next command for brokers that are lost but still have a session, or nil. They may be alive, so
-// they give up only what a healthy in-sync replica can take over, and no ISR shrinks below min.insync.replicas. A broker
-// is fenced early only if no partition depends on it. Everything else waits for the end of its session.
+// they give up only what a healthy in-sync replica can take over, and no ISR shrinks below min.insync.replicas. A
+// broker is fenced early only if no partition depends on it. Everything else waits for the end of its session.
 func FailOver(e *Evidence, lost []kafka.BrokerID) command.Command {
 	if len(lost) == 0 {
 		return nil
