@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AppendWithEpochs calls appendAll, which appends fetched batches, and starts their leader epochs where the leader does.
+// AppendWithEpochs calls appendAll, which appends fetched batches, and starts their epochs where the leader does.
 // Only the leader knows where an epoch started whose first batches compaction has removed. Recovery cannot find such a
 // start in the batches, so it reaches the epoch file before they are written. Entries that contradict them are ignored.
 func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []EpochEntry,
