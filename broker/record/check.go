@@ -98,7 +98,10 @@ func (c *recordCheck) err() error {
 // walk checks count records, which must be all there are.
 func (c *recordCheck) walk(records *cursor, count int32) error {
 	var record Record
-	for range count {
+	for c.index < count {
+		if records.piece = c.skim(records.piece, count, records.maxRecord); c.index == count {
+			break
+		}
 		if !records.next(&record) {
 			return c.malformed(records)
 		}
