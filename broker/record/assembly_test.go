@@ -39,7 +39,8 @@ func TestChecksumIsThatOfTheStandardLibrary(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(memory)
 	for n := 0; n <= len(memory); n += 1 + n/4096*61 {
 		for _, data := range memory.ends(n) {
-			if got, want := checksum(data), crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)); got != want {
+			before := uint32(n%3) * 0x9e3779b9
+			if got, want := UpdateCRC(before, data), crc32.Update(before, crc32.MakeTable(crc32.Castagnoli), data); got != want {
 				t.Fatalf("%d bytes: %08x, want %08x", n, got, want)
 			}
 		}

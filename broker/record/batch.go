@@ -249,7 +249,7 @@ func (b Batch) VerifyCRC() error {
 	return nil
 }
 
-func (b Batch) computeCRC() uint32 { return checksum(b[atAttributes:]) }
+func (b Batch) computeCRC() uint32 { return UpdateCRC(0, b[atAttributes:]) }
 
 // updateCRC must follow every change to a covered field.
 func (b Batch) updateCRC() { binary.BigEndian.PutUint32(b[atCRC:], b.computeCRC()) }

@@ -22,8 +22,8 @@
 // The first half of a stride goes through the CRC32 instruction. Its remainder is added to the first bytes of the
 // second half, which is folded into X0 to X3. These end as 64 bytes with the same remainder as all of data.
 //
-// func crcOfStrides(data []byte) uint32
-TEXT ·crcOfStrides(SB), NOSPLIT, $0-28
+// func crcOfStrides(data []byte, crc uint32) uint32
+TEXT ·crcOfStrides(SB), NOSPLIT, $0-36
 	MOVQ data_base+0(FP), SI
 	MOVQ data_len+8(FP), DI
 	ADDQ SI, DI
@@ -37,7 +37,8 @@ TEXT ·crcOfStrides(SB), NOSPLIT, $0-28
 	VPXOR   X1, X1, X1
 	VPXOR   X2, X2, X2
 	VPXOR   X3, X3, X3
-	MOVL    $0xffffffff, AX
+	MOVL    crc+24(FP), AX
+	NOTL    AX
 
 	PCALIGN $32
 stride:
@@ -61,5 +62,5 @@ stride:
 	FINISH(X2)
 	FINISH(X3)
 	NOTL AX
-	MOVL AX, ret+24(FP)
+	MOVL AX, ret+32(FP)
 	RET

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"slices"
 
@@ -50,7 +49,7 @@ func (c *Contents) VerifyChunksWithin(budget *heavy.Budget, position int64, data
 		chunk := data[:min(int64(len(data)), c.ChunkBytes)]
 		want, got := c.Checksums[position/c.ChunkBytes], uint32(0)
 		for step := range budget.Steps(chunk) {
-			got = crc32.Update(got, castagnoli, step)
+			got = record.UpdateCRC(got, step)
 		}
 		if want != got {
 			return corrupt(position, "the chunk's stored checksum is %08x but the computed checksum is %08x", want, got)
@@ -200,8 +199,8 @@ func (s *scanner) fill(size int) error {
 func (s *scanner) sum(data []byte) {
 	for len(data) > 0 {
 		part := data[:min(int64(len(data)), s.chunkBytes-s.summed%s.chunkBytes)]
-		s.chunk = crc32.Update(s.chunk, castagnoli, part)
-		s.contents.dataChecksum = crc32.Update(s.contents.dataChecksum, castagnoli, part)
+		s.chunk = record.UpdateCRC(s.chunk, part)
+		s.contents.dataChecksum = record.UpdateCRC(s.contents.dataChecksum, part)
 		s.summed += int64(len(part))
 		if s.summed%s.chunkBytes == 0 {
 			s.contents.Checksums, s.chunk = append(s.contents.Checksums, s.chunk), 0
