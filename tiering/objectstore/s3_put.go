@@ -34,12 +34,9 @@ func (s *S3) Put(ctx context.Context, key string, body io.ReaderAt, size int64, 
 	if size > s.maxSinglePutBytes {
 		return s.putMultipart(ctx, key, body, size, options)
 	}
-	crc, err := checksum(ctx, body, 0, size)
+	body, crc, err := checkBody(ctx, body, size, options)
 	if err != nil {
-		return s.failure(ctx, OpPut, key, &bodyError{err})
-	}
-	if options.HasCRC32C && crc != options.CRC32C {
-		return s.failure(ctx, OpPut, key, fmt.Errorf("%w: %w", ErrChecksum, checksumMismatch(options.CRC32C, crc)))
+		return s.failure(ctx, OpPut, key, err)
 	}
 	if err := s.putObject(ctx, key, body, size, crc, putOnly{sent: options.Sent}); err != nil {
 		return s.failure(ctx, OpPut, key, err)

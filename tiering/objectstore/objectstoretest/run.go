@@ -176,9 +176,11 @@ func refusals(t *testing.T, bucket objectstore.Bucket) {
 
 func wrongChecksum(t *testing.T, bucket objectstore.Bucket) {
 	options := objectstore.PutOptions{CRC32C: 1, HasCRC32C: true}
-	err := bucket.Put(t.Context(), "a/key", strings.NewReader("some bytes"), 10, options)
-	if !errors.Is(err, objectstore.ErrChecksum) || errors.Is(err, objectstore.ErrUnavailable) {
-		t.Errorf("put with a wrong checksum: %v", err)
+	for _, size := range []int64{10, 1 << 20} { // a large body is verified while it is sent
+		err := bucket.Put(t.Context(), "a/key", strings.NewReader(strings.Repeat("x", int(size))), size, options)
+		if !errors.Is(err, objectstore.ErrChecksum) || errors.Is(err, objectstore.ErrUnavailable) {
+			t.Errorf("put of %d bytes with a wrong checksum: %v", size, err)
+		}
 	}
 	wantMissing(t, bucket, "a/key")
 	wantList(t, bucket, "", "")

@@ -1,0 +1,29 @@
+package objectstore
+
+import (
+	"bytes"
+	"errors"
+	"hash/crc32"
+	"io"
+	"testing"
+)
+
+func TestABodyWithTheWrongChecksumIsNeverSentCompletely(t *testing.T) {
+	data := bytes.Repeat([]byte("firn"), copyBufferBytes)
+	size := int64(len(data))
+	options := PutOptions{CRC32C: crc32.Checksum(data, castagnoli), HasCRC32C: true}
+	body, _, err := checkBody(t.Context(), bytes.NewReader(data), size, options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	send := func() (int64, error) { return io.Copy(io.Discard, io.NewSectionReader(body, 0, size)) }
+	for range 2 { // an SDK may hash the body first
+		if n, err := send(); n != size || err != nil {
+			t.Fatalf("%d of %d bytes were sent: %v", n, size, err)
+		}
+	}
+	data[7]++
+	if n, err := send(); n == size || !errors.Is(err, ErrChecksum) {
+		t.Errorf("%d of %d corrupt bytes were sent: %v", n, size, err)
+	}
+}
