@@ -21,6 +21,8 @@ const (
 	directFrame = 64 << 10
 	// firstStep is how much of a larger frame must have come before more is taken.
 	firstStep = 4 << 10
+	// smallFrame is the largest frame for which the response to the previous request may wait.
+	smallFrame = 256 << 10
 	// growth is how many times more memory is taken than has been filled.
 	growth = 32
 	// minBytesPerSecond is how fast a frame must come on the whole, beyond FrameTimeout, so that it cannot be drawn out
@@ -72,7 +74,8 @@ type frameReader struct {
 	frameBegan time.Time     // zero between two frames
 	resumed    time.Duration // when the reader began, since the connection was opened
 	frameSize  int32
-	holding    bool // the frame's memory has been taken
+	lastSize   int32 // of the last frame that was read completely
+	holding    bool  // the frame's memory has been taken
 	ready      readyReader
 }
 
@@ -119,16 +122,16 @@ func (r *frameReader) begin() (filled int, err error) {
 	return filled, nil
 }
 
-// nextIsSmall tells whether a frame follows whose size is known already and whose memory is taken on the client's word.
+// nextIsSmall tells whether a frame follows whose size is known already and that is quick to read and handle.
 func (r *frameReader) nextIsSmall() bool {
-	return r.carried == len(r.prefix) && binary.BigEndian.Uint32(r.prefix[:]) <= directFrame
+	return r.carried == len(r.prefix) && binary.BigEndian.Uint32(r.prefix[:]) <= smallFrame
 }
 
 // body reads a frame whose prefix has been read and accepted.
 func (r *frameReader) body(size int) (frame, error) {
 	f := frame{size: size}
 	step := size
-	if size > directFrame {
+	if size > directFrame && size/2 > int(r.lastSize) { // else the client has just sent at least half as much
 		step = firstStep
 	} else if err := r.count(&f, size); err != nil {
 		return frame{}, err
@@ -143,6 +146,7 @@ func (r *frameReader) body(size int) (frame, error) {
 		}
 		if filled += n; step == size {
 			r.carried = copy(r.prefix[:], f.Buffer.Bytes()[size:filled])
+			r.lastSize = r.frameSize
 			return f, nil
 		}
 		if err := r.count(&f, size); err != nil {

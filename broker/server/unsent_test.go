@@ -60,7 +60,7 @@ func TestWhichAnswersWaitForOthers(t *testing.T) {
 var longText = string(make([]byte, countedFrom))
 
 func large(correlationID int32) []byte {
-	return requestOf(wire.KeyProduce, 9, correlationID, make([]byte, directFrame)...)
+	return requestOf(wire.KeyProduce, 9, correlationID, make([]byte, smallFrame)...)
 }
 
 func slow(req *wire.Request) wire.Reply {
