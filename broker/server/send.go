@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -92,14 +93,14 @@ func (s *sender) addChunk(chunk wire.Chunk) error {
 		s.vectors = append(s.vectors, chunk.Bytes)
 		return nil
 	}
-	return s.addRegion(chunk.Region)
+	return s.addRegion(chunk.Region, chunk.Heavy)
 }
 
 // sendInSteps sends a chunk of history, and what was added before it.
 func (s *sender) sendInSteps(chunk wire.Chunk) error {
 	for at, end := int64(0), chunk.Size(); at < end; {
 		size := int64(chunk.Heavy.Step(int(end - at)))
-		var step wire.Chunk
+		step := wire.Chunk{Heavy: chunk.Heavy}
 		if len(chunk.Bytes) > 0 {
 			step.Bytes = chunk.Bytes[at : at+size]
 		} else {
@@ -116,7 +117,7 @@ func (s *sender) sendInSteps(chunk wire.Chunk) error {
 	return nil
 }
 
-func (s *sender) addRegion(region vfs.Region) error {
+func (s *sender) addRegion(region vfs.Region, budget *heavy.Budget) error {
 	if region.Size() <= smallRegion {
 		if s.copied >= maxCopied {
 			if err := s.flush(); err != nil {
@@ -141,7 +142,7 @@ func (s *sender) addRegion(region vfs.Region) error {
 	}
 	if file := region.File().OSFile(); s.raw != nil && file != nil {
 		s.begin()
-		sent, err := s.sendFile(file, region.Position(), region.Size())
+		sent, err := s.sendFile(file, region.Position(), region.Size(), budget)
 		s.account(sent)
 		s.metrics.bytesSendfile.Add(float64(sent))
 		if !errors.Is(err, errSendfileUnsupported) {

@@ -7,6 +7,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/firnlog/firn/internal/heavy"
 )
 
 const sendfileSupported = true
@@ -24,17 +26,18 @@ type fileSender struct {
 	offset    int64
 	remaining int64
 	err       error
+	budget    *heavy.Budget // nil unless the region is a step of background work
 	step      func(socket uintptr) (done bool)
 }
 
 // sendFile sends size bytes of file from position on, always at an explicit offset: the file's own position is shared
 // by all readers of a segment and never used. It returns how many bytes went out, also with an error.
-func (s *sender) sendFile(file *os.File, position, size int64) (int64, error) {
+func (s *sender) sendFile(file *os.File, position, size int64, budget *heavy.Budget) (int64, error) {
 	f := &s.file
 	if f.step == nil {
 		f.step = f.send
 	}
-	f.file, f.offset, f.remaining, f.err = int(file.Fd()), position, size, nil
+	f.file, f.offset, f.remaining, f.err, f.budget = int(file.Fd()), position, size, nil, budget
 	for {
 		before := f.remaining
 		err := s.raw.Write(f.step)
@@ -54,6 +57,8 @@ func (s *sender) sendFile(file *os.File, position, size int64) (int64, error) {
 
 // send runs with the socket's descriptor until all is sent or the socket is full (false: call again when it is not).
 func (f *fileSender) send(socket uintptr) (done bool) {
+	f.budget.BeginSend()
+	defer f.budget.EndSend()
 	for f.remaining > 0 {
 		n, err := unix.Sendfile(int(socket), f.file, &f.offset, int(min(f.remaining, maxSendfile)))
 		f.remaining -= int64(max(n, 0))

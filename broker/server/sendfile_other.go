@@ -5,6 +5,8 @@ package server
 import (
 	"errors"
 	"os"
+
+	"github.com/firnlog/firn/internal/heavy"
 )
 
 const sendfileSupported = false
@@ -15,4 +17,6 @@ var errSendfileUnsupported = errors.New("sendfile is used on Linux only")
 // fileSender has nothing to keep where there is no sendfile.
 type fileSender struct{}
 
-func (s *sender) sendFile(*os.File, int64, int64) (int64, error) { return 0, errSendfileUnsupported }
+func (s *sender) sendFile(*os.File, int64, int64, *heavy.Budget) (int64, error) {
+	return 0, errSendfileUnsupported
+}

@@ -14,11 +14,14 @@ const (
 	// follow each other, both for each processor. Together they are what a request may have to wait for.
 	smallStep = 64 << 10
 	smallTurn = 20 * time.Microsecond
-	// largeStep and largeTurn are the same without live traffic: the first request after a pause waits so long.
+	// largeStep and largeTurn are the same without live traffic: the first request after a pause waits so long. A turn
+	// is no longer than a large step, so that lagging consumers get their responses in rotation.
 	largeStep = 1 << 20
-	largeTurn = time.Millisecond
+	largeTurn = 250 * time.Microsecond
 	// appendTime is how long a write to the page cache takes, about.
 	appendTime = 100 * time.Microsecond
+	// sendTime is how long sendfile takes for a large step, about.
+	sendTime = 300 * time.Microsecond
 )
 
 // Budget is what live requests leave of a node. Its methods may be called from any goroutine, but none that yields with
@@ -36,6 +39,7 @@ type Budget struct {
 	turnUntil atomic.Int64
 
 	appending atomic.Int32 // live appends under way
+	sending   atomic.Int32 // steps that are in sendfile
 	yielded   atomic.Int64 // nanoseconds
 }
 
@@ -70,12 +74,30 @@ func (b *Budget) EndLive() {
 	}
 }
 
+// BeginSend says that a step enters a system call that sends a file and does not wait for the client, until EndSend.
+func (b *Budget) BeginSend() {
+	if b != nil {
+		b.sending.Add(1)
+	}
+}
+
+// EndSend follows each BeginSend.
+func (b *Budget) EndSend() {
+	if b != nil {
+		b.sending.Add(-1)
+	}
+}
+
+// crowded tells whether there is a step in the kernel for each processor. If the caller runs nonetheless, Go has handed
+// it the processor of such a step, and Linux would let that step wait for several scheduler ticks.
+func (b *Budget) crowded() bool { return int(b.sending.Load()) >= b.machine.Processors }
+
 // Shared tells whether there is live traffic.
 func (b *Budget) Shared() bool { return b != nil && b.now() < b.liveUntil.Load() }
 
 // Yield is called before a step. If the turn of heavy work is over, it waits for the next one.
 func (b *Budget) Yield() {
-	if b == nil || b.now() < b.turnUntil.Load() {
+	if b == nil || b.now() < b.turnUntil.Load() && !b.crowded() {
 		return
 	}
 	turn := largeTurn
@@ -84,6 +106,9 @@ func (b *Budget) Yield() {
 		turn = max(smallTurn*time.Duration(b.width), b.share.claim(time.Duration(b.now()), waited))
 	} else {
 		b.machine.GiveWay()
+		if b.crowded() { // only once, because that step may be waiting for a hung disk
+			<-time.After(sendTime)
+		}
 	}
 	b.turnUntil.Store(b.now() + int64(turn))
 }

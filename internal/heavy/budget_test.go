@@ -97,14 +97,14 @@ func TestTheShareOfHeavyWork(t *testing.T) {
 	}
 }
 
-func TestRequestsGetInAfterEachSmallStepAndEachMillisecond(t *testing.T) {
+func TestRequestsGetInAfterEachSmallStepAndEachLargeTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel()
-		for _, want := range []int{10, 100} {
+		for _, want := range []int{20, 100} {
 			m.passes = 0
 			for range 100 {
 				m.Yield()
-				m.work(100 * time.Microsecond)
+				m.work(largeTurn / 5)
 			}
 			if m.passes != want {
 				t.Errorf("requests got in %d times, want %d", m.passes, want)
@@ -138,4 +138,22 @@ func TestStepsDoNotAllocate(t *testing.T) {
 	}); allocs > 0 {
 		t.Errorf("%v allocations", allocs)
 	}
+}
+
+func TestAStepWaitsOnceForAStepThatLostItsProcessorInSendfile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel()
+		wait := func() time.Duration {
+			began := time.Now()
+			m.Yield()
+			return time.Since(began)
+		}
+		before := wait()
+		m.BeginSend()
+		during := wait() // within the turn that has just begun
+		m.EndSend()
+		if after := wait(); before != 0 || during != sendTime || after != 0 {
+			t.Errorf("a step waited %v before, %v during and %v after a send", before, during, after)
+		}
+	})
 }
