@@ -17,6 +17,11 @@ const (
 	soonFlushDelay  = time.Second
 )
 
+// soonFlushBytes is how much starts a flush under FlushSoon before its delay is over. If all busy logs wrote a whole
+// second at once, the disk's queue would be about as long. Appends can wait for that queue: ext4 reads block bitmaps
+// while it holds the lock of the file that it flushes.
+const soonFlushBytes = 4 << 20
+
 // minIndexWrite is how many bytes of index entries are worth a write while their segment is active. The rest follows
 // when it is sealed; a crash in between costs nothing, because the active segment is read again anyway.
 const minIndexWrite = 4 << 10
@@ -33,7 +38,8 @@ func (l *Log) RequestFlush() {
 func (l *Log) scheduleFlush() {
 	l.unsaved.Store(true)
 	policy := l.Policy()
-	if policy == FlushGroup && l.unflushedBytes >= maxUnflushedBytes {
+	if policy == FlushGroup && l.unflushedBytes >= maxUnflushedBytes ||
+		policy == FlushSoon && l.unflushedBytes >= soonFlushBytes {
 		l.at.Load().request()
 		return
 	}
