@@ -5,12 +5,18 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/launch"
 )
+
+// bareKind is the bare server as the base of a row.
+const bareKind brokerKind = "bare"
 
 // bareServer is a replay.Bare on the brokers' processor, as far as rows take it for a broker.
 type bareServer struct {
@@ -28,7 +34,7 @@ func (b *bench) startBare(ctx context.Context, bare replay.Bare) (_ *bareServer,
 		return nil, err
 	}
 	node := &launch.Broker{Name: "the bare server", Address: a.says, Dir: bare.Dir, PID: a.cmd.Process.Pid}
-	return &bareServer{&running{Broker: node, nodes: []*launch.Broker{node}, kind: "bare"}, a}, nil
+	return &bareServer{&running{Broker: node, nodes: []*launch.Broker{node}, kind: bareKind}, a}, nil
 }
 
 // stop ends it, and leaves nothing for the disk to do.
@@ -56,21 +62,45 @@ func (b *bench) bareProduceSide(load produceLoad, batch replay.Batch) *side {
 	return s
 }
 
-// bareMetrics are those of a row that has a bare server run after each block.
-func bareMetrics() []report.Metric { return []report.Metric{report.BareRate, report.BareCPUPerGB} }
-
-// addBare runs the bare server as often as the subject of a block, and sets its figures beside those of the base.
-func (b *bench) addBare(ctx context.Context, block report.Block, bare *side) error {
-	for i := range block.Subject {
-		run, err := b.once(ctx, bare)
-		if err != nil {
-			return err
-		}
-		for own, of := range map[report.Metric]report.Metric{
-			report.BareRate: report.Rate, report.BareCPUPerGB: report.CPUPerGB,
-		} {
-			block.Subject[i][own], block.Base[i][own] = run.values[of], block.Base[i][of]
-		}
+// bareRows compare firn with the bare server, which shows what the machine can give.
+func bareRows() []entry {
+	var entries []entry
+	add := func(name, class, what string, goals []report.Goal, run func(context.Context, *bench) (report.Result, error)) {
+		entries = append(entries, entry{run: run, Row: report.Row{
+			Name: "bare-" + name, Section: "Against the bare server", Class: class, What: what, Subject: "firn",
+			Base: "the bare server", Goals: goals, Seconds: 70,
+			Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Switches},
+		}})
 	}
-	return nil
+	rate := report.Goal{Metric: report.Rate, Value: 0.95}
+	goals := []report.Goal{rate, {Metric: report.CPUPerGB, AtMost: true, Value: 1.1}}
+	for _, load := range []produceLoad{
+		plainLoad(16<<10, 1, record.None), plainLoad(128<<10, 16, record.None), plainLoad(1<<20, 1, record.None),
+	} {
+		add("produce-"+sizeName(load.shape.RequestBytes), load.class, load.what(), goals,
+			func(ctx context.Context, b *bench) (report.Result, error) { return b.bareProduceRow(ctx, load) })
+	}
+	for _, load := range []produceLoad{plainLoad(16<<10, 1, record.None), plainLoad(1<<20, 1, record.None)} {
+		add("steady-"+sizeName(load.shape.RequestBytes), load.class, load.what()+steadyIs, goals,
+			func(ctx context.Context, b *bench) (report.Result, error) { return b.steadyRow(ctx, load, bareKind) })
+	}
+	for _, consumers := range []int{1, 8} {
+		add(fmt.Sprint("consume-", consumers), "–", consumersAre(consumers), []report.Goal{rate},
+			func(ctx context.Context, b *bench) (report.Result, error) {
+				return b.consumeRow(ctx, consumers, bareKind, b.broker)
+			})
+	}
+	return entries
+}
+
+func (b *bench) bareProduceRow(ctx context.Context, load produceLoad) (report.Result, error) {
+	batch, err := b.events.Encode(load.shape, time.Now().UnixMilli(), 1)
+	if err != nil {
+		return report.Result{}, err
+	}
+	subject, err := b.produceSide(ctx, firnOS, load, batch)
+	if err != nil {
+		return report.Result{}, err
+	}
+	return b.compare(ctx, comparison{subject: *subject, base: b.bareProduceSide(load, batch), steady: report.Rate})
 }

@@ -74,6 +74,8 @@ func besideRows() []entry {
 				row.Metrics = append(row.Metrics, report.FloorP50, report.FloorP99, report.BurntAtBroker, report.BurntAtClient)
 				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}}
 				row.ByName, row.Seconds = c.byName, 280
+			} else if row.Name == "hot-beside-replay-procs2" {
+				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal}}
 			}
 			entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
 				b.stopAll()

@@ -175,6 +175,7 @@ func kgoProducer(b *bench, recordBytes int, options ...kgo.Opt) client {
 		return report.Values{
 			report.Messages: float64(count) / time.Since(began).Seconds(),
 			report.P50:      milliseconds(waits.Quantile(0.5)), report.P99: milliseconds(waits.Quantile(0.99)),
+			report.Max: milliseconds(waits.Max()),
 		}, failure
 	}}
 }

@@ -173,7 +173,6 @@ type comparison struct {
 	subject side
 	base    *side // nil: nothing to compare with
 	beside  *side // firn with its default policy; nil if the subject has it
-	bare    *side // a bare server in the subject's place; nil: there is none
 	blocks  int   // 0 leaves it to the effort
 	// steady is the metric of which three runs must agree before it counts; "" needs no warm-up.
 	steady report.Metric
@@ -187,7 +186,7 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 	if b.subjectOnly {
 		c.base, c.complete = nil, nil
 	}
-	for _, s := range []*side{c.base, &c.subject, c.beside, c.bare} {
+	for _, s := range []*side{c.base, &c.subject, c.beside} {
 		if s == nil {
 			continue
 		}
@@ -203,9 +202,6 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 		block, err := b.block(ctx, c)
 		if err == nil && c.complete != nil {
 			err = c.complete(ctx, block)
-		}
-		if err == nil && c.bare != nil {
-			err = b.addBare(ctx, block, c.bare)
 		}
 		if err != nil {
 			return result, err

@@ -19,7 +19,7 @@ func largeShape() replay.Shape { return replay.Shape{RecordBytes: 1 << 10, Reque
 
 // consumeRow reads what is in the page cache.
 func (b *bench) consumeRow(
-	ctx context.Context, consumers int, broker func(context.Context, brokerKind) (*running, error),
+	ctx context.Context, consumers int, base brokerKind, broker func(context.Context, brokerKind) (*running, error),
 ) (result report.Result, err error) {
 	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
 	if err != nil {
@@ -31,10 +31,22 @@ func (b *bench) consumeRow(
 			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
 			TLS: r.tls,
 		})
+		s.bounded = true
 		return s, errors.Join(r.fill(ctx, topic, consumers, batch, batches), r.sync())
 	}
 	sides := map[brokerKind]*side{}
-	for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
+	for _, kind := range []brokerKind{base, firnOS} {
+		if kind == bareKind {
+			var bare *bareServer
+			if bare, err = b.startBare(ctx, replay.Bare{}); err != nil {
+				return result, err
+			}
+			defer func() { err = errors.Join(err, bare.stop()) }()
+			if sides[kind], err = filled(bare.running, replay.BareTopic); err != nil {
+				return result, err
+			}
+			continue
+		}
 		r, err := broker(ctx, kind)
 		if err != nil {
 			return result, err
@@ -52,19 +64,7 @@ func (b *bench) consumeRow(
 			}
 		}()
 	}
-	c := comparison{subject: *sides[firnOS], base: sides[b.rival(firnOS)], steady: report.Rate}
-	if c.subject.broker.tls != nil {
-		return b.compare(ctx, c)
-	}
-	bare, err := b.startBare(ctx, replay.Bare{})
-	if err != nil {
-		return result, err
-	}
-	defer func() { err = errors.Join(err, bare.stop()) }()
-	if c.bare, err = filled(bare.running, replay.BareTopic); err != nil {
-		return result, err
-	}
-	return b.compare(ctx, c)
+	return b.compare(ctx, comparison{subject: *sides[firnOS], base: sides[base], steady: report.Rate})
 }
 
 func fetchSide(r *running, fetch replay.Fetch) *side {

@@ -129,7 +129,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		err = fmt.Errorf("%q: rows are named with -rows", flags.Arg(0))
 	}
 	if *blocks > 0 {
-		o.effort.blocks, o.effort.javaBlocks = *blocks, 0
+		o.effort.blocks, o.effort.startRepeats, o.effort.javaBlocks = *blocks, *blocks, 0
 	}
 	return o, err
 }

@@ -35,9 +35,6 @@ func (b *bench) produceRow(ctx context.Context, load produceLoad) (report.Result
 		return report.Result{}, err
 	}
 	c.subject = *subject
-	if load.hasBare() {
-		c.bare = b.bareProduceSide(load, batch)
-	}
 	return b.compare(ctx, c)
 }
 

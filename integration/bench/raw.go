@@ -45,6 +45,14 @@ type rawWork struct {
 	Bulk     string // a topic to read in bulk, instead of ranges of whatever there is
 }
 
+// wants tells whether object i belongs to the work, after so many bytes are done.
+func (w rawWork) wants(i int, done int64) bool {
+	if w.PutBytes > 0 {
+		return int64(i)*w.PutBytes < w.Bytes
+	}
+	return done < w.Bytes
+}
+
 // rawDone is what it answers.
 type rawDone struct {
 	Bytes    int64
@@ -109,7 +117,7 @@ func runRaw(ctx context.Context, input io.Reader, output io.Writer) (err error) 
 	group, ctx := errgroup.WithContext(ctx)
 	for worker := range work.Workers {
 		group.Go(func() error {
-			for i := 0; total.Load() < work.Bytes; i++ {
+			for i := 0; work.wants(i*work.Workers+worker, total.Load()); i++ {
 				n, err := one(ctx, i*work.Workers+worker)
 				if err != nil {
 					return err
@@ -198,14 +206,13 @@ func readBulk(ctx context.Context, store *objectstore.Store, work rawWork, outpu
 	return json.NewEncoder(output).Encode(done)
 }
 
-// putter puts an object of a size; worker for worker over the same keys.
+// putter puts an object of a size under a new key.
 func putter(store *objectstore.Store, size int64) func(context.Context, int) (int64, error) {
 	data := make([]byte, size)
 	random := rand.NewChaCha8([32]byte{1})
 	_, _ = random.Read(data) // it never fails
 	return func(ctx context.Context, i int) (int64, error) {
-		const keys = 16
-		key := "bench/" + strconv.Itoa(i%keys)
+		key := "bench/" + strconv.Itoa(i)
 		return size, store.Put(ctx, key, bytes.NewReader(data), size, objectstore.PutOptions{})
 	}
 }

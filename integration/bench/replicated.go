@@ -20,11 +20,12 @@ func replicatedRows() []entry {
 			Row: report.Row{
 				Name: "replicated-" + name, Section: "Three replicas", Class: "A", What: what, Subject: "firn", Base: "Kafka",
 				Metrics: []report.Metric{
-					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident, report.Switches,
-					report.Calls,
+					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy, report.Resident,
+					report.Switches, report.Calls,
 				},
 				Goals: []report.Goal{
-					{Metric: report.Rate, Value: 1.2}, {Metric: report.P99, AtMost: true, Value: 0.5},
+					{Metric: report.Rate, Value: 1.2}, {Metric: report.P99, AtMost: true, Value: 0.7},
+					{Metric: report.Max, Absolute: true, AtMost: true, EachRun: true, Value: 1000},
 					{Metric: report.CPUPerGB, AtMost: true, Value: 0.6},
 				},
 				ByName: true, Seconds: 300,

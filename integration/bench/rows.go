@@ -24,7 +24,7 @@ func table() []entry {
 		// These share one warm Kafka, which the others stop.
 		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
-		tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
+		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)
@@ -69,15 +69,12 @@ func (l produceLoad) name() string {
 	return name
 }
 
-// hasBare tells whether a bare server does what the load asks for: it neither decodes records nor syncs them.
-func (l produceLoad) hasBare() bool { return l.class == "A" && l.shape.Codec == record.None }
-
-// metrics adds those of the bare server to some, if there is one.
-func (l produceLoad) metrics(some ...report.Metric) []report.Metric {
-	if !l.hasBare() {
-		return some
+// plainLoad has 1 KiB records and acks=1.
+func plainLoad(requestBytes, partitions int, codec record.Codec) produceLoad {
+	return produceLoad{
+		shape:      replay.Shape{RecordBytes: 1 << 10, RequestBytes: requestBytes, Codec: codec},
+		partitions: partitions, acks: replay.AcksLeader, class: "A", connections: min(partitions, 4), inFlight: 4,
 	}
-	return append(some, bareMetrics()...)
 }
 
 func (l produceLoad) what() string {
@@ -112,16 +109,13 @@ func matrix() []produceLoad {
 	return loads
 }
 
-// produceGoals are the rows of the matrix that have goals, and belong to each run.
+// produceGoals are the rows of the matrix that belong to each run, with their goals. Uncompressed loads have their
+// goals in bareRows.
 func produceGoals() map[string][]report.Goal {
 	return map[string][]report.Goal{
-		"produce-1KiB-1MiB-p1-acks1-none": {
-			{Metric: report.Rate, Value: 2.5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.35},
-		},
-		"produce-1KiB-128KiB-p16-acks1-none": {{Metric: report.Rate, Value: 3}},
-		"produce-1KiB-16KiB-p1-acks1-none": {
-			{Metric: report.Rate, Value: 5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.2},
-		},
+		"produce-1KiB-1MiB-p1-acks1-none":           {},
+		"produce-1KiB-128KiB-p16-acks1-none":        {},
+		"produce-1KiB-16KiB-p1-acks1-none":          {},
 		"produce-1KiB-1MiB-p1-acks1-lz4":            {{Metric: report.Rate, Value: 1.8}},
 		"produce-1KiB-1MiB-p1-acks1-zstd":           {{Metric: report.Rate, Value: 1.2}},
 		"produce-1KiB-16KiB-p16-acksall-none-fsync": {{Metric: report.Rate, Value: 5}},
@@ -136,8 +130,10 @@ func produceRows() []entry {
 		entries = append(entries, entry{
 			Row: report.Row{
 				Name: name, Section: "Produce", Class: load.class, What: load.what(), Subject: "firn", Base: "Kafka",
-				Metrics: load.metrics(report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident,
-					report.Switches, report.Calls),
+				Metrics: []report.Metric{
+					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident, report.Switches,
+					report.Calls,
+				},
 				Goals: goals[name], ByName: goals[name] == nil, Seconds: 140,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceRow(ctx, load) },
@@ -146,30 +142,24 @@ func produceRows() []entry {
 	return entries
 }
 
+func consumersAre(count int) string {
+	return fmt.Sprintf("Consumers: %d, each reading its own partition from the page cache in 1 MiB fetches", count)
+}
+
 func consumeRows() []entry {
-	var entries []entry
-	for _, c := range []struct {
-		consumers  int
-		ratio, cpu float64
-	}{{1, 1.8, 0.6}, {8, 1.6, 0.75}} {
-		entries = append(entries, entry{
+	row := func(consumers int, goals ...report.Goal) entry {
+		return entry{
 			Row: report.Row{
-				Name: fmt.Sprintf("consume-hot-%d", c.consumers), Section: "Consume", Class: "–",
-				What: fmt.Sprintf("Consumers: %d, each reading its own partition from the page cache in 1 MiB fetches",
-					c.consumers),
-				Subject: "firn", Base: "Kafka",
-				Metrics: append([]report.Metric{
+				Name: fmt.Sprintf("consume-hot-%d", consumers), Section: "Consume", Class: "–", What: consumersAre(consumers),
+				Subject: "firn", Base: "Kafka", Goals: goals, Seconds: 90,
+				Metrics: []report.Metric{
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Switches, report.Calls,
-				}, bareMetrics()...),
-				Goals: []report.Goal{
-					{Metric: report.Rate, Value: c.ratio}, {Metric: report.CPUPerGB, AtMost: true, Value: c.cpu},
 				},
-				Seconds: 90,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.consumeRow(ctx, c.consumers, b.broker)
+				return b.consumeRow(ctx, consumers, b.rival(firnOS), b.broker)
 			},
-		})
+		}
 	}
-	return entries
+	return []entry{row(1), row(8, report.Goal{Metric: report.P99, AtMost: true, Value: 1})}
 }

@@ -77,14 +77,13 @@ func (b *bench) startRow(ctx context.Context, c beginning) (report.Result, error
 	c.partitions = int(float64(c.partitions) * b.options.effort.scale)
 	c.bytes = int64(float64(c.bytes) * b.options.effort.scale)
 	runs := map[brokerKind][]report.Values{}
-	for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
-		for left := repeats; left > 0; {
-			values, err := b.startsOf(ctx, kind, c, left)
+	for len(runs[firnOS]) < repeats { // starts on an empty directory alternate
+		for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
+			values, err := b.startsOf(ctx, kind, c, repeats)
 			if err != nil {
 				return result, fmt.Errorf("%s: %w", kind, err)
 			}
 			runs[kind] = append(runs[kind], values...)
-			left -= len(values)
 		}
 	}
 	for i := range repeats {

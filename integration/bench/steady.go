@@ -26,33 +26,43 @@ const (
 	steadyRunUp = 500 * time.Millisecond
 )
 
+// steadyIs is added to the description of a load.
+const steadyIs = ". The log has 256 MB segments and retains 1.5 GB"
+
 func steadyRows() []entry {
-	var entries []entry
-	for _, c := range []struct {
-		name         string
-		requestBytes int
-		codec        record.Codec
-	}{{"16KiB", 16 << 10, record.None}, {"1MiB", 1 << 20, record.None}, {"1MiB-lz4", 1 << 20, record.LZ4}} {
-		load := produceLoad{
-			shape:      replay.Shape{RecordBytes: 1 << 10, RequestBytes: c.requestBytes, Codec: c.codec},
-			partitions: 1, acks: replay.AcksLeader, class: "A", connections: 1, inFlight: 4,
-		}
-		entries = append(entries, entry{
+	row := func(name string, load produceLoad, goals ...report.Goal) entry {
+		return entry{
 			Row: report.Row{
-				Name: "steady-" + c.name, Section: "Produce with retention running", Class: load.class,
-				What: load.what() + ". The log has 256 MB segments and retains 1.5 GB", Subject: "firn", Base: "Kafka",
-				Metrics: load.metrics(report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy),
-				Goals:   produceGoals()[load.name()], Seconds: 150,
+				Name: "steady-" + name, Section: "Produce with retention running", Class: load.class,
+				What: load.what() + steadyIs, Subject: "firn", Base: "Kafka", Goals: goals, Seconds: 120,
+				Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy},
 			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.steadyRow(ctx, load) },
-		})
+			run: func(ctx context.Context, b *bench) (report.Result, error) {
+				return b.steadyRow(ctx, load, b.rival(firnOS))
+			},
+		}
 	}
-	return entries
+	return []entry{
+		row("16KiB", plainLoad(16<<10, 1, record.None)), row("1MiB", plainLoad(1<<20, 1, record.None)),
+		row("1MiB-lz4", plainLoad(1<<20, 1, record.LZ4), report.Goal{Metric: report.Rate, Value: 1.5}),
+	}
 }
 
-func (b *bench) steadyRow(ctx context.Context, load produceLoad) (result report.Result, err error) {
-	var sides []*side
-	for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
+func (b *bench) steadyRow(ctx context.Context, load produceLoad, base brokerKind) (result report.Result, err error) {
+	sides := map[brokerKind]*side{}
+	for _, kind := range []brokerKind{base, firnOS} {
+		if kind == bareKind {
+			var bare *bareServer
+			bare, err = b.startBare(ctx, replay.Bare{SegmentBytes: steadySegmentBytes, RetentionBytes: steadyRetentionBytes})
+			if err != nil {
+				return result, err
+			}
+			defer func() { err = errors.Join(err, bare.stop()) }()
+			if sides[kind], err = b.steadySide(ctx, bare.running, replay.BareTopic, load); err != nil {
+				return result, err
+			}
+			continue
+		}
 		var r *running
 		if kind == apacheKafka {
 			r, err = b.broker(ctx, kind)
@@ -72,25 +82,11 @@ func (b *bench) steadyRow(ctx context.Context, load produceLoad) (result report.
 			return result, err
 		}
 		defer func() { err = errors.Join(err, r.drop(ctx, topic)) }()
-		var s *side
-		if s, err = b.steadySide(ctx, r, topic, load); err != nil {
+		if sides[kind], err = b.steadySide(ctx, r, topic, load); err != nil {
 			return result, err
 		}
-		sides = append(sides, s)
 	}
-	c := comparison{base: sides[0], subject: *sides[1], steady: report.Rate}
-	if !load.hasBare() {
-		return b.compare(ctx, c)
-	}
-	bare, err := b.startBare(ctx, replay.Bare{SegmentBytes: steadySegmentBytes, RetentionBytes: steadyRetentionBytes})
-	if err != nil {
-		return result, err
-	}
-	defer func() { err = errors.Join(err, bare.stop()) }()
-	if c.bare, err = b.steadySide(ctx, bare.running, replay.BareTopic, load); err != nil {
-		return result, err
-	}
-	return b.compare(ctx, c)
+	return b.compare(ctx, comparison{base: sides[base], subject: *sides[firnOS], steady: report.Rate})
 }
 
 // steadySide fills a topic until retention deletes. All runs produce to it.

@@ -48,14 +48,16 @@ func tierRows() []entry {
 			What: "Four consumers read remote segments from an S3 server. The base is four readers of 4 MiB ranges on the " +
 				"broker's core",
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
+			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
 		}, storeIs{partitions: tierPartitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
 			return b.coldRow(ctx, t, tierPartitions)
 		}),
 		row(report.Row{
-			Name: "upload", Seconds: 200, ByName: true, // here the broker's processor is the limit
+			Name: "upload", Seconds: 200, ByName: true,
 			What: "Four partitions upload 64 MiB segments to an S3 server. The base is four concurrent 64 MiB PUTs from the " +
 				"broker's core",
 			Subject: "upload", Base: "raw PUT", Metrics: []report.Metric{report.Rate},
+			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
 		}, storeIs{}, (*bench).uploadRow),
 		row(report.Row{
 			Name: "slow-upload", Seconds: 200,
@@ -296,11 +298,17 @@ func (b *bench) uploadRow(ctx context.Context, t *tier) (report.Result, error) {
 	if err != nil {
 		return report.Result{}, err
 	}
-	raw := side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
-		return b.raw(ctx, rawWork{
-			Store: t.url("raw"), Bytes: bytes, Workers: tierPartitions, PutBytes: tierSegmentBytes,
-		})
-	}}
+	// Both sides write the same number of new objects. Overwriting old ones would be cheaper for the S3 server.
+	objects := tierPartitions * (b.tierBatches(batch, tierPartitions) * int64(len(batch.Data)) / tierSegmentBytes)
+	raw := side{
+		before: func(context.Context) error { return t.sync() },
+		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
+			return b.raw(ctx, rawWork{
+				Store: t.url(b.topicName()), Bytes: objects * tierSegmentBytes, Workers: tierPartitions,
+				PutBytes: tierSegmentBytes,
+			})
+		},
+	}
 	var topic string
 	upload := side{
 		broker: t.running,
@@ -340,7 +348,8 @@ func (b *bench) uploadRow(ctx context.Context, t *tier) (report.Result, error) {
 func (t *tier) await(
 	ctx context.Context, topic string, partitions int, holds func(view.TierPartition) bool,
 ) (found []view.TierPartition, err error) {
-	err = eventually(ctx, 5*time.Minute, func(ctx context.Context) error {
+	const pause = 40 * time.Millisecond // each request takes CPU time from the broker and from the S3 server
+	err = every(ctx, pause, 5*time.Minute, func(ctx context.Context) error {
 		var status view.TierStatus
 		if err := t.get(ctx, view.PathTier, &status); err != nil {
 			return err

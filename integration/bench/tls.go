@@ -38,7 +38,7 @@ func tlsRows() []entry {
 	}, {
 		Row: row("tls-consume", "–", fmt.Sprintf("Like `consume-hot-%d`", consumers)),
 		run: func(ctx context.Context, b *bench) (report.Result, error) {
-			return b.consumeRow(ctx, consumers, b.brokerWithTLS)
+			return b.consumeRow(ctx, consumers, b.rival(firnOS), b.brokerWithTLS)
 		},
 	}}
 }

@@ -181,20 +181,29 @@ func (v verdict) String() string {
 	}[v]
 }
 
-func (r Result) verdict(goal Goal) verdict {
-	value, ok := r.Ratio(goal.Metric)
+// judged returns the number that a goal applies to.
+func (r Result) judged(goal Goal) (float64, bool) {
+	spread, ok := r.Ratio(goal.Metric)
 	if goal.Absolute {
-		value, ok = r.Subject(goal.Metric)
+		spread, ok = r.Subject(goal.Metric)
 	}
+	if goal.EachRun {
+		return spread.High, ok
+	}
+	return spread.Median, ok
+}
+
+func (r Result) verdict(goal Goal) verdict {
+	value, ok := r.judged(goal)
 	floor, hasFloor := r.Ratio(goal.Floor)
 	switch {
 	case !ok:
 		return unknown
 	case r.Foreign > disturbed:
 		return notJudged
-	case goal.met(value.Median):
+	case goal.met(value):
 		return met
-	case hasFloor && value.Median <= nearFloor*floor.Median:
+	case hasFloor && value <= nearFloor*floor.Median:
 		return metByFloor
 	}
 	return missed
@@ -225,13 +234,12 @@ func (r Result) misses(goals []Goal) []string {
 		if r.verdict(goal) != missed {
 			continue
 		}
-		value, _ := r.Ratio(goal.Metric)
+		value, _ := r.judged(goal)
 		kind := "ratio "
 		if goal.Absolute {
-			value, _ = r.Subject(goal.Metric)
 			kind = ""
 		}
-		misses = append(misses, fmt.Sprintf("%s: %s%s, goal %s", goal.Metric, kind, number(value.Median), goal))
+		misses = append(misses, fmt.Sprintf("%s: %s%s, goal %s", goal.Metric, kind, number(value), goal))
 	}
 	return misses
 }

@@ -127,6 +127,16 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	}
 }
 
+func TestOneRunCanMissAGoalForEachRun(t *testing.T) {
+	result := Result{Blocks: []Block{{Subject: []Values{{Max: 100}, {Max: 1200}, {Max: 200}}}}}
+	median := Goal{Metric: Max, Absolute: true, AtMost: true, Value: 1000}
+	each := median
+	each.EachRun = true
+	if diff := cmp.Diff([]string{"max, ms: 1200, goal each run ≤ 1000"}, result.misses([]Goal{median, each})); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestARatioIsTakenInEachBlock(t *testing.T) {
 	result := testFile().Results["produce-large"]
 	ratio, ok := result.Ratio(Rate)

@@ -56,9 +56,6 @@ const (
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
-	BareRate     Metric = "bare server: MB/s"
-	BareCPUPerGB Metric = "bare server: CPU-s/GB"
-
 	HeavyRate     Metric = "background work, MB/s"
 	HeavyBusy     Metric = "background work on the client's core, %"
 	FloorP50      Metric = "floor: p50, ms"
@@ -93,6 +90,7 @@ type Goal struct {
 	Metric   Metric
 	Absolute bool // of the subject's median, not of the ratio
 	AtMost   bool // or at least
+	EachRun  bool // with Absolute and AtMost: of the subject's highest run, not of its median
 	Value    float64
 	// Floor, if there is one, is the metric whose ratio is what the machine can give. A ratio above Value meets the goal
 	// if it is at most nearFloor times that.
@@ -107,6 +105,9 @@ func (g Goal) String() string {
 		sign = "≤"
 	}
 	text := fmt.Sprintf("%s %s", sign, number(g.Value))
+	if g.EachRun {
+		return "each run " + text
+	}
 	if g.Absolute {
 		return "value " + text
 	}
