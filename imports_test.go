@@ -280,6 +280,7 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
+		testsMay: "cluster/registration",
 	},
 }
 
