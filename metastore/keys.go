@@ -31,6 +31,9 @@ import (
 //	'l' deadline(8) topic partition(4) upload   the same, by deadline; one without an 'r' is left over and means nothing
 //	'g' topic partition(4) upload [to(8)]   garbage: objects to be collected; with an offset behind it, a part of a tree
 //	'd' topic                            deleted topic with objects to be collected
+//	'u' topic                            deleted topic that can be brought back; it keeps all its other keys
+//	'f' topic partition(4)               its last upload
+//	'o' topic group                      offsets that a group had committed to it
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
 const (
@@ -54,6 +57,9 @@ const (
 	keyDeadline     = 'l'
 	keyGarbage      = 'g'
 	keyDeletedTopic = 'd'
+	keyUndo         = 'u'
+	keyLastUpload   = 'f'
+	keySavedOffsets = 'o'
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
 )

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -122,7 +123,13 @@ func (l *loader) loadTopics() error {
 	if err := l.loadPartitions(topics); err != nil {
 		return err
 	}
-	l.image = l.image.WithTopics(inOrder...)
+	if err := l.loadDeleted(topics); err != nil {
+		return err
+	}
+	l.image = l.image.WithTopics(slices.DeleteFunc(inOrder, func(topic *image.Topic) bool {
+		_, deleted := l.image.Deleted(topic.ID)
+		return deleted
+	})...)
 	return nil
 }
 

@@ -16,7 +16,9 @@ import (
 // partition that this node does not know is an error, because "not known yet" must not be taken for "nothing is
 // remote".
 func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items []command.Item, err error) {
-	if _, found := s.Image().PartitionByID(tp); !found {
+	img := s.Image()
+	_, deleted := img.DeletedPartition(tp)
+	if _, found := img.PartitionByID(tp); !found && !deleted {
 		return nil, nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
 	}
 	frozen := s.options.State.Snapshot()
@@ -38,12 +40,16 @@ func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items [
 	return tier, items, nil
 }
 
-// Garbage lists what is or may be in the bucket and belongs to no log any more, in no particular order.
+// Garbage lists what is or may be in the bucket and belongs to no log any more, in no particular order. That of a
+// deleted topic is left out: it goes with the topic, or is listed again when the topic is back.
 func (s *Store) Garbage() ([]command.Garbage, error) {
 	var all []command.Garbage
+	img := s.Image()
 	err := s.scanTier([]byte{keyGarbage}, func(key, value []byte) error {
 		garbage, err := parseGarbage(key, value)
-		all = append(all, garbage)
+		if _, deleted := img.Deleted(garbage.Partition.ID); !deleted {
+			all = append(all, garbage)
+		}
 		return err
 	})
 	if err != nil {

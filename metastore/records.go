@@ -141,7 +141,10 @@ func imageEndpoints(endpoints []command.Endpoint) []image.Endpoint {
 // encodeTopic writes the second version, which older programs read, for what that can hold.
 func encodeTopic(topic *image.Topic) []byte {
 	version := byte(recordVersion2)
-	if topic.ReplicationFactor != 0 {
+	switch {
+	case topic.FirstEpoch != 0:
+		version = recordVersion4
+	case topic.ReplicationFactor != 0:
 		version = recordVersion3
 	}
 	dst := []byte{version}
@@ -152,17 +155,26 @@ func encodeTopic(topic *image.Topic) []byte {
 	if version > recordVersion2 {
 		dst = binary.AppendVarint(dst, int64(topic.ReplicationFactor))
 	}
+	if version > recordVersion3 {
+		dst = command.AppendList(binary.AppendVarint(dst, int64(topic.FirstEpoch)), topic.FormerNames, command.AppendString)
+	}
 	return dst
 }
 
 func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
-	return parseVersions("a topic", value, recordVersion3, func(c *command.Cursor, version uint8) *image.Topic {
+	return parseVersions("a topic", value, recordVersion4, func(c *command.Cursor, version uint8) *image.Topic {
 		topic := &image.Topic{ID: id, Name: c.String(), Internal: c.Bool(), Configs: c.Configs()}
 		if version > recordVersion {
 			topic.Origins = c.UUIDs()
 		}
 		if version > recordVersion2 {
 			topic.ReplicationFactor = c.Int16()
+		}
+		if version > recordVersion3 {
+			topic.FirstEpoch = c.LeaderEpoch()
+			for range c.Count(1) {
+				topic.FormerNames = append(topic.FormerNames, c.String())
+			}
 		}
 		return topic
 	})

@@ -36,6 +36,9 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 			return fmt.Errorf("partition %d of topic %q: %w", int(restored.First)+i, restored.Name, err)
 		}
 	}
+	if deleted, found := t.image.Deleted(restored.ID); found {
+		t.purgeDeleted(deleted, 0) // what is restored takes its place
+	}
 	next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
 		for i := range restored.Partitions {
 			partitions = append(partitions, t.restoredPartition(&restored.Partitions[i]))

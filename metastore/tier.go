@@ -95,7 +95,7 @@ func (t *transition) openTier(cmd command.OpenTier) (any, error) {
 }
 
 func (t *transition) reserveUploads(cmd command.ReserveUploads) (any, error) {
-	tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch)
+	tier, err := t.reservable(cmd.Partition, cmd.LeaderEpoch)
 	if err != nil {
 		return tier, err
 	}

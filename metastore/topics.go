@@ -60,7 +60,7 @@ func (t *transition) isDeleted(id kafka.TopicID) bool {
 	return t.get(topicKey(keyDeletedTopic, id)) != nil
 }
 
-// isKept tells whether the id belongs to a deleted topic whose objects stay for good.
+// isKept tells whether the id belongs to a deleted topic whose objects are not garbage.
 func (t *transition) isKept(id kafka.TopicID) bool {
 	value := t.get(topicKey(keyDeletedTopic, id))
 	if value == nil {
@@ -141,20 +141,29 @@ func (t *transition) deleteTopic(cmd command.DeleteTopic) error {
 		return fmt.Errorf("topic %s: %w", cmd.ID, kafka.UnknownTopicID)
 	}
 	elapsedMs := t.observe(cmd.ElapsedMs)
-	t.batch.Delete(state.SpaceMetadata, topicKey(keyTopic, topic.ID))
-	t.batch.DeleteRange(state.SpaceMetadata, state.Prefix(topicKey(keyPartition, topic.ID)))
-	if slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil }) {
-		t.dropTier(topic, elapsedMs, cmd.Keep)
+	if cmd.DeletedAt != 0 {
+		t.keepDeleted(topic, cmd, elapsedMs)
+	} else {
+		t.removeTopicKeys(topic.ID)
+		if slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil }) {
+			t.dropTier(topic, elapsedMs, cmd.Keep)
+		}
 	}
 	t.image = t.image.WithoutTopic(topic)
 	t.delta.TopicsDeleted = append(t.delta.TopicsDeleted, topic)
 	return nil
 }
 
+// removeTopicKeys removes a topic and its partitions from the batch.
+func (t *transition) removeTopicKeys(id kafka.TopicID) {
+	t.batch.Delete(state.SpaceMetadata, topicKey(keyTopic, id))
+	t.batch.DeleteRange(state.SpaceMetadata, state.Prefix(topicKey(keyPartition, id)))
+}
+
 // dropTier replaces all that is known about a topic's objects by one marker: they are all garbage, unless they are kept
 // for good, and are found by listing what is under the topic's id. The index by deadline is left to lapseReservations.
 func (t *transition) dropTier(topic *image.Topic, elapsedMs int64, keep bool) {
-	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage} {
+	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage, keySavedOffsets} {
 		t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(kind, topic.ID)))
 	}
 	marker := command.DeletedTopic{

@@ -56,6 +56,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
 		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
 		return t.applyDecision(cmd)
+	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
+		return nil, t.applyDeleted(cmd)
 	default:
 		return t.applyTier(cmd)
 	}

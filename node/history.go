@@ -53,8 +53,9 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta, Claim: claim, Uncollected: b.Meta.Uncollected,
-		Level:    func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
-		Internal: kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
+		SavedOffsets: b.Meta.SavedOffsets,
+		Level:        func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
+		Internal:     kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
 		Now: b.Now,
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
@@ -62,7 +63,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
-		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Layers: b.Layers,
+		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Parked: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),

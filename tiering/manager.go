@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +27,9 @@ type Manager struct {
 	reader    *fetch.Reader
 	collector *gc.Collector
 	changed   chan struct{} // has room for one: wanted is not what it was
+	// parkedChanged has room for one: there may be something to do for a parked log. lastRandom is for their retries.
+	parkedChanged chan struct{}
+	lastRandom    *rand.Rand
 
 	mu sync.RWMutex // guards the fields below
 	// wanted is which tasks ought to run; Run brings it about.
@@ -45,6 +49,9 @@ func New(options Options) *Manager {
 		wanted:  map[kafka.TopicIDPartition]assignment{},
 		touched: map[kafka.TopicIDPartition]struct{}{},
 		tasks:   map[kafka.TopicPartition]*upload.Task{},
+
+		parkedChanged: make(chan struct{}, 1),
+		lastRandom:    rand.New(rand.NewPCG(options.Random.Uint64(), options.Random.Uint64())),
 	}
 	cfg, events := options.Config, options.Events
 	m.manifests = manifest.New(manifest.Options{
@@ -116,6 +123,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	if m.options.Cache != nil {
 		group.Go(func() error { return m.options.Cache.Run(ctx) })
 		group.Go(func() error { m.sweepCache(ctx); return nil })
+	}
+	if m.options.Parked != nil {
+		group.Go(func() error { m.finishDeleted(ctx); return nil })
 	}
 	group.Go(func() error { m.collector.Run(ctx); return nil })
 	return group.Wait()
@@ -235,7 +245,10 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 		m.uploader.ForgetTopic(topic.Name)
 		m.reader.ForgetTopic(topic.Name)
 	}
-	if len(delta.TopicsDeleted) > 0 || delta.ControllerChanged || delta.Reset {
+	if len(delta.DeletedChanged) > 0 || delta.Reset || len(delta.BrokersChanged) > 0 {
+		m.wakeParked()
+	}
+	if len(delta.TopicsDeleted)+len(delta.DeletedChanged) > 0 || delta.ControllerChanged || delta.Reset {
 		m.collector.Wake()
 	}
 	if !changed {

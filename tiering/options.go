@@ -50,8 +50,9 @@ type Options struct {
 	Reserved func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Claim    gc.Claim // asked before something is deleted; nil: nobody can take the bucket over
 	// Reign confirms that this node is still the controller; metastore.Store does. Nil: the node is alone.
-	Reign func() (term uint64, err error)
-	Logs  Logs
+	Reign  func() (term uint64, err error)
+	Logs   Logs
+	Parked ParkedLogs // nil: no log of a deleted topic is ever kept
 	// Checkpointed returns once a checkpoint in the bucket knows a topic as it is now: no segment of it becomes part of
 	// the log before. Nil: there are no checkpoints.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -41,11 +43,26 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 			if named[key] < 0 {
 				continue // answered, for all its places
 			}
-			resp.Topics = append(resp.Topics, h.deleteTopic(ctx, who, img, &request.Topics[i], named[key] > 1))
+			answer := h.deleteTopic(ctx, who, img, &request.Topics[i], named[key] > 1)
+			if brokerinfo.Asked(&request.UnknownTags) {
+				h.addUndo(&answer)
+			}
+			resp.Topics = append(resp.Topics, answer)
 			named[key] = -1
 		}
 		return resp
 	})
+}
+
+// addUndo tells `firn topic delete` for how long a topic can be brought back.
+func (h *Handlers) addUndo(answer *kmsg.DeleteTopicsResponseTopic) {
+	switch deleted, found := h.options.Metadata.Image().Deleted(answer.TopicID); {
+	case !found:
+	case deleted.Kept:
+		brokerinfo.AddUndo(answer, brokerinfo.Forever)
+	default:
+		brokerinfo.AddUndo(answer, deleted.LeftMs(h.options.Metadata.ElapsedMs()))
+	}
 }
 
 // topicsToDelete keeps the topics that the caller has the right to, and answers for the others. Who may not describe a
@@ -125,7 +142,8 @@ func noTopic(name string) error {
 }
 
 func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Image, topic *image.Topic) error {
-	settings, err := settings.ResolveTopic(topic.Configs, h.options.Layers(img).Lookup)
+	broker := h.options.Layers(img).Lookup
+	cfg, err := settings.ResolveTopic(topic.Configs, broker)
 	if err != nil {
 		return fmt.Errorf("read the settings of topic %q, which decide whether its remote segments are deleted: %w",
 			topic.Name, err)
@@ -133,9 +151,12 @@ func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Imag
 	if err := mutate(ctx, len(topic.Partitions)); err != nil {
 		return err
 	}
-	_, err = h.options.Metadata.Propose(ctx, command.DeleteTopic{
-		ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !settings.RemoteDelete,
-	})
+	cmd := command.DeleteTopic{ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !cfg.RemoteDelete}
+	level := img.FeatureLevel(command.Feature)
+	if undo, ok := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, level, topic.HasRemoteSegments()); ok {
+		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = time.Now().UnixMilli(), undo.MinMs, undo.MaxMs
+	}
+	_, err = h.options.Metadata.Propose(ctx, cmd)
 	err = commitError(err)
 	h.auditChange(who, err, "topic deleted", "topic", topic.Name, "id", topic.ID.String())
 	return err

@@ -30,6 +30,7 @@ type Options struct {
 	AwaitTopics func(context.Context) error
 	// Recall gives the offsets of a journal that has lost its log, as far as they are known; nil: none ever are.
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
+	Undo       Undo // nil: the offsets of deleted topics are not saved
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config
@@ -78,15 +79,18 @@ func (c *Coordinator) Run(ctx context.Context) error {
 func (c *Coordinator) clean(ctx context.Context) {
 	due := time.NewTicker(c.options.Config.RetentionCheckInterval)
 	defer due.Stop()
+	var again <-chan time.Time
 	for {
 		select {
 		case <-due.C:
-			c.expire(c.options.Now())
-			c.sweepTopics(ctx) // what could not be judged when it was told
+			c.expire(c.options.Now()) // the sweep is for what could not be judged when it was told
 		case <-c.sweep:
-			c.sweepTopics(ctx)
+		case <-again:
 		case <-ctx.Done():
 			return
+		}
+		if again = nil; c.sweepTopics(ctx) {
+			again = time.After(appendBackoff)
 		}
 	}
 }

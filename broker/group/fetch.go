@@ -20,6 +20,9 @@ import (
 func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
 	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
 	return c.serve(asked.Group, refuse, func(t turn) (machine.Step, error) {
+		if c.awaitsOffsets(asked.Group) {
+			return machine.Step{}, kafka.CoordinatorLoadInProgress
+		}
 		if t.slot.group != nil {
 			if err := t.slot.group.CheckFetch(asked.MemberID, asked.MemberEpoch); err != nil {
 				return machine.Step{}, err

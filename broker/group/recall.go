@@ -24,17 +24,18 @@ func (c *Coordinator) recall(ctx context.Context, journal int32) ([]coordinator.
 	now := time.Now()
 	list := make([]coordinator.Record, len(known))
 	for i := range known {
-		committed := &known[i]
-		value := offsetValue(committed.TopicID, &kmsg.OffsetCommitRequestTopicPartition{
-			Offset: committed.Offset, LeaderEpoch: int32(committed.LeaderEpoch), Metadata: &committed.Metadata,
-		}, now, -1)
-		if committed.ExpiresAt != 0 {
-			value.Version, value.ExpireTimestamp = expiringOffsetVersion, committed.ExpiresAt
-		}
-		key := records.Key{
-			Kind: records.OffsetCommit, Group: committed.Group, Topic: committed.Topic, Partition: committed.Partition,
-		}
-		list[i] = coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)}
+		list[i] = offsetRecord(&known[i], now)
 	}
 	return list, nil
+}
+
+// offsetRecord makes the record of an offset that is known from elsewhere.
+func offsetRecord(committed *Committed, now time.Time) coordinator.Record {
+	value := offsetValue(committed.TopicID, &kmsg.OffsetCommitRequestTopicPartition{
+		Offset: committed.Offset, LeaderEpoch: int32(committed.LeaderEpoch), Metadata: &committed.Metadata,
+	}, now, -1)
+	if committed.ExpiresAt != 0 {
+		value.Version, value.ExpireTimestamp = expiringOffsetVersion, committed.ExpiresAt
+	}
+	return coordinator.Record{Key: keyOf(committed).Encode(), Value: value.AppendTo(nil)}
 }

@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -14,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// TopicsDeleted says that topics are gone: what groups have committed to them is removed some moments later. It returns
-// at once.
+// TopicsDeleted says that topics are gone or have come back: what groups have committed to them is removed, or
+// committed again, some moments later. It returns at once.
 func (c *Coordinator) TopicsDeleted() {
 	shards, _ := c.runtime.Shards()
 	c.sweepLater(shards...)
@@ -50,11 +51,12 @@ func (c *Coordinator) putBack(unswept []*coordinator.Shard) {
 const topicsTimeout = 30 * time.Second
 
 // sweepTopics removes the offsets of deleted topics from the journals that are due. A topic that is missing here may
-// also be a new one, which only the coordinator before this one had heard of: the newest metadata tells.
-func (c *Coordinator) sweepTopics(ctx context.Context) {
+// also be a new one, which only the coordinator before this one had heard of: the newest metadata tells. It
+// reports whether an undo needs another attempt soon.
+func (c *Coordinator) sweepTopics(ctx context.Context) (again bool) {
 	shards := c.takeUnswept()
 	if len(shards) == 0 {
-		return
+		return false
 	}
 	waiting, cancel := context.WithTimeout(ctx, topicsTimeout)
 	defer cancel()
@@ -63,19 +65,48 @@ func (c *Coordinator) sweepTopics(ctx context.Context) {
 		if ctx.Err() == nil {
 			c.options.Logger.Warn("failed to determine which topics were deleted; keeping their offsets for now", "err", err)
 		}
-		return
+		return c.options.Undo != nil && len(c.options.Undo.Returned()) > 0
 	}
+	var errs []error
 	for _, shard := range shards {
-		orphans, err := c.orphans(shard)
-		if err != nil {
-			c.options.Logger.Error("failed to delete the offsets of deleted topics", "partition", shard.Partition(), "err", err)
-			continue
-		}
-		for _, id := range slices.Sorted(maps.Keys(orphans)) {
-			c.visit(shard, id, func(r *registry, s *slot) error { return r.removeOrphans(s, orphans[id]) })
-		}
+		errs = append(errs, c.sweepShard(waiting, shard))
 	}
+	if err := errors.Join(append(errs, c.commitReturned(waiting))...); err != nil {
+		c.options.Logger.Debug("failed to save or commit the offsets of deleted topics, retrying", "err", err)
+		shards, _ = c.runtime.Shards() // a lost one cannot succeed
+		c.putBack(shards)
+		return true
+	}
+	return false
 }
+
+// sweepShard returns an error if offsets stay because they could not be saved.
+func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) error {
+	orphans, err := c.orphans(shard)
+	if err != nil {
+		c.options.Logger.Error("failed to delete the offsets of deleted topics", "partition", shard.Partition(), "err", err)
+		return nil
+	}
+	if len(orphans) == 0 {
+		return nil
+	}
+	saved, err := c.saveOrphans(ctx, shard)
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(orphans)) {
+		c.visit(shard, id, func(r *registry, s *slot) error {
+			removeErr := r.removeOrphans(s, orphans[id], saved)
+			if errors.Is(removeErr, errChanged) {
+				err, removeErr = removeErr, nil
+			}
+			return removeErr
+		})
+	}
+	return err
+}
+
+func serves(shard *coordinator.Shard) bool { return shard.Serving() == nil }
 
 // orphans lists the keys of offsets of deleted topics by group, those of open transactions included.
 func (c *Coordinator) orphans(shard *coordinator.Shard) (map[string][][]byte, error) {
@@ -110,18 +141,21 @@ func (c *Coordinator) orphaned(key records.Key, topic kafka.TopicID) bool {
 		_, exists := topics.Named(key.Topic)
 		return !exists
 	}
-	_, exists := topics.WithID(topic)
-	return !exists
+	found, exists := topics.WithID(topic)
+	return !exists || found.Name != key.Topic // it may have come back under another name
 }
 
 // removeOrphans removes offsets, unless somebody has committed there meanwhile.
-func (r *registry) removeOrphans(s *slot, keys [][]byte) error {
+func (r *registry) removeOrphans(s *slot, keys [][]byte, saved map[string]int64) error {
 	var gone [][]byte
 	for _, encoded := range keys {
 		if _, appended := s.appended[string(encoded)]; appended {
+			if _, isSaved := saved[string(encoded)]; isSaved {
+				return errChanged
+			}
 			continue
 		}
-		orphaned, err := r.stillOrphaned(encoded)
+		orphaned, err := r.stillOrphaned(encoded, saved)
 		if err != nil {
 			return err
 		}
@@ -138,7 +172,7 @@ func (r *registry) removeOrphans(s *slot, keys [][]byte) error {
 	return r.removeOffsets(s, gone)
 }
 
-func (r *registry) stillOrphaned(encoded []byte) (bool, error) {
+func (r *registry) stillOrphaned(encoded []byte, saved map[string]int64) (bool, error) {
 	key, err := records.ParseKey(encoded)
 	if err != nil {
 		return false, err
@@ -153,7 +187,9 @@ func (r *registry) stillOrphaned(encoded []byte) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		topic = value.TopicID
+		if topic = value.TopicID; r.coordinator.orphaned(key, topic) && r.coordinator.unsaved(key, value, saved) {
+			return false, errChanged
+		}
 	}
 	return r.coordinator.orphaned(key, topic), nil
 }

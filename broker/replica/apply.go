@@ -276,7 +276,9 @@ func (m *Manager) remove(gone []*Partition) {
 func (m *Manager) removeUnclaimed(img *image.Image) {
 	for _, log := range m.options.Logs.Logs() {
 		id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
-		if spec, found := img.PartitionByID(id); !found || !m.has(spec) {
+		topic, _ := img.HeadingByID(id.ID)
+		outdated := topic.Name != log.TopicPartition().Topic || log.Predates(topic.FirstEpoch)
+		if spec, found := img.PartitionByID(id); !found || !m.has(spec) || outdated {
 			m.deleteLog(log.TopicPartition())
 		}
 	}

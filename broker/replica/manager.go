@@ -257,7 +257,8 @@ func (m *Manager) registered(img *image.Image) bool {
 func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
 	for _, p := range m.Partitions() {
-		if _, ok := next.TopicByID(p.id.ID); !ok {
+		// The image may skip a deletion and its undo.
+		if topic, ok := next.HeadingByID(p.id.ID); !ok || p.LeaderEpoch() < topic.FirstEpoch {
 			gone = append(gone, p)
 		}
 	}

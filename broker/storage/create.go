@@ -97,6 +97,9 @@ func (m *Manager) Create(tp kafka.TopicPartition, id kafka.TopicID, config Confi
 
 func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 	tp, id := wanted.TopicPartition, wanted.TopicID
+	if err := m.deleteParked(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}, true); err != nil {
+		return nil, err
+	}
 	if wanted.Replaceable {
 		if err := m.dropDamaged(tp); err != nil {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 )
 
 // Delete takes a log out of service at once and moves its folder aside; Run removes it after file.delete.delay.ms.
+// The log of a deleted topic is parked instead if Deletion says so.
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
 	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, delay time.Duration) error {
 		m.Repaired(tp, id)
@@ -39,7 +40,10 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	m.mu.Unlock()
 	defer done()
 	if isOpen {
-		err := m.deleteLog(l, dispose)
+		isParked, err := m.parkLog(l)
+		if !isParked {
+			err = m.deleteLog(l, dispose)
+		}
 		return l.dir().judge(err)
 	}
 	if err := m.forgetDurably(keysOf(offline.TopicID, tp.Partition)); err != nil {

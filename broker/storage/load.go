@@ -111,6 +111,9 @@ func (m *loader) loadDirectory(ctx context.Context, dir *directory) (strays []st
 		case strings.HasSuffix(name, damagedFolderSuffix):
 			m.takeUpDamaged(dir, name)
 			continue
+		case strings.HasSuffix(name, parkedFolderSuffix), strings.HasSuffix(name, unsureFolderSuffix):
+			group.Go(func() error { return m.takeUpParked(dir, name) })
+			continue
 		}
 		tp, ok := parseFolderName(name)
 		if !ok {
@@ -152,12 +155,8 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		return m.putAside(dir, folder, tp, id, "the log of an unknown topic") // a crash has interrupted Create
 	}
 	config, found := m.known(tp, id)
-	if !found && m.deleted != nil && m.deleted(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
-		return "", m.deleteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path})
-	}
 	if !found {
-		return m.putAside(dir, folder, tp, id, "the log of an unknown topic, or of a partition that is not assigned to "+
-			"this broker,")
+		return m.loadUnknown(dir, folder, tp, id)
 	}
 	if m.beganAnew(dir, tp, id) && !m.Unsettled(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}) {
 		return m.putAside(dir, folder, tp, id, "the discarded log of a partition that was recreated in another directory")
@@ -177,6 +176,10 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder), err))
 		return "", nil
 	}
+	if l.Predates(m.deletionOf(l.partition()).FirstEpoch) {
+		l.retire()
+		return "", m.deleteOutdated(dir, tp.String(), tp, l.partition())
+	}
 	m.mu.Lock()
 	other := m.logs[tp]
 	if other == nil {
@@ -193,6 +196,19 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		l.retire()
 	}
 	return "", nil
+}
+
+// loadUnknown parks, deletes or renames a directory that belongs to no replica of this broker.
+func (m *loader) loadUnknown(dir *directory, folder string, tp kafka.TopicPartition, id kafka.TopicID) (string, error) {
+	partition := kafka.TopicIDPartition{ID: id, Partition: tp.Partition}
+	if settled, err := m.settleDeleted(dir, tp, partition); settled {
+		return "", err
+	}
+	if m.deleted != nil && m.deleted(partition) {
+		return "", m.deleteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path})
+	}
+	return m.putAside(dir, folder, tp, id, "the log of an unknown topic, or of a partition that is not assigned to "+
+		"this broker,")
 }
 
 // beganAnew tells whether a partition lies in another directory, too, and belongs there.

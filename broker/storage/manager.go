@@ -51,6 +51,8 @@ type ManagerOptions struct {
 	// Deleted tells whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not put
 	// aside. Nil says that nobody knows.
 	Deleted func(id kafka.TopicIDPartition) bool
+	// Deletion tells what has become of a partition's topic, if it was deleted. Nil says that no log is ever parked.
+	Deletion func(id kafka.TopicIDPartition) Deletion
 	// Recalls says that RunRecalls is going to run. A log that begins anew behind what the bucket has takes no records
 	// before it has been told of them. Without it such a log knows nothing of them.
 	Recalls bool
@@ -79,13 +81,16 @@ type Manager struct {
 	env      *environment
 	policy   FlushPolicy
 	dirs     []*directory
-	deleted  func(kafka.TopicIDPartition) bool // may be nil
-	changed  chan struct{}                     // a token when removal has grown
+	deleted  func(kafka.TopicIDPartition) bool     // may be nil
+	deletion func(kafka.TopicIDPartition) Deletion // may be nil
+	changed  chan struct{}                         // a token when removal has grown
 	moveRate *limit.Bytes
 	toMove   chan struct{} // a token when there is a move that nobody works on
 	// wishing holds one token while it is changed, here and in the state database, where a log is to move. It is taken
 	// before mu.
 	wishing chan struct{}
+	// parking holds one token while a parked log is opened, closed or deleted. It is taken before the locks of that log.
+	parking chan struct{}
 	// brokerEpoch is that of the broker's registration, which a clean stop leaves in the directories; −1: none.
 	brokerEpoch atomic.Int64
 
@@ -98,6 +103,7 @@ type Manager struct {
 	moves     map[kafka.TopicIDPartition]*move
 	preferred map[kafka.TopicPartition]*directory // of partitions that are not here
 	damaged   map[string]*directory               // folders of replaced logs, by name
+	parked    map[kafka.TopicIDPartition]*parked
 	loaded    bool
 	closed    bool
 }
@@ -140,6 +146,10 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		moves:     map[kafka.TopicIDPartition]*move{},
 		preferred: map[kafka.TopicPartition]*directory{},
 		damaged:   map[string]*directory{},
+
+		deletion: opts.Deletion,
+		parking:  make(chan struct{}, 1),
+		parked:   map[kafka.TopicIDPartition]*parked{},
 	}
 	m.brokerEpoch.Store(-1)
 	for _, wanted := range opts.Dirs {

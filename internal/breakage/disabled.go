@@ -20,6 +20,8 @@ const (
 	StaleISR = false
 	// ExpireEarly has hidden records removed before they are due.
 	ExpireEarly = false
+	// NoLastUpload has a broker report the last upload of a deleted topic as done without uploading anything.
+	NoLastUpload = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

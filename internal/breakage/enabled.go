@@ -19,6 +19,7 @@ var (
 	TwoMinimums               = chosen == "two-minimums"
 	StaleISR                  = chosen == "stale-isr"
 	ExpireEarly               = chosen == "expire-early"
+	NoLastUpload              = chosen == "no-last-upload"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

@@ -51,6 +51,10 @@ const (
 	TypeExpireHidden        Type = 44
 	TypeClampHidden         Type = 51
 	TypeDelayCleaner        Type = 52
+	TypeCommitLastUpload    Type = 45
+	TypeUndoDeletion        Type = 46
+	TypeDropDeleted         Type = 47
+	TypeSaveOffsets         Type = 48
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -98,6 +102,10 @@ func (t Type) String() string {
 		TypeExpireHidden:        "expire_hidden",
 		TypeClampHidden:         "clamp_hidden",
 		TypeDelayCleaner:        "delay_cleaner",
+		TypeCommitLastUpload:    "commit_last_upload",
+		TypeUndoDeletion:        "undo_deletion",
+		TypeDropDeleted:         "drop_deleted",
+		TypeSaveOffsets:         "save_offsets",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -116,9 +124,9 @@ const (
 // newestVersion is the highest version of a command's body that is read.
 func (t Type) newestVersion() uint8 {
 	switch t {
-	case TypeCreateTopics, TypeDeleteTopic, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment:
+	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment:
 		return version2
-	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
+	case TypeDeleteTopic, TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
 		return version3
 	}
 	return version1
@@ -207,6 +215,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAlterVoters(c)
 	case TypeAlterACLs, TypeAlterCredentials, TypeAlterQuotas:
 		return readAccessBody(kind, c)
+	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
+		return readDeletedBody(kind, c)
 	default:
 		if cmd := readClusterBody(kind, version, c); cmd != nil {
 			return cmd

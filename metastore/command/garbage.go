@@ -111,7 +111,7 @@ type DeletedTopic struct {
 	ElapsedMs  int64        // elapsed time of the deletion
 	Index      uint64       // of the command in the metadata log that has deleted it
 	Origins    []kafka.UUID // the clusters that have written objects of it; empty means just this one
-	Kept       bool         // its objects stay for good: it is a trace and no garbage
+	Kept       bool         // its objects stay, for good or until DropDeleted: it is a trace and no garbage
 }
 
 // CheckpointID names a checkpoint of the cluster that is durable in the bucket.

@@ -31,6 +31,15 @@ func At(cmd Command, elapsedMs int64) Command {
 		c.DeadlineMs += elapsedMs - c.ElapsedMs
 		c.ElapsedMs = elapsedMs
 		return c
+	case CommitLastUpload:
+		c.ElapsedMs = elapsedMs
+		return c
+	case UndoDeletion:
+		c.ElapsedMs = elapsedMs
+		return c
+	case DropDeleted:
+		c.ElapsedMs = elapsedMs
+		return c
 	case CheckpointWritten:
 		c.ElapsedMs = elapsedMs
 		return c

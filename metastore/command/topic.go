@@ -119,6 +119,25 @@ type DeleteTopic struct {
 	ID        kafka.TopicID
 	ElapsedMs int64
 	Keep      bool // what it has in the bucket stays for good (firn.remote.delete)
+	// DeletedAt is the time in Unix milliseconds if the topic can be brought back, or else 0. That is possible for a
+	// tenth of the age of its oldest record, from MinWaitMs to MaxWaitMs; with Keep, for good.
+	DeletedAt            int64
+	MinWaitMs, MaxWaitMs int64
+}
+
+// bodyVersion is 3 if the topic can be brought back.
+func (c DeleteTopic) bodyVersion() uint8 {
+	if c.DeletedAt != 0 {
+		return version3
+	}
+	return version2
+}
+
+func (c DeleteTopic) neededLevel() int16 {
+	if c.DeletedAt != 0 {
+		return Level3
+	}
+	return 0
 }
 
 // Type is TypeDeleteTopic.
@@ -127,13 +146,20 @@ func (DeleteTopic) Type() Type { return TypeDeleteTopic }
 func (c DeleteTopic) appendBody(dst []byte) []byte {
 	dst = append(dst, c.ID[:]...)
 	dst = binary.AppendVarint(dst, c.ElapsedMs)
-	return AppendBool(dst, c.Keep)
+	dst = AppendBool(dst, c.Keep)
+	if c.bodyVersion() == version2 {
+		return dst
+	}
+	return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(dst, c.DeletedAt), c.MinWaitMs), c.MaxWaitMs)
 }
 
 func readDeleteTopic(c *Cursor, version uint8) Command {
 	cmd := DeleteTopic{ID: c.UUID(), ElapsedMs: c.Int64()}
 	if version > version1 {
 		cmd.Keep = c.Bool()
+	}
+	if version > version2 {
+		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = c.Int64(), c.Int64(), c.Int64()
 	}
 	return cmd
 }

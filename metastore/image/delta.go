@@ -31,6 +31,9 @@ type Delta struct {
 	CheckpointWritten   bool // to the bucket, by the tier
 	ControllerChanged   bool
 
+	// DeletedChanged are the topics whose DeletedTopic has come, changed or gone, or whose saved offsets have changed.
+	DeletedChanged []kafka.TopicID
+
 	ACLsChanged        bool
 	QuotasChanged      bool
 	CredentialsChanged []access.CredentialID // set or removed
@@ -46,5 +49,5 @@ func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten &&
 		len(d.TopicsCreated) == 0 && len(d.TopicsDeleted) == 0 && len(d.PartitionsChanged) == 0 &&
 		len(d.ConfigsChanged) == 0 && len(d.GroupConfigsChanged) == 0 && len(d.TierChanged) == 0 &&
-		len(d.BrokersChanged) == 0 && !d.VotersChanged && !d.AccessChanged()
+		len(d.BrokersChanged) == 0 && !d.VotersChanged && !d.AccessChanged() && len(d.DeletedChanged) == 0
 }

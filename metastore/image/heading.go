@@ -16,13 +16,15 @@ type Heading struct {
 	PartitionCount    int32
 	Origins           []kafka.UUID
 	ReplicationFactor int16
+	FirstEpoch        kafka.LeaderEpoch
+	FormerNames       []string
 }
 
 // Heading is all of the topic but its partitions.
 func (t *Topic) Heading() Heading {
 	return Heading{
 		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
-		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor,
+		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor, FirstEpoch: t.FirstEpoch, FormerNames: t.FormerNames,
 	}
 }
 

@@ -23,6 +23,7 @@ type Image struct {
 
 	byName        *radix.Tree // normalised name → *entry
 	byID          *radix.Tree // topic id → *entry
+	deleted       *radix.Tree // topic id → *DeletedTopic
 	usage         hashed[int] // id of a log directory → replicas in it
 	brokerConfigs map[string]map[string]string
 	groupConfigs  map[string]map[string]string
@@ -92,6 +93,10 @@ type Topic struct {
 	Origins []kafka.UUID
 	// ReplicationFactor is how many replicas each partition ought to have; see WantedReplicas. 0 is as many as it has.
 	ReplicationFactor int16
+	// FirstEpoch is the leader epoch in which the topic came back after its last deletion, or 0. FormerNames are the
+	// names that it had before it came back under another. A local log from before is outdated.
+	FirstEpoch  kafka.LeaderEpoch
+	FormerNames []string
 }
 
 // WantedReplicas is how many replicas each partition ought to have. It has fewer where there were too few brokers when
@@ -195,7 +200,7 @@ type Cleaned struct {
 
 // Empty is the image before the first command.
 func Empty() *Image {
-	return &Image{Controller: kafka.NoBroker, byName: radix.New(), byID: radix.New()}
+	return &Image{Controller: kafka.NoBroker, byName: radix.New(), byID: radix.New(), deleted: radix.New()}
 }
 
 // Broker finds a registered broker.

@@ -1,8 +1,10 @@
 package base
 
 import (
+	"cmp"
 	"sync"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -42,4 +44,17 @@ func (d *deletions) end() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.topics, d.image = nil, nil
+}
+
+// deletionOf tells the log manager which logs to park, and which are outdated by an undo.
+func (m *Metadata) deletionOf(id kafka.TopicIDPartition) storage.Deletion {
+	m.deleted.mu.Lock()
+	img := cmp.Or(m.deleted.image, m.Meta.Image())
+	m.deleted.mu.Unlock()
+	if deleted, found := img.Deleted(id.ID); found {
+		_, awaited := deleted.Awaits(id.Partition, m.Config.NodeID)
+		return storage.Deletion{Deleted: true, Park: awaited, Index: deleted.Index, FirstEpoch: deleted.Topic.FirstEpoch}
+	}
+	topic, _ := img.HeadingByID(id.ID)
+	return storage.Deletion{FirstEpoch: topic.FirstEpoch, FormerNames: topic.FormerNames}
 }

@@ -65,6 +65,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		Assigned:           m.assignedDirectory,
 		Expected:           m.expectedDirectory,
 		Deleted:            m.wasDeleted,
+		Deletion:           m.deletionOf,
 		Recalls:            true,
 		Logger:             logger, Registerer: m.Registerer,
 	})
@@ -158,7 +159,11 @@ func (m *Metadata) wasDeleted(id kafka.TopicIDPartition) bool {
 
 // remoteRange tells the log manager which part of a partition the bucket has.
 func (m *Metadata) remoteRange(id kafka.TopicIDPartition) (storage.RemoteRange, bool) {
-	partition, ok := m.Meta.Image().PartitionByID(id)
+	img := m.Meta.Image()
+	partition, ok := img.PartitionByID(id)
+	if !ok {
+		partition, ok = img.DeletedPartition(id)
+	}
 	if !ok || partition.Tier == nil {
 		return storage.RemoteRange{}, false
 	}

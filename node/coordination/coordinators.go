@@ -31,6 +31,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 	BrokerID   kafka.BrokerID
 	Metadata   Metadata
+	Saved      SavedOffsets
 	Peers      Peers
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
@@ -54,6 +55,7 @@ type Coordinators struct {
 	Transactions *txn.Coordinator
 
 	options        Options
+	undo           *undo
 	journals       []journals
 	leaders        *leaders
 	topics         atomic.Pointer[topics] // as groups see them
@@ -73,6 +75,7 @@ type journals struct {
 // New makes the coordinators. They lead no journal before the first Apply.
 func New(options Options) *Coordinators {
 	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
+	c.undo = &undo{store: options.Saved, logger: options.Logger, byTopic: map[kafka.TopicID][]group.Committed{}}
 	img := options.Metadata.Image()
 	c.topics.Store(&topics{img})
 	c.groupIntervals.Store(c.intervalsAt(img))
@@ -82,7 +85,7 @@ func New(options Options) *Coordinators {
 			Topics:    func() consumer.Topics { return c.topics.Load() },
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },
 		},
-		AwaitTopics: options.Metadata.WaitReady, Recall: c.recall,
+		AwaitTopics: options.Metadata.WaitReady, Recall: c.recall, Undo: c.undo,
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{
@@ -103,6 +106,9 @@ func New(options Options) *Coordinators {
 // Apply follows the metadata. It is called after the partitions have followed the same image.
 func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	c.applyGroupSettings(img, delta)
+	if c.undo.apply(img, delta) {
+		defer c.Groups.TopicsDeleted() // once the groups see the topic
+	}
 	if delta.ACLsChanged {
 		c.topics.Store(&topics{img}) // regular expressions may match other topics
 	}

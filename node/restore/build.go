@@ -68,6 +68,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.restoreSettings(ctx, b); err != nil {
 		return err
 	}
+	if err := r.restoreDeleted(ctx, b); err != nil {
+		return err
+	}
 	for i := range r.plan.Topics {
 		if err := r.restoreTopic(ctx, b, &r.plan.Topics[i]); err != nil {
 			return fmt.Errorf("restore topic %s: %w", r.plan.Topics[i].Name, err)

@@ -10,10 +10,11 @@ import (
 
 // Checkpoint is what a cluster was at one index of its metadata log, as far as the bucket has to know.
 type Checkpoint struct {
-	Root   Root
-	Topics []Topic // by name; those of the coordinators are not among them
-	Groups []Group // by name
-	Access Access
+	Root    Root
+	Topics  []Topic // by name; those of the coordinators are not among them
+	Groups  []Group // by name
+	Access  Access
+	Deleted []DeletedTopic // by id; they are not among Topics
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string
 

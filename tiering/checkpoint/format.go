@@ -30,6 +30,8 @@ import (
 //	  kind 3, offsets: number of journals (uvarint), groups as in kind 2, without their settings
 //	  kind 4, settings of groups: groups as in kind 2, without offsets
 //	  kind 5, access: list of ACLs, list of SCRAM credentials, list of quotas
+//	  kind 6, deleted topics: list of (id, deleted at, wait, kept 1, list of (done 1, unsure 1, aborted), list of (group,
+//	          list of (partition, offset, leader epoch, metadata, time at which it expires, or 0)))
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -45,7 +47,7 @@ import (
 //
 // Shards of kind 5, and roots that name one, have version 4 at every feature level. Its fields are those of version 3.
 //
-// An empty shard of kind 1, 2 or 5 is left out.
+// An empty shard of kind 1, 2, 5 or 6 is left out.
 //
 //	<cluster id>/meta/ckpt/<index, 20 digits>-<id>.ckpt
 //	<cluster id>/meta/shard/<id>.shard
@@ -59,6 +61,7 @@ const (
 	shardOfOffsets      shardKind = 3
 	shardOfGroupConfigs shardKind = 4
 	shardOfAccess       shardKind = 5
+	shardOfDeleted      shardKind = 6
 )
 
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many

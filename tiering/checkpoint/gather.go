@@ -49,7 +49,7 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 		}
 		return shards[id]
 	}
-	for topic := range img.Topics() {
+	for _, topic := range slices.AppendSeq(gatherDeleted(img, at), img.Topics()) {
 		if w.options.Internal != nil && w.options.Internal(topic.Name) {
 			continue
 		}
@@ -101,5 +101,5 @@ func (w *Writer) fill(s *shard) error {
 	slices.SortFunc(s.partitions, func(a, b partitionRecord) int {
 		return cmp.Or(bytes.Compare(a.tp.ID[:], b.tp.ID[:]), cmp.Compare(a.tp.Partition, b.tp.Partition))
 	})
-	return nil
+	return w.fillDeleted(s)
 }

@@ -57,6 +57,8 @@ func (k shardKind) String() string {
 		return "group settings"
 	case shardOfAccess:
 		return "access"
+	case shardOfDeleted:
+		return "deleted topics"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

@@ -57,6 +57,8 @@ type Options struct {
 	// Uncollected is the highest index of the metadata log at which something became garbage that has to wait for two
 	// checkpoints without it; 0 if nothing does. Nil: nothing ever does.
 	Uncollected func() (uint64, error)
+	// SavedOffsets returns what groups had committed to a deleted topic. Nil: nothing.
+	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Level is the feature level of the cluster, which says in which version everything is written.
 	Level func(*image.Image) int16
 	// Internal tells the topics that are made anew by a restore, and so are left out.

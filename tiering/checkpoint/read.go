@@ -208,6 +208,9 @@ func (c *Checkpoint) join(shards []*shard) error {
 	if total != 0 {
 		return fmt.Errorf("%d partitions are missing", total)
 	}
+	if err := c.joinDeleted(shards, byID); err != nil {
+		return err
+	}
 	for _, topic := range byID {
 		c.Topics = append(c.Topics, *topic)
 	}

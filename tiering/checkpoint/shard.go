@@ -30,6 +30,7 @@ type shard struct {
 	groups     []Group
 	journals   int32 // how many there are; of a shard of offsets
 	access     Access
+	deleted    []DeletedTopic // with nothing of the topic but its id
 }
 
 // omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
@@ -37,6 +38,9 @@ type shard struct {
 func (s *shard) omitted() bool {
 	if s.kind == shardOfAccess {
 		return s.access.Empty()
+	}
+	if s.kind == shardOfDeleted {
+		return len(s.deleted) == 0
 	}
 	return s.kind < shardOfOffsets && len(s.topics)+len(s.partitions)+len(s.groups) == 0
 }
@@ -52,6 +56,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return s.appendGroups(dst)
 	case shardOfAccess:
 		return s.access.append(dst)
+	case shardOfDeleted:
+		return command.AppendList(dst, s.deleted, appendDeleted)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.topics)))
 	for _, record := range s.topics {
@@ -132,6 +138,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.groups = readGroups(&c, version)
 	case shardOfAccess:
 		s.access = readAccess(&c)
+	case shardOfDeleted:
+		s.deleted = readDeleted(&c)
 	default:
 		return nil, fmt.Errorf("shard kind %d is not supported by this release", s.kind)
 	}

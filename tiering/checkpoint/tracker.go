@@ -70,6 +70,9 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) {
 			t.needs[tp.ID] = delta.Index
 		}
 	}
+	for _, id := range delta.DeletedChanged {
+		t.deletedChanged(id, img, before)
+	}
 	for _, tp := range delta.TierChanged {
 		t.dirty[shardOfPartition(tp)] = struct{}{}
 	}
@@ -99,6 +102,9 @@ func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked in
 	if t.all {
 		for number := range uint32(topicShards) {
 			dirty[shardID{shardOfTopics, number}] = struct{}{}
+		}
+		for number := range uint32(deletedShards) {
+			dirty[shardID{shardOfDeleted, number}] = struct{}{}
 		}
 	}
 	t.dirty, t.all = map[shardID]struct{}{}, false

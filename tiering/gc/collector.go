@@ -179,7 +179,7 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	}
 	next := c.lapseAt
 	for _, collect := range []func(context.Context, rule) (int64, error){
-		c.collectGarbage, c.collectTopics,
+		c.dropDue, c.collectGarbage, c.collectTopics,
 	} {
 		dueAt, err := collect(ctx, r)
 		if err != nil {

@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 
@@ -10,6 +11,27 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
+
+// dropDue ends the time in which deleted topics can be brought back, and tells when the next one is due. The state
+// machine decides between that and an undo: until it has dropped a topic, its marker says that the objects are kept.
+func (c *Collector) dropDue(ctx context.Context, r rule) (nextMs int64, err error) {
+	nextMs = never
+	for deleted := range c.options.Metadata.Image().DeletedTopics() {
+		if due := deleted.DueMs(); due > r.nowMs {
+			nextMs = min(nextMs, due)
+			continue
+		}
+		err := c.propose(ctx, command.DropDeleted{ID: deleted.Topic.ID, ElapsedMs: r.nowMs, IfDue: true})
+		switch {
+		case err == nil:
+			c.options.Logger.Info("deleted topic can no longer be brought back", "topic", deleted.Topic.Name,
+				"id", deleted.Topic.ID.String())
+		case !errors.Is(err, kafka.UnknownTopicID) && !errors.Is(err, kafka.PolicyViolation):
+			return 0, err
+		}
+	}
+	return nextMs, nil
+}
 
 // collectTopics deletes everything of the deleted topics whose grace is over, and tells when the next one's is.
 func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, err error) {

@@ -37,9 +37,10 @@ type Options struct {
 type Plan struct {
 	Cluster        kafka.UUID // from which it comes
 	Checkpoint     checkpoint.Root
-	NewestKey      string   // of the newest checkpoint that there was, whether it can be read or not
-	Damaged        []string // newer checkpoints that cannot be read
-	Topics         []Topic  // by name
+	NewestKey      string         // of the newest checkpoint that there was, whether it can be read or not
+	Damaged        []string       // newer checkpoints that cannot be read
+	Topics         []Topic        // by name
+	Deleted        []DeletedTopic // none unless the whole cluster is restored
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
 	Clamps         []Clamp
@@ -143,6 +144,11 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	if err := p.addTopics(ctx, topics); err != nil {
 		return nil, err
 	}
+	if len(options.Topics) == 0 {
+		if err := p.addDeleted(ctx, read); err != nil {
+			return nil, err
+		}
+	}
 	p.addGroups(read.Groups, time.Now().UnixMilli())
 	if err := p.findCompleteUntil(); err != nil {
 		return nil, err
@@ -215,6 +221,7 @@ type planner struct {
 	cluster   kafka.UUID
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
+	uploads   []image.LastUpload // of the one topic that is planned, if that is deleted
 }
 
 func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {
@@ -297,7 +304,7 @@ func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint
 	if err != nil {
 		return nil, err
 	}
-	if !settings.RemoteStorageEnable {
+	if !settings.RemoteStorageEnable || isDone(p.uploads, edge.Partition.Partition) {
 		return &checkpoint.Forward{Start: -1}, nil
 	}
 	return checkpoint.RollForward(ctx, p.bucket, edge)

@@ -248,7 +248,7 @@ func (t *Task) settle(ctx context.Context, log *storage.Log) (image.TierState, e
 
 // origin is that of what this cluster writes.
 func (t *Task) origin() int {
-	topic, found := t.options.Metadata.Image().HeadingByID(t.partition.ID.ID)
+	topic, found := headingOf(t.options.Metadata.Image(), t.partition.ID.ID)
 	if !found {
 		return 0 // and no commit will find it
 	}

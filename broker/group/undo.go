@@ -1,0 +1,177 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/classic"
+	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Undo keeps the offsets of deleted topics that can be brought back, outside of __consumer_offsets: a new topic of the
+// same name uses the same keys there.
+type Undo interface {
+	// Keeps reports whether an offset of a topic that is gone must be saved, and for which topic. The id may be zero.
+	Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool)
+	// Save stores offsets that have such an id, sorted by group.
+	Save(ctx context.Context, offsets []Committed) error
+	// Returned has, by group, the saved offsets of topics that have come back. It must not be changed.
+	Returned() map[string][]Committed
+	// Forget says that groups have committed those again, with the offsets that Returned had for them.
+	Forget(ctx context.Context, offsets []Committed) error
+}
+
+// errChanged says that an offset has changed since it was read, so the sweep must be repeated.
+var errChanged = errors.New("the offset has changed in the meantime")
+
+// saveOrphans saves those orphaned offsets of a journal that may be needed again, and returns them by key.
+func (c *Coordinator) saveOrphans(ctx context.Context, shard *coordinator.Shard) (map[string]int64, error) {
+	if c.options.Undo == nil {
+		return nil, nil
+	}
+	var offsets []Committed
+	saved := map[string]int64{}
+	err := eachCommitted(shard, func(committed Committed) {
+		key := keyOf(&committed)
+		if !c.orphaned(key, committed.TopicID) {
+			return
+		}
+		var keeps bool
+		if committed.TopicID, keeps = c.options.Undo.Keeps(key.Topic, committed.TopicID); keeps {
+			offsets, saved[string(key.Encode())] = append(offsets, committed), committed.Offset
+		}
+	})
+	if err != nil || len(offsets) == 0 || !serves(shard) { // the view of a lost journal may be outdated
+		return nil, err
+	}
+	return saved, c.options.Undo.Save(ctx, offsets)
+}
+
+func keyOf(committed *Committed) records.Key {
+	return records.Key{
+		Kind: records.OffsetCommit, Group: committed.Group, Topic: committed.Topic, Partition: committed.Partition,
+	}
+}
+
+// unsaved reports whether an orphaned offset must be saved before it is removed.
+func (c *Coordinator) unsaved(key records.Key, value *kmsg.OffsetCommitValue, saved map[string]int64) bool {
+	if c.options.Undo == nil {
+		return false
+	}
+	_, keeps := c.options.Undo.Keeps(key.Topic, value.TopicID)
+	offset, found := saved[string(key.Encode())]
+	return keeps && (!found || offset != value.Offset)
+}
+
+// awaitsOffsets reports whether a group has offsets that are not committed again yet. A consumer that fetched none
+// would apply auto.offset.reset.
+func (c *Coordinator) awaitsOffsets(group string) bool {
+	return c.options.Undo != nil && len(c.options.Undo.Returned()[group]) > 0
+}
+
+// commitReturned commits the saved offsets of topics that have come back, for the groups that this broker coordinates.
+func (c *Coordinator) commitReturned(ctx context.Context) error {
+	if c.options.Undo == nil {
+		return nil
+	}
+	returned := c.options.Undo.Returned()
+	var done []Committed
+	var errs []error
+	for _, id := range slices.Sorted(maps.Keys(returned)) {
+		shard, err := c.runtime.Find(id)
+		if err != nil {
+			continue // whoever loads its journal sweeps it
+		}
+		// The first step waits for tombstones of the sweep: what is appended after them is a client's commit.
+		err = c.step(ctx, shard, id, func(*registry, *slot) error { return nil })
+		if err == nil {
+			err = c.step(ctx, shard, id, func(r *registry, s *slot) error { return r.commitSaved(s, returned[id]) })
+		}
+		if errs = append(errs, err); err == nil {
+			done = append(done, returned[id]...)
+		}
+	}
+	if len(done) > 0 {
+		errs = append(errs, c.options.Undo.Forget(ctx, done))
+	}
+	return errors.Join(errs...)
+}
+
+// step changes a group, and waits until the view has all offsets that were appended for it.
+func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id string, do func(*registry, *slot) error,
+) error {
+	applied := coordinator.NewPromise[error]()
+	func() {
+		shard.Lock()
+		defer shard.Unlock()
+		if err := shard.Serving(); err != nil {
+			applied.Resolve(err)
+			return
+		}
+		r := shard.State.(*registry)
+		s, err := r.find(id)
+		if err != nil {
+			applied.Resolve(err)
+			return
+		}
+		defer r.settle(s)
+		if err := do(r, s); err != nil || s.lastAppended() == 0 {
+			applied.Resolve(err)
+			return
+		}
+		r.await(s, s.lastAppended(), applied.Resolve)
+	}()
+	select {
+	case <-applied.Done():
+		return applied.Value()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// commitSaved appends saved offsets, except where the group has committed to the topic since.
+func (r *registry) commitSaved(s *slot, offsets []Committed) error {
+	var list []coordinator.Record
+	for i := range offsets {
+		key := keyOf(&offsets[i])
+		if _, appended := s.appended[string(key.Encode())]; appended {
+			continue
+		}
+		entry, found, err := r.shard.Get(key.Encode())
+		if err != nil {
+			return err
+		}
+		if !found {
+			list = append(list, offsetRecord(&offsets[i], r.coordinator.options.Now()))
+			continue
+		}
+		value, err := parseOffset(key, entry)
+		if err != nil {
+			return err
+		}
+		if differ(value.TopicID, offsets[i].TopicID) { // of another deleted topic, and not swept yet
+			return errChanged
+		}
+	}
+	if s.group == nil && len(list) > 0 {
+		r.put(s, classic.New(s.id, r.coordinator.options.Config.Classic, time.Now()))
+	}
+	for len(list) > 0 {
+		n := 0
+		for size := 0; n < len(list) && size < maxTombstoneBytes; n++ {
+			size += len(list[n].Key) + len(list[n].Value)
+		}
+		if err := r.writeOffsets(s, nil, list[:n], func(error) {}); err != nil {
+			return err
+		}
+		list = list[n:]
+	}
+	return nil
+}

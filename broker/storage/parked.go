@@ -1,0 +1,252 @@
+package storage
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The log of a deleted topic is parked while it may have records that the bucket lacks: it is closed, and its directory
+// gets a name that no partition can have. Its state stays in the state database.
+
+// The suffixes of parked directories. A log is unsure if it may have lost acknowledged records in a crash.
+const (
+	parkedFolderSuffix = "-parked"
+	unsureFolderSuffix = "-parked-unsure"
+)
+
+// Deletion is what the metadata says about the deletions of a partition's topic.
+type Deletion struct {
+	// Deleted reports that the topic is deleted and can come back, and Park that this broker may have to upload the rest
+	// of the partition.
+	Deleted, Park bool
+	// Index is that of the deletion in the metadata log. A broker with a lower broker epoch has not restarted since it
+	// was counted as in sync.
+	Index uint64
+	// FirstEpoch and FormerNames are set if a deletion was undone. Logs from before are outdated.
+	FirstEpoch  kafka.LeaderEpoch
+	FormerNames []string
+}
+
+// ParkedLog is the log of a deleted topic.
+type ParkedLog struct {
+	ID     kafka.TopicIDPartition
+	Unsure bool
+}
+
+type parked struct {
+	tp     kafka.TopicPartition
+	dir    *directory
+	folder string // its name
+	open   *Log   // nil unless OpenParked has returned it
+}
+
+// Predates reports whether all records of a log are from before a leader epoch. An empty log does not predate any.
+func (l *Log) Predates(epoch kafka.LeaderEpoch) bool {
+	if epoch <= 0 || l.Size() == 0 {
+		return false
+	}
+	last := l.EpochAt(l.EndOffset() - 1)
+	return last != kafka.NoLeaderEpoch && last < epoch
+}
+
+func (m *Manager) deletionOf(id kafka.TopicIDPartition) Deletion {
+	if m.deletion == nil {
+		return Deletion{}
+	}
+	return m.deletion(id)
+}
+
+// parkLog closes and parks a log that is out of service. It returns false if the log is to be deleted instead.
+func (m *Manager) parkLog(l *Log) (bool, error) {
+	deletion := m.deletionOf(l.partition())
+	if !deletion.Park || l.Err() != nil {
+		return false, nil
+	}
+	l.Follow(math.MaxInt32) // rejects all further appends
+	sure := l.close() == nil && deletion.follows(m.brokerEpoch.Load())
+	m.Repaired(l.topicPartition, l.id)
+	return true, m.park(l.dir(), l.folder(), l.topicPartition, l.id, sure)
+}
+
+func (d Deletion) follows(brokerEpoch int64) bool {
+	return brokerEpoch >= 0 && uint64(brokerEpoch) < d.Index
+}
+
+func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id kafka.TopicID, sure bool) error {
+	name := asideName(tp, id, unsureFolderSuffix)
+	if sure {
+		name = asideName(tp, id, parkedFolderSuffix)
+	}
+	keys := keysOf(id, tp.Partition)
+	err := errors.Join(m.env.store.Delete(keys.kind(moveKind)), m.env.store.Delete(keys.kind(wishKind)))
+	if err == nil {
+		err = m.env.fs.Rename(from.path(), path.Join(dir.path, name))
+	}
+	if err == nil {
+		from.name.Store(&name)
+		m.noteParked(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}, &parked{tp: tp, dir: dir, folder: name})
+		err = m.env.fs.SyncDir(dir.path)
+	}
+	if err != nil {
+		return storageError(fmt.Sprintf("keep the log %s of a deleted topic", from.path()), err)
+	}
+	return nil
+}
+
+func (m *Manager) noteParked(id kafka.TopicIDPartition, p *parked) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.parked[id] = p
+}
+
+// Parked lists the parked logs, by topic id and partition.
+func (m *Manager) Parked() []ParkedLog {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var list []ParkedLog
+	for _, id := range slices.SortedFunc(maps.Keys(m.parked), func(a, b kafka.TopicIDPartition) int {
+		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
+	}) {
+		list = append(list, ParkedLog{ID: id, Unsure: strings.HasSuffix(m.parked[id].folder, unsureFolderSuffix)})
+	}
+	return list
+}
+
+// OpenParked opens a parked log for one user at a time, who calls release afterwards. Deleting it closes it earlier.
+func (m *Manager) OpenParked(id kafka.TopicIDPartition) (l *Log, release func(), err error) {
+	m.parking <- struct{}{}
+	defer func() { <-m.parking }()
+	p := m.findParked(id)
+	if p == nil || p.open != nil {
+		return nil, nil, fmt.Errorf("the log of the deleted partition %s is gone or in use: %w", id, kafka.UnknownTopicID)
+	}
+	if err := p.dir.err(); err != nil {
+		return nil, nil, err
+	}
+	saved := &savedLog{segments: map[int64]segmentState{}}
+	l = m.newLog(p.dir, p.tp, id.ID, Config{})
+	l.folder().name.Store(&p.folder)
+	err = m.env.store.Scan(l.keys.prefix, func(key, value []byte) error {
+		saved.add(key, value)
+		return nil
+	})
+	if err == nil {
+		err = l.open(false, inPlace, saved)
+	}
+	if err != nil {
+		return nil, nil, storageError(fmt.Sprintf("open log %s", l.folder().path()), err)
+	}
+	p.open = l
+	if l.Predates(m.deletionOf(id).FirstEpoch) { // the broker has missed an undo and another deletion
+		return nil, nil, cmp.Or(m.discardParked(id, p), fmt.Errorf("log %s was outdated: %w", id, kafka.UnknownTopicID))
+	}
+	return l, func() {
+		m.parking <- struct{}{}
+		defer func() { <-m.parking }()
+		p.close()
+	}, nil
+}
+
+func (m *Manager) findParked(id kafka.TopicIDPartition) *parked {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.parked[id]
+}
+
+// close needs the parking token.
+func (p *parked) close() {
+	if l := p.open; l != nil {
+		defer l.holdSegments()()
+		l.flushing <- struct{}{}
+		defer func() { <-l.flushing }()
+		l.leave()
+		p.open = nil
+	}
+}
+
+// DeleteParked deletes a parked log and its state, unless the metadata still needs it.
+func (m *Manager) DeleteParked(id kafka.TopicIDPartition) error { return m.deleteParked(id, false) }
+
+func (m *Manager) deleteParked(id kafka.TopicIDPartition, always bool) error {
+	if m.findParked(id) == nil {
+		return nil
+	}
+	m.parking <- struct{}{}
+	defer func() { <-m.parking }()
+	p := m.findParked(id)
+	if p == nil || !always && m.deletionOf(id).Park {
+		return nil
+	}
+	return m.discardParked(id, p)
+}
+
+// discardParked needs the parking token.
+func (m *Manager) discardParked(id kafka.TopicIDPartition, p *parked) error {
+	p.close()
+	if err := m.forgetDurably(keysOf(id.ID, id.Partition)); err != nil {
+		return fmt.Errorf("delete the log of the deleted partition %s: %w", p.tp, err)
+	}
+	if from := newFolder(p.dir.path, p.folder); p.dir.err() == nil && !m.isGone(from.path()) {
+		if err := m.moveToDeleted(p.dir.path, from, p.tp, 0); err != nil {
+			return p.dir.judge(err)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.parked, id)
+	return nil
+}
+
+// takeUpParked remembers a parked directory that Load has found, or deletes it if nobody needs it any more.
+func (m *loader) takeUpParked(dir *directory, name string) error {
+	tp, named := parseFolderName(name[:max(strings.LastIndexByte(name, '.'), 0)])
+	topic, err := readPartitionMetadata(m.env.fs, path.Join(dir.path, name))
+	if !named || err != nil {
+		m.env.logger.Warn("ignoring an unreadable log of a deleted topic", "directory", path.Join(dir.path, name), "err", err)
+		return nil
+	}
+	id := kafka.TopicIDPartition{ID: topic, Partition: tp.Partition}
+	if !m.deletionOf(id).Park || !m.isHome(dir, id) {
+		return m.deleteOutdated(dir, name, tp, id)
+	}
+	m.noteParked(id, &parked{tp: tp, dir: dir, folder: name})
+	return nil
+}
+
+// settleDeleted parks or deletes the directory of a topic that was deleted while the broker was down. It returns false
+// if it has done neither.
+func (m *loader) settleDeleted(dir *directory, tp kafka.TopicPartition, id kafka.TopicIDPartition) (bool, error) {
+	switch deletion := m.deletionOf(id); {
+	case deletion.Park && m.isHome(dir, id):
+		return true, m.park(dir, newFolder(dir.path, tp.String()), tp, id.ID, dir.wasClean && deletion.follows(dir.leftIn))
+	case deletion.Deleted, slices.Contains(deletion.FormerNames, tp.Topic):
+		return true, m.deleteOutdated(dir, tp.String(), tp, id)
+	}
+	return false, nil
+}
+
+// isHome reports whether the state of a log belongs to the copy in a directory.
+func (m *loader) isHome(dir *directory, id kafka.TopicIDPartition) bool {
+	saved := m.saved[[logKeySize]byte(keysOf(id.ID, id.Partition).prefix)]
+	return saved == nil || saved.home.IsZero() || saved.home == dir.id
+}
+
+// deleteOutdated deletes the directory of a log from before a deletion. The state stays if it belongs to a newer log,
+// which was created in another log directory while this one was offline.
+func (m *loader) deleteOutdated(dir *directory, name string, tp kafka.TopicPartition, id kafka.TopicIDPartition) error {
+	if m.isHome(dir, id) {
+		if err := m.forgetDurably(keysOf(id.ID, id.Partition)); err != nil {
+			return fmt.Errorf("delete the outdated log of %s: %w", tp, err)
+		}
+	}
+	return m.moveToDeleted(dir.path, newFolder(dir.path, name), tp, 0)
+}

@@ -1,0 +1,24 @@
+package brokerinfo
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Forever is the time for which a topic can be brought back whose objects are kept.
+const Forever = -1
+
+// AddUndo says in a DeleteTopics response for how many milliseconds, at least, the topic can be brought back.
+func AddUndo(topic *kmsg.DeleteTopicsResponseTopic, ms int64) {
+	topic.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(nil, uint64(ms)))
+}
+
+// UndoIn returns what AddUndo was given. Without it, the topic cannot be brought back.
+func UndoIn(topic *kmsg.DeleteTopicsResponseTopic) (ms int64, found bool) {
+	value := field(&topic.UnknownTags)
+	if len(value) < 8 {
+		return 0, false
+	}
+	return int64(binary.BigEndian.Uint64(value)), true
+}

@@ -1,0 +1,187 @@
+package command
+
+import (
+	"encoding/binary"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// CommitLastUpload adds segments to a partition of a deleted topic, all of them or none. It is rejected with
+// ErrTierMoved unless they continue at the remote end offset, and once a last upload of the partition is done. It has
+// no result beyond the error.
+type CommitLastUpload struct {
+	Partition kafka.TopicIDPartition
+	// Start is the log start offset of the broker. A partition without remote segments starts there.
+	Start     int64
+	Entries   []SegmentEntry
+	EndEpoch  kafka.LeaderEpoch // of the last record of the entries
+	ElapsedMs int64
+	// Done, Unsure and Aborted are as in image.LastUpload.
+	Done, Unsure bool
+	Aborted      int32
+}
+
+// Type is TypeCommitLastUpload.
+func (CommitLastUpload) Type() Type { return TypeCommitLastUpload }
+
+func (c CommitLastUpload) appendBody(dst []byte) []byte {
+	dst = binary.AppendVarint(AppendPartition(dst, c.Partition), c.Start)
+	dst = AppendList(dst, c.Entries, func(dst []byte, entry SegmentEntry) []byte { return entry.AppendTo(dst) })
+	dst = binary.AppendVarint(dst, int64(c.EndEpoch))
+	dst = binary.AppendVarint(dst, c.ElapsedMs)
+	return binary.AppendVarint(AppendBool(AppendBool(dst, c.Done), c.Unsure), int64(c.Aborted))
+}
+
+func readCommitLastUpload(c *Cursor) Command {
+	return CommitLastUpload{
+		Partition: c.Partition(), Start: c.Int64(),
+		Entries: readList(c, SegmentEntrySize, func(c *Cursor) SegmentEntry {
+			entry, isEntry := c.Item().(SegmentEntry)
+			if !isEntry {
+				c.Fail("expected a segment entry")
+			}
+			return entry
+		}),
+		EndEpoch: c.LeaderEpoch(), ElapsedMs: c.Int64(), Done: c.Bool(), Unsure: c.Bool(), Aborted: c.Int32(),
+	}
+}
+
+// UndoDeletion brings a deleted topic back, with new replicas that start at the remote end offsets. It is rejected from
+// the due time on. It has no result beyond the error.
+type UndoDeletion struct {
+	ID         kafka.TopicID
+	Name       string // which must be free
+	Partitions []NewPartition
+	ElapsedMs  int64
+	// AcceptLoss allows it while a last upload is not done.
+	AcceptLoss bool
+}
+
+// Type is TypeUndoDeletion.
+func (UndoDeletion) Type() Type { return TypeUndoDeletion }
+
+func (c UndoDeletion) appendBody(dst []byte) []byte {
+	dst = appendNewPartitions(AppendString(append(dst, c.ID[:]...), c.Name), c.Partitions)
+	return AppendBool(binary.AppendVarint(dst, c.ElapsedMs), c.AcceptLoss)
+}
+
+// DropDeleted ends the time in which a deleted topic can be brought back, and makes its objects garbage. It has no
+// result beyond the error.
+type DropDeleted struct {
+	ID        kafka.TopicID
+	ElapsedMs int64
+	// IfDue has it rejected before the due time.
+	IfDue bool
+}
+
+// Type is TypeDropDeleted.
+func (DropDeleted) Type() Type { return TypeDropDeleted }
+
+func (c DropDeleted) appendBody(dst []byte) []byte {
+	return AppendBool(binary.AppendVarint(append(dst, c.ID[:]...), c.ElapsedMs), c.IfDue)
+}
+
+// SaveOffsets keeps what groups have committed to a deleted topic, until their coordinators have committed it again
+// after an undo. Offsets replace those of the same partition. A group without offsets is forgotten. For a topic that
+// neither exists nor can come back, it does nothing. It has no result beyond the error.
+type SaveOffsets struct {
+	TopicID kafka.TopicID
+	Groups  []SavedGroup
+}
+
+// SavedGroup is a group with its offsets in one topic.
+type SavedGroup struct {
+	Name    string
+	Offsets []SavedOffset // by partition
+}
+
+// SavedOffset is a committed offset.
+type SavedOffset struct {
+	Partition   int32
+	Offset      int64
+	LeaderEpoch kafka.LeaderEpoch
+	Metadata    string
+	ExpiresAt   int64 // Unix milliseconds; 0 unless the client has set it
+}
+
+// Type is TypeSaveOffsets.
+func (SaveOffsets) Type() Type { return TypeSaveOffsets }
+
+func (c SaveOffsets) appendBody(dst []byte) []byte {
+	return AppendSavedGroups(append(dst, c.TopicID[:]...), c.Groups)
+}
+
+// AppendSavedGroups appends a list of groups.
+func AppendSavedGroups(dst []byte, groups []SavedGroup) []byte {
+	return AppendList(dst, groups, func(dst []byte, group SavedGroup) []byte {
+		return AppendSavedOffsets(AppendString(dst, group.Name), group.Offsets)
+	})
+}
+
+// SavedGroups reads what AppendSavedGroups has written.
+func (c *Cursor) SavedGroups() []SavedGroup {
+	const minBytes = 2 // an empty name and an empty list
+	return readList(c, minBytes, func(c *Cursor) SavedGroup {
+		return SavedGroup{Name: c.String(), Offsets: c.SavedOffsets()}
+	})
+}
+
+// AppendSavedOffsets appends a list of offsets.
+func AppendSavedOffsets(dst []byte, offsets []SavedOffset) []byte {
+	return AppendList(dst, offsets, func(dst []byte, o SavedOffset) []byte {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(o.Partition)), o.Offset)
+		dst = AppendString(binary.AppendVarint(dst, int64(o.LeaderEpoch)), o.Metadata)
+		return binary.AppendVarint(dst, o.ExpiresAt)
+	})
+}
+
+// SavedOffsets reads what AppendSavedOffsets has written.
+func (c *Cursor) SavedOffsets() []SavedOffset {
+	const minBytes = 5 // four numbers and an empty string
+	return readList(c, minBytes, func(c *Cursor) SavedOffset {
+		return SavedOffset{
+			Partition: c.Int32(), Offset: c.Int64(), LeaderEpoch: c.LeaderEpoch(), Metadata: c.String(), ExpiresAt: c.Int64(),
+		}
+	})
+}
+
+// maxSavedBytes bounds one SaveOffsets, whose metadata strings are the clients' choice.
+const maxSavedBytes = 256 << 10
+
+// SplitSaveOffsets returns commands of a bounded size that together do what one with all groups would.
+func SplitSaveOffsets(topic kafka.TopicID, groups []SavedGroup) []SaveOffsets {
+	const fixedBytes = 32
+	var commands []SaveOffsets
+	size := maxSavedBytes
+	for _, group := range groups {
+		for rest, first := group.Offsets, true; first || len(rest) > 0; first = false {
+			if size >= maxSavedBytes {
+				commands, size = append(commands, SaveOffsets{TopicID: topic}), 0
+			}
+			n := 0
+			for ; n < len(rest) && size < maxSavedBytes; n++ {
+				size += fixedBytes + len(rest[n].Metadata)
+			}
+			size += fixedBytes + len(group.Name)
+			last := &commands[len(commands)-1]
+			last.Groups, rest = append(last.Groups, SavedGroup{Name: group.Name, Offsets: rest[:n]}), rest[n:]
+		}
+	}
+	return commands
+}
+
+// readDeletedBody reads a command about a deleted topic.
+func readDeletedBody(kind Type, c *Cursor) Command {
+	switch kind {
+	case TypeCommitLastUpload:
+		return readCommitLastUpload(c)
+	case TypeUndoDeletion:
+		return UndoDeletion{
+			ID: c.UUID(), Name: c.String(), Partitions: readNewPartitions(c), ElapsedMs: c.Int64(), AcceptLoss: c.Bool(),
+		}
+	case TypeDropDeleted:
+		return DropDeleted{ID: c.UUID(), ElapsedMs: c.Int64(), IfDue: c.Bool()}
+	default:
+		return SaveOffsets{TopicID: c.UUID(), Groups: c.SavedGroups()}
+	}
+}

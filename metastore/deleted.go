@@ -1,0 +1,262 @@
+package metastore
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
+)
+
+// A deleted topic that can be brought back keeps all its records in the state database: topic, partitions, tier states,
+// manifests, reservations and garbage. Only its marker takes it out of the image's topics.
+
+// applyDeleted runs a command about such a topic.
+func (t *transition) applyDeleted(cmd command.Command) error {
+	switch cmd := cmd.(type) {
+	case command.CommitLastUpload:
+		return t.commitLastUpload(cmd)
+	case command.UndoDeletion:
+		return t.undoDeletion(cmd)
+	case command.DropDeleted:
+		return t.dropDeleted(cmd)
+	default:
+		t.saveOffsets(cmd.(command.SaveOffsets))
+		return nil
+	}
+}
+
+// keepDeleted turns a topic into a deleted one that can be brought back.
+func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, elapsedMs int64) {
+	deleted := &image.DeletedTopic{
+		Uploads: make([]image.LastUpload, len(topic.Partitions)), Index: t.index, DeletedAt: cmd.DeletedAt,
+		ElapsedMs: elapsedMs, WaitMs: cmd.MinWaitMs, MinWaitMs: cmd.MinWaitMs, MaxWaitMs: cmd.MaxWaitMs, Kept: cmd.Keep,
+	}
+	kept := *topic
+	kept.ReplicationFactor, kept.Partitions = int16(topic.WantedReplicas()), nil
+	for i, before := range topic.Partitions {
+		tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+		p := &image.Partition{
+			Leader: kafka.NoBroker, Epoch: before.Epoch, PartitionEpoch: before.PartitionEpoch, Tier: before.Tier,
+		}
+		p.ISR, deleted.Uploads[i].Unsure = lastUploaders(before)
+		if p.Tier == nil {
+			p.Tier = &image.TierState{LeaderEpoch: p.Epoch, Version: 1}
+		}
+		kept.Partitions = append(kept.Partitions, p)
+		t.storeDeletedPartition(tp, p, deleted.Uploads[i])
+		for _, item := range t.items(tp) {
+			deleted.WaitMs = max(deleted.WaitMs, waitFor(deleted, item.Summary().MinTimestamp))
+		}
+	}
+	deleted.Topic = &kept
+	t.batch.Set(state.SpaceMetadata, topicKey(keyTopic, topic.ID), encodeTopic(&kept))
+	t.storeDeleted(deleted, elapsedMs)
+}
+
+// lastUploaders returns the brokers that have every acknowledged record of a partition, the leader first. If that is
+// not certain of each of them, it says so.
+func lastUploaders(p *image.Partition) (brokers []kafka.BrokerID, unsure bool) {
+	candidates := slices.Concat([]kafka.BrokerID{p.Leader}, p.ISR, p.Eligible)
+	if unsure = p.Leader == kafka.NoBroker && (len(candidates) == 1 || len(p.Restarted) > 0); unsure {
+		candidates = slices.Concat(candidates, p.Witnesses)
+	}
+	for _, broker := range candidates {
+		if broker != kafka.NoBroker && !slices.Contains(brokers, broker) {
+			brokers = append(brokers, broker)
+		}
+	}
+	return brokers, unsure
+}
+
+// waitFor returns the wait for a record with a timestamp: a tenth of its age at the deletion, or the longest wait if
+// the age is unknown. It is settings.Undo.WaitMs, but must never change.
+func waitFor(deleted *image.DeletedTopic, timestamp int64) int64 {
+	if timestamp < 0 {
+		return deleted.MaxWaitMs
+	}
+	return min((deleted.DeletedAt-timestamp)/10, deleted.MaxWaitMs)
+}
+
+func (t *transition) storeDeletedPartition(tp kafka.TopicIDPartition, p *image.Partition, upload image.LastUpload) {
+	t.batch.Set(state.SpaceMetadata, partitionKey(keyPartition, tp), encodePartition(p))
+	t.batch.Set(state.SpaceTier, partitionKey(keyTier, tp), encodeTier(p.Tier))
+	t.batch.Set(state.SpaceTier, partitionKey(keyLastUpload, tp), encodeLastUpload(upload))
+}
+
+// storeDeleted writes the marker. Its elapsed time is that of the last write to the bucket that is known.
+func (t *transition) storeDeleted(deleted *image.DeletedTopic, elapsedMs int64) {
+	topic := deleted.Topic
+	t.batch.Set(state.SpaceTier, topicKey(keyUndo, topic.ID), encodeUndo(deleted))
+	t.batch.Set(state.SpaceTier, topicKey(keyDeletedTopic, topic.ID), encodeDeletedTopic(command.DeletedTopic{
+		ID: topic.ID, Name: topic.Name, Partitions: int32(len(topic.Partitions)), ElapsedMs: elapsedMs,
+		Index: deleted.Index, Origins: topic.Origins, Kept: true,
+	}))
+	t.image = t.image.WithDeleted(deleted)
+	t.delta.DeletedChanged = append(t.delta.DeletedChanged, topic.ID)
+}
+
+// forgetDeleted removes what only a deleted topic that can be brought back has, except for its marker.
+func (t *transition) forgetDeleted(id kafka.TopicID) {
+	t.batch.Delete(state.SpaceTier, topicKey(keyUndo, id))
+	t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(keyLastUpload, id)))
+	t.image = t.image.WithoutDeleted(id)
+	t.delta.DeletedChanged = append(t.delta.DeletedChanged, id)
+}
+
+func (t *transition) findDeleted(id kafka.TopicID) (*image.DeletedTopic, error) {
+	deleted, found := t.image.Deleted(id)
+	if !found {
+		return nil, fmt.Errorf("no deleted topic with id %s can be brought back: %w", id, kafka.UnknownTopicID)
+	}
+	return deleted, nil
+}
+
+// reservable is opened, also for the leader epochs of last uploads.
+func (t *transition) reservable(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (image.TierState, error) {
+	if p, found := t.image.DeletedPartition(tp); found && epoch > p.Epoch {
+		if deleted, _ := t.image.Deleted(tp.ID); !deleted.Uploads[tp.Partition].Done {
+			return *p.Tier, nil
+		}
+	}
+	return t.opened(tp, epoch)
+}
+
+func (t *transition) commitLastUpload(cmd command.CommitLastUpload) error {
+	before, found := t.image.DeletedPartition(cmd.Partition)
+	if !found {
+		return fmt.Errorf("deleted partition %s: %w", cmd.Partition, kafka.UnknownTopicID)
+	}
+	old, _ := t.image.Deleted(cmd.Partition.ID)
+	upload := old.Uploads[cmd.Partition.Partition]
+	if upload.Done {
+		return fmt.Errorf("the last upload of %s is done: %w", cmd.Partition, command.ErrTierMoved)
+	}
+	tier, err := t.withLastUpload(*before.Tier, cmd, old.Topic.Origin())
+	if err != nil {
+		return err
+	}
+	elapsedMs, deleted, p := t.observe(cmd.ElapsedMs), *old, *before
+	p.Tier = &tier
+	if cmd.Done {
+		upload = image.LastUpload{Done: true, Unsure: upload.Unsure || cmd.Unsure, Aborted: cmd.Aborted}
+	}
+	deleted.Uploads = slices.Clone(old.Uploads)
+	deleted.Uploads[cmd.Partition.Partition] = upload
+	deleted.Topic = old.Topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
+		partitions[cmd.Partition.Partition] = &p
+		return partitions
+	})
+	deleted.WaitMs = max(deleted.WaitMs, min(elapsedMs-deleted.ElapsedMs+deleted.MinWaitMs, deleted.MaxWaitMs))
+	for _, entry := range cmd.Entries {
+		t.batch.Set(state.SpaceTier, headKey(cmd.Partition, entry.BaseOffset), entry.AppendTo(nil))
+		deleted.WaitMs = max(deleted.WaitMs, waitFor(&deleted, entry.Summary().MinTimestamp))
+	}
+	t.storeDeletedPartition(cmd.Partition, &p, upload)
+	t.storeDeleted(&deleted, elapsedMs)
+	return nil
+}
+
+// withLastUpload checks the segments of a command, consumes their reservations and returns the tier state with them.
+func (t *transition) withLastUpload(tier image.TierState, cmd command.CommitLastUpload, origin int) (
+	image.TierState, error,
+) {
+	if tier.Segments == 0 && cmd.Start > tier.End {
+		tier.Start, tier.End, tier.EndEpoch, tier.EndsInEpochZero = cmd.Start, cmd.Start, 0, false
+	}
+	var uploads []kafka.UUID
+	for _, entry := range cmd.Entries {
+		if err := entry.Validate(); err != nil {
+			return tier, err
+		}
+		if entry.Origin() != origin || slices.Contains(uploads, entry.UploadID) {
+			return tier, fmt.Errorf("upload %s has the wrong origin or is listed twice: %w", entry.UploadID,
+				kafka.InvalidRequest)
+		}
+		if entry.BaseOffset != tier.End {
+			return tier, fmt.Errorf("segment [%d, %d) does not follow the remote end offset %d: %w",
+				entry.BaseOffset, entry.EndOffset, tier.End, command.ErrTierMoved)
+		}
+		uploads = append(uploads, entry.UploadID)
+		tier.End, tier.EndEpoch, tier.EndsInEpochZero = entry.EndOffset, max(cmd.EndEpoch, 0), cmd.EndEpoch == 0
+		tier.Bytes += entry.ObjectBytes
+		tier.Segments++
+	}
+	tier.Version++
+	return tier, t.consume(cmd.Partition, uploads...)
+}
+
+func (t *transition) checkUndo(deleted *image.DeletedTopic, cmd command.UndoDeletion) error {
+	name := deleted.Topic.Name
+	switch {
+	case max(cmd.ElapsedMs, t.image.ElapsedMs) >= deleted.DueMs():
+		return fmt.Errorf("the time to bring back topic %q is over: %w", name, kafka.UnknownTopicID)
+	case deleted.Pending() && !cmd.AcceptLoss:
+		return fmt.Errorf("the last records of topic %q are not in the bucket yet: %w", name, kafka.PolicyViolation)
+	case len(cmd.Partitions) != len(deleted.Topic.Partitions):
+		return fmt.Errorf("topic %q has %d partitions, not %d: %w", name, len(deleted.Topic.Partitions),
+			len(cmd.Partitions), kafka.InvalidPartitions)
+	}
+	if err := t.image.CheckNewTopicName(cmd.Name); err != nil {
+		return err
+	}
+	return t.checkReplicas(cmd.Partitions)
+}
+
+func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
+	deleted, err := t.findDeleted(cmd.ID)
+	if err == nil {
+		err = t.checkUndo(deleted, cmd)
+	}
+	if err != nil {
+		return err
+	}
+	t.observe(cmd.ElapsedMs)
+	topic := *deleted.Topic
+	topic.Name, topic.FirstEpoch, topic.Partitions = cmd.Name, deleted.NextEpoch(), nil
+	if former := deleted.Topic.Name; former != cmd.Name && !slices.Contains(topic.FormerNames, former) {
+		topic.FormerNames = append(slices.Clone(topic.FormerNames), former)
+	}
+	if int(topic.ReplicationFactor) <= len(cmd.Partitions[0].Replicas) {
+		topic.ReplicationFactor = 0
+	}
+	for i, before := range deleted.Topic.Partitions {
+		p := newPartition(&cmd.Partitions[i])
+		p.Epoch, p.PartitionEpoch, p.Tier = topic.FirstEpoch, before.PartitionEpoch+1, before.Tier
+		topic.Partitions = append(topic.Partitions, p)
+		t.setPartition(&topic, i)
+	}
+	t.forgetDeleted(topic.ID)
+	t.batch.Delete(state.SpaceTier, topicKey(keyDeletedTopic, topic.ID))
+	t.setTopic(&topic)
+	t.delta.TopicsCreated = append(t.delta.TopicsCreated, &topic)
+	t.clampOffsets(&topic)
+	return nil
+}
+
+func (t *transition) dropDeleted(cmd command.DropDeleted) error {
+	deleted, err := t.findDeleted(cmd.ID)
+	if err != nil {
+		return err
+	}
+	if cmd.IfDue && max(cmd.ElapsedMs, t.image.ElapsedMs) < deleted.DueMs() {
+		return fmt.Errorf("topic %q can still be brought back: %w", deleted.Topic.Name, kafka.PolicyViolation)
+	}
+	elapsedMs := t.observe(cmd.ElapsedMs)
+	if !deleted.Pending() { // the grace period counts from the last upload
+		marker, err := parseDeletedTopic(cmd.ID, t.get(topicKey(keyDeletedTopic, cmd.ID)))
+		t.note(err)
+		elapsedMs = marker.ElapsedMs
+	}
+	t.purgeDeleted(deleted, elapsedMs)
+	return nil
+}
+
+// purgeDeleted leaves of a deleted topic only the marker that makes its objects garbage.
+func (t *transition) purgeDeleted(deleted *image.DeletedTopic, elapsedMs int64) {
+	t.forgetDeleted(deleted.Topic.ID)
+	t.removeTopicKeys(deleted.Topic.ID)
+	t.dropTier(deleted.Topic, elapsedMs, false)
+}

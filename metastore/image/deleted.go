@@ -1,0 +1,131 @@
+package image
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// DeletedTopic is a deleted topic that can still be brought back. Clients do not see it, and its name is free.
+type DeletedTopic struct {
+	// Topic is the topic as it was. Its partitions have no leader, and all have a tier state. Their ISR lists the brokers
+	// that had every acknowledged record, the leader first: one of them uploads what the bucket lacks.
+	Topic   *Topic
+	Uploads []LastUpload // by partition
+	Index   uint64       // of the command that deleted it
+	// DeletedAt is the time of the deletion in Unix milliseconds, and ElapsedMs the same as elapsed time.
+	DeletedAt, ElapsedMs int64
+	// WaitMs is how long after the deletion it can be brought back, as far as its records are known. Last uploads can
+	// raise it, up to MaxWaitMs. They get at least MinWaitMs.
+	WaitMs, MinWaitMs, MaxWaitMs int64
+	Kept                         bool // it has no due time (firn.remote.delete=false)
+}
+
+// LastUpload is the state of the upload of the records that only brokers had when a topic was deleted.
+type LastUpload struct {
+	Done bool
+	// Unsure reports that records from the remote end offset on may be missing although it is done.
+	Unsure bool
+	// Aborted is the number of transactions that were open at the deletion.
+	Aborted int32
+}
+
+// Pending reports whether the last upload of any partition is not done.
+func (d *DeletedTopic) Pending() bool {
+	return slices.ContainsFunc(d.Uploads, func(upload LastUpload) bool { return !upload.Done })
+}
+
+// DueMs returns the elapsed time from which the topic cannot be brought back. While a last upload is pending, the age
+// of the oldest record is not known, so the longest wait applies.
+func (d *DeletedTopic) DueMs() int64 {
+	switch {
+	case d.Kept:
+		return math.MaxInt64
+	case d.Pending():
+		return d.ElapsedMs + d.MaxWaitMs
+	}
+	return d.ElapsedMs + d.WaitMs
+}
+
+// Awaits reports whether a broker may still upload the rest of a partition, and in which leader epoch. Each broker has
+// its own, because each may append transaction markers.
+func (d *DeletedTopic) Awaits(partition int32, broker kafka.BrokerID) (kafka.LeaderEpoch, bool) {
+	if partition < 0 || int(partition) >= len(d.Uploads) || d.Uploads[partition].Done {
+		return 0, false
+	}
+	p := d.Topic.Partitions[partition]
+	rank := slices.Index(p.ISR, broker)
+	return p.Epoch + 1 + kafka.LeaderEpoch(rank), rank >= 0
+}
+
+// NextEpoch returns a leader epoch above all that the topic and its last uploads can have used.
+func (d *DeletedTopic) NextEpoch() kafka.LeaderEpoch {
+	next := kafka.LeaderEpoch(0)
+	for _, p := range d.Topic.Partitions {
+		next = max(next, p.Epoch+1+kafka.LeaderEpoch(len(p.ISR)))
+	}
+	return next
+}
+
+// Deleted finds a deleted topic that can be brought back.
+func (i *Image) Deleted(id kafka.TopicID) (*DeletedTopic, bool) {
+	value, _ := i.deleted.Get(id[:])
+	topic, found := value.(*DeletedTopic)
+	return topic, found
+}
+
+// DeletedPartition finds a partition of such a topic.
+func (i *Image) DeletedPartition(tp kafka.TopicIDPartition) (*Partition, bool) {
+	deleted, found := i.Deleted(tp.ID)
+	if !found || tp.Partition < 0 || int(tp.Partition) >= len(deleted.Topic.Partitions) {
+		return nil, false
+	}
+	return deleted.Topic.Partitions[tp.Partition], true
+}
+
+// DeletedTopics yields the deleted topics that can be brought back, by id.
+func (i *Image) DeletedTopics() iter.Seq[*DeletedTopic] {
+	return func(yield func(*DeletedTopic) bool) {
+		i.deleted.Root().Walk(func(_ []byte, value any) bool { return !yield(value.(*DeletedTopic)) })
+	}
+}
+
+// WithDeleted adds a deleted topic, or replaces the one of the same id. It must not be changed afterwards.
+func (i *Image) WithDeleted(topic *DeletedTopic) *Image {
+	next, id := *i, topic.Topic.ID
+	next.deleted, _, _ = i.deleted.Insert(id[:], topic)
+	return &next
+}
+
+// WithoutDeleted removes a deleted topic.
+func (i *Image) WithoutDeleted(id kafka.TopicID) *Image {
+	next := *i
+	next.deleted, _, _ = i.deleted.Delete(id[:])
+	return &next
+}
+
+// PastRemoteEnd reports whether a group's committed offset is above the remote end offset of a partition, and returns
+// that. The position of an import is not an offset of the topic.
+func (t *Topic) PastRemoteEnd(group string, partition int32, offset int64) (end int64, past bool) {
+	if partition < 0 || int(partition) >= len(t.Partitions) || t.Partitions[partition].Tier == nil {
+		return 0, false
+	}
+	end = t.Partitions[partition].Tier.End
+	return end, offset > end && !kafka.IsImportPosition(group)
+}
+
+// HasRemoteSegments reports whether any partition has segments in the bucket.
+func (t *Topic) HasRemoteSegments() bool {
+	return slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Tier != nil && p.Tier.Segments > 0 })
+}
+
+// LeftMs returns for how long, at least, a topic that is not kept can still be brought back.
+func (d *DeletedTopic) LeftMs(elapsedMs int64) int64 {
+	left := d.ElapsedMs + d.WaitMs - elapsedMs
+	if d.Pending() {
+		left = max(left, min(d.MinWaitMs, d.DueMs()-elapsedMs))
+	}
+	return max(left, 0)
+}

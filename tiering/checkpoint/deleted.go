@@ -1,0 +1,123 @@
+package checkpoint
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A deleted topic that can be brought back is in the shards of topics like any other. A shard of kind 6 marks it.
+
+// deletedShards is the number of shards of that kind.
+const deletedShards = 16
+
+// DeletedTopic is a deleted topic that can be brought back.
+type DeletedTopic struct {
+	Topic     Topic
+	DeletedAt int64 // Unix milliseconds
+	WaitMs    int64 // from the deletion to the due time; 0 if it is kept
+	Kept      bool
+	Uploads   []image.LastUpload // by partition
+	Groups    []command.SavedGroup
+}
+
+// Alone returns a checkpoint that has only this topic, for a reader of its manifests.
+func (d *DeletedTopic) Alone(root Root) *Checkpoint {
+	c := &Checkpoint{Root: root, Topics: []Topic{d.Topic}}
+	c.index()
+	return c
+}
+
+func shardOfDeletion(id kafka.TopicID) shardID {
+	return shardID{shardOfDeleted, hash(id[:]) % deletedShards}
+}
+
+// deletedChanged marks the shards of a deleted topic. It needs mu.
+func (t *tracker) deletedChanged(id kafka.TopicID, images ...*image.Image) {
+	t.dirty[shardOfDeletion(id)] = struct{}{}
+	for _, img := range images {
+		deleted, found := img.Deleted(id)
+		if !found {
+			continue
+		}
+		t.dirty[shardOfTopic(id)] = struct{}{}
+		if len(deleted.Uploads) > 4*topicShards { // it is in nearly all of them
+			t.all = true
+			return
+		}
+		for i := range deleted.Uploads {
+			t.dirty[shardOfPartition(kafka.TopicIDPartition{ID: id, Partition: int32(i)})] = struct{}{}
+		}
+		return
+	}
+}
+
+// gatherDeleted adds the marks to the shards that at returns, and returns the topics.
+func gatherDeleted(img *image.Image, at func(shardID) *shard) (topics []*image.Topic) {
+	for deleted := range img.DeletedTopics() {
+		topics = append(topics, deleted.Topic)
+		s := at(shardOfDeletion(deleted.Topic.ID))
+		if s == nil {
+			continue
+		}
+		mark := DeletedTopic{
+			Topic: Topic{ID: deleted.Topic.ID}, DeletedAt: deleted.DeletedAt, Kept: deleted.Kept, Uploads: deleted.Uploads,
+		}
+		if !deleted.Kept {
+			mark.WaitMs = deleted.DueMs() - deleted.ElapsedMs
+		}
+		s.deleted = append(s.deleted, mark)
+	}
+	return topics
+}
+
+// fillDeleted adds the saved offsets.
+func (w *Writer) fillDeleted(s *shard) (err error) {
+	for i := 0; i < len(s.deleted) && err == nil && w.options.SavedOffsets != nil; i++ {
+		s.deleted[i].Groups, err = w.options.SavedOffsets(s.deleted[i].Topic.ID)
+	}
+	return err
+}
+
+func appendDeleted(dst []byte, d DeletedTopic) []byte {
+	dst = binary.AppendVarint(binary.AppendVarint(append(dst, d.Topic.ID[:]...), d.DeletedAt), d.WaitMs)
+	dst = command.AppendList(command.AppendBool(dst, d.Kept), d.Uploads, func(dst []byte, u image.LastUpload) []byte {
+		return binary.AppendVarint(command.AppendBool(command.AppendBool(dst, u.Done), u.Unsure), int64(u.Aborted))
+	})
+	return command.AppendSavedGroups(dst, d.Groups)
+}
+
+func readDeleted(c *command.Cursor) []DeletedTopic {
+	const minBytes, uploadBytes = 16 + 5, 3
+	return list(c, minBytes, func(c *command.Cursor) DeletedTopic {
+		return DeletedTopic{
+			Topic: Topic{ID: c.UUID()}, DeletedAt: c.Int64(), WaitMs: c.Int64(), Kept: c.Bool(),
+			Uploads: list(c, uploadBytes, func(c *command.Cursor) image.LastUpload {
+				return image.LastUpload{Done: c.Bool(), Unsure: c.Bool(), Aborted: c.Int32()}
+			}),
+			Groups: c.SavedGroups(),
+		}
+	})
+}
+
+// joinDeleted takes the marked topics out of byID.
+func (c *Checkpoint) joinDeleted(shards []*shard, byID map[kafka.TopicID]*Topic) error {
+	for _, s := range shards {
+		for _, deleted := range s.deleted {
+			topic := byID[deleted.Topic.ID]
+			if topic == nil || len(topic.Partitions) != len(deleted.Uploads) {
+				return fmt.Errorf("the deleted topic %s does not match any topic", deleted.Topic.ID)
+			}
+			delete(byID, topic.ID)
+			deleted.Topic = *topic
+			c.Deleted = append(c.Deleted, deleted)
+		}
+	}
+	slices.SortFunc(c.Deleted, func(a, b DeletedTopic) int { return bytes.Compare(a.Topic.ID[:], b.Topic.ID[:]) })
+	return nil
+}

@@ -1,0 +1,39 @@
+package checkpoint
+
+import (
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+func TestTheShardOfDeletedTopicsKeepsItsEncoding(t *testing.T) {
+	want := &shard{shardID: shardID{shardOfDeleted, 3}, deleted: []DeletedTopic{{
+		Topic: Topic{ID: kafka.TopicID{1}}, DeletedAt: 1_700_000_000_000, WaitMs: 900_000,
+		Uploads: []image.LastUpload{{Done: true, Aborted: 2}, {Unsure: true}},
+		Groups:  []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Partition: 1, Offset: 2, Metadata: "m"}}}},
+	}}}
+	version := versionAt(command.Level3)
+	object := seal(segment.KindShard, version, want.append(nil, ours, version))
+	path, text := filepath.Join("testdata", "deleted.golden"), hex.EncodeToString(object)+"\n"
+	if *rewrite {
+		must(t, os.WriteFile(path, []byte(text), 0o644))
+	}
+	stored, err := os.ReadFile(path)
+	must(t, err)
+	got, err := parseShard(object, ours, want.shardID)
+	must(t, err)
+	if diff := cmp.Diff(want.deleted, got.deleted); diff != "" || string(stored) != text {
+		t.Errorf("the encoding has changed, or reads back differently (-want +got):\n%s", diff)
+	}
+	if err := new(Checkpoint).join([]*shard{got}); err == nil {
+		t.Error("a checkpoint is read that lacks the deleted topic itself")
+	}
+}

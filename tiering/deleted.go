@@ -1,0 +1,207 @@
+package tiering
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/upload"
+)
+
+// ParkedLogs are the logs of deleted topics that a broker still has; storage.Manager has them.
+type ParkedLogs interface {
+	Parked() []storage.ParkedLog
+	OpenParked(id kafka.TopicIDPartition) (log *storage.Log, release func(), err error)
+	DeleteParked(id kafka.TopicIDPartition) error
+}
+
+const (
+	// lastUploadsAtOnce bounds the parked logs that are open. Uploads have their own, lower limit.
+	lastUploadsAtOnce = 64
+	// unsureWait is how long a broker whose log may lack records waits for a replica that is down.
+	unsureWait = 30 * time.Second
+	// parkedInterval is the time between two looks at parked logs, and between two attempts.
+	parkedInterval = time.Second
+)
+
+// parkedState is what finishDeleted knows of a parked log.
+type parkedState struct {
+	index   uint64    // of the deletion
+	version int64     // of the tier state
+	since   time.Time // when that version was first seen
+	trimmed bool
+	backoff retry.Backoff
+	retryAt time.Time
+	cancel  context.CancelFunc // nil unless an attempt runs
+	done    chan error         // has room for the result of the attempt
+}
+
+// lastUploads runs the last uploads of a broker. Only finishDeleted uses it.
+type lastUploads struct {
+	*Manager
+	random  *rand.Rand
+	states  map[kafka.TopicIDPartition]*parkedState
+	running int
+	group   sync.WaitGroup
+}
+
+// finishDeleted uploads the rest of deleted topics and deletes their parked logs, until ctx ends.
+func (m *Manager) finishDeleted(ctx context.Context) {
+	u := &lastUploads{Manager: m, random: m.lastRandom, states: map[kafka.TopicIDPartition]*parkedState{}}
+	defer u.group.Wait()
+	for {
+		var again <-chan time.Time
+		if u.look(ctx); len(u.states) > 0 {
+			again = time.After(parkedInterval)
+		}
+		select {
+		case <-m.parkedChanged:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *Manager) wakeParked() {
+	select {
+	case m.parkedChanged <- struct{}{}:
+	default: // it will look anyway
+	}
+}
+
+func (u *lastUploads) look(ctx context.Context) {
+	for id, state := range u.states {
+		u.collect(ctx, id, state)
+	}
+	parked := u.options.Parked.Parked()
+	img := u.options.Metadata.Image()
+	awaited := map[kafka.TopicIDPartition]bool{}
+	for _, log := range parked {
+		state := u.states[log.ID]
+		if state == nil {
+			state = &parkedState{backoff: retry.Backoff{Min: parkedInterval, Max: time.Minute}, done: make(chan error, 1)}
+			u.states[log.ID] = state
+		}
+		deleted, found := img.Deleted(log.ID.ID)
+		if found {
+			_, awaited[log.ID] = deleted.Awaits(log.ID.Partition, u.options.BrokerID)
+		}
+		switch {
+		case awaited[log.ID]:
+			u.advance(ctx, img, deleted, log, state)
+		case state.cancel == nil:
+			if err := u.options.Parked.DeleteParked(log.ID); err != nil {
+				u.options.Logger.Error("failed to delete the log of a deleted topic, retrying", "err", err)
+				awaited[log.ID] = true
+			}
+		}
+	}
+	for id, state := range u.states {
+		switch {
+		case awaited[id]:
+		case state.cancel != nil:
+			state.cancel() // its end causes another look
+		default:
+			delete(u.states, id)
+		}
+	}
+}
+
+// collect takes the result of an attempt that has ended.
+func (u *lastUploads) collect(ctx context.Context, id kafka.TopicIDPartition, state *parkedState) {
+	select {
+	case err := <-state.done:
+		state.cancel()
+		state.cancel = nil
+		u.running--
+		if err != nil {
+			state.retryAt = time.Now().Add(state.backoff.Next())
+			u.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to upload the last records of a deleted topic, retrying",
+				"partition", id.String(), "err", err)
+		}
+	default:
+	}
+}
+
+// advance starts an attempt if it is this broker's turn. Before that, it frees the segments that the bucket has.
+func (u *lastUploads) advance(ctx context.Context, img *image.Image, deleted *image.DeletedTopic, log storage.ParkedLog,
+	state *parkedState,
+) {
+	partition, now := deleted.Topic.Partitions[log.ID.Partition], time.Now()
+	if state.index != deleted.Index || state.version != partition.Tier.Version {
+		state.index, state.version, state.since = deleted.Index, partition.Tier.Version, now
+	}
+	wait := turnAfter(img, deleted.Index, partition.ISR, u.options.BrokerID, log.Unsure, u.options.Config.UploadDeadline)
+	uploads := now.Sub(state.since) >= wait && (u.options.Shared == nil || u.options.Shared(img))
+	trims := !state.trimmed && now.Sub(state.since) >= parkedInterval // most logs are gone by then
+	if state.cancel != nil || u.running >= lastUploadsAtOnce || now.Before(state.retryAt) || !uploads && !trims {
+		return
+	}
+	epoch, _ := deleted.Awaits(log.ID.Partition, u.options.BrokerID)
+	cfg, err := settings.ResolveTopic(deleted.Topic.Configs, u.options.Layers(img).Lookup)
+	last := upload.Last{
+		Partition: upload.Partition{
+			ID: log.ID, Name: kafka.TopicPartition{Topic: deleted.Topic.Name, Partition: log.ID.Partition}, Epoch: epoch,
+		},
+		Unsure: log.Unsure, Paused: err == nil && (cfg.RemoteCopyDisable || !cfg.RemoteStorageEnable),
+	}
+	random := rand.New(rand.NewPCG(u.random.Uint64(), u.random.Uint64()))
+	ctx, state.cancel = context.WithCancel(ctx)
+	state.trimmed = true
+	u.running++
+	u.group.Go(func() {
+		err := u.attempt(ctx, deleted, last, uploads, random)
+		if ctx.Err() != nil {
+			err = nil
+		}
+		state.done <- err
+		u.wakeParked()
+	})
+}
+
+func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last upload.Last, uploads bool,
+	random *rand.Rand,
+) error {
+	id := last.Partition.ID
+	log, release, err := m.options.Parked.OpenParked(id)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if _, err := log.MoveLocalStart(deleted.Topic.Partitions[id.Partition].Tier.End, "topic deleted"); err != nil {
+		return err
+	}
+	if last.Log = log; !uploads {
+		return nil
+	}
+	return m.uploader.UploadLast(ctx, last, random)
+}
+
+// turnAfter returns how long a broker lets the last upload of a partition stand still before it uploads its own log. It
+// leaves it to a working broker that comes before it in the list, because only the leader has the records that were
+// acknowledged with acks=1. A broker whose log is unsure leaves it to all others.
+func turnAfter(img *image.Image, deletion uint64, uploaders []kafka.BrokerID, own kafka.BrokerID, unsure bool,
+	deadline time.Duration,
+) time.Duration {
+	wait := time.Duration(0)
+	for _, id := range uploaders {
+		broker, alive := img.Alive(id)
+		switch {
+		case id == own && !unsure:
+			return wait
+		case id == own:
+		case alive && !broker.Sick() && uint64(broker.Epoch) < deletion:
+			wait = max(wait, deadline)
+		case unsure:
+			wait = max(wait, unsureWait)
+		}
+	}
+	return wait
+}
