@@ -108,13 +108,17 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
-	{packages: "admin/topics", may: screens + " compaction", never: pebbleAndRaft + " " + buckets + " os"},
+	{packages: "admin/topics", may: screens + " compaction metastore/command", never: pebbleAndRaft + " " + buckets + " os"},
 	{
 		packages: "admin/history",
 		may: screens + " broker/replica metastore/command retention tiering tiering/manifest tiering/segment " +
 			"tiering/verify",
 		testsMay: "broker/storage",
 		never:    pebbleAndRaft + " " + buckets + " os",
+	},
+	{
+		packages: "admin/undo", may: screens + " admin/hidden metastore/command",
+		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
 		packages: "admin/restore", may: screens + " tiering/checkpoint tiering/objectstore tiering/restore",
@@ -167,7 +171,7 @@ var imports = []importRow{
 	{
 		packages: "node/coordination",
 		may: "node/config broker/api broker/coordinator broker/group/... broker/record broker/replica broker/txn " +
-			"broker/wire metastore/image metastore/state tiering/checkpoint",
+			"broker/wire metastore/command metastore/image metastore/state tiering/checkpoint",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
@@ -246,6 +250,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
+	{packages: "cmd/firn/undo", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/logfiles",
@@ -269,7 +274,7 @@ var imports = []importRow{
 		packages: "cmd/firn",
 		may:      "cmd/firn/...",
 		// Its tests give whole command lines and judge what these leave on the disk and in the bucket.
-		testsMay: ". admin/view broker/record metastore/command tiering/manifest tiering/segment",
+		testsMay: ". admin/view broker/record cluster/registration metastore/command tiering/manifest tiering/segment",
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/admin/security"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
+	"github.com/firnlog/firn/admin/undo"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -57,6 +58,10 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
 		(&overview.API{Cluster: cluster}).Routes(),
 		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
+		(&undo.API{
+			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
+			Place: placement{room: b.Logs.RoomForLogs}.Place,
+		}).Routes(),
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,

@@ -90,11 +90,15 @@ func startSecuredNode(t *testing.T) *auditedNode {
 	return n
 }
 
-// call sends "METHOD PATH" as a user, or without credentials. The body is that of a request for a pin.
+// call sends "METHOD PATH" as a user, or without credentials. The body fits a pin or an undo.
 func (n *auditedNode) call(user, route string) (int, string) {
 	n.t.Helper()
 	method, path, _ := strings.Cut(route, " ")
-	request, err := http.NewRequest(method, "http://broker:9644"+path, strings.NewReader(`{"topic":"cold"}`))
+	document := `{"topic":"cold"}`
+	if strings.HasPrefix(path, view.PathUndo) {
+		document = "{}"
+	}
+	request, err := http.NewRequest(method, "http://broker:9644"+path, strings.NewReader(document))
 	if err != nil {
 		n.t.Fatal(err)
 	}

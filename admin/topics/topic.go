@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -92,6 +93,11 @@ func actions(c *call.Caller, topic *view.TopicRow, deletable bool) view.TopicAct
 func (a *API) loss(r *http.Request, c *call.Caller) (view.TopicLoss, error) {
 	f, err := a.find(r, c, survey.Borders)
 	shown := view.TopicLoss{Summary: f.summary, Readers: []string{}, Silent: f.silent}
+	img := a.Cluster.Image()
+	if topic, found := img.Topic(f.summary.Name); found {
+		_, shown.Undo = settings.UndoOfDeletion(topic.Name, topic.Configs, a.Layers(img).Lookup,
+			img.FeatureLevel(command.Feature), topic.HasRemoteSegments())
+	}
 	for _, group := range f.groups {
 		if group.Members > 0 && c.SeesGroup(group.Name) {
 			shown.Readers = append(shown.Readers, group.Name)

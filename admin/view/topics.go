@@ -127,6 +127,7 @@ type TopicLoss struct {
 	Summary TopicRow `json:"summary"`
 	Readers []string `json:"readers"` // groups that have members, and committed offsets in the topic
 	Silent  []int32  `json:"silent"`  // brokers that did not respond
+	Undo    bool     `json:"undo"`    // the deletion can be undone
 }
 
 // MorePartitions is a request to add partitions to a topic.

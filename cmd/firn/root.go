@@ -21,6 +21,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/tier"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/cmd/firn/txn"
+	"github.com/firnlog/firn/cmd/firn/undo"
 	"github.com/firnlog/firn/cmd/firn/user"
 )
 
@@ -62,6 +63,7 @@ func rootCommand() *cobra.Command {
 		cluster.Command(node.RecoverCommand()),
 		broker.Command(),
 		reassign.Command(),
+		undo.Command(),
 		tier.Command(node.TierCopyCommand()),
 		node.RestoreCommand(),
 		logfiles.Command(),

@@ -699,10 +699,99 @@ export type TopicLoss = {
   summary: TopicRow;
   readers: string[];
   silent: number[];
+  undo: boolean;
 };
 
 export type MorePartitions = {
   total: number;
+};
+export const PathUndo = "/api/v1/undo";
+
+export type Undo = {
+  topics: DeletedTopic[];
+  records: HiddenRecords[];
+  off?: string;
+  change: Action;
+};
+
+export type DeletedTopic = {
+  topic: string;
+  topic_id: string;
+  deleted_at: number;
+  left_ms: number;
+  bytes: number;
+  name_taken: boolean;
+  partitions: DeletedPartition[];
+  groups: string[];
+  moved: MovedOffset[];
+};
+export const UndoComplete = "complete";
+export const UndoUploading = "uploading";
+export const UndoUnsure = "unsure";
+
+export type DeletedPartition = {
+  partition: number;
+  start: number;
+  end: number;
+  state: string;
+  brokers: number[];
+  aborted_transactions: number;
+};
+
+export type MovedOffset = {
+  group: string;
+  partition: number;
+  committed: number;
+  restored: number;
+};
+
+export type HiddenRecords = {
+  topic: string;
+  topic_id: string;
+  partition: number;
+  from: number;
+  to: number;
+  bytes: number;
+  left_ms: number;
+  held: boolean;
+};
+
+export type UndoTopic = {
+  topic_id?: string;
+  as?: string;
+  accept_loss?: boolean;
+};
+
+export type UndoneTopic = {
+  topic: string;
+  deleted: DeletedTopic;
+};
+
+export type UndoRecords = {
+  settings?: Record<string, string>;
+};
+
+export type UndoneRecords = {
+  records: HiddenRecords[];
+  hidden_again: HiddenRecords[];
+  skipped: SkippedRange[];
+  groups_unknown: boolean;
+};
+
+export type SkippedRange = {
+  group: string;
+  partition: number;
+  from: number;
+  to: number;
+};
+
+export type UndoDrop = {
+  topic_id?: string;
+};
+
+export type Dropped = {
+  topics: DeletedTopic[];
+  records: HiddenRecords[];
 };
 export const PathVerify = "/api/v1/verify";
 

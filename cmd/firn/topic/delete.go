@@ -3,11 +3,15 @@ package topic
 import (
 	"context"
 	"fmt"
+	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
 )
 
 func deleteCommand() *cobra.Command {
@@ -19,7 +23,7 @@ func deleteCommand() *cobra.Command {
 	keep := cmd.Flags().Bool("keep-objects", false, "keep the topics' objects in the bucket (firn.remote.delete=false)")
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicOutcomes, error) {
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*deletions, error) {
 		client, err := brokers.Connect(cmd.Context())
 		if err != nil {
 			return nil, err
@@ -30,11 +34,7 @@ func deleteCommand() *cobra.Command {
 				return nil, err
 			}
 		}
-		responses, err := client.Admin.DeleteTopics(client.Ctx, names...)
-		if err != nil {
-			return nil, fmt.Errorf("delete topics: %w", err)
-		}
-		return deleteOutcome(names, responses)
+		return deleteTopics(client, names)
 	})
 }
 
@@ -57,21 +57,85 @@ func keepObjects(client *cli.Session, names []string) error {
 // Delete deletes one topic with all its records.
 func Delete(ctx context.Context, admin *kadm.Client, name string) error {
 	responses, err := admin.DeleteTopics(ctx, name)
-	if err == nil {
-		_, err = deleteOutcome([]string{name}, responses)
+	if err != nil {
+		return err
 	}
-	return err
+	response, found := responses[name]
+	if err = cli.KafkaError(response.Err, response.ErrMessage); !found {
+		err = cli.ErrNoAnswer
+	}
+	if err != nil {
+		return fmt.Errorf("delete topic %s: %w", name, err)
+	}
+	return nil
 }
 
-func deleteOutcome(names []string, responses kadm.DeleteTopicResponses) (*topicOutcomes, error) {
-	deleted := &topicOutcomes{Topics: []topicOutcome{}}
+// deletions is what `topic delete` did to each topic.
+type deletions struct {
+	Topics []deletion `json:"topics"`
+}
+
+type deletion struct {
+	Topic  string `json:"topic"`
+	Status string `json:"status"`
+	Error  string `json:"error,omitempty"`
+	// Undo reports whether `firn undo topic` can bring it back. UndoUntil is the earliest end of that, if there is one.
+	Undo      bool   `json:"undo"`
+	UndoUntil string `json:"undo_until,omitempty"`
+}
+
+func (d *deletions) WriteText(w io.Writer) error {
+	rows := make([][]string, 0, len(d.Topics))
+	for _, topic := range d.Topics {
+		row := topicOutcome{Topic: topic.Topic, Status: topic.Status, Error: topic.Error}.row()
+		switch {
+		case topic.Error != "":
+		case !topic.Undo:
+			row[1] += "; this cannot be undone"
+		case topic.UndoUntil == "":
+			row[1] += "; `firn undo topic` can bring it back at any time"
+		default:
+			row[1] += "; `firn undo topic` can bring it back until at least " + topic.UndoUntil
+		}
+		rows = append(rows, row)
+	}
+	return cli.Table(w, []string{"TOPIC", "STATUS"}, rows)
+}
+
+// deleteTimeoutMs is the time that the controller gets, as with kadm.
+const deleteTimeoutMs = 15_000
+
+func deleteTopics(client *cli.Session, names []string) (*deletions, error) {
+	request := &kmsg.DeleteTopicsRequest{TopicNames: names, TimeoutMillis: deleteTimeoutMs}
+	for i := range names {
+		request.Topics = append(request.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &names[i]})
+	}
+	brokerinfo.Ask(&request.UnknownTags)
+	sent := time.Now()
+	response, err := request.RequestWith(client.Ctx, client.Client)
+	if err != nil {
+		return nil, fmt.Errorf("delete topics: %w", err)
+	}
+	return deleteOutcome(names, response, sent)
+}
+
+func deleteOutcome(names []string, response *kmsg.DeleteTopicsResponse, sent time.Time) (*deletions, error) {
+	answers := map[string]*kmsg.DeleteTopicsResponseTopic{}
+	for i := range response.Topics {
+		if answer := &response.Topics[i]; answer.Topic != nil {
+			answers[*answer.Topic] = answer
+		}
+	}
+	deleted := &deletions{Topics: []deletion{}}
 	var failed []error
 	for _, name := range names {
-		outcome := topicOutcome{Topic: name, Status: "deleted"}
-		response, ok := responses[name]
-		err := cli.KafkaError(response.Err, response.ErrMessage)
-		if !ok {
-			err = cli.ErrNoAnswer
+		outcome, err := deletion{Topic: name, Status: "deleted"}, cli.ErrNoAnswer
+		if answer := answers[name]; answer != nil {
+			err = cli.AnswerError(answer.ErrorCode, answer.ErrorMessage)
+			var ms int64
+			if ms, outcome.Undo = brokerinfo.UndoIn(answer); outcome.Undo && ms != brokerinfo.Forever {
+				outcome.UndoUntil = sent.Add(time.Duration(ms) * time.Millisecond).UTC().Format(time.RFC3339)
+			}
 		}
 		if err != nil {
 			outcome.Status, outcome.Error = "failed", err.Error()

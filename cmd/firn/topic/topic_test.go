@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
 )
 
 // TestCL03OnlyTheNamedSettingsChange: the request holds one operation for each setting named and none for others.
@@ -65,10 +68,31 @@ func TestOutcomesOfSeveralTopics(t *testing.T) {
 	if err != nil {
 		t.Errorf("--if-not-exists: %v", err)
 	}
-	_, err = deleteOutcome([]string{"a", "b"}, kadm.DeleteTopicResponses{"a": {Err: kerr.UnknownTopicOrPartition},
-		"b": {Err: kerr.UnknownTopicOrPartition}})
+	unknown := kerr.UnknownTopicOrPartition.Code
+	_, err = deleteOutcome([]string{"a", "b"}, &kmsg.DeleteTopicsResponse{Topics: []kmsg.DeleteTopicsResponseTopic{
+		{Topic: new("a"), ErrorCode: unknown}, {Topic: new("b"), ErrorCode: unknown},
+	}}, time.Time{})
 	if status := cli.ExitStatus(err); status != cli.ExitFailed || !strings.HasPrefix(err.Error(), "all 2 topics failed") {
 		t.Errorf("status %d, error %v, want %d", status, err, cli.ExitFailed)
+	}
+}
+
+func TestDeleteSaysUntilWhenItCanBeUndone(t *testing.T) {
+	response := &kmsg.DeleteTopicsResponse{
+		Topics: []kmsg.DeleteTopicsResponseTopic{{Topic: new("final")}, {Topic: new("hour")}, {Topic: new("kept")}},
+	}
+	brokerinfo.AddUndo(&response.Topics[1], 3_600_000)
+	brokerinfo.AddUndo(&response.Topics[2], brokerinfo.Forever)
+	deleted, err := deleteOutcome([]string{"final", "hour", "kept"}, response, time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	want := "TOPIC STATUS\nfinal deleted; this cannot be undone\n" +
+		"hour deleted; `firn undo topic` can bring it back until at least 2030-01-02T04:04:05Z\n" +
+		"kept deleted; `firn undo topic` can bring it back at any time\n"
+	if err := deleted.WriteText(&out); err != nil || singleSpaced(out.String()) != want {
+		t.Errorf("printed\n%s\nwant\n%s%v", out.String(), want, err)
 	}
 }
 

@@ -200,10 +200,15 @@ function DeleteTopic({ name }: { name: string }) {
   const asked = useDocument<view.TopicLoss>(address(view.PathTopics, [name, "loss"]));
   return (
     <DeleteDialog noun="topic" path={view.PathTopics} name={name} then="#/topics">
-      <p>This cannot be undone. The topic and all its data will be deleted:</p>
       <Loaded asked={asked}>
-        {({ summary, readers }) => (
+        {({ summary, readers, undo }) => (
           <>
+            <p>
+              {undo
+                ? "It can be brought back from the list of topics, which shows for how long."
+                : "This cannot be undone."}{" "}
+              The topic and all its data will be deleted:
+            </p>
             <Facts
               plain
               facts={{

@@ -7,6 +7,7 @@ import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Estimate, GroupLink, TopicLink } from "../parts/text";
 import { address, go, here, href, route } from "../route";
 import * as view from "../view";
+import { Undo } from "./undo";
 
 export function Topics() {
   const { internal } = route.value.query;
@@ -57,6 +58,7 @@ export function Topics() {
           />
         )}
       </Loaded>
+      <Undo />
     </Screen>
   );
 }

@@ -1,0 +1,114 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/hidden"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// sizesTimeout bounds the reads of manifests for one list, which must also work while the bucket is unreachable.
+const sizesTimeout = 3 * time.Second
+
+func (a *API) describeRanges(ctx context.Context, ranges []hidden.Range) []view.HiddenRecords {
+	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
+	defer cancel()
+	shown := make([]view.HiddenRecords, len(ranges))
+	for i, one := range ranges {
+		shown[i] = view.HiddenRecords{
+			Topic: one.Topic, TopicID: one.TopicID.String(), Partition: one.Partition, From: one.From, To: one.To,
+			Bytes: a.Records.Bytes(ctx, one), LeftMs: one.LeftMs, Held: one.Held,
+		}
+	}
+	return shown
+}
+
+func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRecords, err error) {
+	var asked view.UndoRecords
+	ctx := r.Context()
+	img, err := a.begin(r, &asked)
+	if err != nil {
+		return undone, err
+	}
+	topic, err := call.FindTopic(img, r.PathValue("topic"))
+	if err != nil {
+		return undone, err
+	}
+	if len(hidden.Of(topic, a.Metadata.ElapsedMs())) == 0 { // before any setting changes
+		return undone, call.Refuse(http.StatusNotFound, "topic %q has no hidden records: see `firn undo list`", topic.Name)
+	}
+	if err := changeSettings(ctx, c, topic.Name, asked.Settings); err != nil {
+		return undone, err
+	}
+	shown, err := a.Records.Show(ctx, topic)
+	if err != nil {
+		return undone, withStatus(err)
+	}
+	c.Audit("hidden records brought back", "topic", topic.Name, "id", topic.ID.String(), "partitions", len(shown.Ranges))
+	undone = view.UndoneRecords{
+		Records: a.describeRanges(ctx, shown.Ranges), HiddenAgain: a.describeRanges(ctx, shown.HiddenAgain),
+		Skipped: []view.SkippedRange{}, GroupsUnknown: shown.GroupsUnknown,
+	}
+	for _, skip := range shown.Skipped {
+		if c.SeesGroup(skip.Group) {
+			undone.Skipped = append(undone.Skipped,
+				view.SkippedRange{Group: skip.Group, Partition: skip.Partition, From: skip.From, To: skip.To})
+		}
+	}
+	return undone, nil
+}
+
+// changeSettings changes settings of a topic as the caller.
+func changeSettings(ctx context.Context, c *call.Caller, topic string, settings map[string]string) error {
+	if len(settings) == 0 {
+		return nil
+	}
+	resource := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(settings[name]),
+		})
+	}
+	response, err := call.Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, c, c.Here(), 1,
+		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}})
+	if err != nil {
+		return err
+	}
+	answer, err := call.Only(response.Resources)
+	return cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage))
+}
+
+func (a *API) dropRecords(ctx context.Context, c *call.Caller, topic *image.Topic) ([]view.HiddenRecords, error) {
+	// The sizes cannot be read afterwards.
+	shown := a.describeRanges(ctx, hidden.Of(topic, a.Metadata.ElapsedMs()))
+	if _, err := a.Records.Drop(ctx, topic); err != nil {
+		return nil, withStatus(err)
+	}
+	c.Audit("hidden records dropped", "topic", topic.Name, "id", topic.ID.String())
+	for i := range shown {
+		shown[i].LeftMs = 0
+	}
+	return shown, nil
+}
+
+func withStatus(err error) error {
+	switch {
+	case errors.Is(err, hidden.ErrNothingHidden):
+		return call.Refuse(http.StatusNotFound, "%w", err)
+	case errors.Is(err, hidden.ErrRetention):
+		return call.Refuse(http.StatusConflict, "%w", err)
+	}
+	return err
+}
