@@ -92,7 +92,7 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
-LONG_PARTS := long-upgrades long-kills long-faults long-tables long-packaging long-configs long-console long-breakages long-seeds \
+LONG_PARTS := long-upgrades long-kills long-undo long-faults long-tables long-packaging long-configs long-console long-breakages long-seeds \
 	long-race long-fuzz
 
 .PHONY: integration-long $(LONG_PARTS)
@@ -104,6 +104,10 @@ long-upgrades: upgrades ## same as upgrades
 long-kills: build versitygw ## test three processes under kill -9 and dropped connections, ten minutes each
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
+
+long-undo: build versitygw ## delete topics and records on three processes, and undo that under kill -9
+	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m -v ./integration/process \
+	  -run '^TestUndoBringsBack' -args -undo-rounds 6
 
 long-faults: build python ## inject every fault of `make faults` and three more, twice on a broker and twice on the controller
 	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2

@@ -19,6 +19,7 @@ type Cluster struct {
 	t        testing.TB
 	settings [][]string // of each node
 	dirs     []string
+	env      []string
 	proxy    *nodeProxy // nil if the nodes reach each other directly
 }
 
@@ -26,7 +27,13 @@ type Cluster struct {
 // All nodes get the further settings KEY=VALUE.
 func ServeCluster(t testing.TB, count int, set ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t}
+	return serveClusterWith(t, count, nil, set)
+}
+
+// serveClusterWith is ServeCluster with further environment variables.
+func serveClusterWith(t testing.TB, count int, env, set []string) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, env: env}
 	ports, quorum := freePorts(t, 3*count), []string{}
 	for i := range count {
 		quorum = append(quorum, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3*i]))
@@ -96,7 +103,7 @@ func (c *Cluster) Start(i int) {
 }
 
 func (c *Cluster) begin(i int) {
-	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i]})
+	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i], Env: c.env})
 	if c.proxy != nil {
 		c.proxy.admit(i, c.Nodes[i].running.cmd.Process.Pid)
 	}
