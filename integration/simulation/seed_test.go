@@ -32,6 +32,9 @@ func TestSeed(t *testing.T) {
 	if !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
 	}
+	if breakage.NoLastUpload {
+		p.with = append(p.with, "undo-topics")
+	}
 	if breakage.ExpireEarly { // it needs parts that are not drawn by chance
 		p.with = append(p.with, "undo-records", "delete-records")
 	}

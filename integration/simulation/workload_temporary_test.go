@@ -74,8 +74,15 @@ func deleteTemporary(admin *kadm.Client) error {
 	return err
 }
 
-// findTemporary returns an error if a log directory has a temporary topic. Stray directories are for operators to judge.
+// findTemporary returns an error if a log directory has a temporary topic. A parked one may wait until the due time.
 func (s *simulation) findTemporary() error {
+	return s.findLogs(func(name string) bool {
+		return strings.HasPrefix(name, temporaryPrefix) && !strings.Contains(name, "-parked")
+	})
+}
+
+// findLogs returns an error if a log directory has a name that matches. Stray directories are for operators to judge.
+func (s *simulation) findLogs(matches func(name string) bool) error {
 	for _, n := range s.brokers() {
 		config, err := n.config()
 		if err != nil {
@@ -85,7 +92,7 @@ func (s *simulation) findTemporary() error {
 		for _, directory := range config.LogDirs {
 			names, _ := disks.Files.List(directory) // a fault may have removed it
 			for _, name := range names {
-				if strings.HasPrefix(name, temporaryPrefix) && !strings.HasSuffix(name, "-stray") {
+				if matches(name) && !strings.HasSuffix(name, "-stray") {
 					return fmt.Errorf("%v has %s/%s", n, directory, name)
 				}
 			}

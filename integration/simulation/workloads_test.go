@@ -25,6 +25,7 @@ func workloads() []part {
 		{name: "idle-partitions", chance: 0.4, begin: idlePartitions},
 		{name: "temporary-topics", chance: 0.2, begin: temporaryTopics},
 		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
+		{name: "undo-topics", chance: onRequest, needs: []string{"tiered-storage", "level-3"}, begin: undoTopics},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
 	}
 }
