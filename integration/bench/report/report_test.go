@@ -132,7 +132,8 @@ func TestOneRunCanMissAGoalForEachRun(t *testing.T) {
 	median := Goal{Metric: Max, Absolute: true, AtMost: true, Value: 1000}
 	each := median
 	each.EachRun = true
-	if diff := cmp.Diff([]string{"max, ms: 1200, goal each run ≤ 1000"}, result.misses([]Goal{median, each})); diff != "" {
+	want := []string{"max, ms: 1200, goal each run ≤ 1000"}
+	if diff := cmp.Diff(want, result.misses([]Goal{median, each})); diff != "" {
 		t.Error(diff)
 	}
 }
