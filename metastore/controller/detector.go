@@ -60,6 +60,8 @@ type Contact struct {
 	Sighting
 	// SilentSince and RefusedSince are the first of the consecutive checks that found it so.
 	SilentSince, RefusedSince int64
+	// Unconnected is the last check that found no connection. The node may have restarted then.
+	Unconnected int64
 	// Deposed says that the broker's node was the controller until just now, and has not been heard since.
 	Deposed bool
 }
@@ -68,16 +70,22 @@ type Contact struct {
 func FirstContact(first Sighting, predecessor bool) Contact {
 	// After a longer time the voters were probably cut off from each other too, and the predecessor may return soon.
 	deposed := predecessor && first.At < first.Heard+2*minSilence
-	return Contact{Sighting: first, SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}
+	return Contact{SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}.with(first)
 }
 
 // Next returns the contact after another check. A controller that was suspended or starved of CPU starts over.
 func (c Contact) Next(check Sighting) Contact {
 	if check.Heard != c.Heard || check.At >= c.At+lateCheck {
-		return FirstContact(check, false)
-	}
-	if !c.gone() {
+		c.SilentSince, c.RefusedSince, c.Deposed = check.At, check.At, false
+	} else if !c.gone() {
 		c.RefusedSince = check.At
+	}
+	return c.with(check)
+}
+
+func (c Contact) with(check Sighting) Contact {
+	if !check.Connected {
+		c.Unconnected = check.At
 	}
 	c.Sighting = check
 	return c

@@ -176,3 +176,22 @@ func TestALostBrokerDoesNotGetItsLeadershipBack(t *testing.T) {
 		t.Errorf("the changes are %v, and %v if the preferred replica is lost", present, lost)
 	}
 }
+
+// After kill -9 of both replicas, the ISR must not shrink to the one that restarts first: it may never finish starting.
+func TestABrokerThatHasReconnectedTakesOverOnlyAfterItsNextHeartbeat(t *testing.T) {
+	w := watch(withSickBrokers([]kafka.BrokerID{1, 2}, 1))
+	w.quiet[1], w.quiet[2] = true, true
+	w.now += 50
+	w.check()
+	delete(w.quiet, 2)
+	if w.lostAfter() == 0 {
+		t.Fatal("no broker is lost")
+	}
+	if cmd := FailOver(&w.Evidence, []kafka.BrokerID{1}); cmd != nil {
+		t.Errorf("a broker that may still be opening its logs takes over: %+v", cmd)
+	}
+	w.Sessions.Hear(2, w.now)
+	if FailOver(&w.Evidence, []kafka.BrokerID{1}) == nil {
+		t.Error("it does not take over after a heartbeat")
+	}
+}

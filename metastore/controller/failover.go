@@ -71,11 +71,12 @@ func (e *Evidence) relieve(p *image.Partition, isLost func(kafka.BrokerID) bool)
 	return change, true
 }
 
-// serves reports whether the controller hears a broker, and has had a heartbeat from its registration. A restarted node
-// is heard long before it has opened its logs.
+// serves reports whether the controller hears a broker, and has had a heartbeat from its registration since its node
+// last connected. A restarted node is heard long before it has opened its logs.
 func (e *Evidence) serves(id kafka.BrokerID) bool {
 	broker, known := e.Image.Broker(id)
-	return known && e.inContact(id) && e.Sessions.responsive(id, uint64(broker.Epoch))
+	sameProcess := id == e.Sessions.self || e.Sessions.heard[id] >= e.Contacts[id].Unconnected
+	return known && sameProcess && e.inContact(id) && e.Sessions.responsive(id, uint64(broker.Epoch))
 }
 
 // WithLost returns an image in which lost brokers are unreachable, for the decisions that would give them a leadership
