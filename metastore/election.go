@@ -20,6 +20,8 @@ const (
 	// leaderSilentAfter is the silence after which a voter gives up the leader. A leader that has been out of contact for
 	// a third of this time steps down by itself.
 	leaderSilentAfter = 1500 * time.Millisecond
+	// leaderReconnects is the time that a live leader needs to replace connections that have closed: its lease.
+	leaderReconnects = 500 * time.Millisecond
 	// raftNotices is the silence after which raft has certainly given up the leader.
 	raftNotices = 3 * time.Second
 	// leaderCheckInterval is the longest time between two checks of the leader.
@@ -55,6 +57,7 @@ type leaderWatch struct {
 	patience  controller.Patience
 	leader    kafka.BrokerID // the last one known; raft forgets it at its own timeout
 	term      uint64         // in which it led
+	connected bool           // it has had a connection of its own to this node
 	handled   time.Time      // the last contact with the leader that was given up most recently
 	deposed   *deposedLeader // nil unless it remains to be seen whether that was a false alarm
 }
@@ -95,7 +98,7 @@ func (w *leaderWatch) check() time.Duration {
 	s := w.store
 	term := w.raft.CurrentTerm()
 	if leader := s.leader(); leader != kafka.NoBroker {
-		w.leader, w.term = leader, term
+		w.leader, w.term, w.connected = leader, term, w.connected && leader == w.leader
 	}
 	heard, factor := s.LeaderHeard(), time.Duration(w.patience.Factor(w.now()))
 	electing := w.raft.CurrentTerm() != w.term // a vote counts as contact, and must not start another election
@@ -110,7 +113,11 @@ func (w *leaderWatch) check() time.Duration {
 	case left <= 0:
 		w.replace(heard, controller.Silent)
 	case s.Contact(w.leader).Connected:
+		w.connected = true
 		return min(left, leaderCheckInterval)
+	case !w.connected && time.Since(heard) < leaderReconnects:
+		// A voter that has joined later is reached over connections that it opened itself. They also close with a proxy.
+		return leaderReconnects - time.Since(heard)
 	case w.gone(heard) && s.pause(factor*leaderDeadAfter) && w.gone(heard):
 		w.replace(heard, controller.Dead)
 	}
@@ -127,6 +134,14 @@ func (w *leaderWatch) gone(heard time.Time) bool {
 	return (restarted || peer.Refused(err) && !s.Contact(w.leader).Connected) && heard.Equal(s.LeaderHeard())
 }
 
+// stillLeads reports whether the leader responds again and has not stepped down.
+func (w *leaderWatch) stillLeads() bool {
+	ctx, cancel := context.WithTimeout(w.store.running, probeTimeout)
+	defer cancel()
+	by, said, err := w.store.greet(ctx, w.store.addressOf(w.leader))
+	return err == nil && by.Node == w.leader && said.leader == w.leader
+}
+
 // replace gives up the leader, and stands for election when it is this voter's turn. It returns as soon as this node
 // hears from a leader or votes for a candidate. The poll takes the place of raft's pre-vote, which a voter rejects
 // until its own timeout.
@@ -139,6 +154,8 @@ func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 	for time.Since(heard) < raftNotices {
 		turn, majority := candidacyTurn(s.options.NodeID, w.leader, w.poll())
 		switch {
+		case majority && cause == controller.Dead && w.stillLeads(): // a proxy in front of all voters has restarted
+			return
 		case !heard.Equal(s.LeaderHeard()) || w.raft.State() == raft.Leader:
 			return
 		case !majority:
