@@ -92,8 +92,8 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
-LONG_PARTS := long-upgrades long-kills long-undo long-faults long-tables long-packaging long-configs long-console long-breakages long-seeds \
-	long-race long-fuzz
+LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-packaging long-configs \
+	long-console long-breakages long-seeds long-race long-fuzz
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -111,6 +111,9 @@ long-undo: build versitygw ## delete topics and records on three processes, and 
 
 long-faults: build python ## inject every fault of `make faults` and three more, twice on a broker and twice on the controller
 	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2
+
+long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
+	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
 long-tables: build versitygw python kafka-lib spark ## kill export and import fifty times each; test Spark with HDFS
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong

@@ -49,7 +49,7 @@ func serveProxiedCluster(t testing.TB, count int, set ...string) *Cluster {
 	c := &Cluster{t: t, proxy: newNodeProxy(t)}
 	var fronts []net.Listener
 	for range 2 * count { // first, or they could get the ports that are meant for the nodes
-		fronts = append(fronts, c.proxy.listen())
+		fronts = append(fronts, c.proxy.listen(loopback(0)))
 	}
 	all, quorum := freePorts(t, 4*count), []string{}
 	for i := range count {

@@ -10,9 +10,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // nodeProxy carries all connections between the nodes of a cluster, and cuts one node off from the others. Nodes are
@@ -20,10 +22,19 @@ import (
 type nodeProxy struct {
 	t       testing.TB
 	running sync.WaitGroup
+	fronts  []*front // used by the test's goroutine only
 
 	mu   sync.Mutex  // guards the fields below
 	pids map[int]int // by node
 	cut  *cut        // nil while everything passes
+}
+
+// front is a listener of the proxy for one address of a node.
+type front struct {
+	listener net.Listener
+	node     int
+	address  string
+	hangUp   context.CancelFunc // closes its connections
 }
 
 // cut is a time in which nothing passes between one node and the others.
@@ -61,9 +72,27 @@ func (p *nodeProxy) heal() {
 	p.cut = nil
 }
 
-func (p *nodeProxy) listen() net.Listener {
+// restart closes the listeners in front of a node and their connections, and listens again after some time.
+func (p *nodeProxy) restart(node int, down time.Duration) {
 	p.t.Helper()
-	listener, err := net.Listen("tcp", loopback(0))
+	var stopped []*front
+	p.fronts = slices.DeleteFunc(p.fronts, func(f *front) bool {
+		if f.node == node {
+			_ = f.listener.Close()
+			f.hangUp()
+			stopped = append(stopped, f)
+		}
+		return f.node == node
+	})
+	<-time.After(down)
+	for _, f := range stopped {
+		p.forward(p.listen(f.listener.Addr().String()), node, f.address)
+	}
+}
+
+func (p *nodeProxy) listen(address string) net.Listener {
+	p.t.Helper()
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -73,18 +102,20 @@ func (p *nodeProxy) listen() net.Listener {
 
 // forward connects those who come to a listener with the address of a node.
 func (p *nodeProxy) forward(listener net.Listener, to int, address string) {
+	ctx, hangUp := context.WithCancel(p.t.Context())
+	p.fronts = append(p.fronts, &front{listener, to, address, hangUp})
 	p.running.Go(func() {
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			p.running.Go(func() { p.connect(conn, to, address) })
+			p.running.Go(func() { p.connect(ctx, conn, to, address) })
 		}
 	})
 }
 
-func (p *nodeProxy) connect(caller net.Conn, to int, address string) {
+func (p *nodeProxy) connect(ctx context.Context, caller net.Conn, to int, address string) {
 	defer caller.Close()
 	from, found := p.dialler(caller)
 	if !found || !p.passes(from, to) {
@@ -95,7 +126,7 @@ func (p *nodeProxy) connect(caller net.Conn, to int, address string) {
 		return
 	}
 	defer called.Close()
-	ctx, end := context.WithCancel(p.t.Context())
+	ctx, end := context.WithCancel(ctx)
 	defer end()
 	carry := func(source, sink net.Conn) {
 		defer end()
