@@ -29,6 +29,7 @@ func (f Firn) Start(ctx context.Context) (*Broker, error) {
 	for _, setting := range slices.Concat(place, []string{"firn.http.listener=127.0.0.1:0"}, f.Settings) {
 		args = append(args, "--set", setting)
 	}
+	args = slices.Concat(f.Member.prefix, args)
 	b, err := command{name: "firn", dir: f.Dir, cpu: f.CPU, args: args, env: f.Env}.start()
 	if err != nil {
 		return nil, err

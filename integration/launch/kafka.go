@@ -95,7 +95,8 @@ func (k Kafka) Start(ctx context.Context) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := command{name: "kafka", dir: k.Dir, cpu: k.CPU, args: k.java("kafka.Kafka", k.configFile())}.start()
+	args := slices.Concat(member.prefix, k.java("kafka.Kafka", k.configFile()))
+	b, err := command{name: "kafka", dir: k.Dir, cpu: k.CPU, args: args}.start()
 	if err != nil {
 		return nil, err
 	}

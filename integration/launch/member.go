@@ -13,6 +13,7 @@ type Member struct {
 	address, controller string // HOST:PORT of its two listeners
 	more                string // further listeners, each after a comma
 	voters              []string
+	prefix              []string // the start of a command line that runs a program on its host
 }
 
 // Members are the places of a cluster of so many nodes, with the ids 1, 2, ….
