@@ -21,6 +21,8 @@ type fault struct {
 	start func(t *testing.T, c *cluster, victim *node) (heal func())
 	// unreachable: clients get no response from the victim, so only one with a short socket timeout moves on in time.
 	unreachable bool
+	// silent: no node hears the victim, so it is replaced before its session expires.
+	silent bool
 	// unready: the victim must fail its readiness probe.
 	unready bool
 	// transient: the cluster is whole again before the fault is healed, so health has nothing to report.
@@ -38,11 +40,11 @@ const (
 
 func allFaults() []fault {
 	return []fault{
-		{name: "all_packets_lost", start: loseAllPackets, unreachable: true, unready: true, inShortRun: broker},
+		{name: "all_packets_lost", start: loseAllPackets, unreachable: true, silent: true, unready: true, inShortRun: broker},
 		{name: "packets_of_peers_lost", start: losePeers, unready: true},
 		{name: "packets_to_peers_lost", start: loseOutgoingPackets, unready: true, inShortRun: controller},
 		{name: "peers_cannot_connect", start: loseIncomingConnections, inShortRun: broker},
-		{name: "sigstop", start: stop, unreachable: true, inShortRun: controller},
+		{name: "sigstop", start: stop, unreachable: true, silent: true, inShortRun: controller},
 		{name: "hung_fsync", start: hang("fsync,fdatasync"), unready: true, inShortRun: controller},
 		{name: "hung_write", start: hang("pwrite64,pwritev,fsync,fdatasync"), unready: true},
 		{name: "full_disk", start: fillDisk, unready: true, inShortRun: broker},

@@ -16,6 +16,8 @@ var rounds = flag.Int("rounds", 0, "strike a broker and the controller with each
 const (
 	// maxPause is how long docs/reference/guarantees.md allows acks=all to stand still.
 	maxPause = 15 * time.Second
+	// maxEarlyPause is shorter than the wait for a session to expire.
+	maxEarlyPause = 7 * time.Second
 	// A fault lasts longer than maxPause, so that writes must resume while it lasts.
 	shortFault = 20 * time.Second
 	longFault  = 45 * time.Second
@@ -93,8 +95,12 @@ func (w *workload) strike(t *testing.T, f fault, victim *node, lasts time.Durati
 	judged.awaitProgress(t) // a pause that has begun late counts in full
 	t.Logf("longest pause: %.1f s by default, %.1f s with socket.timeout.ms=2000",
 		w.byDefault.longestPause(began).Seconds(), w.impatient.longestPause(began).Seconds())
-	if judged.longestPause(began) > maxPause {
-		t.Errorf("writes did not resume within %v", maxPause)
+	allowed := maxPause
+	if f.silent {
+		allowed = maxEarlyPause
+	}
+	if judged.longestPause(began) > allowed {
+		t.Errorf("writes did not resume within %v", allowed)
 	}
 	if f.unready {
 		if status, body := victim.Get("/readyz"); status == http.StatusOK {
