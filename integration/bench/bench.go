@@ -77,6 +77,9 @@ type running struct {
 	nodes          []*launch.Broker // by their ids, from 1
 	// startNode starts a node of a cluster again, by its place in nodes.
 	startNode func(ctx context.Context, i int) (*launch.Broker, error)
+	// topic is the one that the failover rows keep on a cluster, with so many partitions.
+	topic      string
+	partitions int
 
 	kind    brokerKind
 	started time.Time

@@ -29,11 +29,18 @@ func (b *bench) cluster(ctx context.Context, kind brokerKind, settings []string)
 		b.stopAll()
 		b.clusterSettings = settings
 	}
-	return b.shared(kind+"-cluster", func(dir string) (*running, error) {
-		members, err := launch.Members(ctx, clusterNodes)
-		if err != nil {
-			return nil, err
-		}
+	members, err := launch.Members(ctx, clusterNodes)
+	if err != nil {
+		return nil, err
+	}
+	return b.clusterOf(ctx, kind+"-cluster", kind, members, settings)
+}
+
+// clusterOf returns the cluster that rows share under a name, and starts it if it does not run.
+func (b *bench) clusterOf(
+	ctx context.Context, name, kind brokerKind, members []launch.Member, settings []string,
+) (*running, error) {
+	return b.shared(name, func(dir string) (*running, error) {
 		startNode := func(ctx context.Context, i int) (*launch.Broker, error) {
 			own := filepath.Join(dir, strconv.Itoa(i+1))
 			if err := os.MkdirAll(own, 0o755); err != nil {

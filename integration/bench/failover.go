@@ -6,174 +6,315 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/integration/bench/report"
+	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/internal/retry"
 )
 
-// sessionTimeout is the default of broker.session.timeout.ms. Heartbeats come more often than by default, so that it is
-// known from outside when the session of a killed node ends.
 const (
-	sessionTimeout    = 9 * time.Second
-	heartbeatInterval = 250 * time.Millisecond
+	// clientHost runs the producers. The nodes run on the hosts with their ids.
+	clientHost launch.Host = 9
+	// A fault comes at least startUp after the producers' start, because franz-go refreshes its metadata at most every
+	// 5 s, and at least steadyTraffic after each has written to all partitions.
+	startUp, steadyTraffic = 5500 * time.Millisecond, 2 * time.Second
+	// silentFor exceeds broker.session.timeout.ms. A node that returns earlier makes firn's detector more patient.
+	silentFor = 10 * time.Second
+	// silentTimeout is the producers' socket timeout where the victim does not close its connections.
+	silentTimeout = 2 * time.Second
 )
 
-func frequentHeartbeats() string {
-	return fmt.Sprint("broker.heartbeat.interval.ms=", heartbeatInterval.Milliseconds())
-}
+// fault is what happens to one node of a cluster, by its index in the nodes.
+type fault func(ctx context.Context, r *running, victim int) (heal func() error, err error)
 
-func failoverRows() []entry {
-	heartbeats := frequentHeartbeats()
-	const allowed = 2 * time.Second
-	row := func(name, who string, on sideOn) entry {
-		return entry{
-			Row: report.Row{
-				Name: name, Section: "Failover", Class: "A", Subject: "firn", Base: "Kafka",
-				What: fmt.Sprintf("In a cluster of three, %s leads 1 000 partitions and gets `kill -9`. With %s, its session of "+
-					"%v expires at least %v later. Elections are timed from then until both survivors report a new leader for every "+
-					"partition. Produce is timed from the kill until franz-go, retrying every %v, has an acks=all acknowledgement "+
-					"from each. Neither side is warmed up",
-					who, heartbeats, sessionTimeout, sessionTimeout-heartbeatInterval, retryPause),
-				Metrics: []report.Metric{report.NewLeaders, report.ProduceGoesOn},
-				Goals: []report.Goal{
-					{Metric: report.NewLeaders, Absolute: true, AtMost: true, Value: allowed.Seconds()},
-					{Metric: report.ProduceGoesOn, Absolute: true, AtMost: true, Value: (sessionTimeout + allowed).Seconds()},
-				},
-				ByName: true, Seconds: 700,
-			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.clusterRow(ctx, on, "", heartbeats)
-			},
-		}
-	}
-	return []entry{
-		row("failover-broker", "a node other than the controller", killing(false)),
-		row("failover-controller", "the controller", killing(true)),
-	}
-}
-
-// killing is the fail-over of the controller, or of another node.
-func killing(controller bool) sideOn {
-	return func(_ context.Context, b *bench, r *running) (*side, error) {
-		f := &failover{bench: b, cluster: r, ofController: controller, partitions: int(1000 * b.options.effort.scale)}
-		return &side{before: f.prepare, run: f.run, after: f.mend}, nil
-	}
-}
-
-// failover kills a node of a cluster in each run, and starts it again afterwards.
+// failover is a fault that strikes a node while three producers write to the cluster.
 type failover struct {
-	bench        *bench
-	cluster      *running
+	fault        fault
 	ofController bool
 	partitions   int
-
-	victim int // its place in the nodes
-	topic  string
+	timeout      time.Duration // of the producers; 0 is their default
 }
 
-// prepare picks the victim and has it lead all of a new topic.
-func (f *failover) prepare(ctx context.Context) error {
-	controller, err := f.cluster.controller(ctx)
-	if err != nil {
-		return err
-	}
-	f.victim, f.topic = controller, f.bench.topicName()
-	if !f.ofController {
-		f.victim = (controller + 1) % clusterNodes
-	}
-	if err := f.cluster.createReplicated(ctx, f.topic, f.partitions, func(int) int { return f.victim }); err != nil {
-		return err
-	}
-	return f.cluster.sync()
+func waitMetrics() []report.Metric {
+	return []report.Metric{report.RdkafkaWait, report.JavaWait, report.FranzWait}
 }
 
-func (f *failover) run(ctx context.Context, _ int64) (int64, report.Values, error) {
-	producer, err := f.cluster.eagerProducer()
-	if err != nil {
-		return 0, nil, err
+func failoverRows() (entries []entry) {
+	for _, partitions := range []int{6, 1000} {
+		for _, kind := range []struct {
+			name, what string
+			fault      fault
+			timeout    time.Duration
+			goal       float64
+		}{
+			{"kill", "gets `kill -9`", kill, 0, 1.5},
+			{"sigstop", "gets SIGSTOP", freeze, silentTimeout, 5},
+			{"loss", "silently loses all packets", loseAllPackets, silentTimeout, 5},
+			{"sigterm", "gets SIGTERM", terminate, 0, 0.5},
+		} {
+			for _, role := range []string{"broker", "controller"} {
+				f := failover{kind.fault, role == "controller", partitions, kind.timeout}
+				who := "A node other than the controller"
+				if f.ofController {
+					who = "The controller"
+				}
+				entries = append(entries, entry{run: f.compare, Row: report.Row{
+					Name: fmt.Sprintf("failover-%s-%s-p%d", kind.name, role, partitions), Section: "Failover", Class: "A",
+					What:    fmt.Sprintf("%s leads a third of %d partitions and %s", who, partitions, kind.what),
+					Subject: "firn", Base: "Kafka", Metrics: waitMetrics(), ByName: true, Seconds: 300,
+					Goals: []report.Goal{{Metric: report.RdkafkaWait, Absolute: true, AtMost: true, Value: kind.goal}},
+				}})
+			}
+		}
 	}
-	defer producer.Close()
-	if err := errors.Join(produceToEach(ctx, producer, f.topic, f.partitions), f.checkVictim(ctx)); err != nil {
-		return 0, nil, err
-	}
-	killed := time.Now()
-	f.cluster.nodes[f.victim].Kill()
-	var led, produced time.Duration
-	waits, ctx := errgroup.WithContext(ctx)
-	waits.Go(func() error {
-		defer func() { produced = time.Since(killed) }()
-		return produceToEach(ctx, producer, f.topic, f.partitions)
-	})
-	waits.Go(func() error {
-		defer func() { led = time.Since(killed) }()
-		return errors.Join(f.awaitLeaders(ctx, f.survivor(1)), f.awaitLeaders(ctx, f.survivor(2)))
-	})
-	err = waits.Wait()
-	return 0, report.Values{
-		report.NewLeaders: (led - sessionTimeout + heartbeatInterval).Seconds(), report.ProduceGoesOn: produced.Seconds(),
-	}, err
+	return entries
 }
 
-// checkVictim fails if an election since prepare has made this another experiment.
-func (f *failover) checkVictim(ctx context.Context) error {
-	controller, err := f.cluster.controller(ctx)
-	if err != nil {
-		return err
+func kill(ctx context.Context, r *running, victim int) (func() error, error) {
+	r.nodes[victim].Kill()
+	return func() error { return r.restart(ctx, victim) }, nil
+}
+
+func terminate(ctx context.Context, r *running, victim int) (func() error, error) {
+	return func() error { return r.restart(ctx, victim) }, r.nodes[victim].Stop()
+}
+
+func freeze(_ context.Context, r *running, victim int) (func() error, error) {
+	pid := r.nodes[victim].PID
+	return func() error { return syscall.Kill(pid, syscall.SIGCONT) }, syscall.Kill(pid, syscall.SIGSTOP)
+}
+
+func loseAllPackets(_ context.Context, r *running, victim int) (func() error, error) {
+	host := hostsOf(r.kind)[victim]
+	var heals []func() error
+	for _, other := range append(slices.Delete(hostsOf(r.kind), victim, victim+1), clientHost) {
+		out, errOut := host.Drop(other, "")
+		in, errIn := other.Drop(host, "")
+		if err := errors.Join(errOut, errIn); err != nil {
+			return nil, err
+		}
+		heals = append(heals, out, in)
 	}
-	moved, err := f.moved(ctx, f.survivor(1))
-	if err == nil && (moved > 0 || (controller == f.victim) != f.ofController) {
-		err = fmt.Errorf("before node %d of %s is killed %d partitions have left it, and node %d is the controller",
-			f.victim+1, f.cluster.Name, moved, controller+1)
+	return func() (err error) {
+		for _, heal := range heals {
+			err = errors.Join(err, heal())
+		}
+		return err
+	}, nil
+}
+
+func (r *running) restart(ctx context.Context, i int) error {
+	node, err := r.startNode(ctx, i)
+	if err == nil {
+		r.nodes[i] = node
+		r.Broker = r.nodes[0]
 	}
 	return err
 }
 
-// survivor is the first or second node behind the victim.
-func (f *failover) survivor(n int) *kgo.Broker {
-	return f.cluster.client.Broker((f.victim+n)%clusterNodes + 1)
+// hostsOf returns the hosts of a cluster's nodes. That of firn and that of its rival run at the same time.
+func hostsOf(kind brokerKind) []launch.Host {
+	if kind == firnAuto {
+		return []launch.Host{1, 2, 3}
+	}
+	return []launch.Host{4, 5, 6}
 }
 
-func (f *failover) awaitLeaders(ctx context.Context, at *kgo.Broker) error {
-	const pause = 50 * time.Millisecond // the answers are large, and made by the processor that elects
-	return every(ctx, pause, time.Minute, func(ctx context.Context) error {
-		moved, err := f.moved(ctx, at)
-		if err == nil && moved < f.partitions {
-			err = fmt.Errorf("%d of %d partitions have a new leader on %s", moved, f.partitions, f.cluster.Name)
+// isolate runs this program again in its own namespaces if a row needs them, and reports whether it has. In that copy
+// it creates the hosts.
+func isolate(ctx context.Context, rows []report.Row) (ran bool, err error) {
+	if !slices.ContainsFunc(rows, func(row report.Row) bool { return strings.Contains(row.Name, "failover") }) {
+		return false, nil
+	}
+	if launch.IsIsolated() {
+		err := launch.SetUpRouter()
+		for _, host := range slices.Concat(hostsOf(firnAuto), hostsOf(apacheKafka), []launch.Host{clientHost}) {
+			err = errors.Join(err, host.Add())
+		}
+		return false, err
+	}
+	inside := launch.Isolated()
+	if err := inside.Start(); err != nil {
+		return false, fmt.Errorf("the failover rows create network namespaces, which needs root: %w", err)
+	}
+	defer context.AfterFunc(ctx, func() { _ = inside.Process.Signal(syscall.SIGTERM) })()
+	return true, inside.Wait()
+}
+
+// compare measures one side after the other. Neither is warmed up.
+func (f failover) compare(ctx context.Context, b *bench) (report.Result, error) {
+	base, err := f.runs(ctx, b, b.rival(firnAuto), b.options.effort.blocks)
+	if err != nil {
+		return report.Result{}, err
+	}
+	subject, err := f.runs(ctx, b, firnAuto, b.options.effort.blocks)
+	return report.Result{Blocks: blocksOf(base, subject)}, err
+}
+
+// blocksOf pairs runs in their order.
+func blocksOf(base, subject []report.Values) []report.Block {
+	blocks := make([]report.Block, len(subject))
+	for i := range blocks {
+		blocks[i].Subject = subject[i : i+1]
+		if i < len(base) {
+			blocks[i].Base = base[i : i+1]
+		}
+	}
+	return blocks
+}
+
+// runs strikes the cluster of a kind several times. All failover rows share that cluster.
+func (f failover) runs(ctx context.Context, b *bench, kind brokerKind, count int) (all []report.Values, err error) {
+	const suffix = "-failover"
+	for name := range b.brokers {
+		if !strings.HasSuffix(string(name), suffix) {
+			b.remove(name)
+		}
+	}
+	r, err := b.clusterOf(ctx, kind+suffix, kind, launch.MembersOn(hostsOf(kind)...), nil)
+	if err != nil {
+		return nil, err
+	}
+	if r.partitions != f.partitions {
+		if r.topic != "" {
+			if err := r.drop(ctx, r.topic); err != nil {
+				return nil, err
+			}
+		}
+		if r.topic, err = b.topic(ctx, r, f.partitions, nil); err != nil {
+			return nil, err
+		}
+		r.partitions = f.partitions
+	}
+	for range count {
+		values, err := f.run(ctx, b, r)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", kind, err)
+		}
+		b.say("%s: %v", kind, values)
+		all = append(all, values)
+	}
+	return all, nil
+}
+
+// run strikes the cluster once, heals it, and checks that it has every record.
+func (f failover) run(ctx context.Context, b *bench, r *running) (report.Values, error) {
+	if err := r.settle(ctx); err != nil {
+		return nil, err
+	}
+	from, err := r.endOffsets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	started := time.Now()
+	producers, err := b.startProducers(ctx, r, f.timeout)
+	defer producers.kill()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range producers {
+		b.beside = append(b.beside, p.cmd.Process.Pid)
+	}
+	var heal func() error
+	result, err := b.once(ctx, &side{run: func(ctx context.Context, _ int64) (_ int64, values report.Values, err error) {
+		if err = retry.Sleep(ctx, max(startUp-time.Since(started), steadyTraffic)); err == nil {
+			heal, values, err = f.strike(ctx, r, producers)
+		}
+		b.beside = nil
+		return 0, values, err
+	}})
+	if heal != nil {
+		err = errors.Join(err, heal())
+	}
+	if err == nil {
+		err = r.settle(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return result.values, producers.verify(ctx, r, from)
+}
+
+// strike holds the fault until all producers have caught up, stops them, and returns their longest waits.
+func (f failover) strike(ctx context.Context, r *running, all producers) (func() error, report.Values, error) {
+	victim, err := r.controller(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !f.ofController {
+		victim = (victim + 1) % clusterNodes
+	}
+	if err := r.checkBalanced(ctx, victim); err != nil {
+		return nil, nil, fmt.Errorf("before the fault: %w", err)
+	}
+	struck := time.Now()
+	heal, err := f.fault(ctx, r, victim)
+	if err == nil {
+		err = all.awaitAcknowledged(ctx, time.Now().Add(time.Second))
+	}
+	if err == nil {
+		err = all.stop()
+	}
+	if err == nil && f.timeout > 0 {
+		err = retry.Sleep(ctx, silentFor-time.Since(struck))
+	}
+	return heal, all.longestWaits(struck), err
+}
+
+// settle waits until every node reports all replicas in sync and the preferred replicas as leaders.
+func (r *running) settle(ctx context.Context) error {
+	return every(ctx, 250*time.Millisecond, 5*time.Minute, func(ctx context.Context) (err error) {
+		for i := range r.nodes {
+			if err = r.checkBalanced(ctx, i); err != nil {
+				break
+			}
+		}
+		if errors.Is(err, errNotPreferred) {
+			_, failed := r.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+			err = errors.Join(err, failed)
 		}
 		return err
 	})
 }
 
-// moved is how many partitions another node than the victim leads, as one broker sees it.
-func (f *failover) moved(ctx context.Context, at *kgo.Broker) (count int, err error) {
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &f.topic}}
-	answer, err := at.RetriableRequest(ctx, request)
-	if err != nil {
-		return 0, err
-	}
-	for _, partition := range answer.(*kmsg.MetadataResponse).Topics[0].Partitions {
-		if partition.Leader >= 0 && int(partition.Leader) != f.victim+1 {
-			count++
-		}
-	}
-	return count, nil
-}
+var errNotPreferred = errors.New("a partition is not led by its preferred replica")
 
-// mend leaves the cluster as it was found.
-func (f *failover) mend(ctx context.Context) error {
-	node, err := f.cluster.startNode(ctx, f.victim)
+func (r *running) checkBalanced(ctx context.Context, node int) error {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &r.topic}}
+	response, err := request.RequestWith(ctx, r.client.Broker(node+1))
 	if err != nil {
 		return err
 	}
-	f.cluster.nodes[f.victim] = node
-	f.cluster.Broker = f.cluster.nodes[0]
-	return f.cluster.drop(ctx, f.topic)
+	topic := response.Topics[0]
+	err = kerr.ErrorForCode(topic.ErrorCode)
+	for _, p := range topic.Partitions {
+		if len(p.ISR) != clusterNodes {
+			return fmt.Errorf("partition %d has the ISR %v", p.Partition, p.ISR)
+		}
+		if p.Leader != p.Replicas[0] {
+			err = errNotPreferred
+		}
+	}
+	return err
+}
+
+func (r *running) endOffsets(ctx context.Context) (ends kadm.ListedOffsets, err error) {
+	err = every(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) (err error) {
+		if ends, err = r.admin.ListEndOffsets(ctx, r.topic); err != nil {
+			return err
+		}
+		return ends.Error()
+	})
+	return ends, err
 }
 
 // controller is the place in nodes of the quorum's leader. Kafka's Metadata names any broker.

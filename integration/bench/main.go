@@ -29,6 +29,8 @@ func main() {
 		err = runAssistant(ctx, os.Stdin, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == manyCommand:
 		err = runMany(ctx, os.Stdin, os.Stdout)
+	case len(os.Args) == 7 && os.Args[1] == producerCommand:
+		err = runProducer(ctx, os.Args[2:], os.Stdin, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == touchCommand:
 		err = touchMemory(ctx)
 	default:
@@ -49,7 +51,7 @@ type options struct {
 	firn, kafkaLib      string
 	earlier             string // the firn that takes Kafka's place; "" is none
 	versitygw, rdkafka  string
-	spark               string
+	spark, python       string
 	scratch             string
 	brokerCPU           int
 	effort              effort
@@ -109,6 +111,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
 	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
 	flags.StringVar(&o.spark, "spark", os.Getenv("FIRN_SPARK"), "the environment with PySpark")
+	flags.StringVar(&o.python, "python", os.Getenv("FIRN_PYTHON"), "the Python with confluent-kafka")
 	flags.StringVar(&o.scratch, "scratch", os.TempDir(), "folder for data, on the disk to measure; some 30 GB")
 	flags.IntVar(&o.brokerCPU, "broker-cpu", 0, "processor of the brokers; the client should be pinned to another")
 	blocks := flags.Int("blocks", 0, "blocks of Kafka, firn, firn, Kafka for a row; 0 leaves it to the effort")
@@ -162,6 +165,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	chosen, err := report.Select(rows, o.rows)
 	if err != nil {
+		return err
+	}
+	if ran, err := isolate(ctx, chosen); ran || err != nil {
 		return err
 	}
 	file, err := report.Load(o.results)

@@ -30,7 +30,7 @@ func replicatedRows() []entry {
 				},
 				ByName: true, Seconds: 300,
 			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.clusterRow(ctx, on, report.Rate) },
+			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.clusterRow(ctx, on) },
 		}
 	}
 	var entries []entry
@@ -62,12 +62,10 @@ func replicatedRows() []entry {
 type sideOn func(ctx context.Context, b *bench, r *running) (*side, error)
 
 // clusterRow compares three nodes of firn, with its default policy, with three of Kafka.
-func (b *bench) clusterRow(
-	ctx context.Context, on sideOn, steady report.Metric, settings ...string,
-) (report.Result, error) {
+func (b *bench) clusterRow(ctx context.Context, on sideOn) (report.Result, error) {
 	var sides []*side
 	for _, kind := range []brokerKind{b.rival(firnAuto), firnAuto} {
-		r, err := b.cluster(ctx, kind, settings)
+		r, err := b.cluster(ctx, kind, nil)
 		if err != nil {
 			return report.Result{}, err
 		}
@@ -77,5 +75,5 @@ func (b *bench) clusterRow(
 		}
 		sides = append(sides, s)
 	}
-	return b.compare(ctx, comparison{base: sides[0], subject: *sides[1], steady: steady})
+	return b.compare(ctx, comparison{base: sides[0], subject: *sides[1], steady: report.Rate})
 }

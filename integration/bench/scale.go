@@ -26,9 +26,8 @@ func scaleRows() []entry {
 	return []entry{{
 		Row: report.Row{
 			Name: "scale-failover", Section: scaleSection, Class: "A", Subject: "firn",
-			What: "Like `failover-controller`, but the controller leads 10 000 partitions, each replicated on all three " +
-				"nodes. Each run uses a new cluster",
-			Metrics: []report.Metric{report.NewLeaders, report.ProduceGoesOn}, ByName: true, Seconds: 150,
+			What:    "Like `failover-kill-controller-p1000`, but with 10 000 partitions",
+			Metrics: waitMetrics(), ByName: true, Seconds: 150,
 		},
 		run: largeFailover,
 	}, {
@@ -44,22 +43,10 @@ func scaleRows() []entry {
 }
 
 func largeFailover(ctx context.Context, b *bench) (report.Result, error) {
-	var result report.Result
-	for range min(b.options.effort.blocks, scaleRuns) {
-		b.stopAll()
-		r, err := b.cluster(ctx, firnAuto, []string{frequentHeartbeats()})
-		if err != nil {
-			return result, err
-		}
-		f := &failover{bench: b, cluster: r, ofController: true, partitions: int(10_000 * b.options.effort.scale)}
-		run, err := b.once(ctx, &side{before: f.prepare, run: f.run})
-		if err != nil {
-			return result, err
-		}
-		result.Blocks = append(result.Blocks, report.Block{Subject: []report.Values{run.values}})
-	}
-	b.stopAll()
-	return result, nil
+	defer b.stopAll()
+	f := failover{fault: kill, ofController: true, partitions: int(10_000 * b.options.effort.scale)}
+	runs, err := f.runs(ctx, b, firnAuto, min(b.options.effort.blocks, scaleRuns))
+	return report.Result{Blocks: blocksOf(nil, runs)}, err
 }
 
 func crowdedStarts(ctx context.Context, b *bench) (report.Result, error) {

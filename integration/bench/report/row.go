@@ -63,8 +63,9 @@ const (
 	BurntAtBroker Metric = "floor: load on the broker's core, %"
 	BurntAtClient Metric = "floor: load on the client's core, %"
 
-	NewLeaders    Metric = "new leaders after session expiry, s"
-	ProduceGoesOn Metric = "produce resumes after the kill, s"
+	RdkafkaWait Metric = "librdkafka: longest wait, s"
+	JavaWait    Metric = "Java: longest wait, s"
+	FranzWait   Metric = "franz-go: longest wait, s"
 
 	MoveTime     Metric = "reassignment, s"
 	Copied       Metric = "copied, MB"
