@@ -112,7 +112,7 @@ var imports = []importRow{
 	{
 		packages: "admin/history",
 		may: screens + " broker/replica metastore/command retention tiering tiering/manifest tiering/segment " +
-			"tiering/verify",
+			"tiering/repack tiering/verify",
 		testsMay: "broker/storage",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},

@@ -52,7 +52,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		Logger: b.Logger, Image: b.Meta.Image, Metadata: b.Meta, Collect: h.tier.Collect, Leaders: p.reports.leaders,
 	}
 	if deps.Bucket == nil {
-		pins.Store = cfg.ObjectStore
+		pins.Store, _ = objectstore.SplitClass(cfg.ObjectStore)
 	}
 	return slices.Concat(
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
@@ -67,6 +67,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
 			Tier: p.reports.tier, Pins: pins,
 		}).Routes(),
+		p.reports.pack.Routes(),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)

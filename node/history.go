@@ -13,6 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/base"
@@ -23,7 +25,9 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/marker"
+	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/upload"
 	"github.com/firnlog/firn/tiering/verify"
@@ -60,27 +64,41 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
 	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
+	packer := newPacker(b)
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Parked: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
-		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now,
+		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Manifests: h.tier.Manifests(), Store: b.State.Space(state.SpaceVerify),
 		ScrubInterval: tier.ScrubInterval, ScrubDepth: verify.Depth(tier.ScrubDepth),
-		BytesPerSecond: tier.VerifyBytesPerSecond,
+		BytesPerSecond: tier.VerifyBytesPerSecond, Heavy: b.Heavy,
 	})
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,
-		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy,
-		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: path.Join(b.Config.DataDir, "compaction"),
+		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy, Packer: packer,
+		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b),
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
 	})
 	return h, h.rewriter.Prepare()
+}
+
+// rewriteDir returns the directory for temporary segments. The rewriter empties it at startup.
+func rewriteDir(b *base.Base) string { return path.Join(b.Config.DataDir, "compaction") }
+
+func newPacker(b *base.Base) *pack.Packer {
+	return pack.New(pack.Options{
+		Logger: b.Logger, Registerer: b.Registerer, Image: b.Meta.Image, Layers: b.Layers, Now: b.Now, Heavy: b.Heavy,
+		WillMerge: func(cfg *settings.TopicConfig, entry command.SegmentEntry) bool {
+			return merge.WillReplace(cfg, b.Live().Tier.MergeBytes, entry)
+		},
+		FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b), LeaveBytes: 2 * b.Config.Log.ReserveBytes,
+	})
 }
 
 // newProof makes the proof that this node has the object store of its cluster.

@@ -30,6 +30,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/repack"
 )
 
 // partitions is the third stage of a node: the partitions that this broker has, the coordinators, whose journals are
@@ -46,6 +47,7 @@ type partitions struct {
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
+	repacker     *repack.Repacker
 
 	membership  *membership
 	directories *directories
@@ -118,7 +120,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Partitions: looked.Compacted, Find: looked.Copies, Roll: looked.Roll, Directory: looked.Directory,
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})
-	p.merger = newMerger(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
+	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
 	return p
 }
 
@@ -128,6 +130,15 @@ func newPeers(b *base.Base, deps Dependencies) *peers.Client {
 		ClientID: fmt.Sprint(api.BrokerClientID, b.Config.NodeID),
 		// A batch comes whole, however large it is, and none is larger than a request.
 		MaxAnswerBytes: int64(b.Config.Followers.MaxBytes) + int64(b.Config.Server.MaxRequestBytes),
+	})
+}
+
+// newRewriters returns the components that replace objects without changing their records.
+func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *repack.Repacker) {
+	return newMerger(b, h, tiered), repack.New(repack.Options{
+		Logger: b.Logger, BrokerID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta, Heavy: b.Heavy,
+		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered, Checkpointed: h.checkpoints.Await,
+		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) },
 	})
 }
 

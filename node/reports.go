@@ -12,12 +12,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // reports are the parts of the HTTP API that other nodes call, too.
 type reports struct {
 	leaders    *survey.Leaders
 	tier       *adminhistory.Tier
+	pack       *adminhistory.Pack
 	compaction topics.Compaction
 	hidden     *hidden.Records
 	health     *overview.Health
@@ -30,12 +32,14 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	leaders := &survey.Leaders{
 		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions, Local: b.Logs.Log,
 	}
+	_, class := objectstore.SplitClass(cfg.ObjectStore)
 	r := reports{
 		leaders: leaders,
 		tier: &adminhistory.Tier{
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
-			Leaders: leaders,
+			Leaders: leaders, Items: b.Meta.Items, StorageClass: class,
 		},
+		pack:       &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
 		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
 		hidden: &hidden.Records{
 			Metadata: b.Meta, Layers: b.Layers, Brokers: p.questions, Manifests: h.tier.Manifests(),
@@ -60,6 +64,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	b.Meta.Watch((&registration.ChangeLog{Logger: b.Logger, NodeID: cfg.NodeID}).Apply)
 	r.leaders.Serve()
 	r.tier.Serve()
+	r.pack.Serve()
 	r.compaction.Serve()
 	r.hidden.Serve()
 	survey.HealthRPC.Serve(nodes, r.watch.Report)

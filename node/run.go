@@ -33,6 +33,7 @@ func (n *Node) run() {
 	parts.Run("retention", p.retention.Run)
 	parts.Run("compaction", p.cleaner.Run)
 	parts.Run("merges", p.merger.Run)
+	parts.Run("packing", p.repacker.Run)
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
 	if b.Config.JoinsVoters() && !b.Restoring {

@@ -27,7 +27,7 @@ func (b *broker) rewriter(step func(name string) error) *rewrite.Rewriter {
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, ClusterID: testCluster,
 		Bucket:   &steppedBucket{b.bucket, steps.perform},
 		Metadata: &steppedMetadata{b.meta, steps.perform}, Manifests: b.tier.Manifests(), FS: files, Dir: "compaction",
-		Deadline: b.setup.config.UploadDeadline, Reservation: b.setup.config.Reservation,
+		Deadline: b.setup.config.UploadDeadline, Reservation: b.setup.config.Reservation, Packer: b.packer,
 	})
 	must(b.t, r.Prepare())
 	prepared = true

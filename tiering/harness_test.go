@@ -29,6 +29,7 @@ import (
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
@@ -70,6 +71,10 @@ type setup struct {
 	recalls bool                // the test runs RunRecalls
 	files   func(vfs.FS) vfs.FS // wraps the log's file system; nil does not
 	static  func(name string) (string, bool)
+	level   int16                                       // the feature level of a new cluster
+	mixed   bool                                        // only every second object is packed
+	scratch func(vfs.FS) vfs.FS                         // wraps the file system for packing; nil does not
+	bucket  func(objectstore.Bucket) objectstore.Bucket // wraps the bucket; nil does not
 	// step is called before and after each write to the bucket, each listing and each proposal ("put", "put done",
 	// "commit-segment", "commit-segment done"). An error takes the place of the answer and, before, of the deed.
 	step func(name string) error
@@ -100,6 +105,9 @@ type broker struct {
 	meta *metastore.Store
 	logs *storage.Manager
 	tier *tiering.Manager
+
+	packer  *pack.Packer
+	scratch *vfs.Mem
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -138,8 +146,12 @@ func get[T any](t testing.TB) func(T, error) T {
 // start starts a broker on what is on the disks. A new cluster gets the topic "events" with one partition.
 func start(t testing.TB, d *disks, s setup) *broker {
 	t.Helper()
-	b := &broker{t: t, disks: d, setup: s, registry: prometheus.NewRegistry()}
-	b.bucket = objectstore.NewFaulty(d.bucket, func(call objectstore.Call, fault objectstore.Fault) {
+	b := &broker{t: t, disks: d, setup: s, registry: prometheus.NewRegistry(), scratch: vfs.NewMem()}
+	bucket := objectstore.Bucket(d.bucket)
+	if s.bucket != nil {
+		bucket = s.bucket(bucket)
+	}
+	b.bucket = objectstore.NewFaulty(bucket, func(call objectstore.Call, fault objectstore.Fault) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.calls = append(b.calls, string(call.Operation))
@@ -156,13 +168,17 @@ func start(t testing.TB, d *disks, s setup) *broker {
 	b.run(ctx, b.meta.Run)
 	must(t, b.meta.WaitReady(ctx))
 	b.propose(command.InitCluster{ClusterID: testCluster})
+	if s.level > b.meta.Image().FeatureLevel(command.Feature) {
+		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: s.level})
+	}
 	b.openLogs(ctx, logger)
+	b.packer = b.newPacker()
 	b.tier = tiering.New(tiering.Options{
 		Logger: logger, Registerer: b.registry, BrokerID: testBroker, ClusterID: testCluster,
 		Bucket: &steppedBucket{b.bucket, s.perform}, Metadata: &steppedMetadata{b.meta, s.perform},
 		Garbage: b.meta, Reign: b.meta.Reign, Reserved: b.meta.Reserved, Logs: b.logs,
 		Layers: func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{Static: s.static} },
-		Config: s.config,
+		Config: s.config, Packer: b.packer,
 		Events: &tiering.Events{UploadFailed: func(_ kafka.TopicPartition, base int64, err error) {
 			b.mu.Lock()
 			defer b.mu.Unlock()

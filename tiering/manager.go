@@ -63,7 +63,7 @@ func New(options Options) *Manager {
 		MaxTopicSeries: options.MaxTopicSeries,
 		Logger:         options.Logger, Registerer: options.Registerer, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Logs: options.Logs.Log, NewUploadID: options.NewUploadID,
-		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m},
+		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m}, Packer: options.Packer,
 		Events: upload.Events{
 			Uploaded: events.SegmentUploaded, Committed: events.SegmentCommitted, Failed: events.UploadFailed,
 		},

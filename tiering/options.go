@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/tiering/gc"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
@@ -58,6 +59,7 @@ type Options struct {
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 	Cache        *cache.Cache  // of what is read; nil keeps nothing on the disk. Run runs it
 	Heavy        *heavy.Budget // paces reads; it may be nil
+	Packer       *pack.Packer  // nil uploads objects plain and without a storage class
 	// Layers are the broker's settings below those of a topic.
 	Layers func(*image.Image) settings.BrokerLayers
 	// Shared tells whether the other nodes of the cluster see the same bucket. Nothing is copied into one that they do

@@ -41,7 +41,12 @@ func drawLog(t *rapid.T, b *broker) {
 func TestTI05RemoteAnswersAreTheLocalOnes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		checkInBubble(t, func(t *testing.T) {
-			b := start(t, newDisks(t), usual())
+			s := usual()
+			if rapid.Bool().Draw(rt, "plain and packed objects") {
+				s = packed(s)
+				s.mixed = true
+			}
+			b := start(t, newDisks(t), s)
 			defer b.close()
 			drawLog(rt, b)
 			log, end := b.log(), b.tierState().End

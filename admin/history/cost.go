@@ -167,6 +167,7 @@ func (t *tally) count(s *command.Summary) {
 	}
 	month := t.months[name]
 	month.Month, month.Objects, month.Bytes = name, month.Objects+s.Segments, month.Bytes+s.ObjectBytes
+	month.PlainBytes += s.DataBytes
 	t.months[name] = month
 	for i := range t.savings {
 		saving := &t.savings[i]

@@ -123,6 +123,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs) *row {
 		}
 		if p.Tier != nil {
 			one.RemoteBytes, one.Objects = p.Tier.Bytes, p.Tier.Segments
+			one.PlainBytes = a.Tier.plainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p.Tier)
 		}
 		add(&use, one)
 	}
@@ -135,6 +136,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs) *row {
 
 func add(sum *view.HistoryUse, use view.HistoryUse) {
 	sum.RemoteBytes += use.RemoteBytes
+	sum.PlainBytes += use.PlainBytes
 	sum.LocalBytes += use.LocalBytes
 	sum.UploadLagBytes += use.UploadLagBytes
 	sum.Objects += use.Objects

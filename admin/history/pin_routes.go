@@ -43,8 +43,10 @@ func (p *Pins) Routes() []call.Route {
 		},
 		{
 			Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin),
-			Needs:       "Read on the topic",
-			Description: "Takes a [PinRequest] and returns a [Pin]. Fails with 409 at the [limits](#pin-limits).",
+			Needs: "Read on the topic",
+			Description: "Takes a [PinRequest] and returns a [Pin]. `formats` lists the optional formats that the client " +
+				"reads, separated by commas: `packed`. Fails with 409 if the ranges need another, or at the " +
+				"[limits](#pin-limits).",
 		},
 		{
 			Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin),
@@ -70,7 +72,7 @@ func (p *Pins) pin(r *http.Request, c *call.Caller) (view.Pin, error) {
 		return view.Pin{}, err
 	}
 	id := newPinID(c.Who.Principal)
-	pin, err := p.create(ctx, id, wish.topic, wish.ranges, wish.lease)
+	pin, err := p.create(ctx, id, wish)
 	if err == nil {
 		err = p.confirmPinShare(ctx, c, id)
 	}
@@ -86,6 +88,7 @@ type pinWish struct {
 	topic  *image.Topic
 	ranges []command.PartitionRange
 	lease  time.Duration
+	reads  formats
 }
 
 // pinRequest reads what is to be pinned.
@@ -112,7 +115,7 @@ func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (wish pinWish, err er
 		return wish, call.Refuse(http.StatusConflict,
 			"topic %s does not use tiered storage: set remote.storage.enable=true", topic.Name)
 	}
-	wish.topic = topic
+	wish.topic, wish.reads = topic, formatsOf(r)
 	wish.ranges, err = pinRanges(topic, request.Partitions)
 	return wish, err
 }

@@ -39,16 +39,14 @@ const unpinTimeout = 5 * time.Second
 // The manifest is read only when the pin is part of the metadata: what it then lists cannot
 // be collected, and what was taken out of it before, which may be collected, is not in it. What has come to the log
 // meanwhile is above the pinned range, and cut off.
-func (p *Pins) create(ctx context.Context, id kafka.UUID, topic *image.Topic, ranges []command.PartitionRange,
-	lease time.Duration,
-) (view.Pin, error) {
-	meta := p.Metadata
+func (p *Pins) create(ctx context.Context, id kafka.UUID, wish pinWish) (view.Pin, error) {
+	meta, topic, ranges, lease := p.Metadata, wish.topic, wish.ranges, wish.lease
 	if len(ranges) == 0 {
 		ranges = wholeTopic(topic)
 	}
 	pin := command.Pin{ID: id, TopicID: topic.ID, DeadlineMs: meta.ElapsedMs() + lease.Milliseconds()}
 	for _, wanted := range ranges {
-		known, err := p.partition(topic, wanted)
+		known, err := p.partition(topic, wanted, wish.reads)
 		if err != nil {
 			return view.Pin{}, err
 		}
@@ -60,7 +58,7 @@ func (p *Pins) create(ctx context.Context, id kafka.UUID, topic *image.Topic, ra
 	_, err := meta.Propose(ctx, command.PinSnapshot{Pin: pin, ElapsedMs: meta.ElapsedMs()})
 	for i := 0; i < len(pin.Ranges) && err == nil; i++ {
 		var partition view.PinPartition
-		partition, err = p.partition(topic, pin.Ranges[i])
+		partition, err = p.partition(topic, pin.Ranges[i], wish.reads)
 		shown.Partitions = append(shown.Partitions, partition)
 	}
 	if err == nil {
@@ -98,7 +96,7 @@ func wholeTopic(topic *image.Topic) []command.PartitionRange {
 }
 
 // partition tells what is in the bucket of a range of a partition. Nothing is where tiering has not begun yet.
-func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange) (view.PinPartition, error) {
+func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, reads formats) (view.PinPartition, error) {
 	tier, items, err := p.Metadata.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: wanted.Partition})
 	if err != nil {
 		return view.PinPartition{}, err
@@ -122,6 +120,11 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange) (vie
 	for _, item := range items {
 		if summary := item.Summary(); summary.EndOffset > shown.Start && summary.BaseOffset < shown.End {
 			within = append(within, item)
+		}
+	}
+	if command.HasPacked(within) {
+		if err := reads.need(view.FormatPacked); err != nil {
+			return view.PinPartition{}, err
 		}
 	}
 	shown.Items = command.AppendItems(nil, within)

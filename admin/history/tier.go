@@ -22,12 +22,16 @@ import (
 
 // Tier serves view.PathTier, view.PathVerify and view.PathGarbage.
 type Tier struct {
-	Image     func() *image.Image
-	Manifests *manifest.Manifests
-	Manager   *tiering.Manager
-	Verifier  *verify.Verifier
-	Nodes     *survey.Nodes
-	Leaders   *survey.Leaders
+	Image        func() *image.Image
+	Manifests    *manifest.Manifests
+	Manager      *tiering.Manager
+	Verifier     *verify.Verifier
+	Nodes        *survey.Nodes
+	Leaders      *survey.Leaders
+	Items        func(kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
+	StorageClass string // of segment objects, or empty
+
+	sizes plainSizes
 }
 
 // Routes returns its routes.
@@ -80,7 +84,9 @@ func showLog(p *view.TierPartition, log replica.LogState) {
 
 // status returns how far each tiered partition is uploaded.
 func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) {
-	status := view.TierStatus{Broker: int32(t.Leaders.NodeID), Partitions: []view.TierPartition{}}
+	status := view.TierStatus{
+		Broker: int32(t.Leaders.NodeID), Partitions: []view.TierPartition{}, StorageClass: t.StorageClass,
+	}
 	for topic := range t.Image().Topics() {
 		if !c.SeesTopic(topic.Name) {
 			continue
@@ -116,7 +122,8 @@ func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierParti
 	answer := view.TierPartition{
 		Topic: topic.Name, TopicID: topic.ID.String(), Partition: partition,
 		Start: spec.Tier.Start, End: spec.Tier.End, Segments: spec.Tier.Segments, Bytes: spec.Tier.Bytes,
-		Leader: int32(spec.Leader), LeaderEpoch: int32(spec.Epoch),
+		PlainBytes: t.plainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, spec.Tier),
+		Leader:     int32(spec.Leader), LeaderEpoch: int32(spec.Epoch),
 		LogStart: -1, LocalStart: -1, HighWatermark: -1, LogEnd: -1, LocalBytes: -1, UploadLagBytes: -1,
 	}
 	log, err := t.Leaders.Local(kafka.TopicPartition{Topic: topic.Name, Partition: partition})
@@ -149,7 +156,8 @@ func (t *Tier) objects(r *http.Request, _ *call.Caller) (shown view.TierObjects,
 				BaseOffset: entry.BaseOffset, EndOffset: entry.EndOffset,
 				LeaderEpoch: int32(entry.LeaderEpoch), UploadID: entry.UploadID.Hex(),
 				Key:   segment.KeyOf(topic.OriginID(img.ClusterID, entry.Origin()), tp, entry).String(),
-				Bytes: entry.ObjectBytes, MaxTimestamp: entry.MaxTimestamp,
+				Bytes: entry.ObjectBytes, PlainBytes: entry.DataBytes, Packed: entry.IsPacked(),
+				MaxTimestamp: entry.MaxTimestamp,
 			})
 		}
 	}

@@ -56,7 +56,7 @@ func serve(routes []call.Route, c *call.Caller, method, path string) (int, strin
 }
 
 func getTier(f *fakeMetadata, path string) (int, string) {
-	tier := &Tier{Image: f.Image, Manifests: manifest.New(manifest.Options{Source: f, CacheBytes: 1 << 20}), Leaders: f.leaders()}
+	tier := &Tier{Items: f.Items, Image: f.Image, Manifests: manifest.New(manifest.Options{Source: f, CacheBytes: 1 << 20}), Leaders: f.leaders()}
 	return serve(tier.Routes(), call.NewCaller(audit.Who{}, call.Rules{}, "", nil), http.MethodGet, path)
 }
 

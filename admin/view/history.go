@@ -40,6 +40,7 @@ type StoreRequests struct {
 // HistoryUse is the storage use and cost of one or more topics.
 type HistoryUse struct {
 	RemoteBytes    int64   `json:"remote_bytes"`     // size in the bucket
+	PlainBytes     int64   `json:"plain_bytes"`      // size of the remote batches before packing
 	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks
 	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
 	Objects        int64   `json:"objects"`          // number of remote segments
@@ -74,10 +75,11 @@ type TopicHistory struct {
 
 // HistoryMonth sums the remote segments whose newest record is in one month.
 type HistoryMonth struct {
-	Month   string  `json:"month"` // such as `2026-03`, in UTC
-	Objects int64   `json:"objects"`
-	Bytes   int64   `json:"bytes"`
-	Cost    float64 `json:"cost"` // monthly cost of storing them; -1 without prices
+	Month      string  `json:"month"` // such as `2026-03`, in UTC
+	Objects    int64   `json:"objects"`
+	Bytes      int64   `json:"bytes"`
+	PlainBytes int64   `json:"plain_bytes"` // size of their batches before packing
+	Cost       float64 `json:"cost"`        // monthly cost of storing them; -1 without prices
 }
 
 // Saving is the data that a shorter retention would delete from the bucket.

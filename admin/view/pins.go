@@ -3,6 +3,12 @@ package view
 // PathPins is the path of the routes about pins.
 const PathPins = "/api/v1/pins"
 
+// FormatPacked in the parameter `formats` of a pin request states that the client reads packed objects.
+const FormatPacked = "packed"
+
+// ReadsAllFormats is the query of a pin request by a client of this release. Older brokers ignore it.
+const ReadsAllFormats = "?formats=" + FormatPacked
+
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
 // so a program can read them directly from the bucket.
 type PinRequest struct {

@@ -7,6 +7,8 @@ const PathTier = "/api/v1/tier"
 type TierStatus struct {
 	Broker     int32           `json:"broker"` // the broker that responded
 	Partitions []TierPartition `json:"partitions"`
+	// The `storage_class` in that broker's `firn.object.store`.
+	StorageClass string `json:"storage_class,omitempty"`
 }
 
 // TierPartition describes the remote and local ranges of a partition, which overlap until local segments are deleted.
@@ -23,7 +25,8 @@ type TierPartition struct {
 	HighWatermark  int64  `json:"high_watermark"`
 	LogEnd         int64  `json:"log_end"`     // the leader's log end offset
 	Segments       int64  `json:"segments"`    // number of remote segments
-	Bytes          int64  `json:"bytes"`       // their total size
+	Bytes          int64  `json:"bytes"`       // their total stored size
+	PlainBytes     int64  `json:"plain_bytes"` // size of their batches before packing
 	LocalBytes     int64  `json:"local_bytes"` // size on the leader's disk
 	Leader         int32  `json:"leader"`      // -1 if it has no leader
 	LeaderEpoch    int32  `json:"leader_epoch"`
@@ -47,6 +50,8 @@ type TierEntry struct {
 	UploadID     string `json:"upload_id"`     // as in the key
 	Key          string `json:"key"`           // object name, relative to the prefix of `firn.object.store`
 	Bytes        int64  `json:"bytes"`         // size of the object
+	PlainBytes   int64  `json:"plain_bytes"`   // size of its batches before packing
+	Packed       bool   `json:"packed"`        // whether it has compressed chunks
 	MaxTimestamp int64  `json:"max_timestamp"` // largest timestamp of its records
 }
 

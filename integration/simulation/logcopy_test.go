@@ -152,7 +152,12 @@ func (c *logCopy) addObject(bucket objectstore.Bucket, key string, entry command
 	for _, aborted := range tail.AbortedTransactions {
 		c.aborted = append(c.aborted, storage.AbortedTransaction(aborted))
 	}
-	return c.add(object[:tail.DataBytes])
+	data := make([]byte, tail.DataBytes)
+	plain := segment.NewCodec(nil).Data(context.Background(), bytes.NewReader(object), tail)
+	if _, err := plain.ReadAt(data, 0); err != nil {
+		return err
+	}
+	return c.add(data)
 }
 
 // behind returns the log as a replica serves it: the bucket's batches before the first local one, then the local ones.

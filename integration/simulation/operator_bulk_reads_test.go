@@ -46,7 +46,7 @@ func bulkReads(a *actor) {
 func readPinned(a *actor, topic string) {
 	var pin view.Pin
 	body := fmt.Sprintf(`{"topic":%q}`, topic)
-	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins, body, &pin) != nil {
+	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins+view.ReadsAllFormats, body, &pin) != nil {
 		return
 	}
 	a.tracef("pinned %s", topic)

@@ -22,6 +22,8 @@ const (
 	ExpireEarly = false
 	// NoLastUpload has a broker report the last upload of a deleted topic as done without uploading anything.
 	NoLastUpload = false
+	// PackForgetsAborted has `firn tier pack` drop the aborted transactions of an object.
+	PackForgetsAborted = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

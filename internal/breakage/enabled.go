@@ -20,6 +20,7 @@ var (
 	StaleISR                  = chosen == "stale-isr"
 	ExpireEarly               = chosen == "expire-early"
 	NoLastUpload              = chosen == "no-last-upload"
+	PackForgetsAborted        = chosen == "pack-forgets-aborted"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

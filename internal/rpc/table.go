@@ -20,6 +20,7 @@ const (
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
+	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
@@ -77,6 +78,7 @@ func Table() []Spec {
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, ""},
+		{Pack, "Pack", ToBroker, JSON, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
 		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
 		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},

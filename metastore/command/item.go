@@ -130,9 +130,9 @@ func (r Reference) Covers(items []Item) bool {
 // A reference has a fixed size, big endian; its first 100 bytes are laid out like a segment's entry:
 //
 //	position  size  field
-//	       0     1  version, 1
+//	       0     1  version: 2 with the flag packed, otherwise 1
 //	       1     1  kind: 2 leaf, 3 node
-//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions
+//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed
 //	       4     4  leader epoch
 //	       8     8  base offset
 //	      16     8  end offset (exclusive)
@@ -175,7 +175,8 @@ func (r Reference) Validate() error {
 		return fmt.Errorf("invalid reference level %d: %w", r.Level, kafka.InvalidRequest)
 	case r.BaseOffset < 0 || r.EndOffset <= r.BaseOffset:
 		return fmt.Errorf("invalid offset range [%d, %d): %w", r.BaseOffset, r.EndOffset, kafka.InvalidRequest)
-	case r.DataBytes < 0 || r.ObjectBytes < r.DataBytes || r.Segments < 1 || r.SealedBytes < 1:
+	case r.DataBytes < 0 || r.ObjectBytes < 0 || r.ObjectBytes < r.DataBytes && r.Flags&Packed == 0 ||
+		r.Segments < 1 || r.SealedBytes < 1:
 		return fmt.Errorf("inconsistent reference: %d bytes of data in %d segment objects of %d bytes, listed in %d bytes: "+
 			"%w",
 			r.DataBytes, r.Segments, r.ObjectBytes, r.SealedBytes, kafka.InvalidRequest)
@@ -222,7 +223,7 @@ func (c *Cursor) reference() Reference {
 		return Reference{}
 	}
 	level := int(data[1]) - kindSegment
-	if data[0] != entryVersion || level < LevelLeaf || level > LevelNode {
+	if !hasKnownVersion(data) || level < LevelLeaf || level > LevelNode {
 		c.Fail(fmt.Sprintf("manifest item of version %d and kind %d is not supported by this release", data[0], data[1]))
 		return Reference{}
 	}

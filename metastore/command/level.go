@@ -42,7 +42,7 @@ func CheckLevel(cmd Command, level int16) error {
 	switch kind := cmd.Type(); {
 	case kind == TypeSetSickness:
 		needed = Level2
-	case kind >= firstTypeOfLevel3:
+	case kind >= firstTypeOfLevel3 || carriesPacked(cmd):
 		needed = Level3
 	}
 	if c, ok := cmd.(leveled); ok {

@@ -16,6 +16,9 @@ const (
 	// HasAbortedTransactions: the tail lists aborted transactions that overlap the range; of a reference: the tail of
 	// one of its segments does.
 	HasAbortedTransactions SegmentFlags = 1 << 0
+	// Packed: the object has compressed chunks, so it may be smaller than its data; of a reference: one of its segments
+	// has. An item with this flag has version 2 and requires Level3.
+	Packed SegmentFlags = 1 << 1
 
 	originShift = 8
 	// MaxOrigins bounds the clusters that a topic may have come from: their index is one byte.
@@ -23,6 +26,17 @@ const (
 )
 
 func (f SegmentFlags) origin() int { return int(f >> originShift) }
+
+// itemVersion returns the version in which an item with these flags is encoded.
+func (f SegmentFlags) itemVersion() byte {
+	if f&Packed != 0 {
+		return packedEntryVersion
+	}
+	return entryVersion
+}
+
+// hasKnownVersion reports whether the version of an encoded item is the one that its flags call for.
+func hasKnownVersion(item []byte) bool { return item[0] == SegmentFlags(item[3]).itemVersion() }
 
 func (f SegmentFlags) withOrigin(origin int) SegmentFlags {
 	return f&(1<<originShift-1) | SegmentFlags(origin)<<originShift
@@ -35,8 +49,8 @@ type SegmentEntry struct {
 	EndOffset          int64
 	LeaderEpoch        kafka.LeaderEpoch // of the leader that uploaded it, or the end of what it was rewritten from
 	UploadID           kafka.UUID        // part of the object's key, never used twice
-	DataBytes          int64             // record batches
-	ObjectBytes        int64             // batches and tail
+	DataBytes          int64             // record batches, before packing
+	ObjectBytes        int64             // stored batches and tail
 	TailBytes          int32
 	MinTimestamp       int64
 	MaxTimestamp       int64
@@ -48,6 +62,17 @@ type SegmentEntry struct {
 
 // Origin is the index, in the topic's list, of the cluster that has put the object.
 func (e SegmentEntry) Origin() int { return e.Flags.origin() }
+
+// IsPacked reports whether the object has compressed chunks.
+func (e SegmentEntry) IsPacked() bool { return e.Flags&Packed != 0 }
+
+// UnpackedBytes returns the size of the object with all its chunks decompressed.
+func (e SegmentEntry) UnpackedBytes() int64 {
+	if e.IsPacked() {
+		return e.DataBytes + int64(e.TailBytes)
+	}
+	return e.ObjectBytes
+}
 
 // WithOrigin gives the entry with another origin, which must be below MaxOrigins.
 func (e SegmentEntry) WithOrigin(origin int) SegmentEntry {
@@ -68,9 +93,9 @@ func (e SegmentEntry) Summary() Summary {
 // A manifest entry has a fixed size, big endian, so that a leaf of them can be searched in place:
 //
 //	position  size  field
-//	       0     1  version, 1
+//	       0     1  version: 2 with the flag packed, otherwise 1
 //	       1     1  kind: 1 segment (2 leaf and 3 node are references, which are longer)
-//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions
+//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed
 //	       4     4  leader epoch
 //	       8     8  base offset
 //	      16     8  end offset (exclusive)
@@ -86,13 +111,14 @@ func (e SegmentEntry) Summary() Summary {
 const (
 	SegmentEntrySize = 100
 
-	entryVersion = 1
-	kindSegment  = 1
+	entryVersion       = 1
+	packedEntryVersion = 2
+	kindSegment        = 1
 )
 
 // AppendTo appends the entry's 100 bytes.
 func (e SegmentEntry) AppendTo(dst []byte) []byte {
-	dst = append(dst, entryVersion, kindSegment)
+	dst = append(dst, e.Flags.itemVersion(), kindSegment)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(e.Flags))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(e.LeaderEpoch))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(e.BaseOffset))
@@ -114,7 +140,7 @@ func (c *Cursor) segmentEntry() SegmentEntry {
 	if data == nil {
 		return SegmentEntry{}
 	}
-	if data[0] != entryVersion || data[1] != kindSegment {
+	if !hasKnownVersion(data) || data[1] != kindSegment {
 		c.Fail(fmt.Sprintf("manifest entry of version %d and kind %d is not supported by this release", data[0], data[1]))
 		return SegmentEntry{}
 	}
@@ -146,7 +172,10 @@ func (e SegmentEntry) Validate() error {
 	switch {
 	case e.BaseOffset < 0 || e.EndOffset <= e.BaseOffset:
 		return fmt.Errorf("invalid offset range [%d, %d): %w", e.BaseOffset, e.EndOffset, kafka.InvalidRequest)
-	case e.DataBytes < 0 || e.TailBytes < 0 || e.ObjectBytes < e.DataBytes:
+	case e.IsPacked() && (e.ObjectBytes <= int64(e.TailBytes) || e.ObjectBytes >= e.UnpackedBytes()):
+		return fmt.Errorf("a packed object of %d bytes cannot have %d bytes of data and %d of tail: %w",
+			e.ObjectBytes, e.DataBytes, e.TailBytes, kafka.InvalidRequest)
+	case e.DataBytes < 0 || e.TailBytes < 0 || e.ObjectBytes < e.DataBytes && !e.IsPacked():
 		return fmt.Errorf("%d bytes of data do not fit in an object of %d bytes: %w",
 			e.DataBytes, e.ObjectBytes, kafka.InvalidRequest)
 	case e.UploadID.IsZero():

@@ -166,7 +166,15 @@ func (r *restoration) level() int16 {
 			known = feature.Max
 		}
 	}
-	return min(r.plan.Checkpoint.FeatureLevel, known)
+	level := r.plan.Checkpoint.FeatureLevel
+	for i := range r.plan.Topics {
+		for j := range r.plan.Topics[i].Partitions {
+			if command.HasPacked(r.plan.Topics[i].Partitions[j].Items) { // the level was raised after the checkpoint
+				level = max(level, command.Level3)
+			}
+		}
+	}
+	return min(level, known)
 }
 
 func alterations(resource command.ResourceType, name string, configs map[string]string) []command.Command {

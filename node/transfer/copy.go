@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"path"
 	"strings"
 	"sync"
 
@@ -129,7 +130,9 @@ func (c *copier) count(change func(*Report)) {
 func (c *copier) object(ctx context.Context, object objectstore.ObjectInfo) error {
 	body, checksum, err := c.open(ctx, object)
 	if err == nil {
-		err = c.to.Put(ctx, object.Key, body, object.Size, objectstore.PutOptions{CRC32C: checksum, HasCRC32C: true})
+		err = c.to.Put(ctx, object.Key, body, object.Size, objectstore.PutOptions{
+			CRC32C: checksum, HasCRC32C: true, Segment: path.Ext(object.Key) == ".seg", Lifetime: objectstore.Forever,
+		})
 	}
 	if errors.Is(err, objectstore.ErrNotFound) {
 		if there, statErr := exists(ctx, c.from, object.Key); statErr == nil && !there {

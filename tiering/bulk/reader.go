@@ -45,6 +45,7 @@ const (
 // Reader reads the objects of a snapshot. Its methods may be called concurrently.
 type Reader struct {
 	bucket         segment.Getter
+	codec          *segment.Codec
 	snapshot       *Snapshot
 	manifests      *manifest.Manifests
 	concurrency    int
@@ -57,7 +58,7 @@ type Reader struct {
 // NewReader makes a reader.
 func NewReader(options Options) *Reader {
 	return &Reader{
-		bucket: options.Bucket, snapshot: options.Snapshot,
+		bucket: options.Bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil),
 		manifests: manifest.New(manifest.Options{
 			Source: newSource(options.Snapshot), Bucket: options.Bucket, ClusterID: options.Snapshot.ClusterID,
 			CacheBytes: manifestBytes,
@@ -92,7 +93,7 @@ func (b *buffer) of(size int64) []byte {
 // readSplit reads a split into a buffer, which the chunk aliases. Checksums are those of the object's chunks, so what
 // is read is rounded out to them. But where the split that follows is read, too, its first chunk begins with the few
 // batches that this one has at the end, and is checked as a whole; so it is enough that both have seen the same
-// bytes.
+// bytes. That shortcut does not apply to a packed object, whose chunks can only be read whole.
 func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chunk, error) {
 	if split.Size == 0 {
 		return &Chunk{Split: split, Next: split.To}, nil
@@ -114,16 +115,13 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	begin, edge := split.Position/tail.ChunkBytes*tail.ChunkBytes, end/tail.ChunkBytes*tail.ChunkBytes
 	verified := min((end+tail.ChunkBytes-1)/tail.ChunkBytes*tail.ChunkBytes, tail.DataBytes)
 	size := verified - begin
-	if split.chained {
+	if split.chained && !tail.IsPacked() {
 		verified, size = edge, end-begin
 	}
 	data := into.of(size)
 	for attempt := 1; ; attempt++ {
-		if _, err := r.bucket.Get(ctx, split.Key, begin, data); err != nil {
-			return nil, err
-		}
 		var chunk *Chunk
-		err := tail.VerifyChunks(begin, data[:verified-begin])
+		err := r.readRange(ctx, split.Key, tail, begin, data, verified-begin)
 		if err == nil {
 			chunk, err = r.parse(split, tail, data[split.Position-begin:end-begin])
 		}
@@ -131,30 +129,37 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 			chunk.head, chunk.edge = checksum(data[:split.Position-begin]), checksum(data[edge-begin:end-begin])
 			return chunk, nil
 		}
-		if attempt == maxAttempts {
+		if attempt == maxAttempts || !segment.IsCorrupt(err) {
 			return nil, err
 		}
 	}
+}
+
+// readRange fills data from a position on, and verifies its first bytes.
+func (r *Reader) readRange(ctx context.Context, key string, tail *segment.Tail, position int64, data []byte,
+	verified int64,
+) error {
+	if verified == int64(len(data)) {
+		return r.codec.Read(ctx, r.bucket, key, tail, position, data)
+	}
+	if _, err := r.bucket.Get(ctx, key, position, data); err != nil {
+		return err
+	}
+	return tail.VerifyChunks(position, data[:verified])
 }
 
 func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
 
 // readWhole reads a small object with its tail.
 func (r *Reader) readWhole(ctx context.Context, split Split, into *buffer) (*Chunk, error) {
-	data := into.of(split.Entry.ObjectBytes)
+	memory := into.of(split.Entry.UnpackedBytes())
 	for attempt := 1; ; attempt++ {
-		if _, err := r.bucket.Get(ctx, split.Key, 0, data); err != nil {
-			return nil, err
-		}
 		var chunk *Chunk
-		tail, err := segment.ParseTailOf(split.Key, split.Entry.ObjectBytes, data[split.Entry.DataBytes:])
+		data, tail, err := r.codec.ReadWhole(ctx, r.bucket, split.Key, split.Entry, memory)
 		if err == nil {
-			err = tail.VerifyChunks(0, data[:tail.DataBytes])
+			chunk, err = r.parse(split, tail, data)
 		}
-		if err == nil {
-			chunk, err = r.parse(split, tail, data[:tail.DataBytes])
-		}
-		if err == nil || attempt == maxAttempts {
+		if !segment.IsCorrupt(err) || attempt == maxAttempts {
 			return chunk, err
 		}
 	}

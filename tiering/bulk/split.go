@@ -91,7 +91,7 @@ func gap(tree *manifest.Tree, from, to int64) error {
 }
 
 // small tells whether an object is read with one request, tail and all.
-func (r *Reader) small(o object) bool { return o.entry.ObjectBytes <= r.splitBytes }
+func (r *Reader) small(o object) bool { return o.entry.UnpackedBytes() <= r.splitBytes }
 
 // cut cuts an object into splits. The tail of a small one may be missing.
 func (r *Reader) cut(o object, tail *segment.Tail) []Split {

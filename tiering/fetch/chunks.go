@@ -288,12 +288,12 @@ func (c *chunks) download(ctx context.Context, o *object, next *chunk) ([]byte, 
 	for attempt := 1; ; attempt++ {
 		c.reader.options.Heavy.Yield()
 		c.reader.metrics.gets.WithLabelValues("chunk").Inc()
-		if _, err := c.reader.options.Bucket.Get(ctx, o.key, position, data); err != nil {
-			return nil, fmt.Errorf("chunk %d of %s: %w", next.id.index, o.key, err)
-		}
-		err := o.tail.VerifyChunksWithin(c.reader.options.Heavy, position, data)
+		err := c.reader.codec.Read(ctx, c.reader.options.Bucket, o.key, o.tail, position, data)
 		if err == nil {
 			return data, nil
+		}
+		if !segment.IsCorrupt(err) {
+			return nil, fmt.Errorf("chunk %d of %s: %w", next.id.index, o.key, err)
 		}
 		if attempt == maxVerifyAttempts {
 			c.reader.metrics.corrupt.Inc()

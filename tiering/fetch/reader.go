@@ -55,6 +55,7 @@ type Options struct {
 type Reader struct {
 	options Options
 	metrics metrics
+	codec   *segment.Codec
 	tails   tails
 	chunks  chunks
 	ahead   readAhead
@@ -78,10 +79,11 @@ type Reader struct {
 
 // New makes a reader.
 func New(options Options) *Reader {
+	options.Bucket = &archivedObjects{bucket: options.Bucket}
 	r := &Reader{
 		options: options, metrics: newMetrics(options.Registerer, options.MaxTopicSeries),
 		concurrency: max(options.Concurrency, 1), begun: make(chan struct{}),
-		warnings: limit.Log{Lines: 1, Interval: warnEvery},
+		warnings: limit.Log{Lines: 1, Interval: warnEvery}, codec: segment.NewCodec(options.Heavy),
 	}
 	tailBytes := options.MemoryBytes / tailShare
 	chunkBytes := options.MemoryBytes - tailBytes

@@ -50,9 +50,9 @@ type Options struct {
 }
 
 const (
-	// maxGarbage is how many objects may wait for their deletion before merges pause. Each is an entry of the metadata
+	// MaxGarbage is how many objects may wait for their deletion before merges pause. Each is an entry of the metadata
 	// that the collector holds in memory, some 8 MiB in all, and a backlog would make millions within the grace time.
-	maxGarbage = 32768
+	MaxGarbage = 32768
 	// maxRest bounds the wait of a partition after a failure, which doubles each time.
 	maxRest = time.Hour
 	// lookTimeout bounds what comes before a merge, so that one partition does not hold up the others for ever.
@@ -145,7 +145,7 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	later := step{after: t.cursor}
 	cleaned, cleaning := t.partition.Cleaned()
-	if cleaning || m.garbage >= maxGarbage || !m.holds(t) {
+	if cleaning || m.garbage >= MaxGarbage || !m.holds(t) {
 		return later, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -168,7 +168,7 @@ func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 		if err != nil {
 			return later, err
 		}
-		if m.garbage = len(garbage); m.garbage >= maxGarbage {
+		if m.garbage = len(garbage); m.garbage >= MaxGarbage {
 			return later, nil
 		}
 	}

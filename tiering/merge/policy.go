@@ -117,3 +117,8 @@ func (g group) ripe() (run []command.Summary) {
 	}
 	return run
 }
+
+// WillReplace reports whether an object is small enough to be merged. maxBytes is the broker's limit.
+func WillReplace(cfg *settings.TopicConfig, maxBytes int64, entry command.SegmentEntry) bool {
+	return limitsOf(cfg, maxBytes).isSmall(entry.Summary())
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"time"
 )
 
 // Bucket is a flat, ordered map from keys to byte strings. These six methods are all that firn asks of
@@ -47,6 +48,11 @@ type PutOptions struct {
 	// Sent is told, from several goroutines, how many more bytes have gone to the store, those of parts that are sent
 	// again included. Nil tells nobody. It must not block.
 	Sent func(bytes int64)
+	// Segment marks a segment object, the only kind that gets the storage class of the store's URL.
+	Segment bool
+	// Lifetime is how long a segment object is expected to be kept. If the class is billed for a minimum time that is
+	// longer, the object does not get it.
+	Lifetime time.Duration
 }
 
 // Operation names a request to a store in errors, metrics and faults.

@@ -14,6 +14,8 @@ var (
 	ErrUnavailable = errors.New("store unavailable")
 	// ErrDenied: the credentials do not allow it.
 	ErrDenied = errors.New("access denied")
+	// ErrArchived: the object is in an archive class, and cannot be read until an operator restores it.
+	ErrArchived = errors.New("object is archived")
 	// ErrInvalidKey: the key breaks the rules of CheckKey.
 	ErrInvalidKey = errors.New("invalid key")
 	// ErrChecksum: the bytes put are not those whose checksum was declared.

@@ -23,7 +23,7 @@ import (
 
 // Accepted says which URLs Open takes.
 const Accepted = "s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME&path_style=true|false" +
-	"&checksum=on|off&sse=s3|kms|c, " +
+	"&checksum=on|off&sse=s3|kms|c&storage_class=CLASS, " +
 	"minio://BUCKET/PREFIX?endpoint=https://HOST:PORT with the same " +
 	"parameters, file:///DIRECTORY, or mem: (for tests)"
 
@@ -226,7 +226,8 @@ func connect(ctx context.Context, cfg *S3Config, transport http.RoundTripper, ob
 }
 
 // s3Parameters are the parameters of an s3:// or minio:// URL.
-var s3Parameters = []string{"endpoint", "region", "path_style", "checksum", "sse", "sse_kms_key", "sse_bucket_key"}
+var s3Parameters = []string{"endpoint", "region", "path_style", "checksum", "sse", "sse_kms_key", "sse_bucket_key",
+	classParameter}
 
 func parseS3URL(location *url.URL) (S3Config, error) {
 	parameters, err := url.ParseQuery(location.RawQuery)
@@ -268,6 +269,9 @@ func parseS3URL(location *url.URL) (S3Config, error) {
 		return S3Config{}, err
 	}
 	if s3Config.encryption, err = parseEncryption(parameters); err != nil {
+		return S3Config{}, err
+	}
+	if s3Config.StorageClass, err = parseClass(parameters); err != nil {
 		return S3Config{}, err
 	}
 	s3Config.Checksums, err = switchOf(parameters, "checksum", "on", "off", true)

@@ -27,6 +27,8 @@ type S3Config struct {
 	FIPS      bool // Amazon's endpoints with certified cryptography
 	DualStack bool // Amazon's endpoints that speak IPv6 too
 	Checksums bool // declare the CRC32C of what is put; a few stores refuse that
+	// StorageClass is that of segment objects; empty is the default of the store.
+	StorageClass string
 	// IdleTimeout ends a transfer on which no byte moves for so long. Default 15 s.
 	IdleTimeout time.Duration
 	// Transport carries the requests.
@@ -311,6 +313,7 @@ func (s *S3) putIfUnseen(ctx context.Context, key string, data []byte) (bool, er
 // putOnly is what one PUT request is made under.
 type putOnly struct {
 	ifAbsent bool
+	class    string
 	sent     func(bytes int64) // see PutOptions
 }
 
@@ -325,7 +328,8 @@ func (s *S3) putObject(ctx context.Context, key string, body io.ReaderAt, size i
 	defer watch.stop()
 	reader := newBodyReader(body, 0, size, watch, only.sent)
 	defer reader.close()
-	err := s.sdk.putObject(ctx, key, reader, payload{size: size, checksum: s.declare(crc), ifAbsent: only.ifAbsent})
+	err := s.sdk.putObject(ctx, key, reader,
+		payload{size: size, checksum: s.declare(crc), ifAbsent: only.ifAbsent, class: only.class})
 	return reader.explain(ctx, err)
 }
 

@@ -41,6 +41,8 @@ func kindOfCode(code string) error {
 		return ErrDenied
 	case "KMS.ThrottlingException":
 		return ErrUnavailable
+	case "InvalidObjectState":
+		return ErrArchived
 	case codeNoSuchUpload:
 		return errUploadGone
 	}
@@ -88,6 +90,9 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 		result.Kind, result.Status = kindOf(operation, said.status, said.code), statusText(said.status, said.code)
 		if result.Kind == ErrNotFound {
 			result.Err = nil
+		}
+		if result.Kind == ErrArchived {
+			result.Err = errRestoreObject
 		}
 		s.explainEncryption(result, said)
 		s.explainRegion(result, said)

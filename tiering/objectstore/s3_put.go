@@ -38,7 +38,7 @@ func (s *S3) Put(ctx context.Context, key string, body io.ReaderAt, size int64, 
 	if err != nil {
 		return s.failure(ctx, OpPut, key, err)
 	}
-	if err := s.putObject(ctx, key, body, size, crc, putOnly{sent: options.Sent}); err != nil {
+	if err := s.putObject(ctx, key, body, size, crc, putOnly{sent: options.Sent, class: s.classOf(options)}); err != nil {
 		return s.failure(ctx, OpPut, key, err)
 	}
 	return nil
@@ -59,7 +59,7 @@ type upload struct {
 func (s *S3) putMultipart(ctx context.Context, key string, body io.ReaderAt, size int64, options PutOptions) error {
 	name := fmt.Sprintf("%016x%016x", s.retrier.random(), s.retrier.random())
 	u := &upload{s: s, key: key, name: name, body: body, size: size, sent: options.Sent}
-	if err := u.create(ctx); err != nil {
+	if err := u.create(ctx, s.classOf(options)); err != nil {
 		return err
 	}
 	parts, crc, err := u.sendParts(ctx)
@@ -84,10 +84,10 @@ func (s *S3) putMultipart(ctx context.Context, key string, body io.ReaderAt, siz
 	return err
 }
 
-func (u *upload) create(ctx context.Context) error {
+func (u *upload) create(ctx context.Context, class string) error {
 	what := attemptOf{operation: OpPut, key: u.key}
 	return u.s.retrier.do(ctx, what, func(ctx context.Context) (err error) {
-		if u.id, err = u.s.sdk.createUpload(ctx, u.key, u.name, u.s.checksums.Load()); err != nil {
+		if u.id, err = u.s.sdk.createUpload(ctx, u.key, u.name, class, u.s.checksums.Load()); err != nil {
 			return u.s.failure(ctx, OpPut, u.key, err)
 		}
 		return nil

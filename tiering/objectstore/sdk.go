@@ -21,7 +21,7 @@ type sdk interface {
 	deleteObjects(ctx context.Context, keys []string) ([]undeleted, error)
 
 	// createUpload begins an upload. The object will tell its name, where the store keeps such things.
-	createUpload(ctx context.Context, key, name string, checksums bool) (id string, err error)
+	createUpload(ctx context.Context, key, name, class string, checksums bool) (id string, err error)
 	putPart(ctx context.Context, key, id string, number int, body *bodyReader, part payload) (etag string, err error)
 	completeUpload(ctx context.Context, key, id string, parts []uploadedPart) error
 	abortUpload(ctx context.Context, key, id string) error
@@ -51,7 +51,8 @@ type payload struct {
 	// checksum is the CRC32C to declare, as headers have it. Without one the signature covers the payload instead, by a
 	// hash that costs ten times as much.
 	checksum string
-	ifAbsent bool // If-None-Match
+	ifAbsent bool   // If-None-Match
+	class    string // the storage class; empty is the default
 }
 
 // objectBody is an answer that carries an object or a range of it.

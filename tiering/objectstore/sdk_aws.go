@@ -149,7 +149,8 @@ func orNil(text string) *string {
 
 func (a *awsSDK) putObject(ctx context.Context, key string, body *bodyReader, put payload) error {
 	input := &s3.PutObjectInput{Bucket: &a.bucket, Key: &key, Body: body, ContentLength: &put.size,
-		ContentType: aws.String(contentType), ChecksumCRC32C: orNil(put.checksum)}
+		ContentType: aws.String(contentType), ChecksumCRC32C: orNil(put.checksum),
+		StorageClass: types.StorageClass(put.class)}
 	if put.ifAbsent {
 		input.IfNoneMatch = aws.String("*")
 	}
@@ -243,9 +244,9 @@ func (a *awsSDK) deleteObjects(ctx context.Context, keys []string) ([]undeleted,
 	return failed, nil
 }
 
-func (a *awsSDK) createUpload(ctx context.Context, key, name string, checksums bool) (string, error) {
+func (a *awsSDK) createUpload(ctx context.Context, key, name, class string, checksums bool) (string, error) {
 	input := &s3.CreateMultipartUploadInput{Bucket: &a.bucket, Key: &key, ContentType: aws.String(contentType),
-		Metadata: map[string]string{uploadName: name}}
+		Metadata: map[string]string{uploadName: name}, StorageClass: types.StorageClass(class)}
 	if checksums {
 		input.ChecksumAlgorithm = types.ChecksumAlgorithmCrc32c
 	}
@@ -340,8 +341,10 @@ func (a *awsSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {
 			filter != nil && (filter.Tag != nil || filter.And != nil && len(filter.And.Tags) > 0) {
 			continue
 		}
-		found := lifecycleRule{name: aws.ToString(rule.ID),
-			aborts: rule.AbortIncompleteMultipartUpload != nil, archives: len(rule.Transitions) > 0}
+		found := lifecycleRule{name: aws.ToString(rule.ID), aborts: rule.AbortIncompleteMultipartUpload != nil}
+		for _, transition := range rule.Transitions {
+			found.archives = found.archives || mayArchive(string(transition.StorageClass))
+		}
 		found.prefix = aws.ToString(rule.Prefix) //nolint:staticcheck // old rules have their prefix there, and stay
 		if filter != nil && filter.Prefix != nil {
 			found.prefix = *filter.Prefix

@@ -180,7 +180,7 @@ func (m *minioSDK) putObject(ctx context.Context, key string, body *bodyReader, 
 		return err
 	}
 	options := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true,
-		ServerSideEncryption: minioSSE(m.encryption.ofNewObject())}
+		ServerSideEncryption: minioSSE(m.encryption.ofNewObject()), StorageClass: put.class}
 	if put.checksum != "" {
 		options.UserMetadata = map[string]string{checksumName: put.checksum}
 	}
@@ -266,9 +266,9 @@ func (m *minioSDK) deleteObjects(ctx context.Context, keys []string) ([]undelete
 	return failed, ctx.Err()
 }
 
-func (m *minioSDK) createUpload(ctx context.Context, key, name string, checksums bool) (string, error) {
+func (m *minioSDK) createUpload(ctx context.Context, key, name, class string, checksums bool) (string, error) {
 	options := minio.PutObjectOptions{ContentType: contentType, UserMetadata: map[string]string{uploadName: name},
-		ServerSideEncryption: minioSSE(m.encryption.ofNewObject())}
+		ServerSideEncryption: minioSSE(m.encryption.ofNewObject()), StorageClass: class}
 	if checksums {
 		options.UserMetadata["X-Amz-Checksum-Algorithm"] = "CRC32C"
 	}
@@ -346,7 +346,7 @@ func (m *minioSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {
 		rules = append(rules, lifecycleRule{
 			name: rule.ID, prefix: prefix,
 			expires:  !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull() || rule.AllVersionsExpiration.Days > 0,
-			archives: rule.Transition.StorageClass != "",
+			archives: mayArchive(rule.Transition.StorageClass),
 			aborts:   rule.AbortIncompleteMultipartUpload.DaysAfterInitiation > 0,
 		})
 	}

@@ -135,6 +135,9 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	if err := s.probeRead(ctx, key, content); err != nil {
 		return err
 	}
+	if err := s.probeClass(ctx, key+"-in-class", content); err != nil {
+		return err
+	}
 	created, err := s.Bucket.PutIfAbsent(ctx, key, []byte("firn was here again"))
 	if err != nil {
 		return err

@@ -22,7 +22,8 @@ func told(err error) error {
 	}
 	var object *segment.CorruptError
 	var batch *record.CorruptError
-	if manifest.IsDamaged(err) || errors.As(err, &object) || errors.As(err, &batch) || errors.Is(err, record.ErrShort) {
+	if manifest.IsDamaged(err) || errors.As(err, &object) || errors.As(err, &batch) || errors.Is(err, record.ErrShort) ||
+		errors.Is(err, objectstore.ErrArchived) {
 		return errors.New(err.Error()) // without its code, which is that of what passes
 	}
 	return &passingError{err}

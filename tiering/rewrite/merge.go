@@ -21,7 +21,7 @@ import (
 // a quarter of what a store is asked at once.
 const mergeRequests = 16
 
-// DamagedError is an object that is missing or not what it was, and so will stay.
+// DamagedError is an object that is missing, archived or not what it was, and so will stay.
 type DamagedError struct {
 	BaseOffset int64
 	Err        error
@@ -45,9 +45,9 @@ func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) er
 	defer s.Abort()
 	s.wanted = func(logStart int64) bool { return logStart <= base && wanted() }
 	for len(old) > 0 {
-		n, bytes := 1, old[0].ObjectBytes
-		for ; n < len(old) && bytes+old[n].ObjectBytes <= readBytes; n++ {
-			bytes += old[n].ObjectBytes
+		n, bytes := 1, old[0].UnpackedBytes()
+		for ; n < len(old) && bytes+old[n].UnpackedBytes() <= readBytes; n++ {
+			bytes += old[n].UnpackedBytes()
 		}
 		if err := s.appendObjects(ctx, old[:n]); err != nil {
 			return fmt.Errorf("merge [%d, %d): %w", base, end, err)
@@ -113,16 +113,9 @@ func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry
 func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte, *segment.Tail, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	key, object := l.key(entry), make([]byte, entry.ObjectBytes)
-	if _, err := l.options.Bucket.Get(ctx, key, 0, object); err != nil {
-		return nil, nil, err
-	}
-	tail, err := segment.ParseTailOf(key, entry.ObjectBytes, object[entry.DataBytes:])
+	key := l.key(entry)
+	batches, tail, err := l.codec.ReadWhole(ctx, l.options.Bucket, key, entry, make([]byte, entry.UnpackedBytes()))
 	if err != nil {
-		return nil, nil, err
-	}
-	batches := object[:tail.DataBytes]
-	if err := tail.VerifyChunksWithin(l.options.Heavy, 0, batches); err != nil {
 		return nil, nil, fmt.Errorf("read %s: %w", key, err)
 	}
 	return batches, tail, nil
@@ -131,7 +124,7 @@ func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte
 // asDamage gives an error its place, if it is one that will stay.
 func asDamage(base int64, err error) error {
 	cutShort := errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, objectstore.ErrUnavailable)
-	if cutShort || segment.IsCorrupt(err) || manifest.IsDamaged(err) {
+	if cutShort || segment.IsCorrupt(err) || manifest.IsDamaged(err) || errors.Is(err, objectstore.ErrArchived) {
 		return &DamagedError{BaseOffset: base, Err: err}
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -35,7 +36,8 @@ type Options struct {
 	ClusterID kafka.UUID
 	Bucket    objectstore.Bucket
 	Metadata  Metadata
-	Heavy     *heavy.Budget // paces checksums; it may be nil
+	Heavy     *heavy.Budget // paces checksums and decompression; it may be nil
+	Packer    *pack.Packer  // nil stores objects plain and without a storage class
 	// Checkpoints lists the newest checkpoints that are durable; Uncollected is the highest index of the metadata log at
 	// which something became garbage that has to wait for them, 0 if nothing does.
 	Checkpoints func() ([]command.CheckpointID, error)
@@ -52,12 +54,16 @@ type Options struct {
 // Rewriter makes Logs. Its methods may be called concurrently.
 type Rewriter struct {
 	options    Options
+	codec      *segment.Codec
 	restorable restorable
 }
 
 // New makes a Rewriter.
 func New(options Options) *Rewriter {
-	return &Rewriter{options: options, restorable: restorable{logs: map[kafka.TopicIDPartition]*restorableLog{}}}
+	return &Rewriter{
+		options: options, codec: segment.NewCodec(options.Heavy),
+		restorable: restorable{logs: map[kafka.TopicIDPartition]*restorableLog{}},
+	}
 }
 
 // Prepare makes the folder for segments on their way, and removes what a stop has left there.
@@ -189,8 +195,12 @@ func (l *Log) Open(base int64) (*Source, error) {
 	if err != nil {
 		return nil, told(l.confirmMissing(err))
 	}
-	unit := max(readBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
-	return &Source{log: l, key: l.key(entry), tail: tail, unit: unit}, nil
+	return &Source{log: l, key: l.key(entry), tail: tail, unit: readUnit(tail)}, nil
+}
+
+// readUnit returns the size of one read of an object: a whole number of chunks.
+func readUnit(tail *segment.Tail) int64 {
+	return max(readBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
 }
 
 // Replace begins a segment that takes the place of those in [firstBase, endBase).
@@ -203,7 +213,7 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 }
 
 func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64) (s *Sink, err error) {
-	s = &Sink{log: l, firstBase: firstBase, endBase: endBase}
+	s = &Sink{log: l, firstBase: firstBase, endBase: endBase, indexBase: firstBase}
 	at := firstBase
 	for _, entry := range segments {
 		if entry.BaseOffset == at && entry.EndOffset <= endBase {

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -11,7 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -24,16 +25,36 @@ type Sink struct {
 	log                *Log
 	firstBase, endBase int64
 	old                []command.SegmentEntry // that it takes the place of
+	entry              command.SegmentEntry   // of the new object, once it is uploaded
 	path               string
 	file               vfs.File
 	size               int64
 	aborted            []segment.AbortedTransaction
 	index              indexes
+	indexBase          int64                     // the offsets in index are relative to it
+	onlyPacked         bool                      // the segment is not committed unless it is packed
 	wanted             func(logStart int64) bool // asked before each attempt to commit; nil: it always is
 }
 
 // Append adds whole batches; their offsets rise.
 func (s *Sink) Append(batches []byte) error {
+	position := s.size
+	if err := s.write(batches); err != nil {
+		return err
+	}
+	for len(batches) > 0 {
+		batch, rest, err := record.Next(batches)
+		if err != nil {
+			return err
+		}
+		s.index.add(batch, position, s.indexBase)
+		position, batches = position+int64(len(batch)), rest
+	}
+	return nil
+}
+
+// write appends data to the file without indexing it.
+func (s *Sink) write(batches []byte) error {
 	options := &s.log.options
 	space, err := options.FS.Space(options.Dir)
 	if err == nil && space.FreeBytes < options.LeaveBytes+int64(len(batches)) {
@@ -46,14 +67,7 @@ func (s *Sink) Append(batches []byte) error {
 	if err != nil {
 		return told(fmt.Errorf("write a segment: %w", err))
 	}
-	for len(batches) > 0 {
-		batch, rest, err := record.Next(batches)
-		if err != nil {
-			return err
-		}
-		s.index.add(batch, s.size, s.firstBase)
-		s.size, batches = s.size+int64(len(batch)), rest
-	}
+	s.size += int64(n)
 	return nil
 }
 
@@ -83,6 +97,7 @@ func (s *Sink) commit(ctx context.Context) error {
 	defer cancel()
 	entry, err := s.put(ctx)
 	if err == nil {
+		s.entry = entry
 		err = s.log.swap(ctx, s, entry)
 	}
 	if err != nil {
@@ -108,7 +123,7 @@ func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 	tail := segment.Tail{
 		ClusterID: l.topic.OriginID(l.options.ClusterID, l.topic.Origin()), Partition: l.tp, Topic: l.topic.Name,
 		BaseOffset: s.firstBase, EndOffset: s.endBase, LeaderEpoch: s.old[len(s.old)-1].LeaderEpoch, UploadID: ids[0],
-		LogStartOffset: min(last.LogStartOffset, s.firstBase), IndexBaseOffset: s.firstBase,
+		LogStartOffset: min(last.LogStartOffset, s.firstBase), IndexBaseOffset: s.indexBase,
 		FirstAppendedAt: s.old[0].FirstAppendedAt, LastAppendedAt: s.old[len(s.old)-1].LastAppendedAt,
 		OffsetIndex: s.index.offsets, TimeIndex: s.index.times, AbortedTransactions: s.aborted,
 		LeaderEpochs: last.LeaderEpochs, ProducerSnapshot: last.ProducerSnapshot,
@@ -123,9 +138,13 @@ func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 	if err != nil {
 		return command.SegmentEntry{}, err
 	}
-	entry := object.Tail.Entry().WithOrigin(l.topic.Origin())
-	return entry, l.options.Bucket.Put(ctx, l.key(entry), object, object.Size(),
-		objectstore.PutOptions{CRC32C: object.CRC32C(), HasCRC32C: true})
+	prepared := l.options.Packer.Prepare(ctx, object, pack.Hints{})
+	defer prepared.Release()
+	entry := prepared.Tail.Entry().WithOrigin(l.topic.Origin())
+	if s.onlyPacked && !entry.IsPacked() {
+		return entry, cmp.Or(prepared.Failure, ErrNoGain)
+	}
+	return entry, l.options.Bucket.Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
 }
 
 // indexes are those of a segment, as Kafka's files have them.

@@ -80,10 +80,7 @@ func (s *Source) fill(size int) error {
 func (s *Source) read(into []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	if _, err := s.log.options.Bucket.Get(ctx, s.key, s.next, into); err != nil {
-		return err
-	}
-	return s.tail.VerifyChunksWithin(s.log.options.Heavy, s.next, into)
+	return s.log.codec.Read(ctx, s.log.options.Bucket, s.key, s.tail, s.next, into)
 }
 
 func sortByFirst(all []storage.AbortedTransaction) {

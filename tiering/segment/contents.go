@@ -33,28 +33,34 @@ type Contents struct {
 // chunks counts the chunks of data.
 func chunks(dataBytes, chunkBytes int64) int64 { return (dataBytes + chunkBytes - 1) / chunkBytes }
 
-// VerifyChunks checks a part of the data that begins at a chunk and ends at one, or at the end of the data.
+// VerifyChunks checks a part of the plain data that begins at a chunk and ends at one, or at the end of the data.
 func (c *Contents) VerifyChunks(position int64, data []byte) error {
-	return c.VerifyChunksWithin(nil, position, data)
+	err := c.checkWholeChunks(position, position+int64(len(data)))
+	for len(data) > 0 && err == nil {
+		chunk := data[:min(int64(len(data)), c.ChunkBytes)]
+		err = c.verifyChunk(nil, position/c.ChunkBytes, chunk, position)
+		data, position = data[len(chunk):], position+int64(len(chunk))
+	}
+	return err
 }
 
-// VerifyChunksWithin is VerifyChunks in the steps of a budget.
-func (c *Contents) VerifyChunksWithin(budget *heavy.Budget, position int64, data []byte) error {
-	end := position + int64(len(data))
-	if position%c.ChunkBytes != 0 || end%c.ChunkBytes != 0 && end != c.DataBytes || end > c.DataBytes {
-		return fmt.Errorf("verify [%d, %d) of %d bytes: not a whole number of chunks of %d", position, end, c.DataBytes,
+// checkWholeChunks checks that a range of the data starts at a chunk and ends at one, or at the end of the data.
+func (c *Contents) checkWholeChunks(position, end int64) error {
+	if position < 0 || position%c.ChunkBytes != 0 || end%c.ChunkBytes != 0 && end != c.DataBytes || end > c.DataBytes {
+		return fmt.Errorf("read [%d, %d) of %d bytes: not a whole number of chunks of %d", position, end, c.DataBytes,
 			c.ChunkBytes)
 	}
-	for len(data) > 0 {
-		chunk := data[:min(int64(len(data)), c.ChunkBytes)]
-		want, got := c.Checksums[position/c.ChunkBytes], uint32(0)
-		for step := range budget.Steps(chunk) {
-			got = record.UpdateCRC(got, step)
-		}
-		if want != got {
-			return corrupt(position, "the chunk's stored checksum is %08x but the computed checksum is %08x", want, got)
-		}
-		data, position = data[len(chunk):], position+int64(len(chunk))
+	return nil
+}
+
+// verifyChunk checks a plain chunk, which is stored at a position of the object, in the steps of a budget.
+func (c *Contents) verifyChunk(budget *heavy.Budget, index int64, chunk []byte, position int64) error {
+	want, got := c.Checksums[index], uint32(0)
+	for step := range budget.Steps(chunk) {
+		got = record.UpdateCRC(got, step)
+	}
+	if want != got {
+		return corrupt(position, "the chunk's stored checksum is %08x but the computed checksum is %08x", want, got)
 	}
 	return nil
 }

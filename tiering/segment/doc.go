@@ -2,7 +2,7 @@
 // of a log's segment in the bucket. All packages of tiering that read or write objects use it. It never decides what to
 // upload and never changes a batch.
 //
-// # Format, version 1
+// # Format, versions 1 and 2
 //
 // All numbers are big endian; times are Unix milliseconds, −1 unknown; checksums are CRC32C (Castagnoli); ranges are
 // half-open. An object is data, a tail that says all about the data, and a trailer that finds the tail:
@@ -18,11 +18,11 @@
 // Trailer, the last 32 bytes of every object that firn writes, whatever its kind:
 //
 //	position  size  field
-//	       0     8  data bytes: length of the data, which is where the tail begins
+//	       0     8  data bytes: stored length of the data, which is where the tail begins
 //	       8     4  tail bytes: length of the tail, without the trailer
 //	      12     4  checksum of the tail
 //	      16     1  kind: 1 segment, 2 leaf, 3 manifest node (both parts of the manifest), 4 checkpoint, 5 shard of one
-//	      17     1  version of this kind's format: 1
+//	      17     1  version of this kind's format: 1, or 2 for a packed segment
 //	      18     2  reserved, 0
 //	      20     4  checksum of the trailer's first 20 bytes
 //	      24     8  magic "firn\r\n\x1a\n"
@@ -48,6 +48,12 @@
 //	      offset 8, last offset 8, last stable offset 8)
 //	   8  leader epochs from the log start to the end of the range: epoch 4, start offset 8
 //	   9  producer state at the end of the range: a whole file in Kafka's .snapshot format
+//	  10  packing, must be understood: codec 1 (1 zstd), plain data bytes 8, then the stored length of each chunk 4
+//
+// Version 2 is a packed object, and is the only one with section 10. Its data is the stored chunks of section 4, of at
+// most 1 MiB each. A chunk whose stored length is its plain length is not compressed. Any other is shorter, and is a
+// zstd frame with a window of at most 1 MiB; there is at least one. Positions and checksums in the other sections are
+// those of the plain data.
 //
 // Key, unique for ever, because each upload has a new random id (ids in hexadecimal, offsets in 20 decimal
 // digits, the epoch in 10):

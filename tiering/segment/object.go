@@ -30,11 +30,16 @@ func New(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 	if err := tail.check(); err != nil {
 		return nil, err
 	}
+	return newObject(data, &tail, tail.dataChecksum)
+}
+
+// newObject encodes the tail of stored data that has the given checksum.
+func newObject(data io.ReaderAt, tail *Tail, dataChecksum uint32) (*Object, error) {
 	if size := tail.EncodedBytes(); size > MaxTailBytes {
 		return nil, fmt.Errorf("the tail would have %d bytes, more than the limit of %d", size, MaxTailBytes)
 	}
 	o := &Object{data: data, encoded: tail.AppendTo(make([]byte, 0, tail.EncodedBytes()))}
-	o.checksum = crc32.Update(tail.dataChecksum, castagnoli, o.encoded)
+	o.checksum = crc32.Update(dataChecksum, castagnoli, o.encoded)
 	var err error
 	if o.Tail, err = ParseTail(o.encoded); err != nil { // what cannot be read back must not be put
 		return nil, err
@@ -43,14 +48,14 @@ func New(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 }
 
 // Size is the length of the object.
-func (o *Object) Size() int64 { return o.Tail.DataBytes + int64(len(o.encoded)) }
+func (o *Object) Size() int64 { return o.Tail.StoredBytes() + int64(len(o.encoded)) }
 
 // CRC32C is the checksum of the whole object.
 func (o *Object) CRC32C() uint32 { return o.checksum }
 
 // ReadAt implements io.ReaderAt.
 func (o *Object) ReadAt(p []byte, position int64) (n int, err error) {
-	if fromData := o.Tail.DataBytes - position; fromData > 0 {
+	if fromData := o.Tail.StoredBytes() - position; fromData > 0 {
 		n, err = o.data.ReadAt(p[:min(int64(len(p)), fromData)], position)
 		if int64(n) < min(int64(len(p)), fromData) {
 			return n, shorterThanData(err)
@@ -61,7 +66,7 @@ func (o *Object) ReadAt(p []byte, position int64) (n int, err error) {
 	}
 	position += int64(n)
 	if position < o.Size() {
-		n += copy(p[n:], o.encoded[position-o.Tail.DataBytes:])
+		n += copy(p[n:], o.encoded[position-o.Tail.StoredBytes():])
 	}
 	if n < len(p) {
 		return n, io.EOF

@@ -47,7 +47,13 @@ func ParseTail(data []byte) (*Tail, error) {
 	}
 	t := &Tail{parsedBytes: int32(len(data))}
 	t.DataBytes = trailer.DataBytes
-	if err := t.parseSections(sections); err != nil {
+	if err = t.parseSections(sections); err == nil {
+		err = t.checkLayout(trailer)
+	}
+	if err == nil {
+		err = t.check()
+	}
+	if err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -80,7 +86,7 @@ func (t *Tail) parseSections(data []byte) error {
 	if seen < sectionChecksums {
 		return corrupt(position, "one of the sections 1 to %d is missing", sectionChecksums)
 	}
-	return t.check()
+	return nil
 }
 
 func (t *Tail) parseSection(kind int, flags uint16, data []byte) error {
@@ -106,6 +112,8 @@ func (t *Tail) parseSection(kind int, flags uint16, data []byte) error {
 	case sectionProducerSnapshot:
 		t.ProducerSnapshot = data
 		return nil
+	case sectionPacking:
+		return t.parsePacking(data)
 	}
 	if flags&sectionMustBeKnown != 0 {
 		return fmt.Errorf("the section is mandatory but not supported by this release")
@@ -150,7 +158,7 @@ func (t *Tail) parseChecksums(data []byte) error {
 	}
 	t.ChunkBytes = int64(binary.BigEndian.Uint32(data))
 	data = data[4:]
-	if t.ChunkBytes == 0 || int64(len(data)) != 4*chunks(t.DataBytes, t.ChunkBytes) {
+	if t.ChunkBytes == 0 || len(data)%4 != 0 { // checkLayout checks their number
 		return fmt.Errorf("%d bytes of checksums do not match %d bytes of data in chunks of %d", len(data), t.DataBytes,
 			t.ChunkBytes)
 	}

@@ -32,7 +32,7 @@ func goldenTail(t testing.TB) []byte {
 // sealed puts a fitting trailer after sections.
 func sealed(sections []byte, change func(*Trailer)) []byte {
 	trailer := Trailer{DataBytes: 272, TailBytes: int32(len(sections)), TailChecksum: crc32.Checksum(sections, castagnoli),
-		Kind: KindSegment, Version: formatVersion}
+		Kind: KindSegment, Version: plainVersion}
 	if change != nil {
 		change(&trailer)
 	}
@@ -62,7 +62,7 @@ func TestASectionFromTheFutureIsSkippedUnlessItMustBeKnown(t *testing.T) {
 func TestOptionalSectionsMayBeMissingAndTheOthersMayNot(t *testing.T) {
 	golden := goldenTail(t)
 	dataBytes := int64At(golden, len(golden)-TrailerSize)
-	for dropped := uint16(1); dropped <= knownSections; dropped++ {
+	for dropped := uint16(1); dropped <= plainSections; dropped++ {
 		var kept []byte
 		for rest := withoutTrailer(golden); len(rest) > 0; {
 			size := sectionHeaderSize + int(binary.BigEndian.Uint32(rest[4:]))

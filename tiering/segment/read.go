@@ -76,7 +76,7 @@ func completeTail(ctx context.Context, bucket Getter, key string, objectBytes in
 
 // checkObject holds a tail against where it was found.
 func (t *Tail) checkObject(key string, objectBytes int64) error {
-	if size := t.DataBytes + int64(t.EncodedBytes()); size != objectBytes {
+	if size := t.StoredBytes() + int64(t.EncodedBytes()); size != objectBytes {
 		return corrupt(objectBytes-TrailerSize, "the tail describes an object of %d bytes, but it has %d", size, objectBytes)
 	}
 	if own := t.Key().String(); own != key {
@@ -89,6 +89,11 @@ func (t *Tail) checkObject(key string, objectBytes int64) error {
 // batches, that the batches tile the data and fit the range, the indexes and the statistics. What it finds is a
 // *CorruptError; other errors are those of reading.
 func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, error) {
+	return NewCodec(nil).Verify(ctx, object, objectBytes)
+}
+
+// Verify is the function Verify within the codec's budget and memory.
+func (c *Codec) Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, error) {
 	end := make([]byte, min(objectBytes, TrailerSize))
 	if err := readFull(object, end, objectBytes-int64(len(end))); err != nil {
 		return nil, err
@@ -109,7 +114,7 @@ func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, 
 		return nil, err
 	}
 	found := *tail
-	err = examine(ctx, object, tail.ChunkBytes, &found)
+	err = examine(ctx, c.Data(ctx, object, tail), tail.ChunkBytes, &found)
 	if err := tail.firstWrongChunk(&found.Contents); err != nil {
 		return nil, err // tells more than what is wrong with the batch there
 	}

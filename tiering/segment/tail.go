@@ -34,6 +34,10 @@ type Tail struct {
 	LeaderEpochs        []EpochStart // from the log start on
 	ProducerSnapshot    []byte       // Kafka's file
 
+	// StoredEnds has the end of each chunk in a packed object, and is nil for any other. All other positions and sizes
+	// are those of the plain data.
+	StoredEnds []int64
+
 	parsedBytes int32 // length of what was parsed, which may have had sections that this program does not know; else 0
 }
 
@@ -74,7 +78,8 @@ const (
 	sectionAbortedTransactions = 7
 	sectionLeaderEpochs        = 8
 	sectionProducerSnapshot    = 9
-	knownSections              = 9
+	plainSections              = 9
+	sectionPacking             = 10
 )
 
 const (
@@ -107,7 +112,10 @@ func (t *Tail) EncodedBytes() int32 {
 	sections := identityFixedSize + len(t.Topic) + rangeSize + statisticsSize + 4 + 4*len(t.Checksums) +
 		len(t.OffsetIndex) + len(t.TimeIndex) + abortedSize*len(t.AbortedTransactions) +
 		epochSize*len(t.LeaderEpochs) + len(t.ProducerSnapshot)
-	return int32(sections + knownSections*sectionHeaderSize + TrailerSize)
+	if t.IsPacked() {
+		sections += sectionHeaderSize + packingFixedSize + 4*len(t.StoredEnds)
+	}
+	return int32(sections + plainSections*sectionHeaderSize + TrailerSize)
 }
 
 // Entry is what the manifest keeps about the object.
@@ -125,7 +133,10 @@ func (t *Tail) Entry() command.SegmentEntry {
 		FirstAppendedAt:    t.FirstAppendedAt,
 		LastAppendedAt:     t.LastAppendedAt,
 	}
-	entry.ObjectBytes = entry.DataBytes + int64(entry.TailBytes)
+	entry.ObjectBytes = t.StoredBytes() + int64(entry.TailBytes)
+	if t.IsPacked() {
+		entry.Flags |= command.Packed
+	}
 	if len(t.AbortedTransactions) > 0 {
 		entry.Flags |= command.HasAbortedTransactions
 	}
@@ -144,8 +155,11 @@ func (t *Tail) AppendTo(dst []byte) []byte {
 	dst = t.appendAbortedTransactions(dst)
 	dst = t.appendLeaderEpochs(dst)
 	dst = append(appendSection(dst, sectionProducerSnapshot, len(t.ProducerSnapshot)), t.ProducerSnapshot...)
-	trailer := Trailer{DataBytes: t.DataBytes, TailBytes: int32(len(dst) - start),
-		TailChecksum: crc32.Checksum(dst[start:], castagnoli), Kind: KindSegment, Version: formatVersion}
+	if t.IsPacked() {
+		dst = t.appendPacking(dst)
+	}
+	trailer := Trailer{DataBytes: t.StoredBytes(), TailBytes: int32(len(dst) - start),
+		TailChecksum: crc32.Checksum(dst[start:], castagnoli), Kind: KindSegment, Version: t.version()}
 	return trailer.AppendTo(dst)
 }
 
@@ -206,7 +220,7 @@ func (t *Tail) appendLeaderEpochs(dst []byte) []byte {
 	return dst
 }
 
-// appendSection appends a section's header. This version's sections may all be skipped by a program that lacks one.
+// appendSection appends the header of a section that a reader may skip.
 func appendSection(dst []byte, kind uint16, length int) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, kind)
 	dst = binary.BigEndian.AppendUint16(dst, 0)

@@ -19,8 +19,11 @@ const (
 	KindShard      Kind = 5
 )
 
-// formatVersion is the version of the segment object's format that this package writes, and the only one so far.
-const formatVersion = 1
+// The versions of the segment object's format.
+const (
+	plainVersion  = 1
+	packedVersion = 2
+)
 
 // Where each field of the trailer begins.
 const (
@@ -48,7 +51,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Trailer finds the tail of an object and says what the object is.
 type Trailer struct {
-	DataBytes    int64
+	DataBytes    int64 // as stored
 	TailBytes    int32 // without the trailer itself
 	TailChecksum uint32
 	Kind         Kind
@@ -105,9 +108,9 @@ func (t Trailer) check() error {
 	if t.Kind != KindSegment {
 		return fmt.Errorf("the object is of kind %d, not a segment", t.Kind)
 	}
-	if t.Version != formatVersion {
-		return fmt.Errorf("the segment object has format version %d, but this release reads version %d",
-			t.Version, formatVersion)
+	if t.Version != plainVersion && t.Version != packedVersion {
+		return fmt.Errorf("the segment object has format version %d, but this release reads versions %d and %d",
+			t.Version, plainVersion, packedVersion)
 	}
 	return nil
 }

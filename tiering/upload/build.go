@@ -36,7 +36,7 @@ func isLasting(err error) bool {
 	return errors.As(err, &damaged) || errors.Is(err, errMoved) || errors.Is(err, errRewritten)
 }
 
-// build reads a segment, checks it and gives it its tail. The caller releases what it gets.
+// build reads a segment, checks it, gives it its tail and packs it. The caller releases what it gets.
 func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UUID) (source, error) {
 	if log.FlushedOffset() < job.EndOffset { // under the policy os nothing but the tier makes sure that it is
 		if err := log.Flush(); err != nil {
@@ -68,7 +68,7 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 		files.Data.Release()
 		return source{}, t.judge(log, job, err)
 	}
-	return source{object: object, release: files.Data.Release}, nil
+	return t.prepare(ctx, source{object: object, release: files.Data.Release}, job), nil
 }
 
 // judge remembers damage: what is broken must neither be served nor become the only copy.

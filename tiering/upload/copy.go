@@ -118,6 +118,9 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	if len(jobs) > 0 && log.AwaitsEpochs() {
 		return nil, errLacksEpochs
 	}
+	if len(jobs) > 0 {
+		t.packing.planned(jobs[len(jobs)-1].EndOffset)
+	}
 	return jobs, err
 }
 
@@ -264,6 +267,7 @@ func (t *Task) isCommitted(upload kafka.UUID) (bool, error) {
 }
 
 func (t *Task) committed(entry command.SegmentEntry) {
+	t.packing.committed(entry.EndOffset)
 	t.uploader.metrics.bytes.WithLabelValues(t.partition.Name.Topic).Add(float64(entry.ObjectBytes))
 	t.uploader.metrics.lastCommit.SetToCurrentTime()
 	t.logger().Info("uploaded segment", "base", entry.BaseOffset, "end", entry.EndOffset,

@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -71,7 +72,8 @@ type Options struct {
 	// Checkpointed waits until a checkpoint knows the topic as it is now, since a restore could do nothing with a segment
 	// of a topic that it does not know; nil does not wait.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	Undo         Undo // nil delays nothing
+	Undo         Undo         // nil delays nothing
+	Packer       *pack.Packer // nil stores objects plain and without a storage class
 	Events       Events
 	Now          func() time.Time // the wall clock
 
@@ -138,6 +140,7 @@ const stuckAfter = 10 * time.Second
 // source is a segment on its way: what is put, and what gives back the segment and the slot.
 type source struct {
 	object  *segment.Object
+	options objectstore.PutOptions
 	release func()
 	free    func()
 }
@@ -147,13 +150,13 @@ type source struct {
 func (u *Uploader) put(ctx context.Context, s source) error {
 	key := s.object.Tail.Key().String()
 	watch := newWatch(u.options.Logger, key, s.object.Size())
+	s.options.Sent = func(n int64) { watch.sent.Add(n) }
 	done := make(chan error)
 	abandoned := make(chan struct{})
 	defer close(abandoned)
 	go func() { // ends with the put, which ctx ends; who does not wait for it any more has said so
 		defer s.free()
-		err := u.options.Bucket.Put(ctx, key, s.object, s.object.Size(),
-			objectstore.PutOptions{CRC32C: s.object.CRC32C(), HasCRC32C: true, Sent: func(n int64) { watch.sent.Add(n) }})
+		err := u.options.Bucket.Put(ctx, key, s.object, s.object.Size(), s.options)
 		s.release()
 		select {
 		case done <- err:

@@ -306,7 +306,7 @@ func (p *partition) examine(ctx context.Context, key string, entry command.Segme
 	var tail *segment.Tail
 	var err error
 	if p.Progress().Depth == Data {
-		tail, err = segment.Verify(ctx, &objectReader{p: p, ctx: ctx, key: key, size: entry.ObjectBytes}, entry.ObjectBytes)
+		tail, err = p.codec.Verify(ctx, &objectReader{p: p, ctx: ctx, key: key, size: entry.ObjectBytes}, entry.ObjectBytes)
 	} else {
 		tail, err = segment.ReadTail(ctx, p.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
 		p.read(int64(entry.TailBytes))
@@ -314,6 +314,9 @@ func (p *partition) examine(ctx context.Context, key string, entry command.Segme
 	switch {
 	case segment.IsCorrupt(err), errors.Is(err, io.ErrUnexpectedEOF):
 		p.find(Damaged, entry, key, err.Error())
+		return nil
+	case errors.Is(err, objectstore.ErrArchived):
+		p.find(Missing, entry, key, err.Error())
 		return nil
 	case errors.Is(err, objectstore.ErrNotFound):
 		return nil // the listing has told, or it was collected meanwhile

@@ -12,12 +12,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Metadata says which objects there ought to be, and which may be.
@@ -46,6 +48,7 @@ type Options struct {
 	Metadata   Metadata
 	Manifests  *manifest.Manifests
 	Store      Store
+	Heavy      *heavy.Budget // paces decompression; it may be nil
 	// ScrubInterval is the time from the end of one verification of everything to the begin of the next; 0: never.
 	ScrubInterval time.Duration
 	ScrubDepth    Depth
@@ -71,7 +74,7 @@ type Kind string
 
 // The kinds of findings.
 const (
-	Missing  Kind = "missing"  // the manifest has it, the bucket has not
+	Missing  Kind = "missing"  // the manifest has it, the bucket has not, or only in an archive class
 	Size     Kind = "size"     // it has another size than the manifest says
 	Damaged  Kind = "damaged"  // its bytes are not what was put
 	Unknown  Kind = "unknown"  // nothing refers to it, and nobody is about to delete it
@@ -131,6 +134,7 @@ type Verifier struct {
 	options Options
 	metrics metrics
 	budget  *limit.Bytes
+	codec   *segment.Codec
 	wake    chan struct{} // has room for one: there may be something new to do
 
 	mu       sync.Mutex // guards the fields below
@@ -142,7 +146,7 @@ type Verifier struct {
 func New(options Options) *Verifier {
 	return &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
-		budget: limit.NewBytes(float64(options.BytesPerSecond)),
+		budget: limit.NewBytes(float64(options.BytesPerSecond)), codec: segment.NewCodec(options.Heavy),
 	}
 }
 

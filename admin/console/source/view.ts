@@ -248,6 +248,7 @@ export type StoreRequests = {
 
 export type HistoryUse = {
   remote_bytes: number;
+  plain_bytes: number;
   local_bytes: number;
   upload_lag_bytes: number;
   objects: number;
@@ -282,6 +283,7 @@ export type HistoryMonth = {
   month: string;
   objects: number;
   bytes: number;
+  plain_bytes: number;
   cost: number;
 };
 
@@ -422,7 +424,31 @@ export type TrafficSample = {
   bytes_in: number;
   bytes_out: number;
 };
+export const PathPack = "/api/v1/pack";
+
+export type PackEstimate = {
+  topic: string;
+  objects: number;
+  bytes: number;
+  packed_bytes: number;
+};
+
+export type Packing = {
+  topic: string;
+  running: boolean;
+  partitions: number;
+  done: number;
+  packed: number;
+  bytes_before: number;
+  bytes_after: number;
+  no_gain: number;
+  unreadable: number;
+  waiting: string;
+  error: string;
+  silent: number[];
+};
 export const PathPins = "/api/v1/pins";
+export const FormatPacked = "packed";
 
 export type PinRequest = {
   topic: string;
@@ -547,6 +573,7 @@ export const PathTier = "/api/v1/tier";
 export type TierStatus = {
   broker: number;
   partitions: TierPartition[];
+  storage_class?: string;
 };
 
 export type TierPartition = {
@@ -561,6 +588,7 @@ export type TierPartition = {
   log_end: number;
   segments: number;
   bytes: number;
+  plain_bytes: number;
   local_bytes: number;
   leader: number;
   leader_epoch: number;
@@ -582,6 +610,8 @@ export type TierEntry = {
   upload_id: string;
   key: string;
   bytes: number;
+  plain_bytes: number;
+  packed: boolean;
   max_timestamp: number;
 };
 

@@ -84,7 +84,8 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 	}
 	// An interrupt waits for the answer: a pin whose name nobody has learnt could not be ended.
 	var pin view.Pin
-	if err := c.bucket.server.Send(context.WithoutCancel(ctx), view.PathPins, request, &pin); err != nil {
+	const path = view.PathPins + view.ReadsAllFormats
+	if err := c.bucket.server.Send(context.WithoutCancel(ctx), path, request, &pin); err != nil {
 		return err
 	}
 	source.unpin = func(ctx context.Context) error {

@@ -59,6 +59,7 @@ type Summary struct {
 	Keys           int     `json:"keys"`
 	LocalBytes     int64   `json:"local_bytes"`
 	RemoteBytes    int64   `json:"remote_bytes"`
+	PlainBytes     int64   `json:"plain_bytes"` // of the remote batches before packing
 	Objects        int64   `json:"objects"`
 	RemoteEnd      int64   `json:"remote_end_offset"`
 	LocalStart     int64   `json:"local_start_offset"`

@@ -64,7 +64,7 @@ func (s *sinking) look(ctx context.Context) error {
 
 func (s *show) tellWhatSank(sink *sinking) {
 	s.summary.RemoteBytes, s.summary.Objects = sink.last.Bytes, sink.last.Segments
-	s.summary.LocalBytes = sink.last.LocalBytes
+	s.summary.LocalBytes, s.summary.PlainBytes = sink.last.LocalBytes, sink.last.PlainBytes
 	s.summary.RemoteEnd, s.summary.LocalStart = sink.last.End, sink.last.LocalStart
 	s.display.say("Produced %d events, keyed by %d aircraft, in %.1f s (%.0f events/s, acks=all).", s.summary.Events,
 		s.summary.Keys, s.summary.ProduceSeconds, float64(s.summary.Events)/s.summary.ProduceSeconds)

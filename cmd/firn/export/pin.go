@@ -34,7 +34,8 @@ func (s *session) takePin(from map[int32]int64) error {
 		return s.doWithoutBucket(err)
 	}
 	// An interrupt waits for the answer: a pin whose name nobody has learnt could not be ended.
-	if err := s.flags.server.Send(context.WithoutCancel(s.ctx), view.PathPins, request, &s.pin); err != nil {
+	const path = view.PathPins + view.ReadsAllFormats
+	if err := s.flags.server.Send(context.WithoutCancel(s.ctx), path, request, &s.pin); err != nil {
 		return s.doWithoutBucket(err)
 	}
 	if err := s.usePin(); err != nil {

@@ -65,7 +65,7 @@ func dumpCommand() *cobra.Command {
 // dump visits what is in a file of a log, or in the objects that a path or URL names.
 func dump(ctx context.Context, place string, options storage.DumpOptions, visit func(fmt.Stringer) error) error {
 	found, err := eachObject(ctx, place, func(object bucketObject) error {
-		if err := dumpObject(object, options, visit); err != nil {
+		if err := dumpObject(ctx, object, options, visit); err != nil {
 			return fmt.Errorf("dump %s: %w", object.name, err)
 		}
 		return nil

@@ -1,7 +1,9 @@
 package logfiles
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"reflect"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // dumpedObject is what the tail of a segment object says.
@@ -64,9 +67,10 @@ func fieldsOf(item any) string {
 
 // dumpObject prints what is in an object of a bucket: the batches of a segment as those of a log file, the items of
 // what tells where segments are.
-func dumpObject(object bucketObject, options storage.DumpOptions, visit func(fmt.Stringer) error) error {
+func dumpObject(ctx context.Context, object bucketObject, options storage.DumpOptions, visit func(fmt.Stringer) error,
+) error {
 	if object.isSegment() {
-		return dumpSegment(object, options, visit)
+		return dumpSegment(ctx, object, options, visit)
 	}
 	parsed, err := object.parse()
 	if err != nil {
@@ -88,7 +92,8 @@ func dumpObject(object bucketObject, options storage.DumpOptions, visit func(fmt
 }
 
 // dumpSegment prints the tail, then the batches.
-func dumpSegment(object bucketObject, options storage.DumpOptions, visit func(fmt.Stringer) error) error {
+func dumpSegment(ctx context.Context, object bucketObject, options storage.DumpOptions, visit func(fmt.Stringer) error,
+) error {
 	tail, err := object.tail()
 	if err != nil {
 		return err
@@ -101,7 +106,7 @@ func dumpSegment(object bucketObject, options storage.DumpOptions, visit func(fm
 	if err != nil {
 		return err
 	}
-	data := objectData{FS: vfs.OS(), object: object, dataBytes: tail.DataBytes}
+	data := objectData{FS: vfs.OS(), object: segment.NewCodec(nil).Data(ctx, object, tail), dataBytes: tail.DataBytes}
 	return storage.Dump(data, object.name+logSuffix, options, func(item fmt.Stringer) error {
 		if _, heading := item.(storage.DumpedFile); heading {
 			return nil // the object is its own heading
@@ -117,7 +122,7 @@ const logSuffix = ".log"
 // logSuffix, and without the tail.
 type objectData struct {
 	vfs.FS
-	object    bucketObject
+	object    io.ReaderAt
 	dataBytes int64
 }
 

@@ -20,6 +20,7 @@ func Command(more ...*cobra.Command) *cobra.Command {
 		statusCommand(),
 		listCommand(),
 		verifyCommand(),
+		packCommand(),
 		garbageCommand(),
 		pinsCommand(),
 	)...)
@@ -55,9 +56,15 @@ func statusCommand() *cobra.Command {
 	})
 }
 
-// WriteText prints a table. Its last column tells who leads, where that is not the broker that was asked alone.
+// WriteText prints a table, with plain sizes if packing saves something. Its last column tells who leads,
+// where that is not the broker that was asked alone.
 func (s *tierStatus) WriteText(w io.Writer) error {
 	header := []string{"TOPIC", "PARTITION", "LOG START", "REMOTE", "OBJECTS", "BYTES", "LOCAL", "BYTES", "TO UPLOAD"}
+	const plainColumn = 6
+	packed := slices.ContainsFunc(s.Partitions, func(p view.TierPartition) bool { return p.PlainBytes > p.Bytes })
+	if packed {
+		header = slices.Insert(header, plainColumn, "PLAIN")
+	}
 	several := slices.ContainsFunc(s.Partitions, func(p view.TierPartition) bool {
 		return p.Leader >= 0 && p.Leader != s.Broker
 	})
@@ -69,6 +76,9 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 		row := []string{p.Topic, strconv.Itoa(int(p.Partition)), knownOffset(p.LogStart),
 			fmt.Sprintf("%d–%d", p.Start, p.End), cli.Decimal(p.Segments), cli.ByteSize(p.Bytes),
 			s.localRange(p), localSize(p.LocalBytes), localSize(p.UploadLagBytes)}
+		if packed {
+			row = slices.Insert(row, plainColumn, cli.ByteSize(p.PlainBytes))
+		}
 		if several {
 			row = append(row, knownOffset(int64(p.Leader)))
 		}

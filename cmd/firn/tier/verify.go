@@ -30,7 +30,8 @@ func verifyCommand() *cobra.Command {
 	server := cli.AddHTTPFlag(cmd)
 	depths := []string{"listing", "tails", "data"}
 	depth := cmd.Flags().String("depth", "tails",
-		"what to check: listing (each object exists), tails (one request per object) or data (every byte)")
+		"what to check: listing (each object exists), tails (one request per object) or data (every byte); "+
+			"with a storage class, the default is listing")
 	status := cmd.Flags().Bool("status", false, "show the current or last check instead of starting one")
 	stop := cmd.Flags().Bool("stop", false, "stop the current check")
 	cli.CompleteFlag(cmd, "depth", depths...)
@@ -56,6 +57,16 @@ func verifyCommand() *cobra.Command {
 					cli.JoinIDs(seen.Unanswered))
 			}
 			return &seen, nil
+		}
+		if !cmd.Flags().Changed("depth") {
+			var tier view.TierStatus
+			if err := server.Get(cmd.Context(), view.PathTier, &tier); err != nil {
+				return nil, err
+			}
+			if tier.StorageClass != "" {
+				*depth = "listing"
+				fmt.Fprintln(cmd.ErrOrStderr(), "firn:", explainListing(&tier, topics))
+			}
 		}
 		query := url.Values{"topic": topics, "depth": {*depth}}
 		if err := server.Post(cmd.Context(), view.PathVerify+"?"+query.Encode(), &seen); err != nil {

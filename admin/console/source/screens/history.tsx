@@ -39,6 +39,7 @@ export function Use({ use, prices }: { use: view.HistoryUse; prices: view.Prices
     <Facts
       facts={{
         "Remote size": size(use.remote_bytes),
+        "Before packing": use.plain_bytes > use.remote_bytes ? size(use.plain_bytes) : undefined,
         Objects: count(use.objects),
         "Local size": size(use.local_bytes),
         "Pending upload": size(use.upload_lag_bytes),
@@ -64,6 +65,11 @@ function TopicTable({ history: { topics, page, prices } }: { history: view.Histo
         { head: "Topic", sort: "name", cell: (t) => <a href={href(["history", t.name])}>{t.name}</a> },
         { head: "Data location", kind: "prose", cell: (t) => <Bar topic={t} /> },
         { head: "Remote size", sort: "remote_bytes", kind: "number", cell: (t) => size(t.use.remote_bytes) },
+        topics.some((t) => t.use.plain_bytes > t.use.remote_bytes) && {
+          head: "Before packing",
+          kind: "number",
+          cell: (t) => size(t.use.plain_bytes),
+        },
         { head: "Local size", sort: "local_bytes", kind: "number", cell: (t) => size(t.use.local_bytes) },
         { head: "Pending upload", sort: "upload_lag", kind: "number", cell: (t) => size(t.use.upload_lag_bytes) },
         prices !== null && {

@@ -83,6 +83,11 @@ function Months({ history: { months, prices } }: { history: view.TopicHistory })
               </>
             ),
           },
+          months.some((m) => m.plain_bytes > m.bytes) && {
+            head: "Before packing",
+            kind: "number",
+            cell: (m) => size(m.plain_bytes),
+          },
           prices !== null && { head: "Monthly cost", kind: "number", cell: (m) => money(m.cost, prices.currency) },
         ]}
       />

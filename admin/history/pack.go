@@ -1,0 +1,206 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/repack"
+)
+
+// Pack serves view.PathPack.
+type Pack struct {
+	Image    func() *image.Image
+	Layers   func(*image.Image) settings.BrokerLayers
+	Brokers  rpc.Brokers
+	Repacker *repack.Repacker // of this broker
+}
+
+// packRPC starts or stops a broker's run, and returns its progress.
+const packRPC = rpc.Method[packRequest, repack.Progress](rpc.Pack)
+
+type packRequest struct {
+	Topic          kafka.TopicID
+	Start, Stop    bool
+	BytesPerSecond int64
+}
+
+// packTimeout bounds packRPC, which only accesses memory.
+const packTimeout = 5 * time.Second
+
+// Routes returns its routes.
+func (p *Pack) Routes() []call.Route {
+	const path = view.PathPack + "/{topic}"
+	return []call.Route{
+		{
+			Pattern: "GET " + path + "/estimate", Permission: call.ReadTopic, Handler: call.UntimedJSON(p.estimate),
+			Description: "Compresses 32 samples of a topic's objects, and returns a [PackEstimate].",
+		},
+		{
+			Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(p.status),
+			Description: "Returns the progress of [Packing] a topic.",
+		},
+		{
+			Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(p.start),
+			Description: "Starts [Packing] a topic's plain objects. `rate` limits the bytes that each broker reads per " +
+				"second. Requires feature level 3. Fails with 409 while another topic is being packed.",
+		},
+		{
+			Pattern: "DELETE " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(p.stop),
+			Description: "Stops [Packing] a topic.",
+		},
+	}
+}
+
+// Serve registers the handler of packRPC.
+func (p *Pack) Serve() {
+	packRPC.Serve(p.Brokers, func(_ context.Context, request packRequest) (progress repack.Progress, err error) {
+		switch {
+		case request.Start:
+			err = p.Repacker.Start(request.Topic, request.BytesPerSecond)
+		case request.Stop:
+			p.Repacker.Stop(request.Topic)
+		}
+		return p.Repacker.Progress(), err
+	})
+}
+
+func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
+	topic, err := call.FindTopic(p.Image(), r.PathValue("topic"))
+	if err == nil && !isTiered(topic) {
+		return nil, call.Refuse(http.StatusConflict, notTiered)
+	}
+	return topic, err
+}
+
+// packable is topic for the routes that ask brokers: those of older releases do not have packRPC.
+func (p *Pack) packable(r *http.Request) (*image.Topic, error) {
+	if err := command.NeedLevel("packing", command.Level3, p.Image().FeatureLevel(command.Feature)); err != nil {
+		return nil, call.Refuse(http.StatusConflict, "%w", err)
+	}
+	return p.topic(r)
+}
+
+func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, error) {
+	topic, err := p.topic(r)
+	if err != nil {
+		return view.PackEstimate{}, err
+	}
+	found, err := p.Repacker.Estimate(r.Context(), topic)
+	if err != nil {
+		return view.PackEstimate{}, call.Refuse(http.StatusServiceUnavailable, "%w", err)
+	}
+	return view.PackEstimate{
+		Topic: topic.Name, Objects: found.Objects, Bytes: found.Bytes, PackedBytes: found.PackedBytes,
+	}, nil
+}
+
+func (p *Pack) status(r *http.Request, _ *call.Caller) (view.Packing, error) {
+	topic, err := p.packable(r)
+	if err != nil {
+		return view.Packing{}, err
+	}
+	return sumPacking(topic, p.ask(r.Context(), topic, packRequest{})), nil
+}
+
+func (p *Pack) stop(r *http.Request, c *call.Caller) (view.Packing, error) {
+	topic, err := p.packable(r)
+	if err != nil {
+		return view.Packing{}, err
+	}
+	c.Audit("packing stopped", "topic", topic.Name)
+	return sumPacking(topic, p.ask(r.Context(), topic, packRequest{Stop: true})), nil
+}
+
+func (p *Pack) start(r *http.Request, c *call.Caller) (shown view.Packing, err error) {
+	topic, err := p.packable(r)
+	if err != nil {
+		return shown, err
+	}
+	text := cmp.Or(r.URL.Query().Get("rate"), "0")
+	rate, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return shown, call.Refuse(http.StatusBadRequest, "rate=%q is not a non-negative number of bytes per second", text)
+	}
+	cfg, err := settings.ResolveTopic(topic.Configs, p.Layers(p.Image()).Lookup)
+	if err == nil {
+		err = repack.CheckSettings(&cfg)
+	}
+	if err == nil {
+		err = p.checkIdle(r.Context(), topic)
+	}
+	if err != nil {
+		return shown, call.Refuse(http.StatusConflict, "%w", err)
+	}
+	c.Audit("packing started", "topic", topic.Name)
+	return sumPacking(topic, p.ask(r.Context(), topic, packRequest{Start: true, BytesPerSecond: int64(rate)})), nil
+}
+
+// checkIdle returns an error if one of a topic's brokers is packing another topic.
+func (p *Pack) checkIdle(ctx context.Context, topic *image.Topic) error {
+	results := p.ask(ctx, topic, packRequest{})
+	for _, broker := range slices.Sorted(maps.Keys(results)) {
+		if other := results[broker].Response; other.Running && other.Topic != topic.ID {
+			return fmt.Errorf("broker %d: %w", broker, repack.ErrBusy)
+		}
+	}
+	return nil
+}
+
+// ask sends a request to the brokers that have a replica of a topic: any of them may have led a partition.
+func (p *Pack) ask(ctx context.Context, topic *image.Topic, request packRequest,
+) map[kafka.BrokerID]rpc.Result[repack.Progress] {
+	request.Topic = topic.ID
+	requests := map[kafka.BrokerID]packRequest{}
+	for _, partition := range topic.Partitions {
+		for _, broker := range partition.Replicas {
+			requests[broker] = request
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, packTimeout)
+	defer cancel()
+	results := map[kafka.BrokerID]rpc.Result[repack.Progress]{}
+	for _, result := range packRPC.CallEach(ctx, p.Brokers, requests) {
+		results[result.Broker] = result
+	}
+	return results
+}
+
+func sumPacking(topic *image.Topic, results map[kafka.BrokerID]rpc.Result[repack.Progress]) view.Packing {
+	sum, done := view.Packing{Topic: topic.Name, Silent: []int32{}}, map[int32]bool{}
+	for _, broker := range slices.Sorted(maps.Keys(results)) {
+		one := results[broker].Response
+		if results[broker].Err != nil {
+			sum.Silent = append(sum.Silent, int32(broker))
+		}
+		if one.Topic != topic.ID {
+			continue
+		}
+		sum.Running = sum.Running || one.Running
+		sum.Packed, sum.NoGain, sum.Unreadable = sum.Packed+one.Packed, sum.NoGain+one.NoGain, sum.Unreadable+one.Unreadable
+		sum.BytesBefore, sum.BytesAfter = sum.BytesBefore+one.BytesBefore, sum.BytesAfter+one.BytesAfter
+		sum.Waiting, sum.Error = cmp.Or(sum.Waiting, one.Waiting), cmp.Or(sum.Error, one.Err)
+		for _, partition := range one.Done {
+			done[partition] = true
+		}
+	}
+	for _, partition := range topic.Partitions {
+		if partition.Tier != nil {
+			sum.Partitions++
+		}
+	}
+	sum.Done = len(done)
+	return sum
+}

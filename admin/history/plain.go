@@ -1,0 +1,56 @@
+package history
+
+import (
+	"sync"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// maxPlainSizes bounds the cache of plainSizes to about 20 MB.
+const maxPlainSizes = 1 << 18
+
+// plainSizes caches the plain size of each partition's remote segments, which takes a scan of the state database.
+type plainSizes struct {
+	mu    sync.Mutex // guards known
+	known map[kafka.TopicIDPartition]plainSize
+}
+
+type plainSize struct{ version, stored, plain int64 }
+
+// plainBytes returns the size of a partition's remote batches before packing. It does not access the bucket.
+func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int64 {
+	if tier.Segments == 0 {
+		return 0
+	}
+	t.sizes.mu.Lock()
+	size, found := t.sizes.known[tp]
+	t.sizes.mu.Unlock()
+	if found && size.version == tier.Version && size.stored == tier.Bytes {
+		return size.plain
+	}
+	now, items, err := t.Items(tp)
+	if err != nil || now == nil {
+		return tier.Bytes // the topic was just deleted, or the node is stopping
+	}
+	size = plainSize{version: now.Version, stored: now.Bytes, plain: sumPlain(now.Bytes, items)}
+	t.sizes.mu.Lock()
+	defer t.sizes.mu.Unlock()
+	if t.sizes.known == nil || len(t.sizes.known) >= maxPlainSizes {
+		t.sizes.known = map[kafka.TopicIDPartition]plainSize{}
+	}
+	t.sizes.known[tp] = size
+	return size.plain
+}
+
+// sumPlain adds up the plain sizes of items, of which stored bytes are part of the log. The rest is the part of the
+// first item below the log start offset, which is assumed to compress like the whole item.
+func sumPlain(stored int64, items []command.Item) int64 {
+	if len(items) == 0 {
+		return 0
+	}
+	sum, first := command.Summarize(items), items[0].Summary()
+	below := float64(sum.ObjectBytes-stored) / float64(max(first.ObjectBytes, 1))
+	return sum.DataBytes - int64(below*float64(first.DataBytes))
+}

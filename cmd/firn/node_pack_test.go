@@ -1,0 +1,258 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	node "github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/demo"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// packingNode is a node that offers feature level 3.
+type packingNode struct {
+	copiedNode
+	cfg node.Config
+}
+
+func level3() node.Dependencies {
+	return node.Dependencies{Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level3}}}
+}
+
+func newPackingNode(t *testing.T, bucket string, level int) *packingNode {
+	t.Helper()
+	n := &packingNode{}
+	n.dir, n.folder = t.TempDir(), bucket
+	var err error
+	n.cfg, err = node.LoadConfig(node.Sources{DataDir: n.dir, Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.check.interval.ms=100",
+		"firn.object.store=" + n.store(), fmt.Sprint("firn.initial.version=", level), "firn.tier.merge.bytes=0",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func (n *packingNode) started(t *testing.T) *packingNode {
+	t.Helper()
+	var err error
+	if n.running, err = node.Start(t.Context(), n.cfg, level3()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.stop(t) })
+	n.broker, n.http = n.running.Addr(), n.running.HTTPAddr()
+	return n
+}
+
+// api runs a command that uses the HTTP API, and checks its status and a part of its output.
+func (s bucketShell) api(t *testing.T, line string, status int, want string) string {
+	t.Helper()
+	got := firn(t, "", append(strings.Fields(line), "--http", s.http)...)
+	if got.status != status || !strings.Contains(squeeze(got.out+got.err), want) {
+		t.Fatalf("firn %s: status %d, without %q:\n%s%s", line, got.status, want, got.out, got.err)
+	}
+	return got.out
+}
+
+// uploadFlights adds one object of 500 records to the topic flights, which then has so many objects.
+func (s bucketShell) uploadFlights(t *testing.T, objects int64) (lines string) {
+	t.Helper()
+	for i := range 500 {
+		lines += fmt.Sprintf("{\"object\":%d,\"flight\":%d,\"origin\":\"JFK\",\"dest\":\"LAX\"}\n", objects, i)
+	}
+	s.ok(t, lines, "produce flights --compression none")
+	server := cli.HTTPFlag{Address: s.http}
+	if err := server.Post(t.Context(), view.PathHistory+"/flights/seal", &view.Done{}); err != nil {
+		t.Fatal(err)
+	}
+	waitRemote(t, s.http, "flights", 500*objects)
+	return lines
+}
+
+const createFlights = "topic create flights -p 1 -c remote.storage.enable=true -c local.retention.ms=1"
+
+func TestTierPackAndTheReadersOfPackedObjects(t *testing.T) {
+	s := newPackingNode(t, t.TempDir(), command.Level3).started(t)
+	s.ok(t, "", createFlights+" -c firn.remote.pack=false")
+	lines := s.uploadFlights(t, 1)
+	s.api(t, "tier pack flights", 1, "set firn.remote.pack=true")
+	s.api(t, "tier pack nothing", 1, "nothing")
+	s.api(t, "tier status", 0, "OBJECTS BYTES LOCAL")
+	server := cli.HTTPFlag{Address: s.http}
+	oldPin := func() error {
+		return server.Send(t.Context(), view.PathPins, view.PinRequest{Topic: "flights"}, &view.Pin{})
+	}
+	if err := oldPin(); err != nil {
+		t.Errorf("a pin of plain objects: %v", err)
+	}
+	s.ok(t, "", "topic alter flights -c firn.remote.pack=true")
+	lines += s.uploadFlights(t, 2)
+	if err := oldPin(); err == nil || !strings.Contains(err.Error(), "packed data, which this client does not read") {
+		t.Errorf("a pin without formats: %v", err)
+	}
+	readAll := func() {
+		t.Helper()
+		for name, got := range map[string]string{
+			"the broker": s.ok(t, "", "consume flights"), "a pin": s.fromBucket(t, "flights").out,
+			"the bucket": s.withoutBroker(t, "flights").out,
+		} {
+			if got != lines {
+				t.Errorf("%s returns %d other bytes: %.200s", name, len(got), got)
+			}
+		}
+		s.api(t, "tier verify --depth data", 0, "0 findings")
+	}
+	readAll()
+	s.api(t, "tier pack flights --dry-run", 0, "flights: 2 objects with")
+	s.api(t, "tier pack flights --rate 10MiB", 0, "1 of 1 partitions, 1 objects packed")
+	s.api(t, "tier pack flights --dry-run", 0, "saves about 0 B (0%)")
+	s.api(t, "tier pack flights --stop", 0, "1 objects packed")
+	s.api(t, "tier status", 0, "OBJECTS BYTES PLAIN LOCAL")
+	readAll()
+
+	var objects view.TierObjects
+	var history view.TopicHistory
+	if err := json.Unmarshal([]byte(s.api(t, "tier ls flights -f json", 0, "")), &objects); err != nil {
+		t.Fatal(err)
+	}
+	plain := objects.Entries[0].PlainBytes + objects.Entries[1].PlainBytes
+	if err := server.Get(t.Context(), view.PathHistory+"/flights", &history); err != nil ||
+		history.Summary.Use.PlainBytes != plain || history.Months[0].PlainBytes != plain ||
+		history.Summary.Use.RemoteBytes > plain/3 {
+		t.Errorf("%d plain bytes are reported as %+v: %v", plain, history, err)
+	}
+	file := filepath.Join(s.folder, objects.Entries[0].Key)
+	if got := firn(t, "", "log", "dump", "--records", file); got.status != 0 || !strings.Contains(got.out, "499") {
+		t.Errorf("log dump: %s%.500s", got.err, got.out)
+	}
+	if got := firn(t, "", "log", "verify", s.folder); got.status != 0 {
+		t.Errorf("log verify: %s%s", got.err, got.out)
+	}
+}
+
+func TestBelowLevel3TierPackOnlyEstimates(t *testing.T) {
+	s := newPackingNode(t, t.TempDir(), command.Level2).started(t)
+	s.ok(t, "", createFlights)
+	s.uploadFlights(t, 1)
+	s.api(t, "tier ls flights -f json", 0, `"packed": false`)
+	if out := s.api(t, "tier pack flights --dry-run", 0, "saves about"); strings.Contains(out, "(0%)") {
+		t.Error(out)
+	}
+	s.api(t, "tier pack flights", 1, "upgrade --feature firn.version=3")
+}
+
+func TestWithAStorageClassVerifyDefaultsToListing(t *testing.T) {
+	for _, test := range []struct{ class, flags, depth, note string }{
+		{"", "", "tails", ""},
+		{"INTELLIGENT_TIERING", "", "listing", "would read 9 objects and move their 1000.0 GiB back to the frequent access tier: up to $36.00"},
+		{"GLACIER_IR", "", "listing", "retrieval fee"},
+		{"GLACIER_IR", "--depth tails", "tails", ""},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var response any = view.Verification{StartedAt: 1, Depth: r.URL.Query().Get("depth")}
+			if r.URL.Path == view.PathTier {
+				response = view.TierStatus{StorageClass: test.class, Partitions: []view.TierPartition{
+					{Topic: "flights", Segments: 9, Bytes: 1000 << 30}, {Topic: "other", Segments: 1, Bytes: 1 << 40},
+				}}
+			}
+			_ = json.NewEncoder(w).Encode(response)
+		}))
+		got := firn(t, "", strings.Fields("tier verify flights --http "+server.Listener.Addr().String()+" "+test.flags)...)
+		server.Close()
+		if !strings.HasPrefix(got.out, "depth "+test.depth) || !strings.Contains(got.err, test.note) || (got.err == "") != (test.note == "") {
+			t.Errorf("%+v: %s%s", test, got.out, got.err)
+		}
+	}
+}
+
+// The newest checkpoint may be from before the level was raised, and packed objects follow it.
+func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
+	for _, checkpointLevel := range []int{command.Level2, command.Level3} {
+		n := newPackingNode(t, t.TempDir(), command.Level2).started(t)
+		n.ok(t, "", createFlights)
+		lines := n.uploadFlights(t, 1)
+		copied := t.TempDir()
+		roots := func(bucket string) []string {
+			names, _ := filepath.Glob(bucket + "/*/meta/ckpt/*")
+			for i := range names {
+				names[i] = strings.TrimPrefix(names[i], bucket)
+			}
+			return names
+		}
+		older := roots(n.folder)
+		raiseToLevel3(t, n.broker)
+		lines += n.uploadFlights(t, 2)
+		n.api(t, "tier ls flights -f json", 0, `"packed": true`)
+		n.stop(t)
+		if got := firn(t, "", "tier", "copy", "--data-dir", n.dir, "--set", "firn.object.store="+n.store(), "--to", "file://"+copied); got.status != 0 {
+			t.Fatal(got.err)
+		}
+		for _, root := range roots(copied) {
+			if checkpointLevel == command.Level2 && !slices.Contains(older, root) {
+				if err := os.Remove(copied + root); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		restored := newPackingNode(t, copied, command.Level2)
+		if _, err := node.Restore(t.Context(), restored.cfg, level3(), node.RestoreOptions{}); err != nil {
+			t.Fatalf("from a checkpoint at level %d: %v", checkpointLevel, err)
+		}
+		restored.started(t).api(t, "tier pack flights", 0, "1 objects packed")
+		if got := restored.ok(t, "", "consume flights"); got != lines {
+			t.Errorf("from a checkpoint at level %d: %d other bytes", checkpointLevel, len(got))
+		}
+	}
+}
+
+func raiseToLevel3(t *testing.T, broker string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	request := kmsg.NewPtrUpdateFeaturesRequest()
+	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: command.Feature, MaxVersionLevel: command.Level3, UpgradeType: 1},
+	}
+	if response, err := request.RequestWith(t.Context(), client); err != nil || response.ErrorCode != 0 {
+		t.Fatalf("%+v: %v", response, err)
+	}
+}
+
+func TestTheFlightsArePackedToAFifth(t *testing.T) {
+	flights, err := demo.Flights()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := newPackingNode(t, t.TempDir(), command.Level3).started(t)
+	n.ok(t, "", createFlights)
+	n.ok(t, string(bytes.Join(flights, []byte("\n"))), "produce flights --compression none")
+	server, status := cli.HTTPFlag{Address: n.http}, view.TierStatus{}
+	if err := server.Post(t.Context(), view.PathHistory+"/flights/seal", &view.Done{}); err != nil {
+		t.Fatal(err)
+	}
+	waitRemote(t, n.http, "flights", int64(len(flights)))
+	if err := server.Get(t.Context(), view.PathTier, &status); err != nil {
+		t.Fatal(err)
+	}
+	p := status.Partitions[0]
+	if t.Logf("%d plain bytes are stored in %d", p.PlainBytes, p.Bytes); p.Bytes > p.PlainBytes/5 {
+		t.Error("that is more than a fifth")
+	}
+}

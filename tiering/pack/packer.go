@@ -1,0 +1,156 @@
+package pack
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Options are the dependencies of a Packer.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // nil registers nothing
+	Image      func() *image.Image
+	Layers     func(*image.Image) settings.BrokerLayers
+	// WillMerge reports whether a merge is expected to replace an object.
+	WillMerge func(*settings.TopicConfig, command.SegmentEntry) bool
+	Now       func() time.Time // the wall clock
+	Heavy     *heavy.Budget    // paces compression; it may be nil
+	FS        vfs.FS
+	Dir       string // for temporary files; its owner empties it at startup
+	// LeaveBytes is the space that must stay free on the disk of Dir.
+	LeaveBytes int64
+}
+
+// Packer prepares segment objects for their upload. It is safe for concurrent use. A nil Packer leaves them plain.
+type Packer struct {
+	options  Options
+	codec    *segment.Codec
+	skipped  *prometheus.CounterVec
+	warnings limit.Log
+}
+
+// The reasons for which an object is stored plain although its topic is packed.
+const (
+	reasonBehind = "behind"
+	reasonFailed = "failed"
+)
+
+// New returns a Packer.
+func New(options Options) *Packer {
+	p := &Packer{
+		options: options, codec: segment.NewCodec(options.Heavy), warnings: limit.Log{Lines: 1, Interval: time.Minute},
+		skipped: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "firn_tier_pack_skipped_total",
+			Help: "Objects that were not packed because uploads were behind or packing failed.",
+		}, []string{"reason"}),
+	}
+	p.skipped.WithLabelValues(reasonBehind)
+	p.skipped.WithLabelValues(reasonFailed)
+	if options.Registerer != nil {
+		options.Registerer.MustRegister(p.skipped)
+	}
+	return p
+}
+
+// Hints are what the uploader knows beyond the object.
+type Hints struct {
+	Behind         bool // uploads are behind, so there is no time for packing
+	Incompressible bool // the partition's previous object did not gain
+}
+
+// Prepared is an object in the form in which it is uploaded. The caller calls Release after the upload.
+type Prepared struct {
+	*segment.Object
+	Options objectstore.PutOptions
+	// Incompressible reports that the object did not gain, and is large enough to predict the next one.
+	Incompressible bool
+	// Failure is the error because of which the object is plain, or nil.
+	Failure error
+	scratch *scratch
+}
+
+// Release removes the temporary file.
+func (p *Prepared) Release() {
+	if p.scratch != nil {
+		p.scratch.remove()
+	}
+}
+
+// Prepare packs an object if the feature level and its topic's settings allow that, and chooses its PutOptions.
+func (p *Packer) Prepare(ctx context.Context, object *segment.Object, hints Hints) *Prepared {
+	prepared := &Prepared{Object: object}
+	if p != nil {
+		p.apply(ctx, prepared, hints)
+	}
+	prepared.Options.CRC32C, prepared.Options.HasCRC32C = prepared.CRC32C(), true
+	return prepared
+}
+
+func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
+	img := p.options.Image()
+	topic, found := img.HeadingByID(prepared.Tail.Partition.ID)
+	if !found {
+		return
+	}
+	cfg, err := settings.ResolveTopic(topic.Configs, p.options.Layers(img).Lookup)
+	if err != nil {
+		return // the uploader reports invalid settings
+	}
+	prepared.Options.Segment = true
+	if entry := prepared.Tail.Entry(); !p.options.WillMerge(&cfg, entry) {
+		prepared.Options.Lifetime = lifetime(&cfg, entry, p.options.Now().UnixMilli())
+	}
+	switch {
+	case !cfg.RemotePack || img.FeatureLevel(command.Feature) < command.Level3:
+	case hints.Behind:
+		p.skipped.WithLabelValues(reasonBehind).Inc()
+	default:
+		p.pack(ctx, prepared, hints)
+	}
+}
+
+func (p *Packer) pack(ctx context.Context, prepared *Prepared, hints Hints) {
+	packing := ctx
+	if deadline, limited := ctx.Deadline(); limited { // the other half is for the upload
+		var cancel context.CancelFunc
+		packing, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	misses := 0
+	if hints.Incompressible {
+		misses = segment.MaxMisses
+	}
+	file := &scratch{options: &p.options, name: path.Join(p.options.Dir, prepared.Tail.UploadID.Hex()+".packed")}
+	packed, err := p.codec.Pack(packing, prepared.Object, file, misses)
+	if err == nil {
+		prepared.Object, prepared.scratch = packed, file
+		prepared.Incompressible = !packed.Tail.IsPacked() && len(packed.Tail.Checksums) >= segment.MaxMisses
+		return
+	}
+	file.remove()
+	prepared.Failure = fmt.Errorf("pack the segment: %w", err)
+	if ctx.Err() != nil {
+		return
+	}
+	p.skipped.WithLabelValues(reasonFailed).Inc()
+	if allowed, suppressed := p.warnings.Allow(); allowed {
+		name := kafka.TopicPartition{Topic: prepared.Tail.Topic, Partition: prepared.Tail.Partition.Partition}
+		p.options.Logger.Warn("failed to pack a segment; it stays uncompressed", "partition", name.String(),
+			"base", prepared.Tail.BaseOffset, "suppressed", suppressed, "err", err)
+	}
+}

@@ -1,0 +1,43 @@
+package pack
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// scratch is the temporary file for the compressed chunks of one object. The first write creates it.
+type scratch struct {
+	options *Options
+	name    string
+	file    vfs.File
+}
+
+// WriteAt implements segment.Scratch.
+func (s *scratch) WriteAt(p []byte, position int64) (int, error) {
+	space, err := s.options.FS.Space(s.options.Dir)
+	if err == nil && space.FreeBytes < s.options.LeaveBytes+int64(len(p)) {
+		return 0, fmt.Errorf("the disk of %s has only %d bytes free", s.options.Dir, space.FreeBytes)
+	}
+	if s.file == nil {
+		file, err := s.options.FS.Create(s.name)
+		if err != nil {
+			return 0, err
+		}
+		s.file = file
+	}
+	return s.file.WriteAt(p, position)
+}
+
+// ReadAt implements segment.Scratch.
+func (s *scratch) ReadAt(p []byte, position int64) (int, error) { return s.file.ReadAt(p, position) }
+
+func (s *scratch) remove() {
+	if s.file == nil {
+		return
+	}
+	_ = s.file.Close() // its content is no longer needed
+	if err := s.options.FS.Remove(s.name); err != nil {
+		s.options.Logger.Warn("failed to remove temporary file; retrying at the next start", "file", s.name, "err", err)
+	}
+}

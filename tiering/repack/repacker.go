@@ -1,0 +1,160 @@
+package repack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/merge"
+	"github.com/firnlog/firn/tiering/rewrite"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Options are the dependencies of a Repacker.
+type Options struct {
+	Logger     *slog.Logger
+	BrokerID   kafka.BrokerID
+	Bucket     segment.Getter
+	Metadata   merge.Metadata
+	Manifests  *manifest.Manifests
+	Rewriter   *rewrite.Rewriter
+	Heavy      *heavy.Budget // paces the compression of samples; it may be nil
+	Partitions func() []merge.Partition
+	// Checkpointed returns once objects of a topic may become part of its logs, as for uploads.
+	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
+	// Shared reports whether the other nodes see the same bucket. Nothing is written to one that they do not see.
+	Shared func() bool
+}
+
+// Progress is the state of a broker's current or last run.
+type Progress struct {
+	Topic   kafka.TopicID
+	Running bool
+	Done    []int32 // partitions whose objects have all been examined
+	Packed  int64   // objects
+	// BytesBefore and BytesAfter are the sizes of those objects.
+	BytesBefore, BytesAfter int64
+	NoGain                  int64  // objects that stay plain because they do not compress
+	Unreadable              int64  // objects that are corrupt, missing or archived
+	Waiting                 string // the reason for a pause
+	Err                     string // the first failure
+}
+
+// ErrBusy is returned by Start while another topic is being packed.
+var ErrBusy = errors.New("another topic is being packed: wait for it, or run `firn tier pack TOPIC --stop`")
+
+// Repacker packs one topic at a time. It is safe for concurrent use.
+type Repacker struct {
+	options Options
+	codec   *segment.Codec
+	rate    *limit.Bytes
+	wake    chan struct{} // has room for one: a run was started
+
+	mu      sync.Mutex // guards the fields below
+	current *run       // nil before the first Start
+}
+
+// run is one pass over a topic. Its fields other than topic are guarded by Repacker.mu.
+type run struct {
+	topic    kafka.TopicID
+	progress Progress
+	cancel   context.CancelFunc // nil until Run has taken it
+}
+
+// New returns a Repacker. Nothing happens before Run.
+func New(options Options) *Repacker {
+	return &Repacker{
+		options: options, codec: segment.NewCodec(options.Heavy), rate: limit.NewBytes(0), wake: make(chan struct{}, 1),
+	}
+}
+
+// CheckSettings returns an error if a topic's settings do not allow packing its objects.
+func CheckSettings(cfg *settings.TopicConfig) error {
+	switch {
+	case !cfg.RemoteStorageEnable:
+		return errors.New("the topic does not use tiered storage: set remote.storage.enable=true")
+	case cfg.RemoteCopyDisable:
+		return errors.New("uploads are disabled because remote.log.copy.disable is true")
+	case !cfg.RemotePack:
+		return fmt.Errorf("packing is disabled for the topic: set %s=true", settings.RemotePack)
+	}
+	return nil
+}
+
+// Start starts packing a topic, reading at most bytesPerSecond (0 is unlimited). If that topic is being packed, it only
+// changes the rate.
+func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.current == nil || !r.current.progress.Running:
+		r.current = &run{topic: topic, progress: Progress{Topic: topic, Running: true}}
+	case r.current.topic != topic:
+		return ErrBusy
+	}
+	r.rate.SetRate(float64(bytesPerSecond))
+	select {
+	case r.wake <- struct{}{}:
+	default: // Run has not looked yet
+	}
+	return nil
+}
+
+// Stop ends the run over a topic, if there is one. The objects that it has packed stay packed.
+func (r *Repacker) Stop(topic kafka.TopicID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if current := r.current; current != nil && current.topic == topic && current.progress.Running {
+		current.progress.Running, current.progress.Waiting, current.progress.Err = false, "", "the run was stopped"
+		if current.cancel != nil {
+			current.cancel()
+		}
+	}
+}
+
+// Progress returns the state of the current or last run.
+func (r *Repacker) Progress() Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current == nil {
+		return Progress{}
+	}
+	progress := r.current.progress
+	progress.Done = slices.Clone(progress.Done)
+	return progress
+}
+
+// Run executes the runs that are started until ctx ends.
+func (r *Repacker) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.wake:
+		}
+		running, cancel := context.WithCancel(ctx)
+		if next := r.take(cancel); next != nil {
+			(&pass{Repacker: r, run: next, garbage: -1}).packTopic(running)
+		}
+		cancel()
+	}
+}
+
+// take returns the run that is waiting to start, or nil.
+func (r *Repacker) take(cancel context.CancelFunc) *run {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current == nil || !r.current.progress.Running || r.current.cancel != nil {
+		return nil
+	}
+	r.current.cancel = cancel
+	return r.current
+}

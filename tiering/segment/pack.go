@@ -1,0 +1,187 @@
+package segment
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"sort"
+)
+
+const (
+	// MaxMisses is the number of consecutive chunks without gain after which Pack tries only every tryEvery-th chunk.
+	// Compressed or encrypted records then cost almost nothing, and a mix is still noticed.
+	MaxMisses = 4
+	tryEvery  = 16
+)
+
+// gains reports whether a chunk shrinks by at least a tenth, which makes it worth decompressing.
+func gains(plain, stored int) bool { return stored <= plain-(plain+9)/10 }
+
+// Scratch holds the compressed chunks of an object until it is uploaded.
+type Scratch interface {
+	io.ReaderAt
+	io.WriterAt
+}
+
+// StoredSize returns the size with which Pack would store a chunk.
+func (c *Codec) StoredSize(ctx context.Context, chunk []byte) (int, error) {
+	frame, err := c.compress(ctx, nil, chunk)
+	if err != nil || !gains(len(chunk), len(frame)) {
+		return len(chunk), err
+	}
+	return len(frame), nil
+}
+
+// Pack returns the packed form of an object from New, or the object itself if no chunk gains. The result reads its
+// compressed chunks from scratch and the others from the original data. misses is the number of chunks without gain
+// that are assumed to precede the object.
+//
+// The object becomes the only copy. So each chunk is decompressed and compared, and CRC32C is computed from verified
+// memory, which makes the upload fail if scratch returns other bytes than it was given.
+func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, misses int) (*Object, error) {
+	p := &packer{codec: c, tail: object.Tail, data: packedData{source: object.data, scratch: scratch}}
+	for index := range int64(len(p.tail.Checksums)) {
+		if misses >= MaxMisses && index%tryEvery != 0 {
+			continue
+		}
+		packed, err := p.try(ctx, index)
+		if err != nil {
+			return nil, fmt.Errorf("pack chunk %d: %w", index, err)
+		}
+		if misses++; packed {
+			misses = 0
+		}
+	}
+	if p.written == 0 {
+		return object, nil
+	}
+	if err := p.addPlainChunks(int64(len(p.tail.Checksums))); err != nil {
+		return nil, err
+	}
+	tail := *object.Tail
+	tail.StoredEnds, tail.parsedBytes = p.data.ends, 0
+	return newObject(&p.data, &tail, p.checksum)
+}
+
+// packer is one call of Pack.
+type packer struct {
+	codec    *Codec
+	tail     *Tail // of the plain object
+	data     packedData
+	checksum uint32 // of the chunks in data
+	written  int64  // to scratch
+
+	plain, frame, unpacked []byte
+}
+
+// read returns a verified chunk of the plain object, which is valid until the next call.
+func (p *packer) read(index int64) ([]byte, error) {
+	if p.plain == nil {
+		p.plain = make([]byte, min(p.tail.ChunkBytes, p.tail.DataBytes))
+	}
+	at, _ := p.tail.chunk(index)
+	chunk := p.plain[:at.size]
+	if err := readFull(p.data.source, chunk, at.position); err != nil {
+		return nil, err
+	}
+	return chunk, p.tail.verifyChunk(p.codec.budget, index, chunk, at.position)
+}
+
+// try compresses a chunk and adds it if it gains. Other chunks are added only when a compressed one follows.
+func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) {
+	chunk, err := p.read(index)
+	if err != nil {
+		return false, err
+	}
+	if p.frame, err = p.codec.compress(ctx, p.frame[:0], chunk); err != nil || !gains(len(chunk), len(p.frame)) {
+		return false, err
+	}
+	if p.unpacked == nil {
+		p.unpacked = make([]byte, len(p.plain))
+	}
+	unpacked := p.unpacked[:len(chunk)]
+	if err := p.codec.decode(ctx, unpacked, p.frame, index*p.tail.ChunkBytes); err != nil {
+		return false, fmt.Errorf("the compressor's output is invalid: %s", err.Error()) // the segment is not corrupt
+	}
+	for step := range p.codec.budget.Steps(unpacked) {
+		if !bytes.HasPrefix(chunk, step) {
+			return false, fmt.Errorf("the compressor's output does not decompress to its %d bytes of input", len(unpacked))
+		}
+		chunk = chunk[len(step):]
+	}
+	if err := p.addPlainChunks(index); err != nil {
+		return false, err
+	}
+	n, err := p.data.scratch.WriteAt(p.frame, p.written)
+	if err == nil && n < len(p.frame) {
+		err = io.ErrShortWrite
+	}
+	if err != nil {
+		return false, err
+	}
+	p.add(p.frame, place{scratch: true, position: p.written})
+	p.written += int64(len(p.frame))
+	return true, nil
+}
+
+// addPlainChunks adds the missing chunks before an index without compression.
+func (p *packer) addPlainChunks(before int64) error {
+	for index := int64(len(p.data.ends)); index < before; index++ {
+		chunk, err := p.read(index)
+		if err != nil {
+			return err
+		}
+		p.add(chunk, place{position: index * p.tail.ChunkBytes})
+	}
+	return nil
+}
+
+func (p *packer) add(stored []byte, at place) {
+	for step := range p.codec.budget.Steps(stored) {
+		p.checksum = crc32.Update(p.checksum, castagnoli, step)
+	}
+	p.data.ends = append(p.data.ends, p.data.start(len(p.data.ends))+int64(len(stored)))
+	p.data.places = append(p.data.places, at)
+}
+
+// packedData is the stored data of a packed object before its upload.
+type packedData struct {
+	source  io.ReaderAt
+	scratch Scratch
+	ends    []int64 // of each chunk in the object
+	places  []place
+}
+
+// place is where the stored form of a chunk can be read.
+type place struct {
+	scratch  bool
+	position int64
+}
+
+func (d *packedData) start(index int) int64 {
+	if index == 0 {
+		return 0
+	}
+	return d.ends[index-1]
+}
+
+// ReadAt implements io.ReaderAt.
+func (d *packedData) ReadAt(p []byte, position int64) (n int, err error) {
+	index := sort.Search(len(d.ends), func(i int) bool { return d.ends[i] > position })
+	for ; n < len(p); index++ {
+		if index == len(d.ends) {
+			return n, io.EOF
+		}
+		from, part := d.source, p[n:n+int(min(int64(len(p)-n), d.ends[index]-position))]
+		if d.places[index].scratch {
+			from = d.scratch
+		}
+		if err := readFull(from, part, d.places[index].position+position-d.start(index)); err != nil {
+			return n, err
+		}
+		n, position = n+len(part), position+int64(len(part))
+	}
+	return n, nil
+}

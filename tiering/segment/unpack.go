@@ -1,0 +1,128 @@
+package segment
+
+import (
+	"context"
+	"io"
+
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// Read fills dst with the plain data from a position on, with one request, and verifies it. The range starts at a chunk
+// and ends at one or at the end of the data. Packed chunks are decompressed in place.
+func (c *Codec) Read(ctx context.Context, bucket Getter, key string, tail *Tail, position int64, dst []byte) error {
+	return c.read(ctx, tail, position, dst, func(stored []byte, at int64) error {
+		_, err := bucket.Get(ctx, key, at, stored)
+		return err
+	})
+}
+
+func (c *Codec) read(ctx context.Context, tail *Tail, position int64, dst []byte, get func([]byte, int64) error) error {
+	end := position + int64(len(dst))
+	if err := tail.checkWholeChunks(position, end); err != nil {
+		return err
+	}
+	from, to := tail.storedPosition(position), tail.storedPosition(end)
+	if err := get(dst[int64(len(dst))-(to-from):], from); err != nil {
+		return err
+	}
+	return c.unpack(ctx, tail, position, dst)
+}
+
+// ReadWhole reads an object with its tail in one request, and verifies it. memory has entry.UnpackedBytes() bytes, and
+// the results alias it.
+func (c *Codec) ReadWhole(ctx context.Context, bucket Getter, key string, entry command.SegmentEntry, memory []byte) (
+	[]byte, *Tail, error,
+) {
+	if _, err := bucket.Get(ctx, key, 0, memory[int64(len(memory))-entry.ObjectBytes:]); err != nil {
+		return nil, nil, err
+	}
+	data := memory[:entry.DataBytes:entry.DataBytes]
+	tail, err := ParseTailOf(key, entry.ObjectBytes, memory[entry.DataBytes:])
+	if err != nil {
+		return nil, nil, err
+	}
+	if tail.DataBytes != entry.DataBytes {
+		return nil, nil, corrupt(tail.StoredBytes(), "the tail describes %d bytes of data, but the manifest lists %d",
+			tail.DataBytes, entry.DataBytes)
+	}
+	if err := c.unpack(ctx, tail, 0, data); err != nil {
+		return nil, nil, err
+	}
+	return data, tail, nil
+}
+
+// unpack turns the stored chunks at the end of data into the plain ones that fill it, and verifies those. No chunk is
+// larger when stored, so a plain chunk never overwrites the stored chunks that follow it.
+func (c *Codec) unpack(ctx context.Context, tail *Tail, position int64, data []byte) error {
+	end := position + int64(len(data))
+	rest := data[int64(len(data))-(tail.storedPosition(end)-tail.storedPosition(position)):]
+	for index := position / tail.ChunkBytes; len(rest) > 0; index++ {
+		plain, stored := tail.chunk(index)
+		chunk := data[plain.position-position:][:plain.size]
+		switch {
+		case stored.size < plain.size:
+			if err := c.decode(ctx, chunk, rest[:stored.size], stored.position); err != nil {
+				return err
+			}
+		case &chunk[0] != &rest[0]:
+			c.budget.Yield()
+			copy(chunk, rest)
+		}
+		if err := tail.verifyChunk(c.budget, index, chunk, stored.position); err != nil {
+			return err
+		}
+		rest = rest[stored.size:]
+	}
+	return nil
+}
+
+// Data returns the plain data of an object, for one goroutine. It verifies the chunks of a packed object, of which it
+// keeps one in memory, and returns any other object as it is.
+func (c *Codec) Data(ctx context.Context, object io.ReaderAt, tail *Tail) io.ReaderAt {
+	if !tail.IsPacked() {
+		return object
+	}
+	return &unpackedData{ctx: ctx, codec: c, object: object, tail: tail, index: -1}
+}
+
+type unpackedData struct {
+	ctx    context.Context
+	codec  *Codec
+	object io.ReaderAt
+	tail   *Tail
+	index  int64 // of the chunk in memory, or −1
+	memory []byte
+}
+
+// ReadAt implements io.ReaderAt.
+func (d *unpackedData) ReadAt(p []byte, position int64) (n int, err error) {
+	for n < len(p) {
+		if position >= d.tail.DataBytes {
+			return n, io.EOF
+		}
+		if err := d.load(position / d.tail.ChunkBytes); err != nil {
+			return n, err
+		}
+		copied := copy(p[n:], d.memory[position%d.tail.ChunkBytes:])
+		n, position = n+copied, position+int64(copied)
+	}
+	return n, nil
+}
+
+func (d *unpackedData) load(index int64) error {
+	if index == d.index {
+		return nil
+	}
+	if d.memory == nil {
+		d.memory = make([]byte, min(d.tail.ChunkBytes, d.tail.DataBytes))
+	}
+	plain, _ := d.tail.chunk(index)
+	d.index, d.memory = -1, d.memory[:plain.size]
+	err := d.codec.read(d.ctx, d.tail, plain.position, d.memory, func(stored []byte, at int64) error {
+		return readFull(d.object, stored, at)
+	})
+	if err == nil {
+		d.index = index
+	}
+	return err
+}

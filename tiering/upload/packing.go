@@ -1,0 +1,70 @@
+package upload
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/tiering/pack"
+)
+
+const (
+	// behindAfter is how long a segment may have waited for its upload and still be packed. Packing takes CPU time, and
+	// must not keep records out of the bucket.
+	behindAfter = 30 * time.Second
+	// maxWaiting bounds the times that a task remembers. Further segments share the last one.
+	maxWaiting = 1024
+)
+
+// packing is what a task remembers in order to decide whether a segment is packed.
+type packing struct {
+	mu             sync.Mutex // guards the fields below
+	waiting        []waitingRange
+	incompressible bool // the last object did not gain
+}
+
+// waitingRange says since when the segments up to an offset have been ready for upload.
+type waitingRange struct {
+	end   int64
+	since time.Time
+}
+
+// planned notes that the segments up to an offset are ready for upload.
+func (p *packing) planned(end int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch n := len(p.waiting); {
+	case n > 0 && end <= p.waiting[n-1].end:
+	case n == maxWaiting:
+		p.waiting[n-1].end = end
+	default:
+		p.waiting = append(p.waiting, waitingRange{end, time.Now()})
+	}
+}
+
+// committed forgets the segments up to an offset.
+func (p *packing) committed(end int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting = slices.DeleteFunc(p.waiting, func(r waitingRange) bool { return r.end <= end })
+}
+
+func (p *packing) hints(job Job) pack.Hints {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.waiting, func(r waitingRange) bool { return r.end >= job.EndOffset })
+	return pack.Hints{Behind: i >= 0 && time.Since(p.waiting[i].since) > behindAfter, Incompressible: p.incompressible}
+}
+
+// prepare returns a source in the form in which it is uploaded.
+func (t *Task) prepare(ctx context.Context, plain source, job Job) source {
+	prepared := t.options.Packer.Prepare(ctx, plain.object, t.packing.hints(job))
+	t.packing.mu.Lock()
+	t.packing.incompressible = prepared.Incompressible
+	t.packing.mu.Unlock()
+	return source{object: prepared.Object, options: prepared.Options, release: func() {
+		prepared.Release()
+		plain.release()
+	}}
+}
