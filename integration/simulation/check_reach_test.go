@@ -84,6 +84,8 @@ func rarePaths() []rarePath {
 		{name: "the objects of hidden records were read", level3: true},
 		{name: "hidden records expired", level3: true},
 		{name: "a held partition was read twice", level3: true},
+		{name: packedByOperator, level3: true},
+		{name: packedByChecker, level3: true},
 		{name: "a permitted loss was observed"},
 		{name: "a pinned topic was read from the bucket"},
 		{name: "a broker joined"},

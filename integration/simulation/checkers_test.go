@@ -25,6 +25,7 @@ func checkers() []part {
 		{name: "hidden-records", chance: 1, needs: []string{"observer", "level-3"}, begin: hiddenRecords},
 		{name: "every-replica-leads", chance: 0.5, needs: observer, begin: everyReplicaLeads},
 		{name: "no-leaked-objects", chance: 0.4, needs: []string{"tiered-storage"}, begin: noLeakedObjects},
+		{name: "packed-objects", chance: 0.7, needs: []string{"observer", "packing"}, begin: packedObjects},
 		{name: "restore-at-the-end", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtTheEnd},
 		{name: "restore-at-any-time", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtAnyTime},
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},

@@ -53,5 +53,6 @@ func faults() []part {
 		{name: "voter-change", chance: 0.12, strike: voterChange},
 		{name: "quorum-recovery", chance: 0.06, strike: quorumRecovery},
 		{name: "bulk-reads", chance: 0.25, begin: bulkReads},
+		{name: "pack-objects", chance: 0.6, needs: []string{"packing"}, begin: packObjects},
 	}
 }

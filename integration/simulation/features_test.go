@@ -29,5 +29,6 @@ func features() []part {
 		{name: "two-directories", chance: 0.4, begin: twoDirectories},
 		{name: "old-level", chance: 0.12, begin: oldLevel},
 		{name: "level-3", chance: onRequest, begin: level3},
+		{name: "packing", chance: 0.7, needs: []string{"level-3", "tiered-storage"}, begin: packing},
 	}
 }

@@ -38,6 +38,9 @@ func TestSeed(t *testing.T) {
 	if breakage.ExpireEarly { // it needs parts that are not drawn by chance
 		p.with = append(p.with, "undo-records", "delete-records")
 	}
+	if breakage.PackForgetsAborted {
+		p.with = append(p.with, "packed-objects", "transactions")
+	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,148 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	packedByOperator = "firn tier pack rewrote an object"
+	packedByChecker  = "packing left a partition's batches unchanged"
+)
+
+// packing turns packing off and on for topics, so that plain and packed objects mix. So does a rolling upgrade.
+func packing(a *actor) {
+	if !a.has("old-level") {
+		a.vary(func(random *rand.Rand) []string { return []string{setting(settings.RemotePack, random.IntN(2) == 0)} })
+	}
+}
+
+// packObjects starts and stops `firn tier pack` beside merges, compaction, retention and faults.
+func packObjects(a *actor) {
+	if a.has("access-rules") {
+		a.tracef("no packing of old objects: with an authorizer the HTTP API needs a login")
+		return
+	}
+	a.work(func(a *actor) {
+		for ; a.operating(); time.Sleep(upTo(a.random, 6*time.Second)) {
+			tiered := slices.DeleteFunc(a.placements(), func(p placement) bool { return p.Tier == nil })
+			if len(tiered) == 0 {
+				continue
+			}
+			path, through := view.PathPack+"/"+oneOf(a.random, tiered...).name.Topic, oneOf(a.random, a.brokers()...)
+			var run view.Packing
+			err := a.call(through, http.MethodPost, fmt.Sprint(path, "?rate=", oneOf(a.random, 0, 0, 5000)), "", &run)
+			if a.tracef("POST %s: %v", path, err); err != nil {
+				continue
+			}
+			time.Sleep(upTo(a.random, 6*time.Second))
+			if a.call(through, oneOf(a.random, http.MethodGet, http.MethodDelete), path, "", &run) == nil && run.Packed > 0 {
+				a.reach(packedByOperator, 1)
+			}
+		}
+	})
+}
+
+// packedObjects packs each tiered topic at the end. That must leave no object that compresses well, and must change
+// neither batches nor aborted transactions. Below level 3, no object may be packed.
+func packedObjects(a *actor) {
+	a.on(probing, func(a *actor) {
+		s := a.awaitWhole()
+		level := s.image.FeatureLevel(command.Feature)
+		for _, p := range s.partitions {
+			leader, _ := p.leader()
+			tree, err := a.manifestOf(leader.process, p.id)
+			a.must(fmt.Sprint("read the manifest of ", p.placed), err)
+			if tree != nil && level < command.Level3 && command.HasPacked(tree.Items()) {
+				a.failf("%v has packed objects at level %d", p.placed, level)
+			}
+		}
+		if level < command.Level3 || a.has("access-rules") {
+			return
+		}
+		before := map[int]logCopy{}
+		for i, p := range s.partitions {
+			leader, _ := p.leader()
+			if p.Tier != nil && leader.Config.RemoteStorageEnable && !leader.Config.RemoteCopyDisable {
+				remote, err := a.readRemote(leader.process, p.id, 0)
+				a.must(fmt.Sprint("read the objects of ", p.placed), err)
+				before[i] = remote
+			}
+		}
+		for i, p := range s.partitions {
+			if remote, tiered := before[i]; tiered {
+				a.packAndCompare(p, remote)
+			}
+		}
+	})
+}
+
+func (a *actor) packAndCompare(p sampled, before logCopy) {
+	admin := a.admin()
+	defer admin.Close()
+	var after logCopy
+	a.within(retryTimeout, fmt.Sprint(p.placed, " is packed"), func() (err error) {
+		if after, err = a.readIfPacked(p, before.end); err == nil {
+			return nil
+		}
+		_, alterErr := alterTopic(admin, p.name().Topic, []string{setting(settings.RemotePack, true)})
+		packErr := a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPack+"/"+p.name().Topic, "", nil)
+		time.Sleep(time.Second)
+		return errors.Join(err, alterErr, packErr)
+	})
+	if a.observer.wasCompacted(p.id.ID) {
+		return // the log cleaner may have removed records meanwhile
+	}
+	if err := sameBatches([]logCopy{before, after}); err != nil {
+		a.failf("packing has changed %v: %v", p.placed, err)
+	}
+	for _, aborted := range before.aborted {
+		same := func(other storage.AbortedTransaction) bool { return other.LastOffset == aborted.LastOffset }
+		if min(aborted.LastOffset, before.end-1) >= after.start && !slices.ContainsFunc(after.aborted, same) {
+			a.failf("packing has dropped the aborted transaction %+v of %v", aborted, p.placed)
+		}
+	}
+	a.reach(packedByChecker, 1)
+}
+
+// readIfPacked returns a partition's remote batches, or an error if an object below an offset compresses well.
+func (a *actor) readIfPacked(p sampled, below int64) (logCopy, error) {
+	for _, now := range a.awaitWhole().partitions {
+		if now.id != p.id {
+			continue
+		}
+		leader, _ := now.leader()
+		tree, err := a.manifestOf(leader.process, p.id)
+		if err != nil {
+			return logCopy{}, err
+		}
+		codec := segment.NewCodec(nil)
+		for entry, err := range tree.Segments(a.ended, tree.ShownStart, below) {
+			if err != nil {
+				return logCopy{}, err
+			}
+			if entry.IsPacked() || entry.DataBytes == 0 {
+				continue
+			}
+			chunk := make([]byte, min(entry.DataBytes, segment.DefaultChunkBytes))
+			if _, err := a.bucket.Get(a.ended, tree.Key(entry).String(), 0, chunk); err != nil {
+				return logCopy{}, err
+			}
+			if stored, err := codec.StoredSize(a.ended, chunk); err != nil || stored < len(chunk)*3/4 {
+				return logCopy{}, errors.Join(err, fmt.Errorf("%s is not packed", tree.Key(entry)))
+			}
+		}
+		return a.readRemote(leader.process, p.id, 0)
+	}
+	return logCopy{}, errors.New("the partition is gone")
+}
