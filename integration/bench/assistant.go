@@ -29,6 +29,7 @@ const assistCommand = "assist"
 // assistance is what it is told as JSON, and does until its input ends. It answers each further line with its progress.
 type assistance struct {
 	SlowStore string        // address of the store to stand before; it says at which address it does
+	SlowRate  float64       // its bytes per second
 	Echo      bool          // be an echo server, and say at which address
 	Bare      *replay.Bare  // be that server, and say at which address
 	Fetch     *replay.Fetch // its progress is in bytes
@@ -143,7 +144,7 @@ func runAssistant(ctx context.Context, input io.Reader, output io.Writer) error 
 		}
 		return replay.Echo(ctx, listener)
 	case work.SlowStore != "":
-		store, err := newSlowStore(ctx, work.SlowStore)
+		store, err := newSlowStore(ctx, work.SlowStore, work.SlowRate)
 		if err != nil {
 			return err
 		}

@@ -52,7 +52,11 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-upload", "a backlog of four partitions in 16 MiB segments is uploaded to an S3 server",
-			1.2, true, (*bench).uploadScene,
+			1.2, true, uploadScene(false),
+		},
+		{
+			"hot-beside-packing", "a backlog of four partitions in 16 MiB segments is packed and uploaded to an S3 server",
+			1.2, true, uploadScene(true),
 		},
 		{
 			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +

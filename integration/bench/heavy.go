@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
 )
@@ -160,19 +161,30 @@ func (b *bench) cleaningScene(ctx context.Context, measure measureBeside) (repor
 	})
 }
 
-func (b *bench) uploadScene(ctx context.Context, measure measureBeside) (report.Result, error) {
+func uploadScene(pack bool) scene {
+	return func(b *bench, ctx context.Context, measure measureBeside) (report.Result, error) {
+		return b.besideUploads(ctx, measure, pack)
+	}
+}
+
+func (b *bench) besideUploads(ctx context.Context, measure measureBeside, pack bool) (report.Result, error) {
 	const segmentBytes = 16 << 20 // progress is seen segment by segment
 	return b.onTier(ctx, storeIs{aside: true}, func(t *tier) (report.Result, error) {
 		var topic string
 		return measure(t.running, heavy{
 			start: func(ctx context.Context, backlog int64) (err error) {
-				topic, err = b.topic(ctx, t.running, tierPartitions, map[string]string{
+				topic, err = b.packedTopic(ctx, t, tierPartitions, pack, map[string]string{
 					"segment.bytes": strconv.Itoa(segmentBytes), "remote.storage.enable": "false",
 				})
 				if err != nil {
 					return err
 				}
-				if _, err := b.pileUp(ctx, t.running, topic, tierPartitions, backlog); err != nil {
+				if pack {
+					_, _, err = b.fillVaried(ctx, t, topic, tierPartitions, record.None, backlog)
+				} else {
+					_, err = b.pileUp(ctx, t.running, topic, tierPartitions, backlog)
+				}
+				if err != nil {
 					return err
 				}
 				return t.alter(ctx, topic, kadm.SetConfig, map[string]string{"remote.storage.enable": "true"})
@@ -181,7 +193,7 @@ func (b *bench) uploadScene(ctx context.Context, measure measureBeside) (report.
 				partitions, err := t.await(ctx, topic, tierPartitions, func(view.TierPartition) bool { return true })
 				p := progress{over: true}
 				for _, partition := range partitions {
-					p = progress{bytes: p.bytes + partition.Bytes, over: p.over && partition.UploadLagBytes == 0}
+					p = progress{bytes: p.bytes + plainBytes(partition), over: p.over && partition.UploadLagBytes == 0}
 				}
 				return p, err
 			},

@@ -24,7 +24,8 @@ func table() []entry {
 		// These share one warm Kafka, which the others stop.
 		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
-		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), besideRows(),
+		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
+		besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)

@@ -28,13 +28,13 @@ type slowStore struct {
 	served  chan error
 }
 
-func newSlowStore(ctx context.Context, store string) (*slowStore, error) {
+func newSlowStore(ctx context.Context, store string, bytesPerSecond float64) (*slowStore, error) {
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	answers, puts := &pace{bytesPerSecond: slowBytesPerSecond}, &pace{bytesPerSecond: slowBytesPerSecond}
+	answers, puts := &pace{bytesPerSecond: bytesPerSecond}, &pace{bytesPerSecond: bytesPerSecond}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: store})

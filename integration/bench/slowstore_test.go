@@ -23,7 +23,7 @@ func TestTheSlowStoreIsAsFarAwayAsItSaysAndPassesThingsOn(t *testing.T) {
 		_, _ = io.Copy(w, strings.NewReader(strings.Repeat("x", size)))
 	}))
 	defer store.Close()
-	slow, err := newSlowStore(t.Context(), strings.TrimPrefix(store.URL, "http://"))
+	slow, err := newSlowStore(t.Context(), strings.TrimPrefix(store.URL, "http://"), slowBytesPerSecond)
 	if err != nil {
 		t.Fatal(err)
 	}

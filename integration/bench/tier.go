@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -93,9 +94,10 @@ const slowStoreIs = "with 30 ms of added latency and 200 MB/s of total bandwidth
 
 // storeIs is how the object store of a row is started.
 type storeIs struct {
-	slow       bool // behind a slowStore
-	aside      bool // at the lowest priority: something that shares its processor is timed
-	partitions int  // of a topic that has sunk into it; 0 leaves it empty
+	slow           bool    // behind a slowStore
+	bytesPerSecond float64 // of that; 0 is slowBytesPerSecond
+	aside          bool    // at the lowest priority: something that shares its processor is timed
+	partitions     int     // of a topic that has sunk into it; 0 leaves it empty
 }
 
 // tier is a node with its bucket.
@@ -181,7 +183,8 @@ func (b *bench) startTier(ctx context.Context, t *tier, store storeIs) error {
 	t.server, b.beside = server, append(b.beside, server.PID)
 	if store.slow {
 		place := launch.Place{CPU: launch.AnyCPU, Idle: store.aside}
-		if t.slow, err = b.assist(ctx, place, assistance{SlowStore: server.Address}); err != nil {
+		work := assistance{SlowStore: server.Address, SlowRate: cmp.Or(store.bytesPerSecond, slowBytesPerSecond)}
+		if t.slow, err = b.assist(ctx, place, work); err != nil {
 			return err
 		}
 	}
@@ -229,7 +232,7 @@ func (b *bench) fillCold(ctx context.Context, t *tier, partitions int) (replay.F
 	if err != nil {
 		return replay.Fetch{}, err
 	}
-	topic, err := b.topic(ctx, t.running, partitions, map[string]string{
+	topic, err := b.packedTopic(ctx, t, partitions, false, map[string]string{
 		"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": fmt.Sprint(tierSegmentBytes),
 	})
 	if err != nil {
@@ -313,7 +316,7 @@ func (b *bench) uploadRow(ctx context.Context, t *tier) (report.Result, error) {
 	upload := side{
 		broker: t.running,
 		before: func(ctx context.Context) (err error) {
-			topic, err = b.topic(ctx, t.running, tierPartitions, map[string]string{
+			topic, err = b.packedTopic(ctx, t, tierPartitions, false, map[string]string{
 				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
 			})
 			if err == nil {

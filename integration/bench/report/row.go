@@ -56,6 +56,8 @@ const (
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
+	Stored Metric = "stored, MB"
+
 	HeavyRate     Metric = "background work, MB/s"
 	HeavyBusy     Metric = "background work on the client's core, %"
 	FloorP50      Metric = "floor: p50, ms"

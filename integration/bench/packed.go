@@ -1,0 +1,223 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/bench/replay"
+	"github.com/firnlog/firn/integration/bench/report"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// packedRows compare topics with and without firn.remote.pack. Their rates count plain bytes.
+func packedRows() []entry {
+	type sideOf func(b *bench, ctx context.Context, t *tier, pack bool) (side, error)
+	row := func(r report.Row, store storeIs, of sideOf) entry {
+		r.Section, r.Class, r.Subject, r.Base = "Tiered storage", "A", "packed", "plain"
+		r.ByName = true // they need feature level 3
+		return entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
+			return b.onTier(ctx, store, func(t *tier) (report.Result, error) {
+				plain, err := of(b, ctx, t, false)
+				if err != nil {
+					return report.Result{}, err
+				}
+				packed, err := of(b, ctx, t, true)
+				if err != nil {
+					return report.Result{}, err
+				}
+				return b.compare(ctx, comparison{subject: packed, base: &plain})
+			})
+		}}
+	}
+	upload := func(codec record.Codec) sideOf {
+		return func(b *bench, _ context.Context, t *tier, pack bool) (side, error) {
+			return b.uploadSide(t, codec, pack, b.options.effort.historyBytes/2), nil
+		}
+	}
+	const replays, uploads = "One consumer reads uncompressed batches from an S3 server", "Four partitions upload 64 MiB "
+	rates := []report.Metric{report.Rate, report.CPUPerGB}
+	return []entry{
+		row(report.Row{
+			Name: "packed-flights", Seconds: 40, What: "The size of the demo's flights, in uncompressed batches of 16 KiB",
+			Metrics: []report.Metric{report.Stored}, Goals: []report.Goal{{Metric: report.Stored, AtMost: true, Value: 0.2}},
+		}, storeIs{}, (*bench).flightsSide),
+		row(report.Row{
+			Name: "packed-slow-replay", Seconds: 400, What: replays + " with 30 ms of added latency and 50 MB/s of bandwidth",
+			Metrics: rates, Goals: []report.Goal{{Metric: report.Rate, Value: 3}},
+		}, storeIs{slow: true, bytesPerSecond: 50e6}, (*bench).replaySide),
+		row(report.Row{Name: "packed-replay", Seconds: 120, What: replays, Metrics: rates}, storeIs{}, (*bench).replaySide),
+		row(report.Row{
+			Name: "packed-upload", Seconds: 250, What: uploads + "segments of uncompressed batches to an S3 server",
+			Metrics: rates,
+		}, storeIs{}, upload(record.None)),
+		row(report.Row{
+			Name: "packed-upload-zstd", Seconds: 150, What: uploads + "segments of zstd batches to an S3 server",
+			Metrics: rates, Goals: []report.Goal{{Metric: report.Rate, Value: 0.95}},
+		}, storeIs{}, upload(record.Zstd)),
+	}
+}
+
+// packedTopic creates a topic with a value of firn.remote.pack. A node below feature level 3 has only plain topics.
+func (b *bench) packedTopic(ctx context.Context, t *tier, partitions int, pack bool, settings map[string]string) (
+	string, error,
+) {
+	versions, err := t.admin.ApiVersions(ctx)
+	if err != nil {
+		return "", err
+	}
+	var features []kmsg.ApiVersionsResponseFinalizedFeature
+	for _, broker := range versions {
+		if broker.Err != nil {
+			return "", broker.Err
+		}
+		features = broker.Raw().FinalizedFeatures
+	}
+	supported := false
+	for _, feature := range features {
+		supported = supported || feature.Name == command.Feature && feature.MaxVersionLevel >= command.Level3
+	}
+	if pack || supported {
+		settings["firn.remote.pack"] = strconv.FormatBool(pack)
+	}
+	return b.topic(ctx, t.running, partitions, settings)
+}
+
+// fillVaried writes about so many bytes of different batches: copies of one would compress like nothing real. It
+// returns one of them, and their number in each partition. Without a codec they all have the same size.
+func (b *bench) fillVaried(ctx context.Context, t *tier, topic string, partitions int, codec record.Codec, bytes int64,
+) (replay.Batch, int64, error) {
+	const distinct = 16 // two chunks
+	shape, batches := largeShape(), make([]replay.Batch, distinct)
+	shape.Codec = codec
+	for i := range batches {
+		var err error
+		if batches[i], err = b.events.Encode(shape, time.Now().UnixMilli(), uint64(i+1)); err != nil {
+			return replay.Batch{}, 0, err
+		}
+	}
+	count := bytes / int64(partitions*len(batches[0].Data))
+	for i := range count {
+		if err := t.fill(ctx, topic, partitions, batches[i%distinct], 1); err != nil {
+			return replay.Batch{}, 0, err
+		}
+	}
+	return batches[0], count, t.sync()
+}
+
+// plainBytes returns the size of a partition's remote batches. Older releases report only the stored size.
+func plainBytes(p view.TierPartition) int64 {
+	if p.PlainBytes > 0 {
+		return p.PlainBytes
+	}
+	return p.Bytes
+}
+
+// uploadSide uploads about so many bytes that were sealed before the topic was tiered.
+func (b *bench) uploadSide(t *tier, codec record.Codec, pack bool, bytes int64) side {
+	var topic string
+	return side{
+		broker: t.running,
+		before: func(ctx context.Context) (err error) {
+			topic, err = b.packedTopic(ctx, t, tierPartitions, pack, map[string]string{
+				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
+			})
+			if err == nil {
+				_, _, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
+			}
+			return err
+		},
+		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
+			began := time.Now()
+			if err := t.alter(ctx, topic, kadm.SetConfig, map[string]string{"remote.storage.enable": "true"}); err != nil {
+				return 0, nil, err
+			}
+			copied, err := t.await(ctx, topic, tierPartitions, func(p view.TierPartition) bool {
+				return p.Segments > 0 && p.UploadLagBytes == 0
+			})
+			took, done := time.Since(began), int64(0)
+			for _, p := range copied {
+				done += plainBytes(p)
+			}
+			return done, report.Values{report.Rate: float64(done) / 1e6 / took.Seconds()}, err
+		},
+		after: func(ctx context.Context) error { return t.drop(ctx, topic) },
+	}
+}
+
+// replaySide reads a quarter of a remote topic in each run, alternately from its start and its middle, so that the
+// broker's memory has little of it.
+func (b *bench) replaySide(ctx context.Context, t *tier, pack bool) (side, error) {
+	topic, err := b.packedTopic(ctx, t, 1, pack, map[string]string{
+		"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": fmt.Sprint(tierSegmentBytes),
+	})
+	if err != nil {
+		return side{}, err
+	}
+	batch, _, err := b.fillVaried(ctx, t, topic, 1, record.None, b.options.effort.historyBytes)
+	if err != nil {
+		return side{}, err
+	}
+	remote, err := t.await(ctx, topic, 1, func(p view.TierPartition) bool {
+		return p.Segments > 0 && p.LocalStart == p.End && p.UploadLagBytes == 0
+	})
+	if err != nil {
+		return side{}, err
+	}
+	fetch := replay.Fetch{
+		Address: t.Address, Topic: topic, Consumers: 1, Batch: batch, Batches: remote[0].End / batch.Records,
+		MaxBytes: 1 << 20, Patient: true,
+	}
+	return side{
+		broker: t.running, bytes: plainBytes(remote[0]) / 4,
+		run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
+			return fetchSide(t.running, fetch).run(ctx, bytes)
+		},
+		after: func(ctx context.Context) error {
+			fetch.First = fetch.Batches/2 - fetch.First
+			return pause(ctx, time.Second) // until read-ahead has ended
+		},
+	}, t.sync()
+}
+
+// flightsSide uploads each event once, as one segment.
+func (b *bench) flightsSide(_ context.Context, t *tier, pack bool) (side, error) {
+	return side{run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
+		topic, err := b.packedTopic(ctx, t, 1, pack, map[string]string{
+			"remote.storage.enable": "true", "segment.ms": "3600000", "retention.ms": "-1",
+		})
+		if err != nil {
+			return 0, nil, err
+		}
+		producer, err := kgo.NewClient(kgo.SeedBrokers(t.Address), kgo.DefaultProduceTopic(topic),
+			kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		if err != nil {
+			return 0, nil, err
+		}
+		defer producer.Close()
+		records, earlier := make([]*kgo.Record, len(b.events.Events)), time.Now().Add(-2*time.Hour)
+		for i, event := range b.events.Events {
+			records[i] = &kgo.Record{Value: event, Timestamp: earlier}
+		}
+		sealing := &kgo.Record{Timestamp: time.Now()}
+		err = errors.Join(producer.ProduceSync(ctx, records...).FirstErr(), producer.ProduceSync(ctx, sealing).FirstErr())
+		if err != nil {
+			return 0, nil, err
+		}
+		remote, err := t.await(ctx, topic, 1, func(p view.TierPartition) bool { return p.End == sealing.Offset })
+		if err != nil {
+			return 0, nil, err
+		}
+		return plainBytes(remote[0]), report.Values{report.Stored: float64(remote[0].Bytes) / 1e6}, nil
+	}}, nil
+}
