@@ -8,13 +8,18 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/peer"
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// formerLeaderTimeout is how long a replaced leader has to show that it is alive. One that has handed over in order
-// still responds to the calls that it has accepted, and their outcome would otherwise be unknown.
-const formerLeaderTimeout = 250 * time.Millisecond
+const (
+	// formerLeaderTimeout is how long a replaced leader has to show that it is alive. One that has handed over in order
+	// still responds to the calls that it has accepted, and their outcome would otherwise be unknown.
+	formerLeaderTimeout = 250 * time.Millisecond
+	// formerLeaderGrace is how long it then has for those calls. With a hung disk it responds only to pings.
+	formerLeaderGrace = 2 * time.Second
+)
 
 var errLeaderReplaced = errors.New("the leader of the metadata quorum was replaced and does not respond")
 
@@ -55,7 +60,7 @@ func (s *succession) elected(leader kafka.BrokerID) {
 	}
 }
 
-// callUntilReplaced calls a leader. It gives up when another one is elected and this one is silent.
+// callUntilReplaced calls a leader. It gives up soon after another one is elected.
 func (s *Store) callUntilReplaced(ctx context.Context, leader quorum.Voter, kind byte, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -63,9 +68,10 @@ func (s *Store) callUntilReplaced(ctx context.Context, leader quorum.Voter, kind
 	defer context.AfterFunc(tenure, func() {
 		ping, stop := context.WithTimeout(ctx, formerLeaderTimeout)
 		defer stop()
-		if _, err := s.peers.CallNode(ping, leader.ID, leader.Address, callGreet, nil); err != nil && ping.Err() != nil {
-			cancel(errLeaderReplaced)
+		if _, err := s.peers.CallNode(ping, leader.ID, leader.Address, callGreet, nil); err == nil || ping.Err() == nil {
+			_ = retry.Sleep(ctx, formerLeaderGrace) // it ends with the call
 		}
+		cancel(errLeaderReplaced)
 	})()
 	response, err := s.peers.CallNode(ctx, leader.ID, leader.Address, kind, request)
 	switch {

@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-func TestACallToAReplacedLeaderEndsIfThatIsSilent(t *testing.T) {
-	for name, silent := range map[string]bool{"cut off": true, "handed over": false} {
+func TestACallToAReplacedLeaderEndsUnlessThatRespondsSoon(t *testing.T) {
+	for _, name := range []string{"cut off", "handed over", "stuck"} {
+		silent, stuck := name == "cut off", name == "stuck"
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 3, func(t *testing.T, c *cluster) {
 				respond := make(chan struct{})
@@ -43,9 +44,12 @@ func TestACallToAReplacedLeaderEndsIfThatIsSilent(t *testing.T) {
 				if synctest.Wait(); (len(result) == 1) != silent {
 					t.Errorf("the call has ended: %t", !silent)
 				}
+				if stuck {
+					time.Sleep(formerLeaderGrace)
+				}
 				close(respond)
 				err := <-result
-				if silent && !errors.Is(err, ErrUnknownOutcome) || !silent && err != nil {
+				if ends := silent || stuck; ends && !errors.Is(err, ErrUnknownOutcome) || !ends && err != nil {
 					t.Errorf("the call ended with %v", err)
 				}
 			})
