@@ -257,8 +257,12 @@ func (h *history) followEligible() {
 }
 
 // sampleLeadership notices replaced leaders that still lead, and losses that have settled.
-func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica) {
+// Brokers that are shutting down lead in the epochs of stopping.
+func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica, stopping []kafka.LeaderEpoch) {
 	oldest := h.spec.Epoch
+	for _, epoch := range stopping {
+		oldest = min(oldest, epoch)
+	}
 	for id, r := range replicas {
 		if r.Err == nil {
 			h.flushed[id] = r.Flushed

@@ -163,6 +163,7 @@ func (a *actor) sampleReplicas() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	samples := map[*history]map[kafka.BrokerID]broker.Replica{}
+	stopping := map[*history][]kafka.LeaderEpoch{}
 	for _, n := range nodes {
 		offset := time.Duration(n.ahead.Load())
 		m.ahead, m.behind = max(m.ahead, offset), max(m.behind, -offset)
@@ -171,7 +172,7 @@ func (a *actor) sampleReplicas() {
 		}
 		if seen := observed[n]; seen == nil || n.serving() != seen.node {
 			if _, p := n.current(); seen != nil && p == seen.process {
-				m.noteStopping(n, seen)
+				m.noteStopping(n, seen, stopping)
 			}
 			continue
 		}
@@ -184,18 +185,18 @@ func (a *actor) sampleReplicas() {
 		}
 	}
 	for _, h := range m.histories {
-		h.sampleLeadership(samples[h])
+		h.sampleLeadership(samples[h], stopping[h])
 		h.sampleRemoval(a, samples[h])
 	}
 }
 
 // noteStopping covers a node that is shutting down, and cannot be inspected. It acts on its last metadata meanwhile.
-// It needs mu.
-func (m *model) noteStopping(n *node, seen *observedNode) {
+// The epochs in which it leads are added to led. It needs mu.
+func (m *model) noteStopping(n *node, seen *observedNode, led map[*history][]kafka.LeaderEpoch) {
 	for _, r := range seen.replicas {
 		h := m.historyOf(r.Topic, r.ID)
 		if own, found := seen.image.PartitionByID(r.ID); found && own.Leader == n.brokerID() {
-			h.noteLeaderOf(own.Epoch)
+			led[h] = append(led[h], own.Epoch)
 			h.seeLimits(limitsOf(r.Config))
 		}
 	}
