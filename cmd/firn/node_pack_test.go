@@ -208,6 +208,12 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 				}
 			}
 		}
+		lower := level3()
+		lower.Features = registration.FeaturesUpTo(command.Level2)
+		_, err := node.Restore(t.Context(), newPackingNode(t, copied, command.Level2).cfg, lower, node.RestoreOptions{})
+		if err == nil || !strings.Contains(err.Error(), "restore it with a newer release") {
+			t.Fatalf("a release that offers level 2, from a checkpoint at level %d: %v", checkpointLevel, err)
+		}
 		restored := newPackingNode(t, copied, command.Level2)
 		if _, err := node.Restore(t.Context(), restored.cfg, level3(), node.RestoreOptions{}); err != nil {
 			t.Fatalf("from a checkpoint at level %d: %v", checkpointLevel, err)

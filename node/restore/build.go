@@ -59,6 +59,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkTarget(b.Meta.Image()); err != nil {
 		return err
 	}
+	if err := checkLevel(r.levels()); err != nil {
+		return err
+	}
 	if err := r.claim(ctx); err != nil {
 		return err
 	}
@@ -137,8 +140,8 @@ func (r *restoration) claim(ctx context.Context) error {
 func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	commands := []command.Command{command.SetNextProducerID{AtLeast: r.plan.NextProducerID}}
 	if !r.existing {
-		if level := r.level(); level > 0 { // first: it says what can be stored of all else
-			commands = append(commands, command.SetFeatureLevel{Name: command.Feature, Level: level})
+		if level, known := r.levels(); min(level, known) > 0 { // first: it says what can be stored of all else
+			commands = append(commands, command.SetFeatureLevel{Name: command.Feature, Level: min(level, known)})
 		}
 		commands = append(commands, alterations(command.ResourceBroker, "", r.plan.Checkpoint.BrokerConfigs)...)
 		commands = append(commands, accessCommands(&r.plan.Access)...)
@@ -158,15 +161,14 @@ func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	return nil
 }
 
-// level is the feature level at which the new cluster begins: that of the old one, as far as this program knows it.
-func (r *restoration) level() int16 {
-	known := int16(0)
+// levels returns the feature level of the old cluster, and the highest one that this program offers.
+func (r *restoration) levels() (level, known int16) {
 	for _, feature := range r.files.Features {
 		if feature.Name == command.Feature {
 			known = feature.Max
 		}
 	}
-	level := r.plan.Checkpoint.FeatureLevel
+	level = r.plan.Checkpoint.FeatureLevel
 	for i := range r.plan.Topics {
 		for j := range r.plan.Topics[i].Partitions {
 			if command.HasPacked(r.plan.Topics[i].Partitions[j].Items) { // the level was raised after the checkpoint
@@ -174,7 +176,16 @@ func (r *restoration) level() int16 {
 			}
 		}
 	}
-	return min(level, known)
+	return level, known
+}
+
+// checkLevel rejects a restore that would show deleted records again, or that could not store packed objects.
+func checkLevel(level, known int16) error {
+	if level >= command.Level3 && known < command.Level3 {
+		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this release offers only level %d: "+
+			"restore it with a newer release", level, known)
+	}
+	return nil
 }
 
 func alterations(resource command.ResourceType, name string, configs map[string]string) []command.Command {
