@@ -208,8 +208,7 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 				}
 			}
 		}
-		lower := level3()
-		lower.Features = registration.FeaturesUpTo(command.Level2)
+		lower := node.Dependencies{Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level2}}}
 		_, err := node.Restore(t.Context(), newPackingNode(t, copied, command.Level2).cfg, lower, node.RestoreOptions{})
 		if err == nil || !strings.Contains(err.Error(), "restore it with a newer release") {
 			t.Fatalf("a release that offers level 2, from a checkpoint at level %d: %v", checkpointLevel, err)
