@@ -100,7 +100,7 @@ func (w *leaderWatch) check() time.Duration {
 	if leader := s.leader(); leader != kafka.NoBroker {
 		w.leader, w.term, w.connected = leader, term, w.connected && leader == w.leader
 	}
-	heard, factor := s.LeaderHeard(), time.Duration(w.patience.Factor(w.now()))
+	heard, factor := s.LeaderHeard(), w.patience.Factor(w.now())
 	electing := w.raft.CurrentTerm() != w.term // a vote counts as contact, and must not start another election
 	if w.leader == kafka.NoBroker || w.leader == s.options.NodeID || electing || heard.Equal(w.handled) ||
 		time.Since(heard) >= raftNotices {
@@ -109,7 +109,7 @@ func (w *leaderWatch) check() time.Duration {
 	if server, listed := s.server(w.raft); !listed || server.Suffrage != raft.Voter {
 		return leaderCheckInterval
 	}
-	switch left := factor*leaderSilentAfter - time.Since(heard); {
+	switch left := time.Duration(factor)*leaderSilentAfter - time.Since(heard); {
 	case left <= 0:
 		w.replace(heard, controller.Silent)
 	case s.Contact(w.leader).Connected:
@@ -118,7 +118,7 @@ func (w *leaderWatch) check() time.Duration {
 	case !w.connected && time.Since(heard) < leaderReconnects:
 		// A voter that has joined later is reached over connections that it opened itself. They also close with a proxy.
 		return leaderReconnects - time.Since(heard)
-	case w.gone(heard) && s.pause(factor*leaderDeadAfter) && w.gone(heard):
+	case w.gone(heard) && s.pause(time.Duration(factor)*leaderDeadAfter) && w.gone(heard):
 		w.replace(heard, controller.Dead)
 	}
 	return leaderDeadAfter

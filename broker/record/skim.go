@@ -8,7 +8,7 @@ const wordBytes = 4
 // skim accepts the records at the start of data that are valid and have only short numbers, up to a total of count, and
 // returns the rest. It never rejects a record: it stops, and the cursor decides. It exists for speed alone, and so
 // neither fills a Record nor calls a function for a record without headers.
-func (c *recordCheck) skim(data []byte, count int32, maxRecord uint64) []byte {
+func (c *recordCheck) skim(data []byte, count int32, maxRecord uint64) []byte { //nolint:gocyclo // calls cost speed
 	start, last := 0, len(data)-wordBytes // a word can be loaded at any position up to last
 	for c.index < count && start <= last {
 		length, at := shortVarint(data, start)

@@ -180,7 +180,7 @@ func (b *bench) besideUploads(ctx context.Context, measure measureBeside, pack b
 					return err
 				}
 				if pack {
-					_, _, err = b.fillVaried(ctx, t, topic, tierPartitions, record.None, backlog)
+					_, err = b.fillVaried(ctx, t, topic, tierPartitions, record.None, backlog)
 				} else {
 					_, err = b.pileUp(ctx, t.running, topic, tierPartitions, backlog)
 				}

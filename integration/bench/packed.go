@@ -94,25 +94,25 @@ func (b *bench) packedTopic(ctx context.Context, t *tier, partitions int, pack b
 }
 
 // fillVaried writes about so many bytes of different batches: copies of one would compress like nothing real. It
-// returns one of them, and their number in each partition. Without a codec they all have the same size.
+// returns one of them. Without a codec they all have the same size.
 func (b *bench) fillVaried(ctx context.Context, t *tier, topic string, partitions int, codec record.Codec, bytes int64,
-) (replay.Batch, int64, error) {
+) (replay.Batch, error) {
 	const distinct = 16 // two chunks
 	shape, batches := largeShape(), make([]replay.Batch, distinct)
 	shape.Codec = codec
 	for i := range batches {
 		var err error
 		if batches[i], err = b.events.Encode(shape, time.Now().UnixMilli(), uint64(i+1)); err != nil {
-			return replay.Batch{}, 0, err
+			return replay.Batch{}, err
 		}
 	}
 	count := bytes / int64(partitions*len(batches[0].Data))
 	for i := range count {
 		if err := t.fill(ctx, topic, partitions, batches[i%distinct], 1); err != nil {
-			return replay.Batch{}, 0, err
+			return replay.Batch{}, err
 		}
 	}
-	return batches[0], count, t.sync()
+	return batches[0], t.sync()
 }
 
 // plainBytes returns the size of a partition's remote batches. Older releases report only the stored size.
@@ -133,7 +133,7 @@ func (b *bench) uploadSide(t *tier, codec record.Codec, pack bool, bytes int64) 
 				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
 			})
 			if err == nil {
-				_, _, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
+				_, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
 			}
 			return err
 		},
@@ -164,7 +164,7 @@ func (b *bench) replaySide(ctx context.Context, t *tier, pack bool) (side, error
 	if err != nil {
 		return side{}, err
 	}
-	batch, _, err := b.fillVaried(ctx, t, topic, 1, record.None, b.options.effort.historyBytes)
+	batch, err := b.fillVaried(ctx, t, topic, 1, record.None, b.options.effort.historyBytes)
 	if err != nil {
 		return side{}, err
 	}
