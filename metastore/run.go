@@ -57,6 +57,7 @@ func (s *Store) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the metadata quorum: %w", err), transport.Close())
 	}
+	transport.SetLocal(quorum)
 	s.acks = transport.Acks()
 	s.raft.Store(quorum)
 	err = s.serve(ctx, quorum, transport, leadership)

@@ -84,6 +84,7 @@ func TestMessagesThatRaftDoesNotTakeTimeOut(t *testing.T) {
 	inTransit(t, func(leader, follower *Transport, target raft.ServerAddress) {
 		disk := make(chan struct{})
 		defer close(disk)
+		follower.SetLocal(fixedRaft{term: 3, state: raft.Follower})
 		follower.SetHeartbeatHandler(func(raft.RPC) { <-disk })
 		for range 20 {
 			_ = leader.AppendEntries("2", target, &raft.AppendEntriesRequest{Term: 3}, &raft.AppendEntriesResponse{})

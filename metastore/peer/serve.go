@@ -67,8 +67,8 @@ func (t *Transport) serve(conn net.Conn) {
 // errBusy says that raft has not taken a message, whose sender has given up by now.
 var errBusy = errors.New("raft is not accepting messages: it may be waiting for its disk")
 
-// hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they start a new
-// term. Raft handles one heartbeat and one other message at a time, so no more than two wait without a deadline.
+// hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they change its
+// term or role. Raft handles one heartbeat and one other message at a time, so at most two wait without a deadline.
 func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	if t.suspended.Load() {
 		return nil, errSuspended
@@ -78,7 +78,7 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	requests, beating := t.requests, t.beating
 	args, appends := rpc.Command.(*raft.AppendEntriesRequest)
 	handle := t.heartbeat.Load()
-	if handle != nil && appends && isHeartbeat(args) {
+	if handle != nil && appends && isHeartbeat(args) && t.changesNothing(args) {
 		requests = nil
 	} else {
 		beating = nil
@@ -102,6 +102,27 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 		return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
 	}
 }
+
+// changesNothing reports whether a heartbeat leaves raft's term and role as they are. Only such a one may be handled
+// beside raft's main loop, which does not expect them to change: a replaced leader would append its next entry with the
+// term of its successor, and then keep and apply it in place of the successor's entry.
+func (t *Transport) changesNothing(heartbeat *raft.AppendEntriesRequest) bool {
+	local := t.local.Load()
+	if local == nil {
+		return false
+	}
+	term := (*local).CurrentTerm()
+	return heartbeat.Term < term || heartbeat.Term == term && (*local).State() == raft.Follower
+}
+
+// Local is the raft that a transport serves.
+type Local interface {
+	CurrentTerm() uint64
+	State() raft.RaftState
+}
+
+// SetLocal lets heartbeats bypass raft's main loop from now on.
+func (t *Transport) SetLocal(local Local) { t.local.Store(&local) }
 
 // SetHeartbeatHandler implements raft.Transport.
 func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) { t.heartbeat.Store(&handle) }

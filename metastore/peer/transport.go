@@ -38,6 +38,7 @@ type Transport struct {
 
 	suspended atomic.Bool
 	heartbeat atomic.Pointer[func(raft.RPC)]
+	local     atomic.Pointer[Local]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
 
 	mu        sync.Mutex // guards the fields below
