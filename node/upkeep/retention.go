@@ -35,6 +35,7 @@ type retainedLog struct {
 	manifests *manifest.Manifests
 	expire    func(context.Context, kafka.TopicIDPartition) error
 	seen      int64 // the shown start of the tier state on which State was based
+	followed  bool  // State was that of a follower
 }
 
 var _ retention.Log = (*retainedLog)(nil)
@@ -65,6 +66,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 			LocalMs: cfg.EffectiveLocalRetentionMs(), LocalBytes: cfg.EffectiveLocalRetentionBytes(),
 		},
 	}
+	r.followed = state.Follower
 	for _, segment := range log.Segments() {
 		state.Local = append(state.Local, retention.Segment{
 			BaseOffset: segment.BaseOffset, EndOffset: segment.EndOffset, Bytes: segment.Size,
@@ -160,8 +162,9 @@ func (r *retainedLog) Roll() error {
 }
 
 // MoveLogStart implements retention.Log. A leader goes the same way as DeleteRecords, and a follower comes after it.
+// The decision of a leader that has been replaced meanwhile is rejected.
 func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
-	if r.follows() {
+	if r.follows() && r.followed {
 		return r.withLog(func(log *storage.Log) error { return log.MoveLogStart(offset) })
 	}
 	return r.partition.MoveLogStartFrom(ctx, r.seen, offset)
