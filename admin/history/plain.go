@@ -24,9 +24,6 @@ func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int6
 	if tier.Segments == 0 {
 		return 0
 	}
-	if t.Image().FeatureLevel(command.Feature) < command.Level3 {
-		return tier.Bytes // nothing is packed
-	}
 	t.sizes.mu.Lock()
 	size, found := t.sizes.known[tp]
 	t.sizes.mu.Unlock()
