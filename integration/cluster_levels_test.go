@@ -174,7 +174,9 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 			said := c.expectHealth(1, "feature_level")
 			want := []string{words, "upgrade --feature firn.version=2"}
 			for _, fix := range command.SafetyFixes() {
-				want = append(want, fix.Risk)
+				if fix.Level <= command.Level2 {
+					want = append(want, fix.Risk)
+				}
 			}
 			for _, text := range want {
 				if !strings.Contains(said, text) {

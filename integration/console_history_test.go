@@ -54,7 +54,9 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 		c.visitor(2).calls("GET /history", nil, 200, `"prices":null`, `"cost":-1`)
 
 		one := sees[view.TopicHistory](v, "/history/events?retention.ms=10000")
-		expectEqual(t, "months", one.Months, []view.HistoryMonth{{Month: "2000-01", Objects: 3, Bytes: row.Use.RemoteBytes, Cost: stored}})
+		expectEqual(t, "months", one.Months, []view.HistoryMonth{
+			{Month: "2000-01", Objects: 3, Bytes: row.Use.RemoteBytes, PlainBytes: row.Use.PlainBytes, Cost: stored},
+		})
 		expectEqual(t, "the shortest retentions", one.Savings[4:], []view.Saving{
 			{RetentionMs: 86_400_000}, {RetentionMs: 10_000, Objects: 3, Bytes: row.Use.RemoteBytes, Cost: stored},
 		})
