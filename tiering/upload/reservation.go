@@ -90,6 +90,9 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	if err != nil {
 		return err
 	}
+	// The controller has set the deadline by its own clock. This node's is ahead if it ran on while the quorum had no
+	// leader, and is then set back.
+	deadlineMs = min(deadlineMs, options.Metadata.Image().ElapsedMs+options.Reservation.Milliseconds())
 	r.ids, r.deadlineMs, r.lowest, r.batch, r.used = ids, deadlineMs, tier.End, count, 0
 	return nil
 }

@@ -1,0 +1,48 @@
+package upload
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// twoClocks is the metadata on a node whose elapsed time differs from the controller's.
+type twoClocks struct {
+	Metadata
+	ownMs, controllerMs int64
+	deadlines           map[kafka.UUID]int64
+}
+
+func (c *twoClocks) ElapsedMs() int64 { return c.ownMs }
+
+func (c *twoClocks) Image() *image.Image {
+	return image.Empty().With(func(next *image.Image) { next.ElapsedMs = c.controllerMs })
+}
+
+func (c *twoClocks) Propose(_ context.Context, cmd command.Command) (any, error) {
+	reserve := command.At(cmd, c.controllerMs).(command.ReserveUploads)
+	for _, id := range reserve.UploadIDs {
+		c.deadlines[id] = reserve.DeadlineMs
+	}
+	return image.TierState{}, nil
+}
+
+// Garbage collection has already looked for the object of an expired id, so that it would stay in the bucket.
+func TestAnExpiredUploadIDIsNotUsedAfterTheClockWasSetBack(t *testing.T) {
+	clocks := &twoClocks{ownMs: 90_000, controllerMs: 70_000, deadlines: map[kafka.UUID]int64{}}
+	var reserved reservations
+	reserved.init(&Task{options: &Options{
+		Metadata: clocks, NewUploadID: kafka.NewUUID, Deadline: 2 * time.Second, Reservation: 4 * time.Second,
+	}})
+	if _, err := reserved.take(t.Context(), 0, 2); err != nil {
+		t.Fatal(err)
+	}
+	clocks.ownMs, clocks.controllerMs = 80_000, 80_000
+	if id, err := reserved.take(t.Context(), 0, 1); err != nil || clocks.deadlines[id] != 84_000 {
+		t.Errorf("at 80000 ms the id is reserved until %d ms: %v", clocks.deadlines[id], err)
+	}
+}
