@@ -15,9 +15,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/hidden"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/bulk"
@@ -37,9 +35,6 @@ func withHistory(t *testing.T, topic []string, body func(c *cluster, sent []*kgo
 	}
 	inCluster(t, 1, 0, settings, func(c *cluster) {
 		c.voters, c.brokers = []int{4}, []string{address(4)}
-		for id := 1; id <= 4; id++ {
-			c.member(id).features = registration.FeaturesUpTo(command.Level3)
-		}
 		c.begin(1, 2, 3, 4)
 		c.createOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"})
 		if len(topic) > 0 {

@@ -41,8 +41,8 @@ func (c *cluster) raiseLevel(level int16) {
 	}
 }
 
-func TestAClusterRunsAtEitherLevel(t *testing.T) {
-	for _, level := range []int16{command.Level1, command.Level2} {
+func TestAClusterRunsAtEachLevel(t *testing.T) {
+	for _, level := range []int16{command.Level1, command.Level2, command.Level3} {
 		inCluster(t, 1, 3, nil, func(c *cluster) {
 			c.beginAt(level, 1, 2, 3)
 			c.create(1, "events")
@@ -74,11 +74,11 @@ func TestANewClusterStartsAtTheHighestLevelThatItsVotersKnow(t *testing.T) {
 		prepare func(c *cluster)
 		want    int16
 	}{
-		"one node":            {1, func(*cluster) {}, 2},
-		"three nodes":         {3, func(*cluster) {}, 2},
+		"one node":            {1, func(*cluster) {}, 3},
+		"three nodes":         {3, func(*cluster) {}, 3},
 		"an older voter":      {3, func(c *cluster) { c.member(3).features = levelOneRelease() }, 1},
 		"an older founder":    {3, func(c *cluster) { c.member(1).features = levelOneRelease() }, 1},
-		"a newer founder":     {3, func(c *cluster) { c.member(1).features = nextRelease() }, 2},
+		"a newer founder":     {3, func(c *cluster) { c.member(1).features = nextRelease() }, 3},
 		"set on one voter":    {3, func(c *cluster) { c.member(2).settings = []string{"firn.initial.version=1"} }, 1},
 		"one node at level 0": {1, func(c *cluster) { c.settings = []string{"firn.initial.version=0"} }, 0},
 		"three at level 0":    {3, func(c *cluster) { c.settings = []string{"firn.initial.version=0"} }, 1},
@@ -103,7 +103,7 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 		c.begin(1)
 		c.member(2).features = levelOneRelease()
 		c.start(2)
-		c.waits(2, 30*time.Second, "uses level 2 of firn.version", "supports 0 to 1")
+		c.waits(2, 30*time.Second, "uses level 3 of firn.version", "supports 0 to 1")
 	})
 	for _, initial := range []int16{0, 1} {
 		inCluster(t, 1, 1, nil, func(c *cluster) {
@@ -111,20 +111,20 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 			c.member(2).features = levelOneRelease()
 			c.begin(2)
 			c.expectLevel(1)
-			c.updateLevel(1, 2, featureUpgrade, "broker 2 supports levels 0 to 1")
+			c.updateLevel(1, 3, featureUpgrade, "broker 2 supports levels 0 to 1")
 			c.members[2].features = nil
 			c.restart(2)
 			c.expectLevel(1)
-			c.raiseLevel(2)
+			c.raiseLevel(3)
 		})
 	}
 }
 
-// A single node at level 2 behaves as at level 0, and becomes a full member of the cluster that grows from it.
-func TestASingleNodeAtLevel2GrowsWithoutARestart(t *testing.T) {
+// A single node at the newest level becomes a full member of the cluster that grows from it.
+func TestASingleNodeAtTheNewestLevelGrowsWithoutARestart(t *testing.T) {
 	inCluster(t, 1, 1, []string{"default.replication.factor=2"}, func(c *cluster) {
 		c.begin(1)
-		c.expectLevel(2)
+		c.expectLevel(3)
 		if _, err := c.admin().CreateTopic(c.context(), 1, -1, nil, "two"); !errors.Is(err, kerr.InvalidReplicationFactor) {
 			t.Errorf("two replicas on a single node: %v", err)
 		}
@@ -142,7 +142,7 @@ func TestASingleNodeAtLevel2GrowsWithoutARestart(t *testing.T) {
 		c.crash(loseNothing, 2)
 		c.awaitISR("t", 1)
 		expectSame(t, c.read("t", 0, 0), sent)
-		c.expectLevel(2)
+		c.expectLevel(3)
 	})
 }
 
@@ -150,7 +150,7 @@ func TestARestoreKeepsTheLevelOfTheCheckpoint(t *testing.T) {
 	for _, test := range []struct {
 		voters int
 		level  int16
-	}{{1, 0}, {1, 2}, {3, 1}, {3, 2}} {
+	}{{1, 0}, {1, 2}, {1, 3}, {3, 1}, {3, 2}, {3, 3}} {
 		inCluster(t, 1, test.voters, nil, func(c *cluster) {
 			c.beginAt(test.level, c.voters...)
 			c.createTopic("events", 1, tiered(nil))
@@ -158,7 +158,7 @@ func TestARestoreKeepsTheLevelOfTheCheckpoint(t *testing.T) {
 			c.sleep(3 * time.Minute)
 			c.crash(loseAllUnsynced, c.voters...)
 			c.wipe(c.voters...)
-			c.settings = []string{fmt.Sprint("firn.initial.version=", 2-test.level)} // which a restore ignores
+			c.settings = []string{fmt.Sprint("firn.initial.version=", 3-test.level)} // which a restore ignores
 			restored := c.restore(1, firn.RestoreOptions{}).Topics[0].Partitions[0].End
 			c.begin(c.voters...)
 			c.expectLevel(test.level)
@@ -172,10 +172,12 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 		expect := func(words string) {
 			t.Helper()
 			said := c.expectHealth(1, "feature_level")
-			want := []string{words, "upgrade --feature firn.version=2"}
+			want := []string{words, "upgrade --feature firn.version=3"}
 			for _, fix := range command.SafetyFixes() {
-				if fix.Level <= command.Level2 {
+				if fix.Level > c.level(1) {
 					want = append(want, fix.Risk)
+				} else if strings.Contains(said, fix.Risk) {
+					t.Errorf("health names a fix that is on: %s", said)
 				}
 			}
 			for _, text := range want {
@@ -191,8 +193,10 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 		c.members[3].features = nil
 		c.restart(3)
 		c.sleep(5 * time.Second)
-		expect("all its brokers support level 2")
+		expect("all its brokers support level 3")
 		c.raiseLevel(command.Level2)
+		expect("at feature level 2")
+		c.raiseLevel(command.Level3)
 		c.expectHealth(1)
 	})
 }

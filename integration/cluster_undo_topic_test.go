@@ -15,9 +15,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -29,9 +27,6 @@ func besideUndoController(t *testing.T, body func(c *cluster)) {
 	}
 	inCluster(t, 1, 0, settings, func(c *cluster) {
 		c.voters, c.brokers = []int{4}, []string{address(4)}
-		for id := range 4 {
-			c.member(id + 1).features = registration.FeaturesUpTo(command.Level3)
-		}
 		c.begin(1, 2, 3, 4)
 		body(c)
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -32,7 +31,7 @@ func BenchmarkUndoTopic(b *testing.B) {
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.tier.merge.bytes=0",
 	}})
 	must(err)
-	n, err := Start(b.Context(), cfg, Dependencies{Features: registration.FeaturesUpTo(command.Level3)})
+	n, err := Start(b.Context(), cfg, Dependencies{})
 	must(err)
 	defer func() { must(n.Stop(context.Background())) }()
 

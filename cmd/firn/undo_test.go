@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -17,11 +17,12 @@ func startNodeAtLevel(t *testing.T, level int16) shell {
 	t.Helper()
 	cfg, err := node.LoadConfig(node.Sources{DataDir: t.TempDir(), Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.check.interval.ms=100",
+		fmt.Sprint("firn.initial.version=", level),
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	running, err := node.Start(t.Context(), cfg, node.Dependencies{Features: registration.FeaturesUpTo(level)})
+	running, err := node.Start(t.Context(), cfg, node.Dependencies{})
 	if err != nil {
 		t.Fatal(err)
 	}

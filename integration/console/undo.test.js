@@ -6,16 +6,14 @@ const tiered = lazily(() => serve(["log.retention.check.interval.ms=200"]));
 journey(
   "a deleted topic and hidden records are listed and brought back",
   tiered,
-  async (page, broker, t) => {
+  async (page, broker) => {
     const create = "topic create orders -c remote.storage.enable=true";
     await broker.firn(create);
     await broker.firn("produce orders", "one\ntwo\nthree\n");
     await page.goto("#/topics/orders");
     await button(page, "Delete").click();
-    const { off } = JSON.parse(await broker.firn("undo list -f json"));
-    await sees(dialog(page), off ? "This cannot be undone." : "It can be brought back");
+    await sees(dialog(page), "It can be brought back");
     await fill(dialog(page), { "Type the topic name to confirm": "orders" }, "Delete topic");
-    if (off) return t.skip(off);
 
     await shows(page, "Deleted topics", "Name", ["orders"]);
     await broker.firn(create);

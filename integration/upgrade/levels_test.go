@@ -51,18 +51,18 @@ func TestUnderLoadAClusterOfTwoReleasesStaysAtLevel1UntilItIsRaised(t *testing.T
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
 	l.awaitLevel(1)
-	if l.raiseLevel(t.Context(), 2) {
-		t.Fatal("level 2 is accepted while a node does not know it")
+	if l.raiseLevel(t.Context(), 3) {
+		t.Fatal("level 3 is accepted while a node does not know it")
 	}
 	f.replace(l, *clusterBinary, 1)
 	f.replace(l, f.today, 1, 3)
-	l.await("level 2 is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, 2) })
-	l.awaitLevel(2)
+	l.await("level 3 is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, 3) })
+	l.awaitLevel(3)
 	l.goesOn()
 
 	f.stop(3)
-	if err := f.tryStart(3, *clusterBinary); err == nil || !strings.Contains(err.Error(), "level 2 of firn.version") {
-		t.Errorf("the release before at level 2: %v", err)
+	if err := f.tryStart(3, *clusterBinary); err == nil || !strings.Contains(err.Error(), "level 3 of firn.version") {
+		t.Errorf("the release before at level 3: %v", err)
 	}
 	f.start(f.today, 3)
 	l.awaitReplicas()

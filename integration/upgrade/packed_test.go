@@ -13,14 +13,12 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/cluster/registration"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestTheLastReleaseNeverMisreadsPackedObjects(t *testing.T) {
 	dir, today, store := t.TempDir(), os.Getenv("FIRN_BIN"), "file://"+t.TempDir()
 	running, err := firn.Start(t.Context(), config(t, t.TempDir(), "firn.object.store="+store, "firn.tier.roll.ms=1000"),
-		firn.Dependencies{Features: registration.FeaturesUpTo(command.Level3)})
+		firn.Dependencies{})
 	if err != nil {
 		t.Fatal(err)
 	}

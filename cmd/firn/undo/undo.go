@@ -10,15 +10,13 @@ import (
 	"github.com/firnlog/firn/cmd/firn/topic"
 )
 
-const needsLevel = "\n\nThis needs feature level 3, which nodes do not offer yet."
-
 // Command is `firn undo`.
 func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "undo",
 		Short: "Bring back deleted topics and removed records",
-		Long: "Bring back tiered topics that were deleted, and records that retention or DeleteRecords removed." +
-			needsLevel,
+		Long: "Bring back tiered topics that were deleted, and records that retention or DeleteRecords removed.\n" +
+			"Requires feature level 3.",
 	}, listCommand(), topicCommand(), recordsCommand(), dropCommand())
 }
 
@@ -26,7 +24,6 @@ func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List what can be brought back, and for how long",
-		Long:  "List what can be brought back, and for how long." + needsLevel,
 		Args:  cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -44,7 +41,7 @@ func topicCommand() *cobra.Command {
 		Use:   "topic NAME",
 		Short: "Bring back a deleted topic",
 		Long: "Bring back a deleted topic with its id, settings, records and committed offsets. Its replicas are\n" +
-			"assigned as for a new topic. Transactions that were open at the deletion are aborted in it." + needsLevel,
+			"assigned as for a new topic. Transactions that were open at the deletion are aborted in it.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -61,8 +58,7 @@ func recordsCommand() *cobra.Command {
 		Use:   "records TOPIC",
 		Short: "Bring back records that retention or DeleteRecords removed",
 		Long: "Bring back the hidden records of a topic. The command fails if retention would hide them again:\n" +
-			"change it with -c. Committed offsets do not move; the output lists the groups that are past the records." +
-			needsLevel,
+			"change it with -c. Committed offsets do not move; the output lists the groups that are past the records.",
 		Example: "  firn undo records orders -c retention.ms=-1",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -79,7 +75,7 @@ func dropCommand() *cobra.Command {
 		Use:   "drop TOPIC",
 		Short: "Give up a deleted topic or hidden records, to free their space",
 		Long: "Give up a deleted topic, also one whose objects were kept, or the hidden records of a topic. This\n" +
-			"cannot be undone. Garbage collection then deletes the objects." + needsLevel,
+			"cannot be undone. Garbage collection then deletes the objects.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
