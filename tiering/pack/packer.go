@@ -104,7 +104,10 @@ func (p *Packer) Prepare(ctx context.Context, object *segment.Object, hints Hint
 func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 	img := p.options.Image()
 	topic, found := img.HeadingByID(prepared.Tail.Partition.ID)
-	if !found {
+	deleted, isLast := img.Deleted(prepared.Tail.Partition.ID)
+	if isLast {
+		topic = deleted.Topic.Heading()
+	} else if !found {
 		return
 	}
 	cfg, err := settings.ResolveTopic(topic.Configs, p.options.Layers(img).Lookup)
@@ -112,7 +115,8 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 		return // the uploader reports invalid settings
 	}
 	prepared.Options.Segment = true
-	if entry := prepared.Tail.Entry(); !p.options.WillMerge(&cfg, entry) {
+	// Unless its objects are kept, a deleted topic is expected to be collected within days.
+	if entry := prepared.Tail.Entry(); (!isLast || deleted.Kept) && !p.options.WillMerge(&cfg, entry) {
 		prepared.Options.Lifetime = lifetime(&cfg, entry, p.options.Now().UnixMilli())
 	}
 	switch {

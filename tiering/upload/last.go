@@ -53,6 +53,7 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 			return err
 		}
 		from = log.EndOffset()
+		t.packing.planned(from) // what still waits after behindAfter is not packed
 	}
 	for i, job := range jobs {
 		entry, err := t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
