@@ -7,6 +7,8 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // formats are the optional formats that the client of a pin reads, such as view.FormatPacked.
@@ -15,7 +17,21 @@ type formats []string
 // formatsOf reads the parameter `formats`. Unknown ones are those of a newer client.
 func formatsOf(r *http.Request) formats { return strings.Split(r.URL.Query().Get("formats"), ",") }
 
-// need rejects a client that does not read a format. `firn export` of all releases then reads from the brokers.
+// check rejects a client that does not read what the items of a pinned range contain. `firn export` of all releases
+// then reads from the brokers.
+func (f formats) check(tier *image.TierState, items []command.Item) error {
+	if command.HasPacked(items) {
+		if err := f.need(view.FormatPacked); err != nil {
+			return err
+		}
+	}
+	// A range starts at the shown start or above, so only its first item can have hidden records.
+	if len(items) > 0 && max(items[0].Summary().BaseOffset, tier.Start) < tier.ShownStart() {
+		return f.need(view.FormatHidden)
+	}
+	return nil
+}
+
 func (f formats) need(format string) error {
 	if slices.Contains(f, format) {
 		return nil

@@ -45,8 +45,8 @@ func (p *Pins) Routes() []call.Route {
 			Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin),
 			Needs: "Read on the topic",
 			Description: "Takes a [PinRequest] and returns a [Pin]. `formats` lists the optional formats that the client " +
-				"reads, separated by commas: `packed`. Fails with 409 if the ranges need another, or at the " +
-				"[limits](#pin-limits).",
+				"reads, separated by commas: `packed` for packed objects, and `hidden` if it skips the hidden records below " +
+				"`start`. Fails with 409 if the ranges need another, or at the [limits](#pin-limits).",
 		},
 		{
 			Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin),

@@ -122,10 +122,8 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, read
 			within = append(within, item)
 		}
 	}
-	if command.HasPacked(within) {
-		if err := reads.need(view.FormatPacked); err != nil {
-			return view.PinPartition{}, err
-		}
+	if err := reads.check(tier, within); err != nil {
+		return view.PinPartition{}, err
 	}
 	shown.Items = command.AppendItems(nil, within)
 	return shown, nil

@@ -3,11 +3,16 @@ package view
 // PathPins is the path of the routes about pins.
 const PathPins = "/api/v1/pins"
 
-// FormatPacked in the parameter `formats` of a pin request states that the client reads packed objects.
-const FormatPacked = "packed"
+// The values of the parameter `formats` of a pin request.
+const (
+	// FormatPacked states that the client reads packed objects.
+	FormatPacked = "packed"
+	// FormatHidden states that the client skips the hidden records that the items have below the start of the range.
+	FormatHidden = "hidden"
+)
 
 // ReadsAllFormats is the query of a pin request by a client of this release. Older brokers ignore it.
-const ReadsAllFormats = "?formats=" + FormatPacked
+const ReadsAllFormats = "?formats=" + FormatPacked + "," + FormatHidden
 
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
 // so a program can read them directly from the bucket.
