@@ -20,8 +20,9 @@ type plainSizes struct {
 type plainSize struct{ version, stored, plain int64 }
 
 // plainBytes returns the size of a partition's remote batches before packing. It does not access the bucket.
+// Below feature level 3, where nothing is packed, it saves the scan and returns 0.
 func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int64 {
-	if tier.Segments == 0 {
+	if tier.Segments == 0 || t.Image().FeatureLevel(command.Feature) < command.Level3 {
 		return 0
 	}
 	t.sizes.mu.Lock()

@@ -3,7 +3,9 @@ package history
 import (
 	"testing"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 func TestPlainBytesLeaveOutWhatIsBelowTheLogStart(t *testing.T) {
@@ -14,6 +16,24 @@ func TestPlainBytesLeaveOutWhatIsBelowTheLogStart(t *testing.T) {
 	for stored, want := range map[int64]int64{1500: 5000, 1200: 2000} {
 		if got := sumPlain(stored, items); got != want {
 			t.Errorf("%d stored bytes have %d plain ones, not %d", stored, got, want)
+		}
+	}
+}
+
+func TestPlainBytesAreScannedOnceAndNotBelowLevel3(t *testing.T) {
+	state := &image.TierState{End: 10, Segments: 1, Bytes: 100}
+	for level, want := range map[int16]struct{ plain, scans int64 }{command.Level2: {0, 0}, command.Level3: {700, 1}} {
+		img, scans := image.Empty().WithFeatureLevel(command.Feature, level), int64(0)
+		tier := &Tier{
+			Image: func() *image.Image { return img },
+			Items: func(kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
+				scans++
+				return state, []command.Item{command.SegmentEntry{DataBytes: 700, ObjectBytes: 100}}, nil
+			},
+		}
+		tier.plainBytes(kafka.TopicIDPartition{}, state)
+		if got := tier.plainBytes(kafka.TopicIDPartition{}, state); got != want.plain || scans != want.scans {
+			t.Errorf("level %d: %d plain bytes after %d scans", level, got, scans)
 		}
 	}
 }

@@ -26,7 +26,7 @@ type TierPartition struct {
 	LogEnd         int64  `json:"log_end"`     // the leader's log end offset
 	Segments       int64  `json:"segments"`    // number of remote segments
 	Bytes          int64  `json:"bytes"`       // their total stored size
-	PlainBytes     int64  `json:"plain_bytes"` // size of their batches before packing
+	PlainBytes     int64  `json:"plain_bytes"` // size of their batches before packing; 0 below feature level 3
 	LocalBytes     int64  `json:"local_bytes"` // size on the leader's disk
 	Leader         int32  `json:"leader"`      // -1 if it has no leader
 	LeaderEpoch    int32  `json:"leader_epoch"`
