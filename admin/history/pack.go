@@ -46,7 +46,8 @@ func (p *Pack) Routes() []call.Route {
 	return []call.Route{
 		{
 			Pattern: "GET " + path + "/estimate", Permission: call.ReadTopic, Handler: call.UntimedJSON(p.estimate),
-			Description: "Compresses 32 samples of a topic's objects, and returns a [PackEstimate].",
+			Description: "Compresses 32 samples of a topic's objects, and returns a [PackEstimate]. With `check=true`, it " +
+				"first fails with 409 if packing could not start.",
 		},
 		{
 			Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(p.status),
@@ -93,8 +94,31 @@ func (p *Pack) packable(r *http.Request) (*image.Topic, error) {
 	return p.topic(r)
 }
 
+// startable is packable for a topic whose settings and brokers allow a run now.
+func (p *Pack) startable(r *http.Request) (*image.Topic, error) {
+	topic, err := p.packable(r)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := settings.ResolveTopic(topic.Configs, p.Layers(p.Image()).Lookup)
+	if err == nil {
+		err = repack.CheckSettings(&cfg)
+	}
+	if err == nil {
+		err = p.checkIdle(r.Context(), topic)
+	}
+	if err != nil {
+		return nil, call.Refuse(http.StatusConflict, "%w", err)
+	}
+	return topic, nil
+}
+
 func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, error) {
-	topic, err := p.topic(r)
+	find := p.topic
+	if r.URL.Query().Get("check") == "true" {
+		find = p.startable
+	}
+	topic, err := find(r)
 	if err != nil {
 		return view.PackEstimate{}, err
 	}
@@ -125,7 +149,7 @@ func (p *Pack) stop(r *http.Request, c *call.Caller) (view.Packing, error) {
 }
 
 func (p *Pack) start(r *http.Request, c *call.Caller) (shown view.Packing, err error) {
-	topic, err := p.packable(r)
+	topic, err := p.startable(r)
 	if err != nil {
 		return shown, err
 	}
@@ -133,16 +157,6 @@ func (p *Pack) start(r *http.Request, c *call.Caller) (shown view.Packing, err e
 	rate, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
 		return shown, call.Refuse(http.StatusBadRequest, "rate=%q is not a non-negative number of bytes per second", text)
-	}
-	cfg, err := settings.ResolveTopic(topic.Configs, p.Layers(p.Image()).Lookup)
-	if err == nil {
-		err = repack.CheckSettings(&cfg)
-	}
-	if err == nil {
-		err = p.checkIdle(r.Context(), topic)
-	}
-	if err != nil {
-		return shown, call.Refuse(http.StatusConflict, "%w", err)
 	}
 	c.Audit("packing started", "topic", topic.Name)
 	return sumPacking(topic, p.ask(r.Context(), topic, packRequest{Start: true, BytesPerSecond: int64(rate)})), nil

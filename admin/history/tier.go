@@ -53,7 +53,8 @@ func (t *Tier) Routes() []call.Route {
 		{
 			Pattern: "POST " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.startVerification),
 			Description: "Starts a [Verification] on this node; the cluster runs one at a time. `topic` (repeatable) selects " +
-				"topics. `depth` is `listing`, `tails` or `data`.",
+				"topics. `depth` is `listing`, `tails` or `data`. With `avoid_reads=true`, it is `listing` if the object " +
+				"store has a storage class.",
 		},
 		{
 			Pattern: "DELETE " + view.PathVerify, Permission: alter, Handler: call.UntimedJSON(t.stopVerification),

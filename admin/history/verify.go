@@ -33,13 +33,36 @@ func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verificati
 // startVerification starts a verification on this node, unless a requested one is running on any node.
 func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
 	err, query := verify.ErrBusy, r.URL.Query()
+	request := verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))}
+	var avoided *view.AvoidedReads
+	if query.Get("avoid_reads") == "true" && t.StorageClass != "" {
+		request.Depth, avoided = verify.Listing, t.avoidedReads(c, request.Topics)
+	}
 	if other, _ := t.verification(r.Context(), kafka.NoBroker); !other.Running || other.Scrub {
-		err = t.Verifier.Start(verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))})
+		err = t.Verifier.Start(request)
 	}
 	if err != nil {
 		return view.Verification{}, call.Refuse(http.StatusConflict, "%w", err)
 	}
-	return t.visibleVerification(r.Context(), c, t.Nodes.Self)
+	shown, err := t.visibleVerification(r.Context(), c, t.Nodes.Self)
+	shown.Avoided = avoided
+	return shown, err
+}
+
+// avoidedReads adds up the remote segments of some topics (none: all) that the caller may describe.
+func (t *Tier) avoidedReads(c *call.Caller, topics []string) *view.AvoidedReads {
+	sum := &view.AvoidedReads{StorageClass: t.StorageClass}
+	for topic := range t.Image().Topics() {
+		if len(topics) > 0 && !slices.Contains(topics, topic.Name) || !c.SeesTopic(topic.Name) {
+			continue
+		}
+		for _, partition := range topic.Partitions {
+			if tier := partition.Tier; tier != nil {
+				sum.Objects, sum.Bytes = sum.Objects+tier.Segments, sum.Bytes+tier.Bytes
+			}
+		}
+	}
+	return sum
 }
 
 // stopVerification stops the verifications of all nodes.

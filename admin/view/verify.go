@@ -20,6 +20,15 @@ type Verification struct {
 	Found      map[string]int64 `json:"found"`           // number of findings by kind
 	Findings   []Finding        `json:"findings"`        // the first 1,000 findings
 	Error      string           `json:"error,omitempty"` // why it cannot continue at the moment, or was stopped
+	// Only in the response to a request whose depth `avoid_reads` has lowered.
+	Avoided *AvoidedReads `json:"avoided,omitempty"`
+}
+
+// AvoidedReads describes the objects that a verification only lists, because of their storage class.
+type AvoidedReads struct {
+	StorageClass string `json:"storage_class"`
+	Objects      int64  `json:"objects"` // number of remote segments
+	Bytes        int64  `json:"bytes"`   // their stored size
 }
 
 // Finding is a problem that a verification found in the bucket.

@@ -22,14 +22,10 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// packingNode is a node that offers feature level 3.
+// packingNode is a node whose first feature level a test chooses.
 type packingNode struct {
 	copiedNode
 	cfg node.Config
-}
-
-func level3() node.Dependencies {
-	return node.Dependencies{Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level3}}}
 }
 
 func newPackingNode(t *testing.T, bucket string, level int) *packingNode {
@@ -50,7 +46,7 @@ func newPackingNode(t *testing.T, bucket string, level int) *packingNode {
 func (n *packingNode) started(t *testing.T) *packingNode {
 	t.Helper()
 	var err error
-	if n.running, err = node.Start(t.Context(), n.cfg, level3()); err != nil {
+	if n.running, err = node.Start(t.Context(), n.cfg, node.Dependencies{}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.stop(t) })
@@ -83,13 +79,22 @@ func (s bucketShell) uploadFlights(t *testing.T, objects int64) (lines string) {
 	return lines
 }
 
+// rejectsPacking checks that tier pack fails before it takes samples, which cost money in a storage class.
+func (s bucketShell) rejectsPacking(t *testing.T, reason string) {
+	t.Helper()
+	if got := firn(t, "", "tier", "pack", "flights", "--http", s.http); got.status != 1 ||
+		!strings.Contains(got.err, reason) || strings.Contains(got.err, "saves about") {
+		t.Errorf("status %d, want 1 and only %q: %s", got.status, reason, got.err)
+	}
+}
+
 const createFlights = "topic create flights -p 1 -c remote.storage.enable=true -c local.retention.ms=1"
 
 func TestTierPackAndTheReadersOfPackedObjects(t *testing.T) {
 	s := newPackingNode(t, t.TempDir(), command.Level3).started(t)
 	s.ok(t, "", createFlights+" -c firn.remote.pack=false")
 	lines := s.uploadFlights(t, 1)
-	s.api(t, "tier pack flights", 1, "set firn.remote.pack=true")
+	s.rejectsPacking(t, "set firn.remote.pack=true")
 	s.api(t, "tier pack nothing", 1, "nothing")
 	s.api(t, "tier status", 0, "OBJECTS BYTES LOCAL")
 	server := cli.HTTPFlag{Address: s.http}
@@ -152,7 +157,7 @@ func TestBelowLevel3TierPackOnlyEstimates(t *testing.T) {
 	if out := s.api(t, "tier pack flights --dry-run", 0, "saves about"); strings.Contains(out, "(0%)") {
 		t.Error(out)
 	}
-	s.api(t, "tier pack flights", 1, "upgrade --feature firn.version=3")
+	s.rejectsPacking(t, "upgrade --feature firn.version=3")
 }
 
 func TestWithAStorageClassVerifyDefaultsToListing(t *testing.T) {
@@ -163,11 +168,12 @@ func TestWithAStorageClassVerifyDefaultsToListing(t *testing.T) {
 		{"GLACIER_IR", "--depth tails", "tails", ""},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			var response any = view.Verification{StartedAt: 1, Depth: r.URL.Query().Get("depth")}
-			if r.URL.Path == view.PathTier {
-				response = view.TierStatus{StorageClass: test.class, Partitions: []view.TierPartition{
-					{Topic: "flights", Segments: 9, Bytes: 1000 << 30}, {Topic: "other", Segments: 1, Bytes: 1 << 40},
-				}}
+			if r.URL.Path != view.PathVerify {
+				t.Errorf("the command requests %s", r.URL)
+			}
+			response := view.Verification{StartedAt: 1, Depth: r.URL.Query().Get("depth")}
+			if test.class != "" && r.URL.Query().Get("avoid_reads") == "true" {
+				response.Depth, response.Avoided = "listing", &view.AvoidedReads{StorageClass: test.class, Objects: 9, Bytes: 1000 << 30}
 			}
 			_ = json.NewEncoder(w).Encode(response)
 		}))
@@ -214,7 +220,7 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 			t.Fatalf("a release that offers level 2, from a checkpoint at level %d: %v", checkpointLevel, err)
 		}
 		restored := newPackingNode(t, copied, command.Level2)
-		if _, err := node.Restore(t.Context(), restored.cfg, level3(), node.RestoreOptions{}); err != nil {
+		if _, err := node.Restore(t.Context(), restored.cfg, node.Dependencies{}, node.RestoreOptions{}); err != nil {
 			t.Fatalf("from a checkpoint at level %d: %v", checkpointLevel, err)
 		}
 		restored.started(t).api(t, "tier pack flights", 0, "1 objects packed")

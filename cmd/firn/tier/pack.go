@@ -48,7 +48,7 @@ func packCommand() *cobra.Command {
 			}
 			return &result, nil
 		}
-		if err := server.Get(ctx, path+"/estimate", &result.Estimate); err != nil {
+		if err := server.Get(ctx, fmt.Sprint(path, "/estimate?check=", !*dryRun), &result.Estimate); err != nil {
 			return nil, err
 		}
 		if *dryRun {

@@ -58,19 +58,15 @@ func verifyCommand() *cobra.Command {
 			}
 			return &seen, nil
 		}
-		if !cmd.Flags().Changed("depth") {
-			var tier view.TierStatus
-			if err := server.Get(cmd.Context(), view.PathTier, &tier); err != nil {
-				return nil, err
-			}
-			if tier.StorageClass != "" {
-				*depth = "listing"
-				fmt.Fprintln(cmd.ErrOrStderr(), "firn:", explainListing(&tier, topics))
-			}
-		}
 		query := url.Values{"topic": topics, "depth": {*depth}}
+		if !cmd.Flags().Changed("depth") {
+			query.Set("avoid_reads", "true")
+		}
 		if err := server.Post(cmd.Context(), view.PathVerify+"?"+query.Encode(), &seen); err != nil {
 			return nil, err
+		}
+		if seen.Avoided != nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), "firn:", explainListing(seen.Avoided))
 		}
 		own := fmt.Sprint(view.PathVerify, "?broker=", seen.Broker)
 		last, err := cli.Follow(cmd.Context(), &seen, func() (*verification, error) {
