@@ -194,6 +194,23 @@ journey("history is sealed, priced, verified and pinned, and a restore is forese
   await sees(page, "restored empty: not tiered");
 });
 
+async function packedShop() {
+  const broker = await serve();
+  await broker.firn("topic create orders -p 1 -c remote.storage.enable=true");
+  await broker.firn("produce orders --compression none", "a pair of skis\n".repeat(1000));
+  return broker;
+}
+
+journey("a packed topic shows its size before packing, and can be pinned", packedShop, async (page) => {
+  await page.goto("#/history/orders");
+  await button(page, "Seal now").click();
+  await button(page, "Seal").click();
+  await page.getByRole("columnheader", { name: "Before packing" }).waitFor();
+  await button(page, "Pin").click();
+  await button(dialog(page), "Pin").click();
+  await sees(page, /^Pinned the objects of orders/);
+});
+
 journey("each screen is accessible in the light and in the dark, which follow the system", shop, async (page) => {
   await visitAll(page, (name) => examineThemes(page, name));
   const ground = () =>

@@ -449,6 +449,7 @@ export type Packing = {
 };
 export const PathPins = "/api/v1/pins";
 export const FormatPacked = "packed";
+export const FormatHidden = "hidden";
 
 export type PinRequest = {
   topic: string;
@@ -841,6 +842,13 @@ export type Verification = {
   found: Record<string, number>;
   findings: Finding[];
   error?: string;
+  avoided?: (AvoidedReads | null);
+};
+
+export type AvoidedReads = {
+  storage_class: string;
+  objects: number;
+  bytes: number;
 };
 
 export type Finding = {

@@ -179,7 +179,8 @@ function Seal({ topic }: { topic: string }) {
 function Pin({ topic }: { topic: string }) {
   const act = async ({ hours }: Values) => {
     const body: view.PinRequest = { topic, lease_ms: Number(hours) * hourMs };
-    const pin = await call<view.Pin>("POST", view.PathPins, { body });
+    const formats = [view.FormatPacked, view.FormatHidden].join(); // the console does not read the objects
+    const pin = await call<view.Pin>("POST", address(view.PathPins, [], { formats }), { body });
     return { done: `Pinned the objects of ${topic} for ${duration(pin.lease_ms)}.` };
   };
   return (
