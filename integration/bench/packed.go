@@ -41,8 +41,8 @@ func packedRows() []entry {
 		}}
 	}
 	upload := func(codec record.Codec) sideOf {
-		return func(b *bench, _ context.Context, t *tier, pack bool) (side, error) {
-			return b.uploadSide(t, codec, pack, b.options.effort.historyBytes/2), nil
+		return func(b *bench, ctx context.Context, t *tier, pack bool) (side, error) {
+			return b.uploadSide(ctx, t, codec, pack, b.options.effort.historyBytes/2)
 		}
 	}
 	const replays, uploads = "One consumer reads uncompressed batches from an S3 server", "Four partitions upload 64 MiB "
@@ -89,6 +89,7 @@ func (b *bench) packedTopic(ctx context.Context, t *tier, partitions int, pack b
 	}
 	if pack || supported {
 		settings["firn.remote.pack"] = strconv.FormatBool(pack)
+		settings["firn.undo.ms"] = "0" // or deleting the topic would first upload its backlog
 	}
 	return b.topic(ctx, t.running, partitions, settings)
 }
@@ -123,20 +124,17 @@ func plainBytes(p view.TierPartition) int64 {
 	return p.Bytes
 }
 
-// uploadSide uploads about so many bytes that were sealed before the topic was tiered.
-func (b *bench) uploadSide(t *tier, codec record.Codec, pack bool, bytes int64) side {
-	var topic string
+// uploadSide uploads about so many bytes that were sealed before the topic was tiered. Each run uploads the same
+// segments again: producing compressed batches takes far longer than uploading them.
+func (b *bench) uploadSide(ctx context.Context, t *tier, codec record.Codec, pack bool, bytes int64) (side, error) {
+	topic, err := b.packedTopic(ctx, t, tierPartitions, pack, map[string]string{
+		"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
+	})
+	if err == nil {
+		_, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
+	}
 	return side{
 		broker: t.running,
-		before: func(ctx context.Context) (err error) {
-			topic, err = b.packedTopic(ctx, t, tierPartitions, pack, map[string]string{
-				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
-			})
-			if err == nil {
-				_, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
-			}
-			return err
-		},
 		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
 			began := time.Now()
 			if err := t.alter(ctx, topic, kadm.SetConfig, map[string]string{"remote.storage.enable": "true"}); err != nil {
@@ -151,8 +149,26 @@ func (b *bench) uploadSide(t *tier, codec record.Codec, pack bool, bytes int64) 
 			}
 			return done, report.Values{report.Rate: float64(done) / 1e6 / took.Seconds()}, err
 		},
-		after: func(ctx context.Context) error { return t.drop(ctx, topic) },
+		after: func(ctx context.Context) error { return errors.Join(t.disable(ctx, topic), t.sync()) },
+	}, err
+}
+
+// disable turns tiered storage off for a topic, and waits until it has no remote segments.
+func (t *tier) disable(ctx context.Context, topic string) error {
+	off := map[string]string{"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"}
+	if err := t.alter(ctx, topic, kadm.SetConfig, off); err != nil {
+		return err
 	}
+	return eventually(ctx, time.Minute, func(ctx context.Context) error {
+		var status view.TierStatus
+		err := t.get(ctx, view.PathTier, &status)
+		for _, p := range status.Partitions {
+			if p.Topic == topic && p.Segments > 0 {
+				err = fmt.Errorf("%s still has remote segments", topic)
+			}
+		}
+		return err
+	})
 }
 
 // replaySide reads a quarter of a remote topic in each run, alternately from its start and its middle, so that the
@@ -164,7 +180,8 @@ func (b *bench) replaySide(ctx context.Context, t *tier, pack bool) (side, error
 	if err != nil {
 		return side{}, err
 	}
-	batch, err := b.fillVaried(ctx, t, topic, 1, record.None, b.options.effort.historyBytes)
+	const leastBytes = 750e6 // a quarter of it displaces all that the memory for remote reads holds
+	batch, err := b.fillVaried(ctx, t, topic, 1, record.None, max(b.options.effort.historyBytes/2, leastBytes))
 	if err != nil {
 		return side{}, err
 	}
