@@ -27,7 +27,7 @@ import (
 func (s *scenario) pinned(request view.PinRequest) (pin view.Pin) {
 	s.t.Helper()
 	body := try(json.Marshal(request)).orFail(s.t)
-	status, answer := s.send(http.MethodPost, view.PathPins, string(body))
+	status, answer := s.send(http.MethodPost, view.PathPins+view.ReadsAllFormats, string(body))
 	if status != http.StatusOK {
 		s.t.Fatalf("pin %+v: %d %s", request, status, answer)
 	}

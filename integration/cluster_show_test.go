@@ -65,7 +65,7 @@ func TestEachNodeShowsTheWholeTier(t *testing.T) {
 				}
 			}
 			var pin view.Pin
-			code, body := c.send(id, http.MethodPost, view.PathPins, `{"topic":"events"}`)
+			code, body := c.send(id, http.MethodPost, view.PathPins+view.ReadsAllFormats, `{"topic":"events"}`)
 			must(t, json.Unmarshal([]byte(body), &pin))
 			if code != http.StatusOK || len(pin.Partitions) != 3 {
 				t.Fatalf("node %d answers %d: %s", id, code, body)

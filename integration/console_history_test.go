@@ -34,7 +34,7 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 		between := time.Now().UnixMilli()
 		c.batches("events", 1, 50, 20)
 		expectEqual(t, "verified, by the scrub before the topic", sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
-		v.calls("POST /pins", view.PinRequest{Topic: "events"}, 200)
+		v.calls("POST /pins"+view.ReadsAllFormats, view.PinRequest{Topic: "events"}, 200)
 		c.send(2, "POST", view.PathVerify+"?depth=listing", "")
 		c.sleep(2 * time.Second)
 

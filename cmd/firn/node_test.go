@@ -441,6 +441,7 @@ func TestTheDemoShowsWhatItPromises(t *testing.T) {
 		DayStart      int64 `json:"day_start_offset"`
 		LocalBytes    int64 `json:"local_bytes"`
 		RemoteBytes   int64 `json:"remote_bytes"`
+		PlainBytes    int64 `json:"plain_bytes"`
 		EventBytes    int64 `json:"event_bytes"`
 		LocalStartsAt int64 `json:"local_start_offset"`
 		DayEndsAt     int64 `json:"day_end_offset"`
@@ -451,8 +452,8 @@ func TestTheDemoShowsWhatItPromises(t *testing.T) {
 	}
 	if summary.Events != 27004 || summary.Keys != 3148 || !summary.Same || summary.Objects < 25 || summary.Objects > 35 ||
 		summary.Remote < 25000 || summary.LocalStartsAt != summary.Remote || summary.DayEndsAt-summary.DayStart != 767 ||
-		summary.LocalBytes >= summary.RemoteBytes || summary.RemoteBytes < summary.EventBytes ||
-		summary.RestoredEnd != summary.Remote {
+		summary.LocalBytes >= summary.PlainBytes || summary.PlainBytes < summary.EventBytes ||
+		summary.RemoteBytes > summary.PlainBytes/5 || summary.RestoredEnd != summary.Remote {
 		t.Errorf("%+v", summary)
 	}
 	verify := firn(t, "", "log", "verify", filepath.Join(dir, "log"), filepath.Join(dir, "bucket"))

@@ -208,3 +208,13 @@ func TestBarsAreDrawnOnlyWhenSomebodyWatches(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSummaryShowsThePlainSizeOnlyOfPackedObjects(t *testing.T) {
+	for stored, want := range map[int64]string{1 << 20: "1.0 MiB (packed from 6.0 MiB) in 3", 6<<20 + 99: "6.0 MiB in 3"} {
+		var out bytes.Buffer
+		summary := Summary{RemoteBytes: stored, PlainBytes: 6 << 20, Objects: 3}
+		if err := summary.WriteText(&out); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("want %q in: %s%v", want, &out, err)
+		}
+	}
+}

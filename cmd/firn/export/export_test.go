@@ -181,6 +181,36 @@ func TestEX05HistoryComesFromTheBucketAndTheTailFromTheBroker(t *testing.T) {
 	c.checkPins(0)
 }
 
+func TestPlainAndPackedObjectsOfOnePartitionAreExported(t *testing.T) {
+	c := start(t)
+	server, client := cli.HTTPFlag{Address: c.node.HTTPAddr()}, c.connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	var values []string
+	for object := range 4 {
+		pack := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "firn.remote.pack", Value: new(fmt.Sprint(object%2 == 1))}}
+		_, err := c.admin.AlterTopicConfigs(t.Context(), pack, "t")
+		must(t, err)
+		for i := range 3 { // more than a chunk
+			values = append(values, strings.Repeat(fmt.Sprintf("object %d, record %d; ", object, i), 25_000))
+			c.produce(client, 0, values[len(values)-1])
+		}
+		must(t, server.Post(t.Context(), view.PathHistory+"/t/seal", &view.Done{}))
+		c.awaitUpload(int64(len(values) - 1))
+	}
+	var objects view.TierObjects
+	must(t, server.Get(t.Context(), view.PathTier+"/t", &objects))
+	if e := objects.Entries; len(e) != 4 || e[0].Packed || !e[1].Packed || e[2].Packed || !e[3].Packed {
+		t.Fatalf("the objects are %+v", e)
+	}
+	var done result
+	must(t, json.Unmarshal(c.export("t --to pinned --http -f json", 0, ""), &done))
+	if done.BrokerBytes != 0 || done.BucketBytes == 0 {
+		t.Errorf("%+v", done)
+	}
+	c.checkValues("pinned", values...)
+	c.export("t --to alone --no-broker -o 4 --from-bucket file://"+c.store, 0, "exported 8 rows")
+	c.checkValues("alone", values[4:]...)
+}
+
 func TestEX08OnlyCommittedTransactionsAreExported(t *testing.T) {
 	c := start(t)
 	producer := c.connect(kgo.TransactionalID("x"))
