@@ -4,7 +4,6 @@ package process
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"strings"
 	"testing"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/admin/view"
 )
 
 var undoRounds = flag.Int("undo-rounds", 1, "how often each removal is undone under kills; from 2 on, in both orders of victims")
@@ -28,9 +25,6 @@ func TestUndoBringsBackEveryAcknowledgedRecord(t *testing.T) {
 		"firn.object.store="+s3.URL(testBucket, "firn"), "firn.http.write=true", "log.retention.check.interval.ms=200",
 		"remote.log.manager.task.interval.ms=200", "firn.tier.checkpoint.interval.ms=1000", "offsets.topic.num.partitions=2"))
 	u := &undoWork{work: &work{t: t, cluster: cluster, topics: []string{"history"}}}
-	if off := u.list(0).Off; off != "" {
-		t.Skip(off)
-	}
 	options := []kgo.Opt{
 		kgo.SeedBrokers(cluster.Addresses()...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(time.Second),
 		kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1),
@@ -98,14 +92,6 @@ func (u *undoWork) recover() {
 	u.t.Helper()
 	u.load.waitFor(u.load.acked.Load() + 1500)
 	u.awaitInSync()
-}
-
-func (u *undoWork) list(node int) (list view.Undo) {
-	u.t.Helper()
-	if err := json.Unmarshal([]byte(u.cluster.Nodes[node].CLI("undo", "list", "-f", "json").Output(u.t)), &list); err != nil {
-		u.t.Fatal(err)
-	}
-	return list
 }
 
 func (u *undoWork) retry(what string, do func(context.Context, *kadm.Client) error) {
