@@ -3,17 +3,25 @@ package health
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// hiddenOnDisk reports deleted records that still take disk space, while that space is short or uploads are stuck. It
-// comes after the checks that find those causes.
-func (j *judge) hiddenOnDisk() {
-	if !slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
+// lastUploadLate is the time after a deletion from which its last upload is reported.
+const lastUploadLate = 5 * time.Minute
+
+// disksAtRisk reports whether the checks so far have found that disk space is short or uploads are stuck.
+func (j *judge) disksAtRisk() bool {
+	return slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
 		return f.Check == "bucket_silent" || f.Check == "uploads_behind" || strings.HasPrefix(f.Check, "disk_")
-	}) {
+	})
+}
+
+// hiddenOnDisk reports deleted records that still take disk space, while the disks are at risk.
+func (j *judge) hiddenOnDisk() {
+	if !j.disksAtRisk() {
 		return
 	}
 	s := &subject{}
@@ -28,4 +36,29 @@ func (j *judge) hiddenOnDisk() {
 	j.find("hidden_on_disk", view.Warning, s,
 		"Deleted records of "+s.of("partition")+" stay on disk until they are uploaded, so that the deletion can be undone.",
 		"`firn undo drop TOPIC` frees the space now, and the records are gone for good.")
+}
+
+// lastUploads reports deleted topics whose last records are still only on the disks.
+func (j *judge) lastUploads() {
+	s, atRisk := &subject{}, j.disksAtRisk()
+	for deleted := range j.Image.DeletedTopics() {
+		if !atRisk && j.Now.Sub(time.UnixMilli(deleted.DeletedAt)) < lastUploadLate {
+			continue
+		}
+		for i, upload := range deleted.Uploads {
+			if upload.Done {
+				continue
+			}
+			s.count++
+			s.topics.add(deleted.Topic.Name, j.sight.Topic)
+			for _, broker := range deleted.Topic.Partitions[i].ISR {
+				s.addBroker(broker)
+			}
+		}
+	}
+	j.find("deleted_topic_on_disk", view.Warning, s,
+		"The last records of "+s.of("deleted partition")+" are not uploaded yet. They stay on disk, and an undo would "+
+			"lack them.",
+		"`firn undo list` names the brokers that have them: check that one of those runs and reaches the object store. "+
+			"`firn undo drop "+s.topics.first("TOPIC")+"` gives up a deleted topic and frees the space.")
 }

@@ -50,6 +50,14 @@ func (f *Facts) topic(name string, partitions int, change func(*image.Partition)
 	f.Image = f.Image.WithTopic(topic)
 }
 
+// deleted adds a deleted topic whose first two last uploads are done.
+func (f *Facts) deleted(ago time.Duration, third bool) {
+	topic, _ := f.Image.Topic("orders")
+	f.Image = f.Image.WithoutTopic(topic).WithDeleted(&image.DeletedTopic{
+		Topic: topic, DeletedAt: f.Now.Add(-ago).UnixMilli(), Uploads: []image.LastUpload{{Done: true}, {Done: true}, {Done: third}},
+	})
+}
+
 func fence(b *image.Broker)         { b.Fenced = true }
 func leaderless(p *image.Partition) { p.Leader = kafka.NoBroker }
 func all(string) bool               { return true }
@@ -156,6 +164,11 @@ func TestWhatIsSaid(t *testing.T) {
 			f.Cordoned = brokers{4}
 		}, "", ""},
 		{func(f *Facts) { f.topic("a", 9, func(p *image.Partition) { p.Leader = 2 }) }, "notice load_uneven", "broker 2 leads 10 partitions"},
+		{func(f *Facts) { f.deleted(time.Minute, false) }, "", ""},
+		{func(f *Facts) { f.deleted(time.Hour, true) }, "", ""},
+		{func(f *Facts) { f.deleted(time.Hour, false) }, "warning deleted_topic_on_disk", "`firn undo drop orders`"},
+		{func(f *Facts) { f.deleted(time.Minute, false); f.Reports[0].Bucket.Error = "timeout" },
+			"warning bucket_silent, warning deleted_topic_on_disk", "1 deleted partition of topic orders"},
 		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50 GiB on disk"},
 		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older release on node 3; v2 on nodes 1 and 2."},
 		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, 0) }, "notice feature_level", "--feature firn.version=1`"},
