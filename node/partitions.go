@@ -101,6 +101,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		},
 		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
+		Recommitted:  h.checkpoints.HurryOffsets,
 		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,
 		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})

@@ -12,6 +12,8 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Topic is the internal topic whose partitions are the journals.
@@ -80,6 +82,8 @@ func (c *Coordinator) clean(ctx context.Context) {
 	due := time.NewTicker(c.options.Config.RetentionCheckInterval)
 	defer due.Stop()
 	var again <-chan time.Time
+	backoff := retry.Backoff{Min: appendBackoff, Max: maxSweepBackoff}
+	warnings := limit.Log{Lines: 1, Interval: time.Minute}
 	for {
 		select {
 		case <-due.C:
@@ -89,8 +93,17 @@ func (c *Coordinator) clean(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if again = nil; c.sweepTopics(ctx) {
-			again = time.After(appendBackoff)
+		err := c.sweepTopics(ctx)
+		if again = nil; err == nil {
+			backoff.Reset()
+			continue
+		}
+		wait := backoff.Next()
+		if again = time.After(wait); wait < backoff.Max || ctx.Err() != nil { // a few failures are normal in a fail-over
+			continue
+		}
+		if allowed, _ := warnings.Allow(); allowed {
+			c.options.Logger.Warn("failed to save or commit the offsets of deleted topics, retrying", "err", err)
 		}
 	}
 }

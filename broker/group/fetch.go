@@ -20,7 +20,7 @@ import (
 func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
 	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
 	return c.serve(asked.Group, refuse, func(t turn) (machine.Step, error) {
-		if c.awaitsOffsets(asked.Group) {
+		if c.awaitsOffsets(asked) {
 			return machine.Step{}, kafka.CoordinatorLoadInProgress
 		}
 		if t.slot.group != nil {

@@ -205,6 +205,7 @@ type harness struct {
 	epoch       kafka.LeaderEpoch
 	intervals   consumer.Intervals
 	log         io.Writer // nil for none
+	undo        Undo
 }
 
 func (h *harness) logger() *slog.Logger {
@@ -238,7 +239,7 @@ func (h *harness) setNewest(newest func() error) { h.newest.Store(&newest) }
 
 func (h *harness) start() {
 	h.coordinator = New(Options{
-		Store: h.store, Logger: h.logger(),
+		Store: h.store, Logger: h.logger(), Undo: h.undo,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return &h.topics },
 			Intervals: func(string) consumer.Intervals { return h.intervals },

@@ -39,17 +39,21 @@ func (c *Coordinator) EachOffset(visit func(Committed)) error {
 func eachCommitted(shard *coordinator.Shard, visit func(Committed)) error {
 	return eachOffset(shard, records.Prefix(records.OffsetCommit),
 		func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
-			committed := Committed{
-				TopicPartition: kafka.TopicPartition{Topic: key.Topic, Partition: key.Partition}, Group: key.Group,
-				TopicID: value.TopicID, Offset: value.Offset, LeaderEpoch: kafka.LeaderEpoch(value.LeaderEpoch),
-				Metadata: value.Metadata,
-			}
-			if value.ExpireTimestamp != -1 {
-				committed.ExpiresAt = max(value.ExpireTimestamp, 1)
-			}
-			visit(committed)
+			visit(committedOf(key, value))
 			return nil
 		})
+}
+
+func committedOf(key records.Key, value *kmsg.OffsetCommitValue) Committed {
+	committed := Committed{
+		TopicPartition: kafka.TopicPartition{Topic: key.Topic, Partition: key.Partition}, Group: key.Group,
+		TopicID: value.TopicID, Offset: value.Offset, LeaderEpoch: kafka.LeaderEpoch(value.LeaderEpoch),
+		Metadata: value.Metadata,
+	}
+	if value.ExpireTimestamp != -1 {
+		committed.ExpiresAt = max(value.ExpireTimestamp, 1)
+	}
+	return committed
 }
 
 // EachJournal visits the journals that this broker serves, with the leader epoch in which it does and the offsets that
@@ -60,10 +64,7 @@ func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEp
 		if err := eachCommitted(shard, func(committed Committed) { offsets = append(offsets, committed) }); err != nil {
 			return err
 		}
-		shard.Lock()
-		err := shard.Serving()
-		shard.Unlock()
-		if err != nil { // the next leader may have changed the view already
+		if !serves(shard) { // the next leader may have changed the view already
 			return nil
 		}
 		return visit(shard.Partition(), shard.Epoch(), offsets)

@@ -50,39 +50,44 @@ func (c *Coordinator) putBack(unswept []*coordinator.Shard) {
 // topicsTimeout bounds the wait for the metadata. Offsets of deleted topics do no harm until it can be asked again.
 const topicsTimeout = 30 * time.Second
 
+// maxSweepBackoff is the longest pause after a sweep that failed. It is short because groups may wait for their offsets.
+const maxSweepBackoff = 4 * time.Second
+
 // sweepTopics removes the offsets of deleted topics from the journals that are due. A topic that is missing here may
 // also be a new one, which only the coordinator before this one had heard of: the newest metadata tells. It
-// reports whether an undo needs another attempt soon.
-func (c *Coordinator) sweepTopics(ctx context.Context) (again bool) {
+// returns an error if an undo needs another attempt soon.
+func (c *Coordinator) sweepTopics(ctx context.Context) error {
 	shards := c.takeUnswept()
 	if len(shards) == 0 {
-		return false
+		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, topicsTimeout)
 	defer cancel()
 	if err := c.options.AwaitTopics(waiting); err != nil {
 		c.putBack(shards)
+		if c.hasReturned() {
+			return err
+		}
 		if ctx.Err() == nil {
 			c.options.Logger.Warn("failed to determine which topics were deleted; keeping their offsets for now", "err", err)
 		}
-		return c.options.Undo != nil && len(c.options.Undo.Returned()) > 0
+		return nil
 	}
 	var errs []error
 	for _, shard := range shards {
 		errs = append(errs, c.sweepShard(waiting, shard))
 	}
 	if err := errors.Join(append(errs, c.commitReturned(waiting))...); err != nil {
-		c.options.Logger.Debug("failed to save or commit the offsets of deleted topics, retrying", "err", err)
 		shards, _ = c.runtime.Shards() // a lost one cannot succeed
 		c.putBack(shards)
-		return true
+		return err
 	}
-	return false
+	return nil
 }
 
 // sweepShard returns an error if offsets stay because they could not be saved.
 func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) error {
-	orphans, err := c.orphans(shard)
+	orphans, kept, err := c.orphans(shard)
 	if err != nil {
 		c.options.Logger.Error("failed to delete the offsets of deleted topics", "partition", shard.Partition(), "err", err)
 		return nil
@@ -90,7 +95,7 @@ func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) 
 	if len(orphans) == 0 {
 		return nil
 	}
-	saved, err := c.saveOrphans(ctx, shard)
+	saved, err := c.saveOrphans(ctx, shard, kept)
 	if err != nil {
 		return err
 	}
@@ -106,31 +111,40 @@ func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) 
 	return err
 }
 
-func serves(shard *coordinator.Shard) bool { return shard.Serving() == nil }
+// serves reports whether this broker still serves a journal. The caller must not hold its lock.
+func serves(shard *coordinator.Shard) bool {
+	shard.Lock()
+	defer shard.Unlock()
+	return shard.Serving() == nil
+}
 
-// orphans lists the keys of offsets of deleted topics by group, those of open transactions included.
-func (c *Coordinator) orphans(shard *coordinator.Shard) (map[string][][]byte, error) {
-	found := map[string][][]byte{}
+// orphans lists the keys of offsets of deleted topics by group, those of open transactions included. It also returns
+// the offsets that an undo would need.
+func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]byte, kept []Committed, err error) {
+	found = map[string][][]byte{}
 	prefix := records.Prefix(records.OffsetCommit)
-	err := eachOffset(shard, prefix, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
+	err = eachOffset(shard, prefix, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		if c.orphaned(key, value.TopicID) {
 			found[key.Group] = append(found[key.Group], bytes.Clone(encoded))
+			if committed := committedOf(key, value); c.keeps(&committed) {
+				kept = append(kept, committed)
+			}
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, encoded := range shard.StagedKeys(prefix) {
 		key, err := records.ParseKey(encoded)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if c.orphaned(key, kafka.TopicID{}) {
 			found[key.Group] = append(found[key.Group], encoded)
 		}
 	}
-	return found, nil
+	return found, kept, nil
 }
 
 // orphaned tells whether an offset was committed to a topic that is gone, also if there is another of its name. The

@@ -22,34 +22,40 @@ type Undo interface {
 	Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool)
 	// Save stores offsets that have such an id, sorted by group.
 	Save(ctx context.Context, offsets []Committed) error
-	// Returned has, by group, the saved offsets of topics that have come back. It must not be changed.
-	Returned() map[string][]Committed
+	// Returned gives the offsets that must be committed again. The result must not be changed.
+	Returned() *Returned
 	// Forget says that groups have committed those again, with the offsets that Returned had for them.
 	Forget(ctx context.Context, offsets []Committed) error
+}
+
+// Returned has the saved offsets of topics that have come back.
+type Returned struct {
+	ByGroup map[string][]Committed
+	// Unread has, by name, the topics whose offsets could not be read. Options.AwaitTopics reads them again.
+	Unread map[string]error
 }
 
 // errChanged says that an offset has changed since it was read, so the sweep must be repeated.
 var errChanged = errors.New("the offset has changed in the meantime")
 
-// saveOrphans saves those orphaned offsets of a journal that may be needed again, and returns them by key.
-func (c *Coordinator) saveOrphans(ctx context.Context, shard *coordinator.Shard) (map[string]int64, error) {
-	if c.options.Undo == nil {
+// keeps reports whether an orphaned offset may be needed again, and gives it the id of its topic.
+func (c *Coordinator) keeps(committed *Committed) (keeps bool) {
+	if c.options.Undo != nil {
+		committed.TopicID, keeps = c.options.Undo.Keeps(committed.Topic, committed.TopicID)
+	}
+	return keeps
+}
+
+// saveOrphans saves orphaned offsets of a journal, and returns them by key.
+func (c *Coordinator) saveOrphans(ctx context.Context, shard *coordinator.Shard, offsets []Committed) (
+	map[string]int64, error,
+) {
+	if len(offsets) == 0 || !serves(shard) { // the view of a lost journal may be outdated
 		return nil, nil
 	}
-	var offsets []Committed
 	saved := map[string]int64{}
-	err := eachCommitted(shard, func(committed Committed) {
-		key := keyOf(&committed)
-		if !c.orphaned(key, committed.TopicID) {
-			return
-		}
-		var keeps bool
-		if committed.TopicID, keeps = c.options.Undo.Keeps(key.Topic, committed.TopicID); keeps {
-			offsets, saved[string(key.Encode())] = append(offsets, committed), committed.Offset
-		}
-	})
-	if err != nil || len(offsets) == 0 || !serves(shard) { // the view of a lost journal may be outdated
-		return nil, err
+	for i := range offsets {
+		saved[string(keyOf(&offsets[i]).Encode())] = offsets[i].Offset
 	}
 	return saved, c.options.Undo.Save(ctx, offsets)
 }
@@ -72,8 +78,25 @@ func (c *Coordinator) unsaved(key records.Key, value *kmsg.OffsetCommitValue, sa
 
 // awaitsOffsets reports whether a group has offsets that are not committed again yet. A consumer that fetched none
 // would apply auto.offset.reset.
-func (c *Coordinator) awaitsOffsets(group string) bool {
-	return c.options.Undo != nil && len(c.options.Undo.Returned()[group]) > 0
+func (c *Coordinator) awaitsOffsets(asked *kmsg.OffsetFetchRequestGroup) bool {
+	if c.options.Undo == nil {
+		return false
+	}
+	returned := c.options.Undo.Returned()
+	if len(returned.ByGroup[asked.Group]) > 0 {
+		return true
+	}
+	return len(returned.Unread) > 0 && (asked.Topics == nil || slices.ContainsFunc(asked.Topics,
+		func(topic kmsg.OffsetFetchRequestGroupTopic) bool { return returned.Unread[topic.Topic] != nil }))
+}
+
+// hasReturned reports whether any offsets must be committed again.
+func (c *Coordinator) hasReturned() bool {
+	if c.options.Undo == nil {
+		return false
+	}
+	returned := c.options.Undo.Returned()
+	return len(returned.ByGroup)+len(returned.Unread) > 0
 }
 
 // commitReturned commits the saved offsets of topics that have come back, for the groups that this broker coordinates.
@@ -81,9 +104,9 @@ func (c *Coordinator) commitReturned(ctx context.Context) error {
 	if c.options.Undo == nil {
 		return nil
 	}
-	returned := c.options.Undo.Returned()
+	all := c.options.Undo.Returned()
+	returned, errs := all.ByGroup, slices.Collect(maps.Values(all.Unread))
 	var done []Committed
-	var errs []error
 	for _, id := range slices.Sorted(maps.Keys(returned)) {
 		shard, err := c.runtime.Find(id)
 		if err != nil {

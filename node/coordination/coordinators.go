@@ -40,7 +40,9 @@ type Options struct {
 	Groups     group.Config
 	GroupCodec record.Codec // of the journals of groups (offsets.topic.compression.codec)
 	// Checkpoint reads what the bucket has of the cluster; nil without an error if that is nothing.
-	Checkpoint   func(context.Context) (*checkpoint.Checkpoint, error)
+	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
+	// Recommitted is called when groups have their offsets again after an undo, which no checkpoint of theirs has yet.
+	Recommitted  func()
 	Transactions txn.Config
 	ProducerIDs  *txn.ProducerIDs
 	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
@@ -75,7 +77,7 @@ type journals struct {
 // New makes the coordinators. They lead no journal before the first Apply.
 func New(options Options) *Coordinators {
 	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
-	c.undo = &undo{store: options.Saved, logger: options.Logger, byTopic: map[kafka.TopicID][]group.Committed{}}
+	c.undo = newUndo(options.Saved, options.Recommitted)
 	img := options.Metadata.Image()
 	c.topics.Store(&topics{img})
 	c.groupIntervals.Store(c.intervalsAt(img))
@@ -85,7 +87,11 @@ func New(options Options) *Coordinators {
 			Topics:    func() consumer.Topics { return c.topics.Load() },
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },
 		},
-		AwaitTopics: options.Metadata.WaitReady, Recall: c.recall, Undo: c.undo,
+		AwaitTopics: func(ctx context.Context) error {
+			c.undo.readAgain()
+			return options.Metadata.WaitReady(ctx)
+		},
+		Recall: c.recall, Undo: c.undo,
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{

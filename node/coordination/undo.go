@@ -2,8 +2,9 @@ package coordination
 
 import (
 	"context"
-	"log/slog"
+	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/group"
@@ -21,18 +22,38 @@ type SavedOffsets interface {
 
 // undo implements group.Undo with the metadata.
 type undo struct {
-	store  SavedOffsets
-	logger *slog.Logger
-	// byTopic has the saved offsets of the topics that have come back. Only apply uses it.
-	byTopic  map[kafka.TopicID][]group.Committed
-	returned atomic.Pointer[map[string][]group.Committed]
+	store       SavedOffsets
+	recommitted func()
+	returned    atomic.Pointer[group.Returned]
+
+	mu sync.Mutex // guards the fields below
+	// byTopic has the saved offsets of the topics that have come back, and unread those whose read has failed.
+	byTopic map[kafka.TopicID][]group.Committed
+	unread  map[kafka.TopicID]unreadTopic
+}
+
+type unreadTopic struct {
+	topic image.Heading
+	err   error
+}
+
+func newUndo(store SavedOffsets, recommitted func()) *undo {
+	u := &undo{
+		store: store, recommitted: recommitted, byTopic: map[kafka.TopicID][]group.Committed{},
+		unread: map[kafka.TopicID]unreadTopic{},
+	}
+	u.publish()
+	return u
 }
 
 // apply follows the metadata, and reports whether a topic has come back or has offsets to commit.
 func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	changed := delta.DeletedChanged
 	if delta.Reset {
 		clear(u.byTopic)
+		clear(u.unread)
 		for topic := range img.Headings() {
 			if topic.FirstEpoch > 0 {
 				changed = append(slices.Clip(changed), topic.ID)
@@ -40,7 +61,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 		}
 	}
 	for _, topic := range delta.TopicsDeleted {
-		if len(u.byTopic[topic.ID]) > 0 {
+		if u.waits(topic.ID) {
 			changed = append(slices.Clip(changed), topic.ID)
 		}
 	}
@@ -49,26 +70,50 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 	}
 	for _, id := range changed {
 		delete(u.byTopic, id)
+		delete(u.unread, id)
 		if topic, exists := img.HeadingByID(id); exists {
 			u.load(topic)
-			sweep = sweep || len(delta.TopicsCreated) > 0 || delta.Reset || len(u.byTopic[id]) > 0
+			sweep = sweep || len(delta.TopicsCreated) > 0 || delta.Reset || u.waits(id)
 		}
 	}
-	returned := map[string][]group.Committed{}
+	u.publish()
+	return sweep
+}
+
+func (u *undo) waits(id kafka.TopicID) bool { return len(u.byTopic[id]) > 0 || u.unread[id].err != nil }
+
+// readAgain repeats the reads that have failed.
+func (u *undo) readAgain() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.unread) == 0 {
+		return
+	}
+	for _, failed := range slices.Collect(maps.Values(u.unread)) {
+		delete(u.unread, failed.topic.ID)
+		u.load(failed.topic)
+	}
+	u.publish()
+}
+
+func (u *undo) publish() {
+	returned := &group.Returned{ByGroup: map[string][]group.Committed{}, Unread: map[string]error{}}
 	for _, offsets := range u.byTopic {
 		for _, offset := range offsets {
-			returned[offset.Group] = append(returned[offset.Group], offset)
+			returned.ByGroup[offset.Group] = append(returned.ByGroup[offset.Group], offset)
 		}
 	}
-	u.returned.Store(&returned)
-	return sweep
+	for _, failed := range u.unread {
+		returned.Unread[failed.topic.Name] = failed.err
+	}
+	u.returned.Store(returned)
 }
 
 func (u *undo) load(topic image.Heading) {
 	groups, err := u.store.SavedOffsets(topic.ID)
 	if err != nil {
-		u.logger.Error("failed to read the committed offsets of a topic that was brought back", "topic", topic.Name,
-			"err", err)
+		u.unread[topic.ID] = unreadTopic{topic, err}
+		return
 	}
 	for _, of := range groups {
 		for _, offset := range of.Offsets {
@@ -99,12 +144,7 @@ func (u *undo) Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool) {
 }
 
 // Returned implements group.Undo.
-func (u *undo) Returned() map[string][]group.Committed {
-	if returned := u.returned.Load(); returned != nil {
-		return *returned
-	}
-	return nil
-}
+func (u *undo) Returned() *group.Returned { return u.returned.Load() }
 
 // Save implements group.Undo.
 func (u *undo) Save(ctx context.Context, offsets []group.Committed) error {
@@ -113,6 +153,7 @@ func (u *undo) Save(ctx context.Context, offsets []group.Committed) error {
 
 // Forget implements group.Undo.
 func (u *undo) Forget(ctx context.Context, offsets []group.Committed) error {
+	u.recommitted()
 	return u.propose(ctx, offsets, false)
 }
 

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 )
 
 // A deleted topic that can be brought back is in the shards of topics like any other. A shard of kind 6 marks it.
+// After an undo, a mark without last uploads has the offsets that the coordinators have not committed again yet.
 
 // deletedShards is the number of shards of that kind.
 const deletedShards = 16
@@ -73,6 +75,14 @@ func gatherDeleted(img *image.Image, at func(shardID) *shard) (topics []*image.T
 		}
 		s.deleted = append(s.deleted, mark)
 	}
+	for topic := range img.Headings() {
+		if topic.FirstEpoch == 0 {
+			continue
+		}
+		if s := at(shardOfDeletion(topic.ID)); s != nil {
+			s.deleted = append(s.deleted, DeletedTopic{Topic: Topic{ID: topic.ID}})
+		}
+	}
 	return topics
 }
 
@@ -81,6 +91,7 @@ func (w *Writer) fillDeleted(s *shard) (err error) {
 	for i := 0; i < len(s.deleted) && err == nil && w.options.SavedOffsets != nil; i++ {
 		s.deleted[i].Groups, err = w.options.SavedOffsets(s.deleted[i].Topic.ID)
 	}
+	s.deleted = slices.DeleteFunc(s.deleted, func(d DeletedTopic) bool { return len(d.Uploads)+len(d.Groups) == 0 })
 	return err
 }
 
@@ -110,6 +121,9 @@ func (c *Checkpoint) joinDeleted(shards []*shard, byID map[kafka.TopicID]*Topic)
 	for _, s := range shards {
 		for _, deleted := range s.deleted {
 			topic := byID[deleted.Topic.ID]
+			if topic != nil && len(deleted.Uploads) == 0 {
+				continue // see joinReturned
+			}
 			if topic == nil || len(topic.Partitions) != len(deleted.Uploads) {
 				return fmt.Errorf("the deleted topic %s does not match any topic", deleted.Topic.ID)
 			}
@@ -120,4 +134,42 @@ func (c *Checkpoint) joinDeleted(shards []*shard, byID map[kafka.TopicID]*Topic)
 	}
 	slices.SortFunc(c.Deleted, func(a, b DeletedTopic) int { return bytes.Compare(a.Topic.ID[:], b.Topic.ID[:]) })
 	return nil
+}
+
+// joinReturned adds the saved offsets of topics that were brought back to Groups, where these have none of their own.
+func (c *Checkpoint) joinReturned(shards []*shard, byID map[kafka.TopicID]*Topic) {
+	for _, s := range shards {
+		for _, mark := range s.deleted {
+			if topic := byID[mark.Topic.ID]; topic != nil {
+				for _, saved := range mark.Groups {
+					c.addSaved(topic, saved)
+				}
+			}
+		}
+	}
+}
+
+func (c *Checkpoint) addSaved(topic *Topic, saved command.SavedGroup) {
+	i, found := slices.BinarySearchFunc(c.Groups, saved.Name, func(g Group, name string) int {
+		return cmp.Compare(g.Name, name)
+	})
+	if !found {
+		c.Groups = slices.Insert(c.Groups, i, Group{Name: saved.Name})
+	}
+	group := &c.Groups[i]
+	for _, one := range saved.Offsets {
+		offset := Offset{
+			Topic: topic.Name, TopicID: topic.ID, Partition: one.Partition, Offset: one.Offset,
+			LeaderEpoch: one.LeaderEpoch, Metadata: one.Metadata, ExpiresAt: one.ExpiresAt,
+		}
+		j, found := slices.BinarySearchFunc(group.Offsets, offset, func(a, b Offset) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
+		switch {
+		case !found:
+			group.Offsets = slices.Insert(group.Offsets, j, offset)
+		case !group.Offsets[j].TopicID.IsZero() && group.Offsets[j].TopicID != topic.ID: // of another deleted topic
+			group.Offsets[j] = offset
+		}
+	}
 }

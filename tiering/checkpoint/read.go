@@ -216,6 +216,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 	}
 	slices.SortFunc(c.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
 	c.Groups = joinGroups(shards)
+	c.joinReturned(shards, byID)
 	c.index()
 	return nil
 }

@@ -27,6 +27,7 @@ type Writer struct {
 	tracker *tracker
 	// succeeded is when a round last came to its end, or the writer was made.
 	succeeded atomic.Pointer[time.Time]
+	hurried   atomic.Bool // HurryOffsets was called since the last round
 
 	// The fields below are Run's alone.
 
@@ -83,6 +84,12 @@ func (w *Writer) Await(ctx context.Context, topic kafka.TopicID) error {
 // Flush returns once there is a checkpoint of everything as it was when Flush was called, or later.
 func (w *Writer) Flush(ctx context.Context) error { return w.tracker.flush(ctx) }
 
+// HurryOffsets has this broker write the offsets of its groups without waiting for the interval. It returns at once.
+func (w *Writer) HurryOffsets() {
+	w.hurried.Store(true)
+	w.tracker.nudge()
+}
+
 const (
 	// retryMin is the first wait after a failure; it doubles up to the interval.
 	retryMin = time.Second
@@ -136,6 +143,9 @@ func (w *Writer) supersede(err error) {
 
 // round does what there is to do.
 func (w *Writer) round(ctx context.Context) (err error) {
+	if w.hurried.Swap(false) {
+		w.offsetsAt = time.Time{}
+	}
 	if shared := w.options.Shared; shared != nil && !shared(w.options.Metadata.Image()) {
 		return nil
 	}

@@ -1,0 +1,120 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// memoryUndo keeps the offsets of every deleted topic.
+type memoryUndo struct {
+	mu       sync.Mutex // guards the fields below
+	saveErr  error
+	saves    int
+	saved    []Committed
+	returned *Returned
+}
+
+func (u *memoryUndo) with(do func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	do()
+}
+
+func (u *memoryUndo) Keeps(_ string, id kafka.TopicID) (kafka.TopicID, bool) { return id, true }
+
+func (u *memoryUndo) Save(_ context.Context, offsets []Committed) (err error) {
+	u.with(func() {
+		if u.saves, err = u.saves+1, u.saveErr; err == nil {
+			u.saved = append(u.saved, offsets...)
+		}
+	})
+	return err
+}
+
+func (u *memoryUndo) Returned() (returned *Returned) {
+	u.with(func() { returned = u.returned })
+	return returned
+}
+
+func (u *memoryUndo) Forget(context.Context, []Committed) error {
+	u.with(func() { u.returned = &Returned{} })
+	return nil
+}
+
+func (h *harness) withUndo() *memoryUndo {
+	undo := &memoryUndo{returned: &Returned{}}
+	h.undo = undo
+	h.restart()
+	return undo
+}
+
+func TestAFailingSaveOfOffsetsBacksOffAndWarns(t *testing.T) {
+	var log strings.Builder
+	inBubbleLogging(t, &log, func(h *harness) {
+		undo := h.withUndo()
+		h.mustCommit("g", a(0, 5))
+		undo.with(func() { undo.saveErr = errors.New("no quorum") })
+		h.topics = memoryTopics{}
+		h.coordinator.TopicsDeleted()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		undo.with(func() {
+			if undo.saveErr = nil; undo.saves < 10 || undo.saves > 20 {
+				t.Errorf("%d attempts in a minute", undo.saves)
+			}
+		})
+		h.expect("g", a(0, 0), at(5))
+		time.Sleep(maxSweepBackoff)
+		synctest.Wait()
+		h.expect("g", a(0, 0), none)
+		if len(undo.saved) != 1 || undo.saved[0].Offset != 5 {
+			t.Errorf("saved %+v", undo.saved)
+		}
+	})
+	if strings.Count(log.String(), `WARN msg="failed to save`) != 1 || !strings.Contains(log.String(), "no quorum") {
+		t.Errorf("the log has:\n%s", &log)
+	}
+}
+
+func TestOffsetsThatCannotBeReadAfterAnUndoAreAwaited(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo, b := h.withUndo(), offset{topic: "b", id: topicB, offset: 7}
+		h.mustCommit("g", b)
+		undo.with(func() { undo.returned = &Returned{Unread: map[string]error{"a": errors.New("I/O error")}} })
+		h.coordinator.TopicsDeleted()
+		time.Sleep(time.Minute)
+		h.expect("g", a(0, 0), fetched{code: kafka.CoordinatorLoadInProgress})
+		h.expect("g", b, at(7))
+
+		saved := Committed{
+			TopicPartition: kafka.TopicPartition{Topic: "a"}, Group: "g", TopicID: topicA, Offset: 5, LeaderEpoch: -1,
+		}
+		undo.with(func() { undo.returned = &Returned{ByGroup: map[string][]Committed{"g": {saved}}} })
+		time.Sleep(maxSweepBackoff)
+		synctest.Wait()
+		h.expect("g", a(0, 0), at(5))
+	})
+}
+
+func TestTheOffsetsOfALostJournalAreNotSaved(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		shards, _ := h.coordinator.runtime.Shards()
+		if !serves(shards[0]) {
+			t.Fatal("the journal is not served")
+		}
+		h.coordinator.runtime.Resign(0)
+		synctest.Wait()
+		undo := &memoryUndo{}
+		c := &Coordinator{options: Options{Undo: undo}}
+		if saved, err := c.saveOrphans(t.Context(), shards[0], []Committed{{Group: "g"}}); len(saved)+undo.saves > 0 {
+			t.Errorf("saved %v: %v", saved, err)
+		}
+	})
+}

@@ -1,0 +1,47 @@
+package coordination
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// flakyStore has one saved offset, which it reads unless err is set.
+type flakyStore struct {
+	*metastore.Store
+	err error
+}
+
+func (s *flakyStore) SavedOffsets(kafka.TopicID) ([]command.SavedGroup, error) {
+	if s.err != nil {
+		return nil, s.err
+	}
+	return []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Offset: 5}}}}, nil
+}
+
+func TestAFailedReadOfSavedOffsetsIsRepeated(t *testing.T) {
+	store := &flakyStore{err: errors.New("I/O error")}
+	u := newUndo(store, nil)
+	topic := &image.Topic{ID: kafka.TopicID{1}, Name: "t", FirstEpoch: 4, Partitions: image.NewPartitions(1)}
+	img := image.Empty().WithTopic(topic)
+	if !u.apply(img, image.Delta{DeletedChanged: []kafka.TopicID{topic.ID}}) {
+		t.Error("no sweep is requested")
+	}
+	if u.readAgain(); !errors.Is(u.Returned().Unread["t"], store.err) {
+		t.Errorf("while reads fail: %+v", u.Returned())
+	}
+	store.err = nil
+	if u.readAgain(); len(u.Returned().Unread) > 0 || len(u.Returned().ByGroup["g"]) != 1 {
+		t.Errorf("once reads succeed: %+v", u.Returned())
+	}
+
+	store.err = errors.New("I/O error")
+	u.apply(img, image.Delta{Reset: true})
+	if u.apply(image.Empty(), image.Delta{TopicsDeleted: []*image.Topic{topic}}); len(u.Returned().Unread) > 0 {
+		t.Errorf("after another deletion: %+v", u.Returned())
+	}
+}
