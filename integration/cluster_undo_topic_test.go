@@ -352,17 +352,21 @@ func TestDeletedTopicsComeAlongInARestore(t *testing.T) {
 		prefix := c.historyOf("t")
 		c.deleteTopic("t")
 		c.createOn([]int{1, 2, 3}, "t", tiered(nil))
+		c.createOn([]int{1, 2, 3}, "gone", tiered(nil))
+		c.deleteTopic("gone")
 		c.sleep(20 * time.Second)
 		c.crash(loseAllUnsynced, 1, 2, 3, 4)
 		c.wipe(1, 2, 3, 4)
 
-		m := c.member(4)
-		try(firn.Restore(c.context(), c.config(m), firn.Dependencies{
-			FS: m.disks.Files, PebbleFS: m.disks.Metadata(), Network: c.network.Host(host(4)), Bucket: c.bucket,
-			Features: m.features,
-		}, firn.RestoreOptions{})).orFail(t)
+		c.refusesRestore(4, firn.RestoreOptions{Topics: []string{"gone"}, DryRun: true}, "firn undo topic")
+		reported := c.restore(4, firn.RestoreOptions{}).DeletedTopics
+		if len(reported) != 3 || !slices.ContainsFunc(reported, func(topic firn.RestoredTopic) bool {
+			return topic.ID == keptID && topic.Partitions[0].End == 500
+		}) {
+			t.Errorf("the restore reports the deleted topics %+v", reported)
+		}
 		c.begin(1, 2, 3, 4)
-		if listed := c.deletedTopics(); len(listed) != 2 {
+		if listed := c.deletedTopics(); len(listed) != 3 {
 			t.Fatalf("the list has %+v", listed)
 		}
 		c.sleep(3 * time.Minute)

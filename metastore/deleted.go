@@ -216,9 +216,7 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	t.observe(cmd.ElapsedMs)
 	topic := *deleted.Topic
 	topic.Name, topic.FirstEpoch, topic.Partitions = cmd.Name, deleted.NextEpoch(), nil
-	if former := deleted.Topic.Name; former != cmd.Name && !slices.Contains(topic.FormerNames, former) {
-		topic.FormerNames = append(slices.Clone(topic.FormerNames), former)
-	}
+	topic.FormerNames = formerNames(deleted, cmd.Name)
 	if int(topic.ReplicationFactor) <= len(cmd.Partitions[0].Replicas) {
 		topic.ReplicationFactor = 0
 	}
@@ -234,6 +232,15 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	t.delta.TopicsCreated = append(t.delta.TopicsCreated, &topic)
 	t.clampOffsets(&topic)
 	return nil
+}
+
+// formerNames returns those of a deleted topic that comes back under a name.
+func formerNames(deleted *image.DeletedTopic, name string) []string {
+	names, last := deleted.Topic.FormerNames, deleted.Topic.Name
+	if last == name || slices.Contains(names, last) {
+		return names
+	}
+	return append(slices.Clone(names), last)
 }
 
 func (t *transition) dropDeleted(cmd command.DropDeleted) error {

@@ -42,9 +42,7 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 // clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. A consumer
 // would otherwise skip the new records that get those offsets.
 func (t *transition) clampOffsets(topic *image.Topic) {
-	var groups []command.SavedGroup
-	t.note(t.batch.Scan(state.SpaceTier, state.Prefix(topicKey(keySavedOffsets, topic.ID)), collectSaved(&groups)))
-	for _, group := range groups {
+	for _, group := range t.savedGroups(topic.ID) {
 		for i := range group.Offsets {
 			offset := &group.Offsets[i]
 			if end, past := topic.PastRemoteEnd(group.Name, offset.Partition, offset.Offset); past {
@@ -53,6 +51,11 @@ func (t *transition) clampOffsets(topic *image.Topic) {
 		}
 		t.batch.Set(state.SpaceTier, savedOffsetsKey(topic.ID, group.Name), encodeSavedOffsets(group.Offsets))
 	}
+}
+
+func (t *transition) savedGroups(id kafka.TopicID) (groups []command.SavedGroup) {
+	t.note(t.batch.Scan(state.SpaceTier, state.Prefix(topicKey(keySavedOffsets, id)), collectSaved(&groups)))
+	return groups
 }
 
 func collectSaved(groups *[]command.SavedGroup) func(key, value []byte) error {

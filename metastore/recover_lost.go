@@ -57,6 +57,9 @@ func (r *Recovery) AddTopic(topic command.RestoredTopic) ([]MovedPartition, erro
 				Topic: topic.Name, Partition: int32(i), Broker: broker.ID, Tiered: p.Tiered,
 			})
 		}
+		if deleted, found := t.image.Deleted(topic.ID); found {
+			return t.restoreUndone(&topic, deleted)
+		}
 		return t.restoreTopic(&topic)
 	})
 	return placed, err

@@ -237,6 +237,7 @@ func (r *Recovery) Commit(address string) error {
 			return err
 		},
 		(*transition).jumpEpochs,
+		(*transition).jumpDeletedEpochs,
 		(*transition).fenceAll,
 	} {
 		if err := r.change(make); err != nil {

@@ -130,14 +130,18 @@ func checkRestored(p *command.RestoredPartition, origins int) error {
 
 func (t *transition) restoredPartition(p *command.RestoredPartition) *image.Partition {
 	partition := newPartition(&command.NewPartition{Replicas: p.Replicas, Directories: p.Directories})
-	partition.Epoch = p.LeaderEpoch
-	if p.Tiered {
-		partition.Tier = &image.TierState{
-			Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Bytes: p.Bytes, Segments: p.Segments,
-			Undo: t.restoredUndo(p),
-		}
-	}
+	partition.Epoch, partition.Tier = p.LeaderEpoch, t.restoredTier(p)
 	return partition
+}
+
+func (t *transition) restoredTier(p *command.RestoredPartition) *image.TierState {
+	if !p.Tiered {
+		return nil
+	}
+	return &image.TierState{
+		Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Bytes: p.Bytes, Segments: p.Segments,
+		Undo: t.restoredUndo(p),
+	}
 }
 
 // setRestored writes one partition with its tier to the batch.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -57,4 +58,35 @@ func (r *restoration) restoreOneDeleted(ctx context.Context, b *base.Base, delet
 		}
 	}
 	return nil
+}
+
+// recoverDeleted applies what the lost nodes did to deleted topics.
+func recoverDeleted(left *metastore.Recovery, found *plan.Continued) error {
+	for _, id := range found.Dropped {
+		if err := left.DropDeleted(id); err != nil {
+			return err
+		}
+	}
+	for i := range found.Deleted {
+		deletion := &found.Deleted[i].Deletion
+		err := left.SetDeleted(foundTopic(&found.Deleted[i].Topic), command.DeleteTopic{
+			Keep: deletion.Kept, DeletedAt: deletion.DeletedAt, MinWaitMs: deletion.WaitMs, MaxWaitMs: deletion.WaitMs,
+		}, deletion.Uploads, deletion.Groups)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepUndoable updates a deleted topic that the lost nodes had brought back under a name that is in use. It stays
+// deleted, with all that the bucket has of it.
+func keepUndoable(left *metastore.Recovery, found *plan.Topic) error {
+	deleted, known := left.Image().Deleted(found.ID)
+	if !known {
+		return nil
+	}
+	return left.SetDeleted(foundTopic(found), command.DeleteTopic{
+		Keep: deleted.Kept, DeletedAt: deleted.DeletedAt, MinWaitMs: deleted.MaxWaitMs, MaxWaitMs: deleted.MaxWaitMs,
+	}, nil, nil)
 }

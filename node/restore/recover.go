@@ -158,18 +158,12 @@ func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, ad
 	}
 	moved, err := left.Lose(lost)
 	for i := 0; i < len(added) && err == nil; i++ {
-		if _, taken := left.Image().Topic(added[i].Name); taken {
-			continue // it was deleted, and there was another of that name
-		}
-		topic := command.RestoredTopic{
-			ID: added[i].ID, Name: added[i].Name, Configs: added[i].Configs, Origins: added[i].Origins,
-			ReplicationFactor: wantedReplicas(&added[i]),
-		}
-		for j := range added[i].Partitions {
-			topic.Partitions = append(topic.Partitions, restoredHistory(&added[i].Partitions[j]))
+		if _, taken := left.Image().Topic(added[i].Name); taken { // it was deleted, and there was another of that name
+			err = keepUndoable(left, &added[i])
+			continue
 		}
 		var placed []metastore.MovedPartition
-		placed, err = left.AddTopic(topic)
+		placed, err = left.AddTopic(foundTopic(&added[i]))
 		moved = append(moved, placed...)
 	}
 	for _, partition := range moved {
@@ -258,10 +252,11 @@ func (r *RecoverReport) findHistory(
 	if err != nil {
 		return nil, err
 	}
-	topics, added, err := plan.Continue(ctx, bucket, left)
+	found, err := plan.Continue(ctx, bucket, left)
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}
+	topics := found.Known
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			if err := r.takeHistory(left, &topics[i], int32(j)); err != nil {
@@ -269,7 +264,7 @@ func (r *RecoverReport) findHistory(
 			}
 		}
 	}
-	return added, nil
+	return found.Added, recoverDeleted(left, found)
 }
 
 func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic, partition int32) error {
@@ -290,6 +285,17 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 	}
 	r.Found = append(r.Found, FoundHistory{Topic: topic.Name, Partition: partition, Before: before, End: found.End})
 	return left.SetHistory(tp, restoredHistory(found))
+}
+
+func foundTopic(found *plan.Topic) command.RestoredTopic {
+	topic := command.RestoredTopic{
+		ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
+		ReplicationFactor: wantedReplicas(found),
+	}
+	for i := range found.Partitions {
+		topic.Partitions = append(topic.Partitions, restoredHistory(&found.Partitions[i]))
+	}
+	return topic
 }
 
 func restoredHistory(found *plan.Partition) command.RestoredPartition {

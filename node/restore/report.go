@@ -33,6 +33,9 @@ type RestoreReport struct {
 	GroupsRewound bool           `json:"groups_rewound"`
 	RewoundTo     string         `json:"rewound_to"` // time of the checkpoint with the offsets; "": the log starts
 	Rewinds       []RestoreClamp `json:"rewinds"`
+
+	// DeletedTopics stay deleted, and can be brought back in the restored cluster.
+	DeletedTopics []RestoredTopic `json:"deleted_topics"`
 }
 
 // RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.
@@ -73,12 +76,16 @@ func newReport(from *plan.Plan) *RestoreReport {
 		Damaged:      from.Damaged, Topics: []RestoredTopic{}, Clamps: []RestoreClamp{}, NotCommitted: []string{},
 		Groups: len(from.Groups), NextProducerID: from.NextProducerID,
 		CompleteUntil: timeText(from.CompleteUntil), RewoundTo: timeText(from.RewoundAt), Rewinds: []RestoreClamp{},
+		DeletedTopics: []RestoredTopic{},
 	}
 	if report.Damaged == nil {
 		report.Damaged = []string{}
 	}
 	for i := range from.Topics {
 		report.Topics = append(report.Topics, restoredTopic(&from.Topics[i]))
+	}
+	for i := range from.Deleted {
+		report.DeletedTopics = append(report.DeletedTopics, restoredTopic(&from.Deleted[i].Topic))
 	}
 	for _, group := range from.Groups {
 		report.Offsets += len(group.Offsets)

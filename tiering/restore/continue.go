@@ -11,30 +11,52 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
+// Continued is what Continue has found.
+type Continued struct {
+	Known []Topic
+	Added []Topic // of which only the checkpoint knows, or which the metadata has as deleted
+	// Deleted are the deleted topics of which the checkpoint knows more than the metadata, and Dropped those that it no
+	// longer has.
+	Deleted []DeletedTopic
+	Dropped []kafka.TopicID
+}
+
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
-// is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts; added
-// are topics of which only the checkpoint knows. Topics without anything in the bucket are left out.
-func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Source) (known, added []Topic, err error) {
+// is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts.
+// Topics without anything in the bucket are left out.
+func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Source) (*Continued, error) {
 	img := left.Image()
 	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)
 	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
-		return nil, nil, err
+		return nil, err
 	}
 	var unknown []checkpoint.Topic
+	result := &Continued{}
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
+		for i := range read.Deleted {
+			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
+		}
 		for i := range read.Topics {
 			newer[read.Topics[i].ID] = &read.Topics[i]
 			if _, found := img.TopicByID(read.Topics[i].ID); !found && read.Topics[i].Tiered() {
 				unknown = append(unknown, read.Topics[i])
 			}
 		}
+		for deleted := range img.DeletedTopics() {
+			if newer[deleted.Topic.ID] == nil {
+				result.Dropped = append(result.Dropped, deleted.Topic.ID)
+			}
+		}
+		if result.Deleted, err = deletedSince(ctx, bucket, img, read); err != nil {
+			return nil, err
+		}
 	}
 	var listed []checkpoint.Topic
 	for topic := range img.Topics() {
 		described, err := describe(left, topic)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if since := newer[topic.ID]; since != nil {
 			for i := range min(len(since.Partitions), len(described.Partitions)) {
@@ -47,11 +69,11 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			listed = append(listed, described)
 		}
 	}
-	if known, err = continued(ctx, bucket, img.ClusterID, left, listed); err != nil || len(unknown) == 0 {
-		return known, nil, err
+	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err != nil || len(unknown) == 0 {
+		return result, err
 	}
-	added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
-	return known, added, err
+	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
+	return result, err
 }
 
 func continued(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, source manifest.Source,

@@ -127,7 +127,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	topics, err := selectTopics(read.Topics, options.Topics)
+	topics, err := selectTopics(read, options.Topics)
 	if err != nil {
 		return nil, err
 	}
@@ -198,13 +198,18 @@ func chooseCluster(ctx context.Context, bucket objectstore.Bucket) (kafka.UUID, 
 // ErrNoTopic says that a checkpoint does not have a topic.
 var ErrNoTopic = errors.New("it is not in the latest checkpoint; `firn restore --dry-run` lists the available topics")
 
-func selectTopics(all []checkpoint.Topic, names []string) ([]checkpoint.Topic, error) {
+func selectTopics(read *checkpoint.Checkpoint, names []string) ([]checkpoint.Topic, error) {
+	all := read.Topics
 	if len(names) == 0 {
 		return all, nil
 	}
 	var selected []checkpoint.Topic
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(topic checkpoint.Topic) bool { return topic.Name == name })
+		if i < 0 && slices.ContainsFunc(read.Deleted, func(d checkpoint.DeletedTopic) bool { return d.Topic.Name == name }) {
+			return nil, fmt.Errorf("topic %s is deleted, and `firn undo topic` brings it back in the running cluster or after "+
+				"a restore of all topics: %w", name, ErrNoTopic)
+		}
 		if i < 0 {
 			return nil, fmt.Errorf("topic %s: %w", name, ErrNoTopic)
 		}

@@ -27,6 +27,7 @@ VOTER  ADDRESS  STATE
 	const unknown = `
 Anything that the lost nodes did after 7:1042 is unknown: changes to topics, settings and ACLs, and
 records that they acknowledged without the surviving nodes, unless these are in the object store.
+After the start, check ` + "`firn undo list`" + ` and legal holds: an undo or a hold may have to be repeated.
 `
 	refused, executed, unsure := standing, standing, standing
 	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -115,6 +116,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	if err := cli.Table(w, header, r.partitionRows()); err != nil {
 		return err
 	}
+	r.writeDeleted(w)
 	r.writeDamage(w)
 	r.writeCompleteness(w)
 	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
@@ -163,8 +165,19 @@ func (r *restoreResult) partitionRows() [][]string {
 	return rows
 }
 
+func (r *restoreResult) writeDeleted(w io.Writer) {
+	for _, topic := range r.DeletedTopics {
+		bytes := int64(0)
+		for _, p := range topic.Partitions {
+			bytes += p.Bytes
+		}
+		fmt.Fprintf(w, "Topic %s with id %s (%s) stays deleted; `firn undo topic` brings it back.\n", topic.Name, topic.ID,
+			cli.ByteSize(bytes))
+	}
+}
+
 func (r *restoreResult) writeDamage(w io.Writer) {
-	for _, topic := range r.Topics {
+	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
 		for _, p := range topic.Partitions {
 			if len(p.Damaged) > 0 {
 				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, strings.Join(p.Damaged, "; "))

@@ -20,7 +20,8 @@ func TestARestoreIsReported(t *testing.T) {
 			}},
 			{Name: "local", Partitions: []firn.RestoredPartition{{}}},
 		},
-		Groups: 1, Offsets: 2, NotCommitted: []string{"g: has members"}, Seconds: 1.25,
+		DeletedTopics: []firn.RestoredTopic{{Name: "old", ID: "cc", Partitions: []firn.RestoredPartition{{Bytes: 3}, {Bytes: 4}}}},
+		Groups:        1, Offsets: 2, NotCommitted: []string{"g: has members"}, Seconds: 1.25,
 		Clamps: []firn.RestoreClamp{{Group: "g", Topic: "events", Committed: 60, Restored: 50}},
 	}
 	var out bytes.Buffer
@@ -34,6 +35,7 @@ TOPIC   PARTITION  OFFSETS            SEGMENTS  BYTES    NEWER THAN CHECKPOINT  
 events  0          10–50              3         2.0 KiB  2                      2026-01-02T03:00:00Z
 events  1          none, starts at 7  0         0 B      0                      -
 local   0          not in the bucket  0         0 B      0                      -
+Topic old with id cc (7 B) stays deleted; ` + "`firn undo topic`" + ` brings it back.
 events-0: y is damaged.
 
 There is no time up to which every partition is known to be complete: some have no records in the bucket.

@@ -1,0 +1,100 @@
+package metastore
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// SetDeleted adds a deleted topic that can be brought back, or replaces the one with its id. Its wait starts again, and
+// last uploads that are not done count as unsure. Its partitions need neither replicas nor directories.
+func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.DeleteTopic, uploads []image.LastUpload,
+	groups []command.SavedGroup,
+) error {
+	return r.change(func(t *transition) error {
+		topic := &image.Topic{
+			ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
+			ReplicationFactor: max(found.ReplicationFactor, 1),
+		}
+		if before, known := t.image.Deleted(found.ID); known {
+			topic.FirstEpoch, topic.FormerNames = before.NextEpoch(), formerNames(before, found.Name)
+			groups = append(t.savedGroups(found.ID), groups...)
+			t.purgeDeleted(before, 0)
+		}
+		for i := range found.Partitions {
+			p := &found.Partitions[i]
+			if err := checkRestored(p, max(1, len(topic.Origins))); err != nil {
+				return fmt.Errorf("partition %d of the deleted topic %q: %w", i, found.Name, err)
+			}
+			partition := &image.Partition{Leader: kafka.NoBroker, Epoch: max(p.LeaderEpoch, topic.FirstEpoch)}
+			partition.Tier = t.restoredTier(p)
+			topic.Partitions = append(topic.Partitions, partition)
+			t.setItems(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, nil, p.Items)
+		}
+		t.keepDeleted(topic, deletion, t.image.ElapsedMs)
+		t.changeDeleted(topic.ID, func(i int, _ *image.Partition, upload *image.LastUpload) {
+			if upload.Done, upload.Unsure = true, true; i < len(uploads) && uploads[i].Done {
+				*upload = uploads[i]
+			}
+		})
+		t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
+		return nil
+	})
+}
+
+// DropDeleted gives up a deleted topic that the lost nodes had dropped, and whose objects may be gone.
+func (r *Recovery) DropDeleted(id kafka.TopicID) error {
+	return r.change(func(t *transition) error {
+		return t.dropDeleted(command.DropDeleted{ID: id, ElapsedMs: t.image.ElapsedMs})
+	})
+}
+
+// restoreUndone restores a deleted topic that the lost nodes had brought back. As after an undo, its groups get their
+// saved offsets, and brokers discard the logs from before the deletion.
+func (t *transition) restoreUndone(found *command.RestoredTopic, deleted *image.DeletedTopic) error {
+	groups, firstEpoch := t.savedGroups(found.ID), deleted.NextEpoch()
+	for i := range found.Partitions {
+		found.Partitions[i].LeaderEpoch = max(found.Partitions[i].LeaderEpoch, firstEpoch)
+	}
+	if err := t.restoreTopic(found); err != nil {
+		return err
+	}
+	restored, _ := t.image.TopicByID(found.ID)
+	topic := *restored
+	topic.FirstEpoch, topic.FormerNames = firstEpoch, formerNames(deleted, topic.Name)
+	t.setTopic(&topic)
+	t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
+	t.clampOffsets(&topic)
+	return nil
+}
+
+// jumpDeletedEpochs is jumpEpochs for deleted topics: the lost nodes may have brought them back in the next epochs.
+func (t *transition) jumpDeletedEpochs() error {
+	for _, deleted := range slices.Collect(t.image.DeletedTopics()) {
+		t.changeDeleted(deleted.Topic.ID, func(_ int, p *image.Partition, _ *image.LastUpload) {
+			p.Epoch += epochJump
+			p.PartitionEpoch += epochJump
+		})
+	}
+	return nil
+}
+
+// changeDeleted changes each partition of a deleted topic.
+func (t *transition) changeDeleted(id kafka.TopicID, change func(int, *image.Partition, *image.LastUpload)) {
+	before, _ := t.image.Deleted(id)
+	deleted := *before
+	deleted.Uploads = slices.Clone(before.Uploads)
+	deleted.Topic = before.Topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
+		for i := range partitions {
+			p := *partitions[i]
+			change(i, &p, &deleted.Uploads[i])
+			partitions[i] = &p
+			t.storeDeletedPartition(kafka.TopicIDPartition{ID: id, Partition: int32(i)}, &p, deleted.Uploads[i])
+		}
+		return partitions
+	})
+	t.storeDeleted(&deleted, t.image.ElapsedMs)
+}
