@@ -2,14 +2,32 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// hiddenRecords checks that hidden records stay until they are due and no longer, and that a hold keeps the log start
-// offset where it is.
+const (
+	hiddenObjectsRead = "the objects of hidden records were read"
+	hiddenExpired     = "hidden records expired"
+	heldPastDue       = "a hold kept hidden records that were due"
+
+	longestWait = time.Minute // no topic of a run has a higher firn.undo.ms
+)
+
+// hiddenRecords checks that removed records are hidden for their wait, that their objects stay until they are due, and
+// that a hold keeps the log start offset where it is. At the end, everything that is due must leave the metadata and the
+// disks. noLeakedObjects follows the objects from there.
 func hiddenRecords(a *actor) {
+	var wait settings.Undo // of topics without a limit of their own
+	a.on(preparing, func(a *actor) {
+		config, err := a.nodes()[0].config()
+		a.must("load the configuration", err)
+		wait = settings.Undo{MinMs: min(config.Tier.Grace, a.undoLimit).Milliseconds(), MaxMs: a.undoLimit.Milliseconds()}
+	})
 	last := remember[change](a)
 	a.eachChange(func(a *actor, c change) {
 		before := last.of(c.placed)
@@ -17,60 +35,101 @@ func hiddenRecords(a *actor) {
 			return
 		}
 		if before.Partition != nil && before.Tier != nil && c.Tier != nil && c.Tier.Version == before.Tier.Version+1 {
-			judgeHiddenStep(a, before.Tier, c)
+			judgeRemoval(a, before.Tier, c, wait)
+			judgeDueTimes(a, before.Tier, c, wait)
 		}
 		*before = c
 	})
-	a.every(4*a.session, func(a *actor) {
-		if a.anyHidden() {
-			a.takeBackup() // it fails if an object is missing from the log start offset on, hidden ones included
-			a.reach("the objects of hidden records were read", 1)
-		}
-	})
+	a.every(3*a.session, readHiddenObjects)
 	a.on(probing, func(a *actor) {
-		for _, p := range placedIn(a.sample().image) {
-			if p.Tier != nil && p.Tier.Undo.Hides() {
-				expectExpiry(a, p)
-			}
-		}
+		img := a.sample().image
+		a.within(longestWait+time.Minute, "hidden records and deleted topics are removed", func() error {
+			time.Sleep(time.Second)
+			return a.findKeptSince(img)
+		})
+		a.within(2*time.Minute, "the logs of deleted topics have left all disks", func() error {
+			return a.findLogs(func(name string) bool { return strings.Contains(name, "-parked") })
+		})
 	})
 }
 
-func (a *actor) anyHidden() bool {
-	for _, p := range a.placements() {
-		if p.Tier != nil && p.Tier.Undo.Hides() && p.Tier.Segments > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// judgeHiddenStep judges one command. The elapsed time is that after it.
-func judgeHiddenStep(a *actor, before *image.TierState, c change) {
+// judgeRemoval judges how one command has moved the start. The elapsed time is that after the command.
+func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Undo) {
 	removed, hidden := c.Tier.Start > before.Start, c.Tier.ShownStart() > before.ShownStart()
-	if c.held && before.Segments > 0 && (removed || hidden) {
+	switch {
+	case c.held && before.Segments > 0 && (removed || hidden):
 		a.failf("%v is under a hold, and its start has moved from %+v to %+v", c.placed, before, c.Tier)
-	}
-	if removed && before.Undo.Hides() {
+	case !removed:
+	case before.Undo.Hides():
 		if c.Tier.Start > before.Undo.DueEnd(c.elapsedMs) {
 			a.failf("%v has removed hidden records at %d ms, before they were due: %v", c.placed, c.elapsedMs,
 				before.Undo.Ranges())
 		}
-		a.reach("hidden records expired", 1)
+		a.reach(hiddenExpired, 1)
+	case c.alwaysHides && wait.On() && before.Segments > 0:
+		a.failf("%v has removed the records from offset %d on without hiding them first", c.placed, before.Start)
 	}
 }
 
-// expectExpiry waits for the end of the hidden ranges of a partition. noLeakedObjects follows their objects from there.
-func expectExpiry(a *actor, p placed) {
-	ranges := p.Tier.Undo.Ranges()
-	left := time.Duration(ranges[len(ranges)-1].DueMs-a.sample().image.ElapsedMs) * time.Millisecond
-	a.within(max(left, 0)+time.Minute, "the hidden records are removed", func() error {
-		img := a.sample().image
+// judgeDueTimes checks the wait of newly hidden records, and that only a drop makes others due earlier.
+func judgeDueTimes(a *actor, before *image.TierState, c change, wait settings.Undo) {
+	for _, now := range c.Tier.Undo.Ranges() {
+		leftMs := now.DueMs - c.elapsedMs
+		if added := now.End > before.ShownStart(); leftMs > longestWait.Milliseconds() ||
+			c.alwaysHides && (leftMs > wait.MaxMs || added && leftMs < wait.MinMs) {
+			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
+		}
+		if dropped := now.DueMs == 0 && a.has("undo-records"); dropped {
+			continue
+		}
+		earlier := before.Undo.Ranges()
+		at := slices.IndexFunc(earlier, func(r image.HiddenRange) bool { return r.End >= min(now.End, before.ShownStart()) })
+		if at >= 0 && now.DueMs < earlier[at].DueMs {
+			a.failf("%v hid %v, and now %v", c.placed, earlier, c.Tier.Undo.Ranges())
+		}
+	}
+}
+
+// readHiddenObjects verifies the objects of each partition that hides uploaded records.
+func readHiddenObjects(a *actor) {
+	sleepAlone(time.Millisecond)
+	s := a.sample()
+	if s == nil {
+		return
+	}
+	for _, p := range s.partitions {
+		at := slices.IndexFunc(p.replicas, func(r seenReplica) bool {
+			return p.Tier != nil && p.Tier.Undo.Hides() && p.Tier.Segments > 0 && !r.on.frozen() &&
+				r.on.serving() == r.process && a.seesBucket(r.process, p.id)
+		})
+		if at < 0 {
+			continue
+		}
+		_, err := a.readRemote(p.replicas[at].process, p.id, 0)
+		a.must(fmt.Sprintf("read the objects of %v, which hides %v", p.placed, p.Tier.Undo.Ranges()), err)
+		a.reach(hiddenObjectsRead, 1)
+		if topic, _ := s.image.HeadingByID(p.id.ID); settings.IsHeld(topic.Configs) && p.Tier.Undo.DueEnd(s.image.ElapsedMs) > 0 {
+			a.reach(heldPastDue, 1)
+		}
+	}
+}
+
+// findKeptSince returns an error if the metadata still has a deleted topic or hidden records of an earlier image, unless
+// a hold keeps them.
+func (s *simulation) findKeptSince(earlier *image.Image) error {
+	img := s.sample().image
+	for deleted := range earlier.DeletedTopics() {
+		if now, found := img.Deleted(deleted.Topic.ID); found {
+			return fmt.Errorf("%s is due at %d ms, and is still kept at %d ms", now.Topic.Name, now.DueMs(), img.ElapsedMs)
+		}
+	}
+	for _, p := range placedIn(earlier) {
 		now, found := img.PartitionByID(p.id)
 		topic, _ := img.HeadingByID(p.id.ID)
-		if found && now.Tier.Start < p.Tier.ShownStart() && topic.Configs["firn.hold"] != "true" {
-			return fmt.Errorf("%v still has %v", p, now.Tier.Undo.Ranges())
+		if found && p.Tier != nil && now.Tier.Start < p.Tier.ShownStart() && now.Tier.Undo.Hides() &&
+			!settings.IsHeld(topic.Configs) {
+			return fmt.Errorf("%v still hides %v at %d ms", p, now.Tier.Undo.Ranges(), img.ElapsedMs)
 		}
-		return nil
-	})
+	}
+	return nil
 }

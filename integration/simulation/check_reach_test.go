@@ -19,8 +19,6 @@ type rarePath struct {
 	logs string
 	// changes recognizes it in a change of a partition. With neither, a part counts it with reach.
 	changes func(from, to placed) bool
-	// level3 marks a path that only the seeds with the part level-3 have to reach.
-	level3 bool
 }
 
 func rarePaths() []rarePath {
@@ -46,6 +44,9 @@ func rarePaths() []rarePath {
 		{name: "a merge failed", logs: "failed to merge small remote segments"},
 		{name: "a compaction was overtaken", logs: "abandoned compaction because the log changed"},
 		{name: "a deleted topic left the bucket", logs: "deleted all objects of a deleted topic"},
+		{name: "the rest of a deleted topic was uploaded", logs: "uploaded segment of a deleted topic"},
+		{name: "a last upload failed", logs: "failed to upload the last records of a deleted topic"},
+		{name: "a deleted topic became due", logs: "deleted topic can no longer be brought back"},
 		{name: "a transaction timed out", logs: "aborting timed-out transaction"},
 		{name: "a leader ended an orphaned transaction", logs: "partition leader is completing a hanging transaction"},
 		{name: "a coordinator rebuilt its view", logs: "rebuilding coordinator state from the log"},
@@ -66,6 +67,13 @@ func rarePaths() []rarePath {
 		{name: "remote segments were deleted", changes: func(from, to placed) bool {
 			return from.Tier != nil && to.Tier.Start > from.Tier.Start && to.Tier.Segments < from.Tier.Segments
 		}},
+		{name: "the leader changed while hidden records were not uploaded", changes: func(from, to placed) bool {
+			return from.Leader != to.Leader && to.Tier != nil && to.Tier.Undo.Hides() && to.Tier.ShownStart() > to.Tier.End
+		}},
+		{name: "two hidden ranges were joined", changes: func(from, to placed) bool {
+			return from.Tier != nil && len(from.Tier.Undo.Ranges()) == image.MaxHiddenRanges &&
+				to.Tier.ShownStart() > from.Tier.ShownStart()
+		}},
 
 		{name: snapshotInstalled},
 		{name: deadReplacedInTime},
@@ -79,13 +87,19 @@ func rarePaths() []rarePath {
 		{name: leaksSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
-		{name: "hidden records were read after an undo", level3: true},
-		{name: "an undo was rejected because of retention", level3: true},
-		{name: "the objects of hidden records were read", level3: true},
-		{name: "hidden records expired", level3: true},
-		{name: "a held partition was read twice", level3: true},
-		{name: packedByOperator, level3: true},
-		{name: packedByChecker, level3: true},
+		{name: recordsUndone},
+		{name: undoUnderRetention},
+		{name: recordsDropped},
+		{name: hiddenObjectsRead},
+		{name: hiddenExpired},
+		{name: heldPastDue},
+		{name: heldReadTwice},
+		{name: topicUndone},
+		{name: undoneWithoutLeader},
+		{name: undoneIncomplete},
+		{name: undoneWithAborted},
+		{name: packedByOperator},
+		{name: packedByChecker},
 		{name: "a permitted loss was observed"},
 		{name: "a pinned topic was read from the bucket"},
 		{name: "a broker joined"},
@@ -116,13 +130,7 @@ const (
 
 // countRarePaths puts the count of each rare path into the result of the run.
 func countRarePaths(a *actor) {
-	paths := slices.DeleteFunc(rarePaths(), func(path rarePath) bool {
-		absent := path.level3 && !a.has("level-3")
-		if absent {
-			delete(a.reached, path.name)
-		}
-		return absent
-	})
+	paths := rarePaths()
 	a.onLog = append(a.onLog, func(_ *node, record slog.Record) {
 		for _, path := range paths {
 			if path.logs != "" && strings.HasPrefix(record.Message, path.logs) {

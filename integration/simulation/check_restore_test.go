@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
 	product "github.com/firnlog/firn/node"
@@ -171,7 +170,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	a.network.Delay("restored", clientHost, lan)
 	dependencies := firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(restoredLog{a.trace}, nil)), FS: disks.Files, PebbleFS: disks.Metadata(),
-		Bucket: b.bucket, Network: a.network.Host("restored"), Features: registration.FeaturesUpTo(a.newestLevel()),
+		Bucket: b.bucket, Network: a.network.Host("restored"),
 	}
 	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind}
 	report, err := firn.Restore(a.ended, config, dependencies, options)
@@ -218,9 +217,9 @@ func (l restoredLog) Write(line []byte) (int, error) {
 // expectRestoredLog reads a partition from the restored node. It may have more than the manifest had, since the log
 // start offset and compaction are as of the checkpoint, and an upload may not have been committed yet.
 func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition) {
-	highest := log.Tier.Start
-	if a.has("level-3") { // the checkpoint may hide what an undo has brought back since
-		highest = max(log.Tier.ShownStart(), a.removableOf(log.id))
+	highest := log.Tier.ShownStart()
+	if a.has("undo-records") { // the checkpoint may hide what an undo has brought back since
+		highest = max(highest, a.removableOf(log.id))
 	}
 	if restored.Start > highest || restored.End < log.Tier.End || len(restored.Damaged) > 0 {
 		a.failf("%v comes back as %+v", log.placed, restored)

@@ -18,6 +18,7 @@ func alarms() []alarm {
 	return []alarm{
 		{"committed records are lost", lossAllowed},
 		{"discarding local log that lacks the newest records in tiered storage", lossAllowed},
+		{"hidden records are lost", lossAllowed},
 		{"request handler panicked", nil},
 		{"log rejects appends because it ends before the remote end offset", diskHarmed},
 		{"partition rejects appends", diskHarmed},
@@ -68,6 +69,9 @@ func attribute(record slog.Record, key string) string {
 
 func lossAllowed(a *actor, _ *node, record slog.Record) bool {
 	name := attribute(record, "partition")
+	if topic := attribute(record, "topic"); topic != "" {
+		name = topic + "-" + name
+	}
 	dash := strings.LastIndex(name, "-")
 	number, err := strconv.ParseInt(name[dash+1:], 10, 32)
 	a.must("find the partition of a log line", err)

@@ -22,7 +22,7 @@ func checkers() []part {
 		{name: "bucket-in-order", chance: 1, begin: bucketInOrder},
 		{name: "truthful-health", chance: 1, needs: observer, begin: truthfulHealth},
 
-		{name: "hidden-records", chance: 1, needs: []string{"observer", "level-3"}, begin: hiddenRecords},
+		{name: "hidden-records", chance: 1, needs: []string{"observer", "tiered-storage"}, begin: hiddenRecords},
 		{name: "every-replica-leads", chance: 0.5, needs: observer, begin: everyReplicaLeads},
 		{name: "no-leaked-objects", chance: 0.4, needs: []string{"tiered-storage"}, begin: noLeakedObjects},
 		{name: "packed-objects", chance: 0.7, needs: []string{"observer", "packing"}, begin: packedObjects},

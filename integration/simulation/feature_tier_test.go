@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/thresholds"
@@ -20,6 +21,8 @@ func tieredStorage(a *actor) {
 		setting("firn.tier.scrub.interval.ms", oneOf(a.random, 0, 0, 30_000)),
 		setting("firn.tier.cache.bytes", oneOf(a.random, 0, 16<<20)),
 	)
+	a.undoLimit = oneOf(a.random, 0, 3*time.Second, 20*time.Second, 20*time.Second, 20*time.Second, longestWait)
+	a.set(setting("firn.tier.undo.ms", a.undoLimit.Milliseconds()))
 	a.vary(func(random *rand.Rand) []string {
 		// The local limits are below all limits of shortRetention. −2 follows those.
 		local := oneOf(random, [2]int{-2, -2}, [2]int{-2, -2}, [2]int{1, -2}, [2]int{2000, -2}, [2]int{-2, 3000})

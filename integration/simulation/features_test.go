@@ -27,8 +27,8 @@ func features() []part {
 		{name: "rebalance", chance: 0.2, begin: automaticRebalance},
 		{name: "files-disagree", chance: 0.2, begin: filesDisagree},
 		{name: "two-directories", chance: 0.4, begin: twoDirectories},
-		{name: "old-level", chance: 0.12, begin: oldLevel},
-		{name: "level-3", chance: onRequest, begin: level3},
-		{name: "packing", chance: 0.7, needs: []string{"level-3", "tiered-storage"}, begin: packing},
+		{name: "old-level", chance: 0.2, begin: oldLevel},
+		{name: "level-2", chance: 0.5, needs: []string{"old-level"}, begin: func(*actor) {}}, // see levelOfOldRelease
+		{name: "packing", chance: 0.6, needs: []string{"tiered-storage"}, begin: packing},
 	}
 }

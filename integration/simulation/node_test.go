@@ -30,7 +30,7 @@ type node struct {
 	ahead      atomic.Int64 // how far its wall clock is ahead, in nanoseconds
 	syncTime   atomic.Int64 // of its log disk, in nanoseconds
 	impairment atomic.Pointer[impairment]
-	oldRelease atomic.Bool // its next start is of a release that knows only feature level 1
+	oldRelease atomic.Bool // its next start is of a release that does not know the newest feature level
 
 	mu      sync.Mutex // guards the fields below
 	disks   *machine.Disks

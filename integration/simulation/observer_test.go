@@ -9,6 +9,8 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 )
@@ -29,6 +31,8 @@ type observer struct {
 	queue     []change
 	resets    int
 	compacted map[kafka.TopicID]bool // topics that have been compacted at some time
+	// unusual are the topics that have at some time been without undo, or had a limit of their own for it.
+	unusual map[kafka.TopicID]bool
 }
 
 // change is the state of a partition after one node has applied a command, or loaded an image.
@@ -38,8 +42,9 @@ type change struct {
 	index uint64
 	at    time.Time
 	// The fields below are those of the same image.
-	elapsedMs int64
-	held      bool
+	elapsedMs   int64
+	held        bool
+	alwaysHides bool // the topic has always been tiered at feature level 3, with the default limit for undo
 }
 
 // placed is a partition as an image describes it.
@@ -114,7 +119,7 @@ func (p sampled) leader() (seenReplica, bool) {
 // observe is the part that the checkers of invariants need.
 func observe(a *actor) {
 	o := &a.observer
-	o.wake, o.compacted = make(chan struct{}, 1), map[kafka.TopicID]bool{}
+	o.wake, o.compacted, o.unusual = make(chan struct{}, 1), map[kafka.TopicID]bool{}, map[kafka.TopicID]bool{}
 	a.onStart = append(a.onStart, func(n *node, started *firn.Node) {
 		_, p := n.current()
 		product.Inspect(started).Watch(func(img *image.Image, delta image.Delta) {
@@ -134,6 +139,10 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 			if topic.Internal || strings.Contains(topic.Configs["cleanup.policy"], "compact") {
 				o.compacted[topic.ID] = true
 			}
+			if _, own := topic.Configs[settings.UndoMs]; own || !settings.IsTiered(topic.Configs) ||
+				img.FeatureLevel(command.Feature) < command.Level3 {
+				o.unusual[topic.ID] = true
+			}
 		}
 	}
 	var changed []placed
@@ -148,7 +157,9 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	}
 	for _, p := range changed {
 		topic, _ := img.HeadingByID(p.id.ID)
-		o.queue = append(o.queue, change{p, n, img.Index, time.Now(), img.ElapsedMs, topic.Configs["firn.hold"] == "true"})
+		o.queue = append(o.queue, change{
+			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), !o.unusual[topic.ID],
+		})
 	}
 	if len(delta.PartitionsChanged) > 0 {
 		select {

@@ -17,13 +17,21 @@ import (
 
 // reassigner is an operator who reassigns partitions, cancels reassignments and drains brokers.
 type reassigner struct {
-	targets map[kafka.TopicIDPartition][]kafka.BrokerID // of the last accepted request
+	targets map[incarnation][]kafka.BrokerID // of the last accepted request
 	// unsure has the partitions of requests without a response. Those may take effect at any later time.
 	unsure map[kafka.TopicIDPartition]bool
 }
 
+// incarnation is a partition until its topic is deleted. An undo assigns new replicas.
+type incarnation struct {
+	kafka.TopicIDPartition
+	firstEpoch kafka.LeaderEpoch
+}
+
+func (p placement) incarnation() incarnation { return incarnation{p.id(), p.topic.FirstEpoch} }
+
 func reassignments(a *actor) {
-	r := &reassigner{map[kafka.TopicIDPartition][]kafka.BrokerID{}, map[kafka.TopicIDPartition]bool{}}
+	r := &reassigner{map[incarnation][]kafka.BrokerID{}, map[kafka.TopicIDPartition]bool{}}
 	interval := oneOf(a.random, time.Second, 3*time.Second, 10*time.Second)
 	a.work(func(a *actor) {
 		for time.Sleep(upTo(a.random, interval)); a.operating(); time.Sleep(upTo(a.random, interval)) {
@@ -99,9 +107,9 @@ func (r *reassigner) reassign(a *actor, p placement, target []kafka.BrokerID) bo
 	switch {
 	case err == nil && target == nil:
 		a.reach("a reassignment was cancelled", 1)
-		delete(r.targets, p.id())
+		delete(r.targets, p.incarnation())
 	case err == nil:
-		r.targets[p.id()] = target
+		r.targets[p.incarnation()] = target
 	case !errors.Is(err, kerr.NoReassignmentInProgress) && !errors.Is(err, kerr.InvalidReplicaAssignment):
 		r.unsure[p.id()] = true
 	}
@@ -122,7 +130,7 @@ func (r *reassigner) check(a *actor) {
 		slices.ContainsFunc(a.settings, func(setting string) bool { return strings.HasPrefix(setting, "firn.rebalance") })
 	for _, p := range a.placements() {
 		// The controller adds replicas to an internal topic that was created while a broker was away.
-		target, moved := r.targets[p.id()]
+		target, moved := r.targets[p.incarnation()]
 		reached := slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target)
 		if moved && !reached && !othersMove && !r.unsure[p.id()] {
 			a.failf("%v was reassigned to %v, and is on %v", p.name, target, p.Replicas)
@@ -163,7 +171,8 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 				continue
 			}
 			// The topic may have been deleted while the broker was away, or a power loss has interrupted its creation.
-			excused := strings.HasSuffix(name, "-stray") && (strings.HasPrefix(name, temporaryPrefix) ||
+			deleted := strings.HasPrefix(name, temporaryPrefix) || strings.HasPrefix(name, undonePrefix)
+			excused := strings.HasSuffix(name, "-stray") && (deleted ||
 				a.faults.replicasMoved.Load() || !hasRecords(files, path.Join(directory, name)))
 			if !excused {
 				names = append(names, name)

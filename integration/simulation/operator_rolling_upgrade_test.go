@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -54,7 +55,7 @@ func raiseLevel(a *actor) error {
 	request := kmsg.NewPtrUpdateFeaturesRequest()
 	request.TimeoutMillis = a.operatorTimeoutMs()
 	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: command.Feature, MaxVersionLevel: a.newestLevel(), UpgradeType: 1},
+		{Feature: command.Feature, MaxVersionLevel: registration.NewestLevel, UpgradeType: 1},
 	}
 	response, err := operate[*kmsg.UpdateFeaturesResponse](a, request)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -81,7 +81,7 @@ func (p *process) dependencies(equipment []func(*node, *firn.Dependencies)) firn
 		},
 	}
 	if n.oldRelease.Load() {
-		dependencies.Features = []command.FeatureRange{{Name: command.Feature, Max: command.Level1}}
+		dependencies.Features = registration.FeaturesUpTo(n.s.levelOfOldRelease())
 	}
 	for _, equip := range equipment {
 		equip(n, &dependencies)

@@ -14,12 +14,15 @@ func deleteRecords(a *actor) {
 		all := a.sharedPartitions()
 		victims := []*partition{oneOf(a.random, all...), oneOf(a.random, all...)}
 		for ; !a.over(); time.Sleep(upTo(a.random, 5*a.session)) {
-			p := oneOf(a.random, victims...)
-			if end, _, err := client.listOffset(p, latestOffset); err == nil && end > 0 {
-				client.deleteBelow(a, p, max(0, end-a.random.Int64N(oneOf[int64](a.random, 1, 20, 100))))
-			}
+			client.deleteSome(a, oneOf(a.random, victims...))
 		}
 	})
+}
+
+func (c *rawClient) deleteSome(a *actor, p *partition) {
+	if end, _, err := c.listOffset(p, latestOffset); err == nil && end > 0 {
+		c.deleteBelow(a, p, max(0, end-a.random.Int64N(oneOf[int64](a.random, 1, 20, 100))))
+	}
 }
 
 func (c *rawClient) deleteBelow(a *actor, p *partition, offset int64) {

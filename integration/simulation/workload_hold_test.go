@@ -9,6 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
+const heldReadTwice = "a held partition was read twice"
+
 // legalHold puts topics under a hold for a while. A leader that knows of it must keep every record that it has.
 // hiddenRecords checks the log start offset in the metadata.
 func legalHold(a *actor) {
@@ -45,7 +47,7 @@ func expectNothingRemoved(a *actor, client *rawClient, p *partition) {
 			a.failf("%v has lost offset %d under a hold: it has [%d, %d)", p, record.Offset, after.start, after.end)
 		}
 	}
-	a.reach("a held partition was read twice", 1)
+	a.reach(heldReadTwice, 1)
 }
 
 // heldLeader returns the leader epoch of a partition whose replicas all know that it is under a hold. Compacted tiered

@@ -4,65 +4,105 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/firnlog/firn/admin/hidden"
+	"github.com/firnlog/firn/internal/settings"
 	product "github.com/firnlog/firn/node"
 )
 
-// undoRecords brings hidden records back, and sometimes drops them. What has come back must be there without a gap.
+const (
+	recordsUndone      = "hidden records were read after an undo"
+	undoUnderRetention = "an undo was rejected because of retention"
+	recordsDropped     = "hidden records were dropped"
+)
+
+// undoRecords removes records by mistake and brings them back, or drops them. What has come back must be there without
+// a gap.
 func undoRecords(a *actor) {
-	a.set(setting("firn.tier.undo.ms", oneOf(a.random, 3000, 20_000, 20_000)))
 	// The grace period is the shortest wait, and the records of a run are too young for a longer one.
 	a.set(setting("firn.tier.gc.grace.ms", oneOf(a.random, 2000, 10_000, 10_000)))
 	a.work(func(a *actor) {
-		client := a.rawClient()
+		admin, client := a.admin(kgo.RequestRetries(0)), a.rawClient()
+		defer admin.Close()
 		defer client.Close()
 		for ; !a.over(); time.Sleep(upTo(a.random, 2*time.Second)) {
-			if process := oneOf(a.random, a.brokers()...).serving(); process != nil {
-				undoOrDrop(a, client, product.Inspect(process), oneOf(a.random, a.sharedTopics()...))
+			t := oneOf(a.random, a.sharedTopics()...)
+			if a.random.IntN(4) == 0 {
+				makeMistake(a, admin, client, t)
+				time.Sleep(upTo(a.random, oneOf(a.random, 10*time.Millisecond, 3*time.Second)))
+			}
+			process := oneOf(a.random, a.brokers()...).serving()
+			if process != nil && errors.Is(undoOrDrop(a, client, product.Inspect(process), t), hidden.ErrRetention) {
+				a.reach(undoUnderRetention, 1)
+				alterRetention(a, admin, t, -1)
+				_ = undoOrDrop(a, client, product.Inspect(process), t) // it is traced
 			}
 		}
 	})
 }
 
-func undoOrDrop(a *actor, client *rawClient, node product.Inspector, t *topic) {
+// makeMistake deletes records, shortens the retention, or changes the limit of the wait.
+func makeMistake(a *actor, admin *kadm.Client, client *rawClient, t *topic) {
+	switch a.random.IntN(8) {
+	case 0:
+		limit := setting(settings.UndoMs, oneOf(a.random, 0, 1000, longestWait.Milliseconds()))
+		_, err := alterTopic(admin, t.name, []string{limit})
+		a.tracef("altered %s to %s: %v", t.name, limit, err)
+	case 1, 2:
+		alterRetention(a, admin, t, 4000)
+	default:
+		client.deleteSome(a, oneOf(a.random, t.partitions...))
+	}
+}
+
+func alterRetention(a *actor, admin *kadm.Client, t *topic, ms int) {
+	if a.has("alter-topics") && a.has("retention") { // that workload expects its own values
+		return
+	}
+	_, err := alterTopic(admin, t.name, []string{setting("retention.ms", ms), "retention.bytes=-1"})
+	a.tracef("altered %s to a retention of %d ms: %v", t.name, ms, err)
+}
+
+func undoOrDrop(a *actor, client *rawClient, node product.Inspector, t *topic) error {
 	spec, found := node.Image().Topic(t.name)
 	if !found || len(hidden.Of(spec, node.Image().ElapsedMs)) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := request()
 	defer cancel()
 	if a.random.IntN(6) == 0 {
 		dropped, err := node.Hidden().Drop(ctx, spec)
 		a.tracef("dropped %v: %v", dropped, err)
-		return
+		a.reach(recordsDropped, len(dropped))
+		return err
 	}
-	allowUndo(a, t, time.Now().Add(time.Minute)) // a request without a response may take effect later
+	allowUndo(t, time.Now().Add(time.Minute)) // a request without a response may take effect later
 	shown, err := node.Hidden().Show(ctx, spec)
 	a.tracef("brought back %v: %v", shown.Ranges, err)
-	if errors.Is(err, hidden.ErrRetention) {
-		a.reach("an undo was rejected because of retention", 1)
-	}
 	for _, back := range shown.Ranges {
-		for _, p := range a.sharedPartitions() {
-			if p.topic != t || p.number != back.Partition {
-				continue
-			}
-			if all, err := client.scan(a, p, false); err == nil && all.start < back.To {
-				all.undone = true
-				p.judge(a, all)
-				a.reach("hidden records were read after an undo", 1)
-			}
+		if int(back.Partition) >= len(t.partitions) {
+			continue // it was added meanwhile
+		}
+		p := t.partitions[back.Partition]
+		if all, err := client.scan(a, p, false); err == nil && all.start < back.To {
+			all.undone = true
+			p.judge(a, all)
+			a.reach(recordsUndone, 1)
 		}
 	}
+	return err
 }
 
 // allowUndo tells the model that the DeleteRecords requests of a topic may be undone until a time.
-func allowUndo(a *actor, t *topic, until time.Time) {
-	for _, p := range a.sharedPartitions() {
-		p.model.mu.Lock()
-		if p.topic == t && until.After(p.undeletedUntil) {
-			p.undeletedUntil = until
+func allowUndo(t *topic, until time.Time) {
+	m := t.partitions[0].model
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range m.historiesOf(t.name) {
+		if until.After(h.undeletedUntil) {
+			h.undeletedUntil = until
 		}
-		p.model.mu.Unlock()
 	}
 }

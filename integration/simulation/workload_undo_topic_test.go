@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -22,38 +23,60 @@ import (
 const (
 	undonePrefix = "undone-"
 	undoneGroup  = "undone"
-	undoneWait   = 90 * time.Second // firn.undo.ms
+
+	topicUndone         = "a deleted topic was read after an undo"
+	undoneWithoutLeader = "a deleted topic was complete although its last leader was down"
+	undoneIncomplete    = "an undo named records that may be missing"
+	undoneWithAborted   = "a deletion aborted an open transaction"
 )
 
 // undoTopics deletes topics while it writes to them, and brings them back. They must have every acknowledged record and
 // the committed offset, except what undo names as missing. After the due time, nothing of them may be left.
 func undoTopics(a *actor) {
-	var created []*topic
+	if a.has("access-rules") {
+		a.tracef("no undo of topics: with an authorizer the HTTP API needs a login")
+		return
+	}
+	var all []*undoer
 	a.work(func(a *actor) {
 		admin, client := a.admin(), a.rawClient(kgo.DisableIdempotentWrite())
 		defer admin.Close()
 		defer client.Close()
 		for number := 0; !a.over(); number++ {
 			t, err := a.tryCreateTopic(admin, fmt.Sprint(undonePrefix, number), 1, oneOf[int16](a.random, 1, 2, 3, 3), []string{
-				"retention.ms=-1", "remote.storage.enable=true", setting("firn.undo.ms", undoneWait.Milliseconds()),
+				"retention.ms=-1", "remote.storage.enable=true", setting(settings.UndoMs, longestWait.Milliseconds()),
 				setting("internal.segment.bytes", oneOf(a.random, 1000, 100_000)),
 			})
 			if err != nil {
 				time.Sleep(time.Second)
 				continue
 			}
-			created = append(created, t)
 			u := &undoer{actor: a, admin: admin, client: client, partition: t.partitions[0], acknowledged: -1}
+			all = append(all, u)
 			for u.writeOld() == nil && !a.over() && u.deleteAndUndo() == nil && a.random.IntN(4) > 0 {
 			}
+		}
+	})
+	a.on(checking, func(a *actor) {
+		admin, client := a.admin(), a.rawClient()
+		defer admin.Close()
+		defer client.Close()
+		for _, u := range all {
+			u.actor, u.admin, u.client = a, admin, client
+			u.checkIfPresent()
 		}
 	})
 	a.on(probing, func(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
-		a.within(undoneWait+2*retryTimeout, "the deleted topics have left disks and bucket", func() error {
+		drops := a.random.IntN(3) > 0
+		a.within(longestWait+2*retryTimeout, "the deleted topics have left disks and bucket", func() error {
 			time.Sleep(time.Second)
-			return errors.Join(deleteUndone(admin), a.findUndone(created))
+			err := deleteUndone(admin)
+			if drops {
+				a.dropUndone()
+			}
+			return errors.Join(err, a.findUndone(all))
 		})
 	})
 }
@@ -66,6 +89,7 @@ type undoer struct {
 	partition    *partition
 	acknowledged int64     // the committed offset
 	asked        time.Time // for that commit
+	undone       int64     // DeletedAt of the last deletion that was undone
 }
 
 // writeOld writes a record that is old enough for the longest wait.
@@ -75,15 +99,19 @@ func (u *undoer) writeOld() error {
 	ctx, cancel := request()
 	defer cancel()
 	return client.ProduceSync(ctx, &kgo.Record{
-		Topic: u.partition.topic.name, Value: fmt.Append(nil, time.Now()), Timestamp: time.Now().Add(-20 * undoneWait),
+		Topic: u.partition.topic.name, Value: fmt.Append(nil, time.Now()), Timestamp: time.Now().Add(-100 * longestWait),
 	}).FirstErr()
 }
 
 // deleteAndUndo returns an error if the state of the topic is not known any more.
 func (u *undoer) deleteAndUndo() error {
 	p, name := u.partition, u.partition.topic.name
+	if u.has("transactions") && u.random.IntN(2) == 0 {
+		u.leaveTransactionOpen()
+	}
 	useBriefly(u.actor, u.client, p)
 	u.commit()
+	begun := time.Now()
 	deleted, pause := make(chan error, 1), upTo(u.random, 50*time.Millisecond)
 	go func() {
 		time.Sleep(pause)
@@ -100,10 +128,49 @@ func (u *undoer) deleteAndUndo() error {
 	time.Sleep(upTo(u.random, oneOf(u.random, 10*time.Millisecond, 5*time.Second)))
 	if err := u.undo(); err != nil {
 		u.tracef("%s stays deleted: %v", name, err)
+		u.expectKept(begun)
 		return err
 	}
 	u.tracef("%s is back", name)
 	return holdsWithin(30*time.Second, u.check)
+}
+
+// leaveTransactionOpen writes a record that no read_committed consumer may ever see.
+func (u *undoer) leaveTransactionOpen() {
+	p := u.partition
+	client := u.producer(kgo.TransactionalID(undoneGroup), kgo.TransactionTimeout(8*u.session))
+	defer client.Close()
+	ctx, cancel := request()
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // the client waits without limit for a record that it has sent
+	if _, _, err := client.ProducerID(ctx); err != nil || client.BeginTransaction() != nil {
+		return
+	}
+	open := &transaction{model: &u.model, name: fmt.Sprint("of ", p), begun: time.Now(), partitions: []*partition{p}}
+	record, _ := p.newRecord(u.actor, origin{transaction: open})
+	u.tracef("left a transaction open in %v: %v", p, client.ProduceSync(ctx, record).FirstErr())
+}
+
+// expectKept fails the run if the topic is gone for good before its wait is over. Its oldest record decides the wait.
+func (u *undoer) expectKept(deleted time.Time) {
+	p := u.partition
+	lost := u.mayHaveLost(p.topic.name, 0)
+	u.model.mu.Lock()
+	defer u.model.mu.Unlock()
+	_, exists := u.model.newest.HeadingByID(p.id.ID)
+	_, kept := u.model.newest.Deleted(p.id.ID)
+	uploaded := p.spec.Tier != nil && p.spec.Tier.Segments > 0
+	if !exists && !kept && uploaded && !lost && time.Since(deleted) < longestWait {
+		u.failf("%s cannot be brought back %v after its deletion", p.topic.name, time.Since(deleted))
+	}
+}
+
+// checkIfPresent is for the quiet cluster, in which a topic that has come back must be readable.
+func (u *undoer) checkIfPresent() {
+	if _, exists := u.sample().image.HeadingByID(u.partition.id.ID); exists {
+		u.audit(u.partition)
+		u.within(time.Minute, u.partition.topic.name+" has its committed offset", u.check)
+	}
 }
 
 // commit commits the offset after the last record that is known.
@@ -124,16 +191,20 @@ func (u *undoer) commit() {
 func (u *undoer) undo() error {
 	name := u.partition.topic.name
 	var listed *view.DeletedPartition
+	var deletedAt int64
 	err := holdsWithin(oneOf(u.random, time.Second, 30*time.Second, 30*time.Second), func() error {
 		var list view.Undo
 		if err := u.call(oneOf(u.random, u.brokers()...), http.MethodGet, view.PathUndo, "", &list); err != nil {
 			return err
 		}
-		at := slices.IndexFunc(list.Topics, func(t view.DeletedTopic) bool { return t.Topic == name })
+		at := slices.IndexFunc(list.Topics, func(t view.DeletedTopic) bool {
+			return t.Topic == name && t.DeletedAt != u.undone // a broker may not know of the last undo yet
+		})
 		if at < 0 {
 			return errors.New("it is not listed")
 		}
-		if listed = &list.Topics[at].Partitions[0]; listed.State == view.UndoUploading {
+		listed, deletedAt = &list.Topics[at].Partitions[0], list.Topics[at].DeletedAt
+		if listed.State == view.UndoUploading {
 			return errors.New("it is uploading")
 		}
 		return nil
@@ -141,14 +212,28 @@ func (u *undoer) undo() error {
 	if listed == nil {
 		return err
 	}
-	if u.tracef("%s is listed as %+v", name, *listed); listed.State != view.UndoComplete {
-		u.model.mu.Lock()
-		u.partition.excuses = append(u.partition.excuses, &excuse{from: listed.End, epoch: u.partition.spec.Epoch})
-		u.model.mu.Unlock()
-		u.acknowledged = min(u.acknowledged, listed.End)
-	}
+	u.tracef("%s is listed as %+v", name, *listed)
+	u.noteListing(listed)
+	u.undone = deletedAt
 	body := fmt.Sprintf(`{"accept_loss":%t}`, listed.State == view.UndoUploading)
 	return u.call(oneOf(u.random, u.brokers()...), http.MethodPost, view.PathUndoTopic+"/"+name, body, nil)
+}
+
+func (u *undoer) noteListing(listed *view.DeletedPartition) {
+	p := u.partition
+	u.model.mu.Lock()
+	leader := p.spec.Leader
+	if listed.State != view.UndoComplete {
+		p.excuses = append(p.excuses, &excuse{from: listed.End, epoch: p.spec.Epoch})
+		u.acknowledged = min(u.acknowledged, listed.End)
+	}
+	u.model.mu.Unlock()
+	u.reach(undoneWithAborted, int(listed.Aborted))
+	if listed.State != view.UndoComplete {
+		u.reach(undoneIncomplete, 1)
+	} else if leader == kafka.NoBroker || u.nodeOf(leader).serving() == nil {
+		u.reach(undoneWithoutLeader, 1)
+	}
 }
 
 func (u *undoer) check() error {
@@ -157,8 +242,14 @@ func (u *undoer) check() error {
 	if err != nil {
 		return err
 	}
+	p.judgeLogStart(u.actor, all.start, "after an undo")
 	p.judge(u.actor, all)
 	p.judgeEnd(u.actor, all.end, all.asked)
+	if all, err = u.client.scan(u.actor, p, true); err != nil {
+		return err
+	}
+	p.judge(u.actor, all)
+	u.reach(topicUndone, 1)
 	ctx, cancel := request()
 	defer cancel()
 	asked := time.Now()
@@ -187,8 +278,18 @@ func deleteUndone(admin *kadm.Client) error {
 	return err
 }
 
+// dropUndone ends the wait of those topics that are deleted.
+func (a *actor) dropUndone() {
+	for deleted := range a.sample().image.DeletedTopics() {
+		if name := deleted.Topic.Name; strings.HasPrefix(name, undonePrefix) {
+			err := a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathUndoDrop+"/"+name, "", nil)
+			a.tracef("dropped %s: %v", name, err)
+		}
+	}
+}
+
 // findUndone returns an error if the metadata, a log directory or the bucket has anything of such topics.
-func (s *simulation) findUndone(topics []*topic) error {
+func (s *simulation) findUndone(topics []*undoer) error {
 	for _, n := range s.brokers() {
 		if running := n.serving(); running != nil {
 			for deleted := range product.Inspect(running).Image().DeletedTopics() {
@@ -205,7 +306,7 @@ func (s *simulation) findUndone(topics []*topic) error {
 		return nil
 	}
 	return s.bucket.List(context.Background(), "", "", func(object objectstore.ObjectInfo) error {
-		if slices.ContainsFunc(topics, func(t *topic) bool { return strings.Contains(object.Key, kafka.UUID(t.id).Hex()) }) {
+		if slices.ContainsFunc(topics, func(u *undoer) bool { return strings.Contains(object.Key, u.partition.id.ID.Hex()) }) {
 			return errors.New("the bucket has " + object.Key)
 		}
 		return nil

@@ -19,13 +19,13 @@ func workloads() []part {
 		{name: "consumer-group", chance: 0.25, begin: consumerGroup},
 		{name: "alter-topics", chance: 0.6, begin: alterTopics},
 		{name: "delete-records", chance: 0.25, begin: deleteRecords},
-		{name: "undo-records", chance: 0.7, needs: []string{"level-3", "tiered-storage"}, begin: undoRecords},
-		{name: "legal-hold", chance: 0.3, needs: []string{"level-3"}, begin: legalHold},
+		{name: "undo-records", chance: 0.5, needs: []string{"tiered-storage"}, begin: undoRecords},
+		{name: "legal-hold", chance: 0.25, begin: legalHold},
 		{name: "add-partitions", chance: 0.2, begin: addPartitions},
 		{name: "idle-partitions", chance: 0.4, begin: idlePartitions},
 		{name: "temporary-topics", chance: 0.2, begin: temporaryTopics},
 		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
-		{name: "undo-topics", chance: onRequest, needs: []string{"tiered-storage", "level-3"}, begin: undoTopics},
+		{name: "undo-topics", chance: 0.35, needs: []string{"tiered-storage"}, begin: undoTopics},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
 	}
 }
