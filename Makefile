@@ -229,7 +229,7 @@ simulate: ## simulate a cluster under random faults (SEEDS=count or FOR=5m, FIRS
 
 .PHONY: breakages
 breakages: FOR ?= 5m
-breakages: ## break each replication rule in turn, and check that the simulation detects it
+breakages: ## break each rule of internal/breakage in turn, and check that the simulation detects it
 	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))'
 
 .PHONY: invariants

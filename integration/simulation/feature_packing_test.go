@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/settings"
@@ -34,23 +36,32 @@ func packObjects(a *actor) {
 		return
 	}
 	a.work(func(a *actor) {
-		for ; a.operating(); time.Sleep(upTo(a.random, 6*time.Second)) {
-			tiered := slices.DeleteFunc(a.placements(), func(p placement) bool { return p.Tier == nil })
+		admin := a.admin(kgo.RequestRetries(0))
+		defer admin.Close()
+		for ; a.operating(); time.Sleep(upTo(a.random, 3*time.Second)) {
+			tiered := slices.DeleteFunc(a.placements(), func(p placement) bool { return p.Tier == nil || p.Tier.Segments == 0 })
 			if len(tiered) == 0 {
 				continue
 			}
-			path, through := view.PathPack+"/"+oneOf(a.random, tiered...).name.Topic, oneOf(a.random, a.brokers()...)
-			var run view.Packing
-			err := a.call(through, http.MethodPost, fmt.Sprint(path, "?rate=", oneOf(a.random, 0, 0, 5000)), "", &run)
-			if a.tracef("POST %s: %v", path, err); err != nil {
-				continue
-			}
-			time.Sleep(upTo(a.random, 6*time.Second))
-			if a.call(through, oneOf(a.random, http.MethodGet, http.MethodDelete), path, "", &run) == nil && run.Packed > 0 {
-				a.reach(packedByOperator, 1)
-			}
+			topic := oneOf(a.random, tiered...).name.Topic
+			_, _ = alterTopic(admin, topic, []string{setting(settings.RemotePack, true)}) // else the next request fails
+			packBriefly(a, topic)
+			_, _ = alterTopic(admin, topic, []string{setting(settings.RemotePack, a.random.IntN(4) == 0)}) // either will do
 		}
 	})
+}
+
+func packBriefly(a *actor, topic string) {
+	path, through := view.PathPack+"/"+topic, oneOf(a.random, a.brokers()...)
+	var run view.Packing
+	err := a.call(through, http.MethodPost, fmt.Sprint(path, "?rate=", oneOf(a.random, 0, 0, 5000)), "", &run)
+	if a.tracef("POST %s: %v", path, err); err != nil {
+		return
+	}
+	time.Sleep(upTo(a.random, 3*time.Second))
+	if a.call(through, oneOf(a.random, http.MethodGet, http.MethodDelete), path, "", &run) == nil && run.Packed > 0 {
+		a.reach(packedByOperator, 1)
+	}
 }
 
 // packedObjects packs each tiered topic at the end. That must leave no object that compresses well, and must change

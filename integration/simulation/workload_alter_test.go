@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // alterTopics draws the settings of one feature anew, again and again: tiered storage, retention, cleanup policy,
@@ -33,6 +35,7 @@ func alterTopics(a *actor) {
 			if unsure[name] = unsure[name] || err != nil; expected[name] == nil {
 				expected[name] = map[string]string{}
 			}
+			maps.DeleteFunc(values, func(key, _ string) bool { return a.othersAlter(key) })
 			maps.Copy(expected[name], values)
 		}
 	})
@@ -45,6 +48,12 @@ func alterTopics(a *actor) {
 			}
 		}
 	})
+}
+
+// othersAlter reports whether another workload changes a setting too, so that its last value is not known.
+func (s *simulation) othersAlter(key string) bool {
+	return s.has("undo-records") && strings.HasPrefix(key, "retention.") ||
+		s.has("pack-objects") && key == settings.RemotePack
 }
 
 func alterTopic(admin *kadm.Client, name string, settings []string) (map[string]string, error) {

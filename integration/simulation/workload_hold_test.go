@@ -19,7 +19,7 @@ func legalHold(a *actor) {
 		defer admin.Close()
 		defer client.Close()
 		for ; !a.over(); time.Sleep(upTo(a.random, 8*a.session)) {
-			p := oneOf(a.random, a.sharedPartitions()...)
+			p := oneOf(a.random, a.worthHolding()...)
 			_, err := alterTopic(admin, p.topic.name, []string{"firn.hold=true"})
 			if a.tracef("put %s under a hold: %v", p.topic.name, err); err == nil {
 				time.Sleep(lingering)
@@ -29,6 +29,20 @@ func legalHold(a *actor) {
 			a.tracef("ended the hold of %s: %v", p.topic.name, err)
 		}
 	})
+}
+
+// worthHolding returns the shared partitions that hide records, or all of them if none does.
+func (s *simulation) worthHolding() []*partition {
+	all := s.sharedPartitions()
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	hiding := slices.DeleteFunc(slices.Clone(all), func(p *partition) bool {
+		return p.spec.Tier == nil || !p.spec.Tier.Undo.Hides()
+	})
+	if len(hiding) == 0 {
+		return all
+	}
+	return hiding
 }
 
 func expectNothingRemoved(a *actor, client *rawClient, p *partition) {

@@ -58,9 +58,6 @@ func makeMistake(a *actor, admin *kadm.Client, client *rawClient, t *topic) {
 }
 
 func alterRetention(a *actor, admin *kadm.Client, t *topic, ms int) {
-	if a.has("alter-topics") && a.has("retention") { // that workload expects its own values
-		return
-	}
 	_, err := alterTopic(admin, t.name, []string{setting("retention.ms", ms), "retention.bytes=-1"})
 	a.tracef("altered %s to a retention of %d ms: %v", t.name, ms, err)
 }
