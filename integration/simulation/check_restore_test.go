@@ -190,7 +190,9 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	img := product.Inspect(restored).Image()
 	for _, log := range b.logs {
 		// Settings are as of the checkpoint. If tiered storage was still disabled then, the remote segments are deleted.
-		if topic, _ := img.Heading(log.topic); topic.Configs["remote.storage.enable"] != "false" {
+		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.
+		_, deleted := img.Deleted(log.id.ID)
+		if topic, _ := img.Heading(log.topic); !deleted && topic.Configs["remote.storage.enable"] != "false" {
 			a.expectRestoredLog(log, ends[log.name()])
 		}
 	}

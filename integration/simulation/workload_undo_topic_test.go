@@ -244,11 +244,13 @@ func (u *undoer) check() error {
 	}
 	p.judgeLogStart(u.actor, all.start, "after an undo")
 	p.judge(u.actor, all)
-	p.judgeEnd(u.actor, all.end, all.asked)
 	if all, err = u.client.scan(u.actor, p, true); err != nil {
 		return err
 	}
 	p.judge(u.actor, all)
+	if err := u.checkEnd(); err != nil {
+		return err
+	}
 	u.reach(topicUndone, 1)
 	ctx, cancel := request()
 	defer cancel()
@@ -262,6 +264,23 @@ func (u *undoer) check() error {
 		u.suspectUnlessLost(u.asked, []string{offsetsTopic, p.topic.name}, "offset %d of %v was committed before its "+
 			"deletion, and %d is fetched", u.acknowledged, p, found.At)
 	}
+	return nil
+}
+
+// checkEnd lists the latest offset, since the high watermark in a fetch response of a new leader may be outdated.
+func (u *undoer) checkEnd() error {
+	p, asked := u.partition, time.Now()
+	end, epoch, err := u.client.listOffset(p, latestOffset)
+	if err != nil {
+		return err
+	}
+	u.model.mu.Lock()
+	current := epoch >= int32(p.spec.Epoch)
+	u.model.mu.Unlock()
+	if !current {
+		return errors.New("a replaced leader has responded")
+	}
+	p.judgeEnd(u.actor, end, asked)
 	return nil
 }
 
