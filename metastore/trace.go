@@ -16,6 +16,8 @@ const LevelApplied = slog.LevelDebug - 4
 // AppliedCommand is the only attribute of a line at LevelApplied.
 type AppliedCommand struct {
 	Index   uint64
+	Term    uint64
+	Data    []byte // the command as the log has it
 	Command command.Command
 	Err     error // why the state machine has rejected it
 }
@@ -31,7 +33,7 @@ func (m *machine) logApplied(entry *raft.Log, rejection error) {
 		return
 	}
 	if cmd, err := command.Decode(entry.Data); err == nil {
-		m.logger.LogAttrs(ctx, LevelApplied, "metadata command applied",
-			slog.Any("command", AppliedCommand{Index: entry.Index, Command: cmd, Err: rejection}))
+		applied := AppliedCommand{Index: entry.Index, Term: entry.Term, Data: entry.Data, Command: cmd, Err: rejection}
+		m.logger.LogAttrs(ctx, LevelApplied, "metadata command applied", slog.Any("command", applied))
 	}
 }

@@ -11,6 +11,7 @@ func checkers() []part {
 		{name: "committed-everywhere", chance: 1, needs: observer, begin: committedEverywhere},
 		{name: "offsets-in-order", chance: 1, needs: observer, begin: offsetsInOrder},
 		{name: "joins-by-fetching", chance: 1, needs: observer, begin: joinsByFetching},
+		{name: "same-commands", chance: 1, begin: sameCommands},
 		{name: "same-lineage", chance: 1, begin: sameLineage},
 		{name: "own-words", chance: 1, begin: ownWords},
 		{name: "bounded-retries", chance: 1, begin: boundedRetries},

@@ -19,6 +19,8 @@ import (
 type trace struct {
 	begun     time.Time
 	file, log *os.File // may be nil; the log has the trace together with the logs of nodes and clients
+	// onApplied is called with mu held for each command that a node applies. Checkers add to it while configuring.
+	onApplied []func(*node, metastore.AppliedCommand)
 
 	mu       sync.Mutex // guards the fields below
 	hash     uint32
@@ -55,6 +57,9 @@ func (t *trace) applied(n *node, applied metastore.AppliedCommand) {
 	last := &t.commands[applied.Index%uint64(len(t.commands))]
 	known := *last == text
 	*last = text
+	for _, watch := range t.onApplied {
+		watch(n, applied)
+	}
 	t.mu.Unlock()
 	if !known {
 		content, _ := json.Marshal(applied.Command) // fmt would print the addresses of pointers
