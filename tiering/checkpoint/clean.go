@@ -25,6 +25,8 @@ func (w *Writer) load(ctx context.Context) error {
 		root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, object)
 		var corrupt *CorruptError
 		switch {
+		case errors.Is(err, errRemoved): // by the previous controller
+			continue
 		case errors.As(err, &corrupt):
 			w.options.Logger.Error("failed to read a checkpoint in the bucket; using other checkpoints", "err", err)
 			w.orphans = append(w.orphans, object.Key)

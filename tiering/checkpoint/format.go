@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"hash/fnv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -155,7 +157,12 @@ type CorruptError struct {
 }
 
 // Error prints place and reason.
-func (e *CorruptError) Error() string { return fmt.Sprintf("%s is corrupt: %s", e.Key, e.Err.Error()) }
+func (e *CorruptError) Error() string {
+	if errors.Is(e.Err, objectstore.ErrNotFound) {
+		return e.Key + " is missing"
+	}
+	return fmt.Sprintf("%s is corrupt: %s", e.Key, e.Err.Error())
+}
 
 // Unwrap gives the reason.
 func (e *CorruptError) Unwrap() error { return e.Err }

@@ -178,12 +178,15 @@ func (w *Writer) writeJournals(ctx context.Context) ([]report, error) {
 	})
 }
 
-// listed is what the newest checkpoint consists of. Of one that is damaged nothing is known.
+// listed is what the newest checkpoint consists of. Of one that is damaged or deleted nothing is known.
 func (w *Writer) listed(ctx context.Context) (map[shardID]shardRef, error) {
 	if w.followed == (command.CheckpointID{}) {
 		return nil, nil
 	}
 	root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, w.followedObject)
+	if errors.Is(err, errRemoved) { // this broker's metadata is behind
+		return nil, nil
+	}
 	var corrupt *CorruptError
 	if errors.As(err, &corrupt) {
 		w.options.Logger.Error("failed to read the latest checkpoint in the bucket", "err", err)

@@ -28,10 +28,9 @@ func List(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (a
 		switch read, err := readAt(ctx, bucket, cluster, object); {
 		case err == nil:
 			all = append(all, Listed{Key: object.Key, WrittenAt: read.Root.WrittenAt, Topics: len(read.Topics)})
+		case errors.Is(err, errRemoved):
 		case errors.As(err, new(*CorruptError)):
-			if _, gone := bucket.Stat(ctx, object.Key); !errors.Is(gone, objectstore.ErrNotFound) { // else it has made room
-				all = append(all, Listed{Key: object.Key, WrittenAt: -1, Damage: err.Error()})
-			}
+			all = append(all, Listed{Key: object.Key, WrittenAt: -1, Damage: err.Error()})
 		default:
 			return nil, fmt.Errorf("read the checkpoints of cluster %s: %w", cluster.Hex(), err)
 		}

@@ -20,6 +20,12 @@ import (
 // ErrNone says that a cluster has no checkpoint that can be read.
 var ErrNone = errors.New("no readable checkpoint")
 
+// errRemoved says that a checkpoint was deleted after it was listed. The controller does that as it writes new ones.
+var errRemoved = errors.New("the checkpoint was deleted meanwhile")
+
+// maxListings bounds how often Read starts again because the controller replaces checkpoints faster than it reads them.
+const maxListings = 5
+
 // maxRootBytes bounds what a key may make a reader allocate: a root names a hundred shards.
 const maxRootBytes = 16 << 20
 
@@ -50,11 +56,26 @@ func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, err
 
 // Read reads the newest checkpoint of a cluster that is whole. One that is damaged is passed over for the one before
 // it, and said so in the result; ErrNone if none is left.
-func Read(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
-	keys, err := listRoots(ctx, bucket, cluster)
-	if err != nil {
-		return nil, err
+func Read(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (read *Checkpoint, err error) {
+	var keys []objectstore.ObjectInfo
+	for range maxListings {
+		before := keys
+		if keys, err = listRoots(ctx, bucket, cluster); err != nil {
+			return nil, err
+		}
+		unchanged := slices.EqualFunc(keys, before, func(a, b objectstore.ObjectInfo) bool { return a.Key == b.Key })
+		if read, err = readNewest(ctx, bucket, cluster, keys, unchanged); !errors.Is(err, errRemoved) {
+			break
+		}
 	}
+	return read, err
+}
+
+// readNewest stops at a checkpoint that was deleted: it has successors, and the older ones may be hours behind. One
+// that is listed again although it cannot be found is damaged.
+func readNewest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, keys []objectstore.ObjectInfo,
+	listedAgain bool,
+) (*Checkpoint, error) {
 	var damaged []string
 	for _, object := range slices.Backward(keys) {
 		read, err := readAt(ctx, bucket, cluster, object)
@@ -65,6 +86,8 @@ func Read(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*
 			return read, nil
 		case errors.As(err, &corrupt):
 			damaged = append(damaged, err.Error())
+		case listedAgain && errors.Is(err, errRemoved):
+			damaged = append(damaged, object.Key+" is listed but missing")
 		default:
 			return nil, fmt.Errorf("read the checkpoint of cluster %s: %w", cluster.Hex(), err)
 		}
@@ -108,16 +131,19 @@ func readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, 
 		return nil, err
 	}
 	shards := make([]*shard, len(root.shards))
-	group, ctx := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(readWorkers)
 	for i := range root.shards {
 		group.Go(func() error {
 			var err error
-			shards[i], err = readShard(ctx, bucket, cluster, &root.shards[i])
+			shards[i], err = readShard(groupCtx, bucket, cluster, &root.shards[i])
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
+		if errors.Is(err, objectstore.ErrNotFound) {
+			return nil, missingShard(ctx, bucket, object.Key, err)
+		}
 		return nil, err
 	}
 	checkpoint := &Checkpoint{Root: *root}
@@ -127,6 +153,17 @@ func readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, 
 	return checkpoint, nil
 }
 
+// missingShard explains a shard that was not found. A root is deleted before its shards.
+func missingShard(ctx context.Context, bucket objectstore.Bucket, rootKey string, damage error) error {
+	switch _, err := bucket.Stat(ctx, rootKey); {
+	case errors.Is(err, objectstore.ErrNotFound):
+		return fmt.Errorf("%s: %w", rootKey, errRemoved)
+	case err != nil:
+		return err
+	}
+	return damage
+}
+
 func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, object objectstore.ObjectInfo) (
 	*Root, error,
 ) {
@@ -134,6 +171,9 @@ func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID
 		return nil, &CorruptError{Key: object.Key, Err: fmt.Errorf("the object is too large: %d bytes", object.Size)}
 	}
 	data, err := get(ctx, bucket, object.Key, object.Size)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil, fmt.Errorf("%s: %w", object.Key, errRemoved)
+	}
 	if err != nil {
 		return nil, err
 	}
