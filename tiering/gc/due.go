@@ -122,7 +122,7 @@ func isLapsed(piece command.Garbage) bool {
 func rangeOf(piece command.Garbage) (from, to int64) {
 	switch {
 	case piece.Kind == command.ExpiredTree && !piece.Whole:
-		return piece.From, piece.To
+		return piece.Tree.BaseOffset, piece.To // a segment that an earlier log start offset cut begins below From
 	case piece.Kind == command.ExpiredTree, piece.Kind == command.ReplacedManifest:
 		return piece.Tree.BaseOffset, piece.Tree.EndOffset
 	}

@@ -124,8 +124,7 @@ func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) er
 	return c.propose(ctx, command.Collected{Objects: []command.CollectedObject{piece.Object()}})
 }
 
-// deleteRange deletes the objects of a folder whose ranges lie wholly in that of an expired piece. One that the log
-// start once cut begins below the range of its piece: it goes with the whole part.
+// deleteRange deletes the objects of a folder whose ranges lie wholly in that of an expired piece.
 func (c *Collector) deleteRange(ctx context.Context, folder string, piece command.Garbage) error {
 	from, to := rangeOf(piece)
 	start := c.logStart(piece.Partition)

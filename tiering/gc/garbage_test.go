@@ -3,6 +3,7 @@ package gc
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -96,6 +99,33 @@ func TestWhatTimeAloneDoesNotLetGo(t *testing.T) {
 				t.Errorf("%s with %+v: %+v", name, test, work.waits)
 			}
 		}
+	}
+}
+
+// The log start offset has moved to 115 and then to 135, both within a sealed part of the manifest.
+func TestASegmentThatTheLogStartCutIsDeletedWhenTheStartPassesIt(t *testing.T) {
+	node, bucket := knows(1), objectstore.NewMemory()
+	node.term.Store(1)
+	node.image = node.image.WithTier(first, &image.TierState{Start: 135, End: 200})
+	piece := &node.garbage[0]
+	piece.Whole, piece.From, piece.To, piece.ElapsedMs = false, 115, 135, 0
+
+	pins := []command.Pin{{TopicID: first.ID, Ranges: []command.PartitionRange{{From: 110, To: 115}}}}
+	if work := sortOut(node.garbage, rule{pins: pins}); work.waits != (Waits{Pins: 1}) {
+		t.Errorf("while the beginning of the segment is pinned: %+v", work.waits)
+	}
+
+	keys := []string{keyAt(110, 1), keyAt(120, 2), keyAt(130, 3), keyAt(140, 4)}
+	for _, key := range keys {
+		if err := bucket.Put(t.Context(), key, strings.NewReader("x"), 1, objectstore.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := node.collector(1, bucket).round(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(keys[2:], stored(t, bucket)); diff != "" {
+		t.Errorf("objects (-want +got):\n%s", diff)
 	}
 }
 
