@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -173,6 +174,7 @@ type contents struct {
 	committedOnly bool            // read with read_committed
 	undone        bool            // read after an undo, so records that were allowed to go must be there
 	asked         time.Time       // before the leader was asked
+	highWatermark int64           // in the last fetch response
 	bytes         map[int64]int64 // by offset: the record's share of its batch
 }
 
@@ -286,7 +288,7 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 		deleted := f.tombstone || slices.ContainsFunc(p.byKey[key], func(w *write) bool {
 			return w.tombstone && p.mayFollow(w, offset)
 		})
-		if present && at >= offset || !present && deleted {
+		if present && at >= offset || !present && (deleted || p.replacedAbove(c, key)) {
 			continue
 		}
 		p.model.suspect(a, func() bool {
@@ -294,6 +296,18 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 		}, "the latest record of a key of %v was %s at offset %d as %v. [%d, %d) has the key: %t, at offset %d", p, f.how,
 			offset, f.write, c.start, c.end, present, at)
 	}
+}
+
+// replacedAbove reports whether a read has stopped at an outdated high watermark, above which a key may have a newer
+// record. As in Kafka, a new or restarted leader responds to fetches before its high watermark has caught up, and
+// compaction may have run further than that. Only ListOffsets must not go back then, which judgeEnd checks.
+func (h *history) replacedAbove(c contents, key string) bool {
+	outdated := false
+	for offset := max(c.end, c.highWatermark); offset < int64(len(h.facts)) && !outdated; offset++ {
+		f := h.facts[offset]
+		outdated = f != nil && f.noted.Before(c.asked) && !h.lost(offset, f.at)
+	}
+	return outdated && slices.ContainsFunc(h.byKey[key], func(w *write) bool { return h.mayFollow(w, c.end-1) })
 }
 
 // transaction is visible as a whole or not at all.
@@ -337,5 +351,29 @@ func (t *transaction) decide(a *actor, committed bool, evidence string) {
 		t.model.suspect(a, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
 	} else if t.committed != "" && t.aborted != "" {
 		t.model.suspect(a, t.excused, "transaction %s is partial: %s, but %s", t.name, t.committed, t.aborted)
+	}
+}
+
+func TestOnlyAnOutdatedHighWatermarkExplainsAMissingKey(t *testing.T) {
+	noted := time.Unix(100, 0)
+	h := &history{ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}}}
+	for offset, key := range []string{"replaced", "single", "replaced"} {
+		w := h.add(content{key: key, timestamp: int64(offset)}, origin{})
+		w.highest, h.facts = int64(offset), append(h.facts, &fact{write: w, noted: noted})
+	}
+	before, after := noted.Add(-time.Second), noted.Add(time.Second)
+	for _, c := range []struct {
+		name, key string
+		read      contents
+		explained bool
+	}{
+		{"the high watermark went back", "replaced", contents{end: 2, highWatermark: 2, asked: after}, true},
+		{"the key has no newer record", "single", contents{end: 2, highWatermark: 2, asked: after}, false},
+		{"the newer record was committed later", "replaced", contents{end: 2, highWatermark: 2, asked: before}, false},
+		{"an open transaction ended the read", "replaced", contents{end: 2, highWatermark: 3, asked: after}, false},
+	} {
+		if got := h.replacedAbove(c.read, c.key); got != c.explained {
+			t.Errorf("%s: got %t", c.name, got)
+		}
 	}
 }

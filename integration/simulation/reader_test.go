@@ -128,6 +128,7 @@ func (c *rawClient) fetch(a *actor, p *partition, from int64, committedOnly, any
 	decoded, next := kgo.ProcessFetchPartition(options, raw, machine.Decompressor(), nil)
 	a.must(fmt.Sprintf("decode %v from offset %d on broker %d", p, from, source), decoded.Err)
 	got.records, got.end, got.bytes = decoded.Records, next, sharesOf(raw.RecordBatches)
+	got.highWatermark = raw.HighWatermark
 	if got.logStart, got.limit = raw.LogStartOffset, raw.HighWatermark; committedOnly {
 		got.limit = raw.LastStableOffset
 	}
@@ -161,7 +162,7 @@ func (c *rawClient) scan(a *actor, p *partition, committedOnly bool) (all conten
 		if got.end > all.end {
 			progress = time.Now()
 		}
-		all.end, all.records = got.end, slices.Concat(all.records, got.records)
+		all.end, all.highWatermark, all.records = got.end, got.highWatermark, slices.Concat(all.records, got.records)
 		for _, r := range got.records {
 			all.bytes[r.Offset] = got.bytes[r.Offset]
 		}
