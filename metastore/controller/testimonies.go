@@ -98,15 +98,26 @@ func enough(p *image.Partition, heard []kafka.BrokerID) bool {
 		slices.ContainsFunc(except(heard, p.Restarted), p.CountsOn)
 }
 
-// electLongest elects the witness with the highest leader epoch and then the longest log. Killed replicas with the same
-// log are in sync with it.
-func electLongest(
-	tp kafka.TopicIDPartition, p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerID]testimony,
-) command.PartitionChange {
+// longest returns the witness with the highest leader epoch and then the longest log. A log that retention has emptied
+// has no epoch, but all offsets below its end were committed, so it wins over a log that ends earlier.
+func longest(p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerID]testimony) kafka.BrokerID {
 	best := slices.MaxFunc(heard, func(a, b kafka.BrokerID) int {
 		return cmp.Or(cmp.Compare(given[a].Epoch, given[b].Epoch), cmp.Compare(given[a].Offset, given[b].Offset),
 			cmp.Compare(slices.Index(p.Replicas, b), slices.Index(p.Replicas, a)))
 	})
+	for _, id := range common(p.Replicas, heard) {
+		if given[id].Epoch == kafka.NoLeaderEpoch && given[id].Offset > given[best].Offset {
+			best = id
+		}
+	}
+	return best
+}
+
+// electLongest elects the witness with the longest log. Killed replicas with the same log are in sync with it.
+func electLongest(
+	tp kafka.TopicIDPartition, p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerID]testimony,
+) command.PartitionChange {
+	best := longest(p, heard, given)
 	isr := slices.DeleteFunc(common(p.Replicas, heard), func(id kafka.BrokerID) bool {
 		killed := p.CountsOn(id) || slices.Contains(p.Restarted, id)
 		return id != best && (!killed || given[id].LogEnd != given[best].LogEnd)
