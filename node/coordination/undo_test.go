@@ -1,19 +1,22 @@
 package coordination
 
 import (
+	"context"
 	"errors"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // flakyStore has one saved offset, which it reads unless err is set.
-type flakyStore struct {
-	*metastore.Store
-	err error
+type flakyStore struct{ err error }
+
+func (*flakyStore) Image() *image.Image { return image.Empty() }
+
+func (*flakyStore) Propose(context.Context, command.Command) (any, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (s *flakyStore) SavedOffsets(kafka.TopicID) ([]command.SavedGroup, error) {
