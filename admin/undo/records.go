@@ -40,7 +40,11 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 	if err != nil {
 		return undone, err
 	}
-	topic, err := call.FindTopic(img, r.PathValue("topic"))
+	name := r.PathValue("topic")
+	topic, err := call.FindTopic(img, name)
+	if err != nil && len(deletedNamed(img, name)) > 0 {
+		err = call.Refuse(http.StatusNotFound, "topic %q is deleted: `firn undo topic %s` brings it back", name, name)
+	}
 	if err != nil {
 		return undone, err
 	}

@@ -73,7 +73,12 @@ func (a *API) undoTopic(r *http.Request, c *call.Caller) (undone view.UndoneTopi
 	if err != nil {
 		return undone, err
 	}
-	topic, err := choose(name, asked.TopicID, deletedNamed(img, name))
+	named := deletedNamed(img, name)
+	if _, exists := img.Topic(name); exists && len(named) == 0 {
+		return undone, call.Refuse(http.StatusNotFound, "topic %q exists, and no deleted topic of that name is kept: "+
+			"`firn undo records` brings back removed records; see `firn undo list`", name)
+	}
+	topic, err := choose(name, asked.TopicID, named)
 	if err != nil {
 		return undone, err
 	}

@@ -53,14 +53,17 @@ func (a *API) Routes() []call.Route {
 }
 
 func checkLevel(img *image.Image) error {
-	return command.NeedLevel("undo", command.Level3, img.FeatureLevel(command.Feature))
+	if err := command.NeedLevel("undo", command.Level3, img.FeatureLevel(command.Feature)); err != nil {
+		return call.Refuse(http.StatusConflict, "%s", strings.TrimSuffix(err.Error(), ": "+kafka.UnsupportedVersion.Error()))
+	}
+	return nil
 }
 
 func (a *API) list(r *http.Request, c *call.Caller) (view.Undo, error) {
 	img, elapsedMs := a.Metadata.Image(), a.Metadata.ElapsedMs()
 	list := view.Undo{Topics: []view.DeletedTopic{}, Change: c.Change(access.Alter, acl.Cluster())}
 	if err := checkLevel(img); err != nil {
-		list.Off = strings.TrimSuffix(err.Error(), ": "+kafka.UnsupportedVersion.Error())
+		list.Off = err.Error()
 	}
 	for _, deleted := range deletedTopics(img, c.SeesTopic) {
 		if deleted.DueMs() <= elapsedMs {
@@ -114,7 +117,8 @@ func choose(name, id string, topics []*image.Topic) (*image.Topic, error) {
 	}
 	switch {
 	case len(topics) == 0:
-		return nil, call.Refuse(http.StatusNotFound, "nothing of topic %q is kept for undo: see `firn undo list`", name)
+		return nil, call.Refuse(http.StatusNotFound, "nothing of topic %q is kept for undo: only tiered topics are, and "+
+			"only for a limited time; see `firn undo list`", name)
 	case id != "":
 		return nil, call.Refuse(http.StatusNotFound, "no topic %q with id %s is kept for undo: use one of %s", name, id,
 			strings.Join(ids, ", "))

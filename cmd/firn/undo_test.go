@@ -64,19 +64,25 @@ func TestUndoCommands(t *testing.T) {
 	s.ok(t, "", create)
 	s.ok(t, records, "produce orders")
 	s.expectWords(t, "topic delete orders", 0, "until at least")
-	s.ok(t, "", create)
+	s.expectWords(t, "undo records orders", cli.ExitFailed, "`firn undo topic orders`")
+	s.expectWords(t, "undo list other", 0, "no deleted topics")
+	s.ok(t, "", create+" -c firn.hold=true -c firn.undo.ms=0")
+	s.expectWords(t, "topic delete orders --keep-objects", cli.ExitFailed, "legal hold", "keep the setting")
+	s.ok(t, "", "topic alter orders -c firn.hold=false")
 	s.expectWords(t, "topic delete orders --keep-objects", 0, "at any time")
-	s.expectWords(t, "undo list", 0, "orders", "no limit")
+	s.expectWords(t, "undo list other orders", 0, "orders", "no limit")
 	s.expectWords(t, "undo drop orders", cli.ExitFailed, "--id")
 	s.expectWords(t, "undo drop orders --id="+s.undoList(t).Topics[0].TopicID, 0, "Dropped the deleted topic orders")
 	s.expectWords(t, "undo topic orders --as earlier", 0, "Brought back topic orders as earlier: 1 partition")
 
+	s.expectWords(t, "undo topic earlier", cli.ExitFailed, "exists", "`firn undo records`")
 	s.expectWords(t, "undo records earlier", cli.ExitFailed, "no hidden records")
 	s.ok(t, "", "topic alter earlier -c retention.ms=1")
 	for len(s.undoList(t).Records) == 0 && t.Context().Err() == nil {
 		s.ok(t, "", "topic describe earlier") // until retention has run
 	}
 	s.expectWords(t, "undo list", 0, "offsets 0 to 2 in partition 0")
+	s.expectWords(t, "undo list other", 0, "no deleted topics")
 	s.expectWords(t, "undo records earlier", cli.ExitFailed, "hidden again")
 	s.expectWords(t, "undo records earlier -c retention", cli.ExitUsage, "KEY=VALUE")
 	s.expectWords(t, "undo records earlier -c retention.ms=-1", 0, "Brought back offsets 0 to 2 in partition 0 of earlier")

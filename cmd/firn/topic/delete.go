@@ -18,7 +18,10 @@ func deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME…",
 		Short: "Delete topics, including their remote segments",
-		Args:  cli.Takes(cobra.MinimumNArgs(1)),
+		Long: "Delete topics, including their remote segments. The output says whether, and until when,\n" +
+			"`firn undo topic` can bring a topic back. That needs tiered storage on the topic, feature level 3,\n" +
+			"and a firn.undo.ms above 0 or --keep-objects.",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	keep := cmd.Flags().Bool("keep-objects", false, "keep the topics' objects in the bucket (firn.remote.delete=false)")
 	brokers := cli.AddBrokerFlag(cmd)
@@ -34,7 +37,11 @@ func deleteCommand() *cobra.Command {
 				return nil, err
 			}
 		}
-		return deleteTopics(client, names)
+		deleted, err := deleteTopics(client, names)
+		if err != nil && *keep {
+			err = fmt.Errorf("%w; topics that were not deleted keep the setting firn.remote.delete=false", err)
+		}
+		return deleted, err
 	})
 }
 

@@ -2,6 +2,7 @@ package undo
 
 import (
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,15 +23,20 @@ func Command() *cobra.Command {
 
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "list",
+		Use:   "list [TOPIC…]",
 		Short: "List what can be brought back, and for how long",
-		Args:  cli.Takes(cobra.NoArgs),
+		Args:  cli.Takes(cobra.ArbitraryArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*list, error) {
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*list, error) {
 		var found list
 		if err := server.Get(cmd.Context(), view.PathUndo, &found); err != nil {
 			return nil, err
+		}
+		if len(names) > 0 {
+			other := func(name string) bool { return !slices.Contains(names, name) }
+			found.Topics = slices.DeleteFunc(found.Topics, func(t view.DeletedTopic) bool { return other(t.Topic) })
+			found.Records = slices.DeleteFunc(found.Records, func(r view.HiddenRecords) bool { return other(r.Topic) })
 		}
 		return &found, nil
 	})
