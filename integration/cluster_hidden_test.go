@@ -124,6 +124,8 @@ func TestDeletedRecordsAreHiddenFromEveryReaderAndComeBackUnderANewLeader(t *tes
 		}
 		c.sleep(3 * hiddenFor)
 		expectSame(t, c.everything("t", 0), sent)
+		c.expectOffset("behind", "t", 10)
+		c.expectOffset("ahead", "t", 350)
 	})
 }
 

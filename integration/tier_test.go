@@ -226,7 +226,7 @@ func TestTotalRetentionAlsoCountsWhatIsRemote(t *testing.T) {
 
 func TestADeletedTopicLeavesNothingInTheBucket(t *testing.T) {
 	run(t, 43, nil, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.createTopic("events", 1, tiered(map[string]string{"firn.undo.ms": "0"}))
 		s.produceTimed("events", 0, 1000)
 		s.createTopic("others", 1, tiered(nil))
 		others := s.produceTimed("others", 0, 200)

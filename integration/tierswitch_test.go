@@ -82,7 +82,7 @@ func TestPausedCopiesGoOnWithoutAHole(t *testing.T) {
 func TestObjectsOfADeletedTopicMayStay(t *testing.T) {
 	run(t, 48, nil, func(s *scenario) {
 		for _, topic := range []string{"kept", "gone"} {
-			s.createTopic(topic, 1, tiered(nil))
+			s.createTopic(topic, 1, tiered(map[string]string{"firn.undo.ms": "0"}))
 			s.produceTimed(topic, 0, 500)
 			s.sink(topic)
 			if topic == "kept" {
