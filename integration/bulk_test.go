@@ -171,7 +171,7 @@ func (s *scenario) end(id string) {
 
 // A lease ends by itself, can be extended, and survives a restart. It keeps a deleted topic, too.
 func TestAPinLastsAsLongAsItsLease(t *testing.T) {
-	run(t, 91, nil, func(s *scenario) {
+	run(t, 91, []string{"firn.tier.undo.ms=0"}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		s.produceTimed("events", 0, 600)
 		s.sink("events")

@@ -26,7 +26,7 @@ func shown[T any](c *cluster, id int, path string) (document T) {
 
 // Whichever node is asked, it shows of the tier what is true: it asks those that know.
 func TestEachNodeShowsTheWholeTier(t *testing.T) {
-	settings := []string{"firn.tier.gc.grace.ms=3600000"}
+	settings := []string{"firn.tier.gc.grace.ms=3600000", "firn.tier.undo.ms=0"}
 	inCluster(t, 1, 3, settings, func(c *cluster) {
 		c.begin(1, 2, 3)
 		c.createTopic("events", 3, tiered(nil))

@@ -25,7 +25,7 @@ func (s *scenario) cachedChunks() (count int) {
 func TestDeletedRecordsLeaveTheDiskCache(t *testing.T) {
 	settings := []string{
 		"firn.tier.cache.bytes=104857600", "firn.tier.fetch.memory.bytes=8388608", "firn.tier.read.ahead.bytes=0",
-		"firn.tier.merge.bytes=0",
+		"firn.tier.merge.bytes=0", "firn.tier.undo.ms=0",
 	}
 	run(t, 154, settings, func(s *scenario) {
 		s.createTopic("events", 1, tiered(map[string]string{"internal.segment.bytes": "2000000"}))

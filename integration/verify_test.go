@@ -84,7 +84,7 @@ func TestTheBucketIsVerified(t *testing.T) {
 
 // What waits to be deleted says for what: the grace time first, then two checkpoints without it.
 func TestGarbageTellsWhatItWaitsFor(t *testing.T) {
-	run(t, 62, nil, func(s *scenario) {
+	run(t, 62, []string{"firn.tier.undo.ms=0"}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(map[string]string{"retention.ms": "3600000"}))
 		s.produceTimed("events", 0, 600)
 		s.sink("events")
