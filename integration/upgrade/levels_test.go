@@ -4,8 +4,8 @@ package upgrade
 
 import (
 	"context"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,7 +61,9 @@ func TestUnderLoadAClusterOfTwoReleasesStaysAtLevel1UntilItIsRaised(t *testing.T
 	l.goesOn()
 
 	f.stop(3)
-	if err := f.tryStart(3, *clusterBinary); err == nil || !strings.Contains(err.Error(), "level 3 of firn.version") {
+	// That release loads the metadata before it checks the level, so it may first find a format of level 3.
+	rejected := regexp.MustCompile(`level 3 of firn\.version|version \d+ is not known to this program`)
+	if err := f.tryStart(3, *clusterBinary); err == nil || !rejected.MatchString(err.Error()) {
 		t.Errorf("the release before at level 3: %v", err)
 	}
 	f.start(f.today, 3)
