@@ -8,6 +8,7 @@ func faults() []part {
 		{name: "power-loss", chance: 0.3, strike: powerLoss},
 		{name: "lost-node", chance: 0.3, early: true, strike: lostNode},
 		{name: "timed-loss", chance: 0.3, needs: []string{"early-failover"}, early: true, strike: timedLoss},
+		{name: "first-loss", chance: 0.8, needs: []string{"long-session"}, alone: true, strike: timedLoss},
 		{name: "remount", chance: 0.25, strike: remount},
 		{name: "interrupted-stop", chance: 0.1, strike: interruptedStop},
 		{name: "slow-start", chance: 0.25, strike: slowStart},
@@ -15,6 +16,7 @@ func faults() []part {
 		{name: "all-crash", chance: 0.35, strike: allCrash},
 		{name: "replica-pair", chance: 0.3, strike: replicaPair},
 		{name: "seesaw", chance: 0.25, early: true, strike: seesaw},
+		{name: "lost-marker", chance: 0.3, needs: []string{"transactions"}, strike: lostMarker},
 
 		{name: "slow-disk", chance: 0.15, strike: slowDisk},
 		{name: "hung-disk", chance: 0.2, strike: hungDisk},

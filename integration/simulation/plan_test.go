@@ -20,6 +20,8 @@ type part struct {
 	overlay bool
 	// early marks a fault that mostly strikes at the start of the storm, in the first leader epoch.
 	early bool
+	// alone marks a fault that strikes once before the storm, because its check needs a calm cluster.
+	alone bool
 	// begin runs before the nodes start. It changes settings, and registers what the part does later.
 	begin func(a *actor)
 	// strike takes the place of begin in a fault. It runs once for each episode.

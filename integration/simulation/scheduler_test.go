@@ -32,6 +32,12 @@ const faultsTimeout = 3 * time.Hour
 func (s *simulation) storm() {
 	random := s.plan.random("storm")
 	length := min(time.Duration(oneOf(random, 10, 20, 40))*s.session, 80*time.Second)
+	for _, p := range s.parts {
+		if p.alone {
+			s.schedule(p, s.actor(p.name), 0, s.session)
+			s.actor("simulation").await(faultsTimeout, p.name+" ends", s.faults.transient.Wait)
+		}
+	}
 	s.faults.permanence = oneOf(random, 0, 0, 0.3, 0.7)
 	for _, p := range s.drawnFaults() {
 		a := s.actor(p.name)
@@ -48,7 +54,7 @@ func (s *simulation) storm() {
 }
 
 func (s *simulation) drawnFaults() []part {
-	return slices.DeleteFunc(slices.Clone(s.parts), func(p part) bool { return p.strike == nil })
+	return slices.DeleteFunc(slices.Clone(s.parts), func(p part) bool { return p.strike == nil || p.alone })
 }
 
 // schedule starts an episode at a random time of an interval that begins after a delay.

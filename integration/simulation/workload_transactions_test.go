@@ -89,15 +89,20 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 	case 1, 2, 3:
 		return client.EndTransaction(ctx, kgo.TryAbort)
 	}
+	return txn.commit(ctx, a, client)
+}
+
+// commit ends the client's transaction, and tells the ledger.
+func (t *transaction) commit(ctx context.Context, a *actor, client *kgo.Client) error {
 	a.model.mu.Lock()
-	txn.mayCommit = true
+	t.mayCommit = true
 	a.model.mu.Unlock()
 	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return err
 	}
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	txn.decide(a, true, "its commit was acknowledged")
+	t.decide(a, true, "its commit was acknowledged")
 	return nil
 }
 
