@@ -134,7 +134,7 @@ func (t *transition) commitLastUpload(cmd command.CommitLastUpload) error {
 	if upload.Done {
 		return fmt.Errorf("the last upload of %s is done: %w", cmd.Partition, command.ErrTierMoved)
 	}
-	tier, err := t.withLastUpload(*before.Tier, cmd, old.Topic.Origin())
+	tier, err := t.withLastUpload(before, cmd, old.Topic.Origin())
 	if err != nil {
 		return err
 	}
@@ -160,9 +160,10 @@ func (t *transition) commitLastUpload(cmd command.CommitLastUpload) error {
 }
 
 // withLastUpload checks the segments of a command, consumes their reservations and returns the tier state with them.
-func (t *transition) withLastUpload(tier image.TierState, cmd command.CommitLastUpload, origin int) (
+func (t *transition) withLastUpload(p *image.Partition, cmd command.CommitLastUpload, origin int) (
 	image.TierState, error,
 ) {
+	tier := *p.Tier
 	if tier.Segments == 0 && cmd.Start > tier.End {
 		tier.Start, tier.End, tier.EndEpoch, tier.EndsInEpochZero = cmd.Start, cmd.Start, 0, false
 	}
@@ -185,7 +186,32 @@ func (t *transition) withLastUpload(tier image.TierState, cmd command.CommitLast
 		tier.Segments++
 	}
 	tier.Version++
-	return tier, t.consume(cmd.Partition, uploads...)
+	return tier, t.consumeLast(cmd.Partition, p.Epoch, uploads)
+}
+
+// consumeLast is consume for a last upload, whose one commit may come after its first reservations have lapsed. Their
+// objects still exist, because the garbage of a deleted topic is not collected. deletedIn is the last leader epoch.
+func (t *transition) consumeLast(tp kafka.TopicIDPartition, deletedIn kafka.LeaderEpoch, uploads []kafka.UUID) error {
+	var reserved []kafka.UUID
+	var lapsed [][]byte
+	for _, upload := range uploads {
+		key := uploadKey(keyGarbage, tp, upload)
+		if value := t.get(key); value != nil {
+			garbage, err := parseGarbage(key, value)
+			if t.note(err); garbage.Kind == command.LapsedUpload && garbage.LeaderEpoch > deletedIn {
+				lapsed = append(lapsed, key)
+				continue
+			}
+		}
+		reserved = append(reserved, upload)
+	}
+	if err := t.consume(tp, reserved...); err != nil {
+		return err
+	}
+	for _, key := range lapsed {
+		t.batch.Delete(state.SpaceTier, key)
+	}
+	return nil
 }
 
 func (t *transition) checkUndo(deleted *image.DeletedTopic, cmd command.UndoDeletion) error {

@@ -106,6 +106,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})
 	parts.OnStop(p.coordinators.Drain)
+	h.tier.SetCommits(p.coordinators.Commits)
 	looked := &upkeep.Partitions{
 		Image: b.Meta.Image, Logs: b.Logs, Replicas: p.replicas, Manifests: h.tier.Manifests(), Rewriter: h.rewriter,
 		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire,

@@ -55,7 +55,7 @@ func BenchmarkUndoTopic(b *testing.B) {
 		must(n.base.Logs.CreateAll([]storage.NewLog{{
 			TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: i}, TopicID: topic.ID,
 			Config:   n.base.LogConfig(img, &image.Topic{Name: topic.Name, Configs: topic.Configs}),
-			Restored: &storage.RestoredLog{Remote: storage.RemoteRange{EndOffset: end}},
+			Restored: &storage.RestoredLog{Remote: storage.RemoteRange{EndOffset: end}, Epochs: []storage.EpochEntry{{}}},
 		}})[0].Err)
 	}
 	results, err := n.base.Meta.Propose(b.Context(), command.RestoreTopics{Topics: []command.RestoredTopic{topic}})

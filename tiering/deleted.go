@@ -9,7 +9,6 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/upload"
 )
@@ -145,12 +144,11 @@ func (u *lastUploads) advance(ctx context.Context, img *image.Image, deleted *im
 		return
 	}
 	epoch, _ := deleted.Awaits(log.ID.Partition, u.options.BrokerID)
-	cfg, err := settings.ResolveTopic(deleted.Topic.Configs, u.options.Layers(img).Lookup)
 	last := upload.Last{
 		Partition: upload.Partition{
 			ID: log.ID, Name: kafka.TopicPartition{Topic: deleted.Topic.Name, Partition: log.ID.Partition}, Epoch: epoch,
 		},
-		Unsure: log.Unsure, Paused: err == nil && (cfg.RemoteCopyDisable || !cfg.RemoteStorageEnable),
+		Unsure: log.Unsure,
 	}
 	random := rand.New(rand.NewPCG(u.random.Uint64(), u.random.Uint64()))
 	ctx, state.cancel = context.WithCancel(ctx)

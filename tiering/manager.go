@@ -114,6 +114,9 @@ func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command
 // SetReplicas is called before Run, by a broker that may lead partitions with several replicas.
 func (m *Manager) SetReplicas(replicas upload.Replicas) { m.uploader.SetReplicas(replicas) }
 
+// SetCommits is called before Run.
+func (m *Manager) SetCommits(commits upload.Commits) { m.uploader.SetCommits(commits) }
+
 // Run copies, reads and collects until ctx ends.
 func (m *Manager) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)

@@ -18,6 +18,8 @@ type AppendOptions struct {
 	Guard VerificationGuard
 	// TransactionVersion is the transaction.version that a marker was written under.
 	TransactionVersion int8
+	// UseReserve allows the append on a full disk. It is for the markers that let a deleted log be uploaded and removed.
+	UseReserve bool
 }
 
 // AppendInfo says where a batch is in the log.
@@ -76,7 +78,7 @@ func (l *Log) append(batch record.Batch, summary record.Summary, opts AppendOpti
 	if verdict.duplicate {
 		return l.duplicate(verdict.known), nil
 	}
-	if err := l.dir().checkReserve(len(batch), opts.AppendedAt); err != nil {
+	if err := l.dir().checkReserve(len(batch), opts.AppendedAt); err != nil && !opts.UseReserve {
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.topicPartition, err)
 	}
 	batch.SetBaseOffset(l.endOffset.Load())

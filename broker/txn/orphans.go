@@ -76,3 +76,17 @@ func (f Findings) Orphan(producer Producer, tp kafka.TopicPartition) (end record
 	}
 	return record.Abort, true
 }
+
+// Committed reports whether a transaction that is open in a deleted partition is known to be committed. Before
+// transaction version 2 all transactions of a producer have the same epoch, so only a pending marker for the partition
+// identifies it. That needs byName: the name means no other partition, and the log lacks no earlier marker.
+func (f Findings) Committed(producer Producer, tp kafka.TopicPartition, byName bool) bool {
+	t, known := f[producer.ID]
+	switch {
+	case !known || t.State != PrepareCommit && t.State != CompleteCommit:
+		return false
+	case t.Version >= versionEpochBump:
+		return t.Epoch == producer.Epoch+1
+	}
+	return byName && t.State == PrepareCommit && t.Epoch == producer.Epoch && t.has(tp)
+}

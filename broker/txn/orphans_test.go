@@ -53,3 +53,28 @@ func TestOnlyThePresentCoordinatorAnswersAnInquiry(t *testing.T) {
 		}
 	})
 }
+
+func TestWhichTransactionsOfADeletedPartitionAreCommitted(t *testing.T) {
+	here, elsewhere := partitions(t, []string{"t-0"}), partitions(t, []string{"t-1"})
+	open, next, later := Producer{ID: 7, Epoch: 3}, Producer{ID: 7, Epoch: 4}, Producer{ID: 7, Epoch: 5}
+	for i, tc := range []struct {
+		known        Transaction
+		byName, want bool
+	}{
+		{Transaction{}, true, false},
+		{Transaction{Producer: open, State: Ongoing, Partitions: here}, true, false},
+		{Transaction{Producer: next, State: PrepareCommit, Version: 2}, false, true},
+		{Transaction{Producer: next, State: CompleteCommit, Version: 2}, false, true},
+		{Transaction{Producer: next, State: PrepareAbort, Version: 2, Partitions: here}, true, false},
+		{Transaction{Producer: later, State: PrepareCommit, Version: 2, Partitions: here}, true, false},
+		{Transaction{Producer: open, State: PrepareCommit, Partitions: here}, true, true},
+		{Transaction{Producer: open, State: PrepareCommit, Partitions: here}, false, false},
+		{Transaction{Producer: open, State: PrepareCommit, Partitions: elsewhere}, true, false},
+		{Transaction{Producer: next, State: PrepareCommit, Partitions: here}, true, false},
+		{Transaction{Producer: open, State: CompleteCommit}, true, false},
+	} {
+		if got := (Findings{tc.known.ID: tc.known}).Committed(open, here[0], tc.byName); got != tc.want {
+			t.Errorf("case %d: %v, want %v", i, got, tc.want)
+		}
+	}
+}

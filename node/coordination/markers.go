@@ -155,6 +155,9 @@ func (m markers) confirmGone(ctx context.Context, list []txn.Marker, topics []ka
 				kafka.CoordinatorNotAvailable)
 		case m.exists(list[i].Partition, topics[i]):
 			errs[i] = fmt.Errorf("%s is not known to all brokers yet: %w", list[i].Partition, kafka.NotLeaderOrFollower)
+		case list[i].Type == record.Commit && awaitsLastUpload(m.metadata.Image(), list[i].Partition):
+			errs[i] = fmt.Errorf("the last records of the deleted partition %s are not uploaded yet: %w", list[i].Partition,
+				kafka.LeaderNotAvailable)
 		}
 	}
 }

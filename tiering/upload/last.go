@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -20,8 +21,15 @@ type Last struct {
 	Partition Partition // with the leader epoch that the deletion gives this broker
 	Log       *storage.Log
 	Unsure    bool // the log may lack acknowledged records
-	Paused    bool // the topic's settings forbid uploads, so what is missing is only reported
 }
+
+// Commits returns which of the open transactions in a deleted partition are committed. open has their epochs by
+// producer id, and the result the epochs of the commit markers.
+type Commits func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
+	map[int64]int16, error)
+
+// SetCommits is called before the first last upload. Without it, all open transactions are aborted.
+func (u *Uploader) SetCommits(commits Commits) { u.commits = commits }
 
 // UploadLast makes one attempt to upload a log up to its end, as if this broker had been elected.
 //
@@ -43,13 +51,9 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 		stable = 0
 	}
 	var jobs []Job
-	switch {
-	case log.EndOffset() <= from, breakage.NoLastUpload:
-	case last.Paused:
-		commit.Unsure = true
-	default:
+	if log.EndOffset() > from && !breakage.NoLastUpload {
 		var err error
-		if jobs, commit.Aborted, err = t.planLast(log, partition, from); err != nil {
+		if jobs, commit.Aborted, err = t.planLast(ctx, last, partition, from); err != nil {
 			return err
 		}
 		from = log.EndOffset()
@@ -77,27 +81,19 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 
 var errIncomplete = errors.New("a corrupt segment cannot be uploaded")
 
-// planLast aborts the open transactions, seals the log and returns at least one job. Nobody can commit those
-// transactions in a deleted topic, and a remote segment must know the outcome of all that it contains.
-func (t *Task) planLast(log *storage.Log, partition *image.Partition, from int64) (
+// planLast ends the open transactions, seals the log and returns at least one job. No coordinator writes markers to a
+// deleted topic, and a remote segment must know the outcome of all that it contains.
+func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partition, from int64) (
 	jobs []Job, aborted int32, err error,
 ) {
+	log := last.Log
 	if log.AwaitsEpochs() {
 		return nil, 0, errLacksEpochs
 	}
 	end := log.EndOffset()
 	log.Lead(t.partition.Epoch)
-	for _, producer := range log.Producers() {
-		if producer.TxnStartOffset < 0 {
-			continue
-		}
-		marker := record.NewEndMarker(producer.ProducerID, producer.Epoch, log.NowMs(),
-			record.EndMarker{Type: record.Abort, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)})
-		_, err := log.Append(marker, record.Summary{Count: 1, MaxTimestamp: marker.MaxTimestamp(), Size: len(marker)},
-			storage.AppendOptions{LeaderEpoch: t.partition.Epoch, AppendedAt: log.NowMs(), Origin: storage.FromCoordinator})
-		if err != nil {
-			return nil, 0, fmt.Errorf("abort the transaction of producer %d: %w", producer.ProducerID, err)
-		}
+	if err := t.endTransactions(ctx, last); err != nil {
+		return nil, 0, err
 	}
 	for _, epoch := range log.Epochs() { // everything in an epoch of a last upload is a marker
 		if epoch.Epoch > partition.Epoch {
@@ -107,11 +103,55 @@ func (t *Task) planLast(log *storage.Log, partition *image.Partition, from int64
 	if err := errors.Join(log.Roll(), log.Flush()); err != nil {
 		return nil, 0, err
 	}
+	if aborted, err = abortedFrom(log, end); err != nil {
+		return nil, 0, err
+	}
 	jobs, err = Plan(UploadState{Segments: log.Segments(), RemoteEnd: from, Bound: math.MaxInt64}, Hold{})
 	if err == nil && len(jobs) == 0 {
 		err = errIncomplete
 	}
-	return jobs, int32(log.EndOffset() - end), err
+	return jobs, aborted, err
+}
+
+// endTransactions commits the open transactions that their coordinators have committed, and aborts the others. An abort
+// has the next producer epoch: after an undo, the producer could otherwise add to its transaction and commit a part.
+func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
+	log, open := last.Log, map[int64]int16{}
+	producers := slices.DeleteFunc(log.Producers(), func(p storage.ProducerInfo) bool { return p.TxnStartOffset < 0 })
+	for _, producer := range producers {
+		open[producer.ProducerID] = producer.Epoch
+	}
+	var commits map[int64]int16
+	if len(open) > 0 && t.uploader.commits != nil {
+		if commits, err = t.uploader.commits(ctx, last.Partition.ID, open, last.Unsure); err != nil {
+			return fmt.Errorf("ask the coordinators about open transactions: %w", err)
+		}
+	}
+	for _, producer := range producers {
+		end := record.EndMarker{Type: record.Commit, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)}
+		epoch, committed := commits[producer.ProducerID]
+		if !committed {
+			end.Type, epoch = record.Abort, min(producer.Epoch, math.MaxInt16-1)+1
+		}
+		marker := record.NewEndMarker(producer.ProducerID, epoch, log.NowMs(), end)
+		_, err := log.Append(marker, record.Summary{Count: 1, MaxTimestamp: marker.MaxTimestamp(), Size: len(marker)},
+			storage.AppendOptions{
+				LeaderEpoch: t.partition.Epoch, AppendedAt: log.NowMs(), Origin: storage.FromCoordinator, UseReserve: true,
+			})
+		if err != nil {
+			return fmt.Errorf("end the transaction of producer %d: %w", producer.ProducerID, err)
+		}
+	}
+	return nil
+}
+
+// abortedFrom counts the abort markers from an offset on.
+func abortedFrom(log *storage.Log, offset int64) (int32, error) {
+	if offset == log.EndOffset() {
+		return 0, nil
+	}
+	aborted, err := log.AbortedTransactions(offset, log.EndOffset())
+	return int32(len(aborted)), err
 }
 
 func (t *Task) commitLast(ctx context.Context, commit command.CommitLastUpload) error {

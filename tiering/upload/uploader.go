@@ -98,6 +98,7 @@ type Limits struct {
 type Uploader struct {
 	options  Options
 	replicas Replicas
+	commits  Commits
 	metrics  metrics
 	slots    queue // for uploads under way
 	budget   *limit.Bytes

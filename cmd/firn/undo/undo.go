@@ -47,7 +47,7 @@ func topicCommand() *cobra.Command {
 		Use:   "topic NAME",
 		Short: "Bring back a deleted topic",
 		Long: "Bring back a deleted topic with its id, settings, records and committed offsets. Its replicas are\n" +
-			"assigned as for a new topic. Transactions that were open at the deletion are aborted in it.",
+			"assigned as for a new topic. Transactions that were not committed at the deletion are aborted in it.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
