@@ -58,6 +58,9 @@ func deletedSince(ctx context.Context, bucket objectstore.Bucket, img *image.Ima
 	return p.plan.Deleted, err
 }
 
+// isDeleted reports whether the planner is that of a deleted topic.
+func (p *planner) isDeleted() bool { return len(p.uploads) > 0 }
+
 // isDone reports whether the last upload of a deleted partition is done. Objects beyond its end are then those of a
 // replica that came too late.
 func isDone(uploads []image.LastUpload, partition int32) bool {

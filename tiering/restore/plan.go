@@ -312,7 +312,11 @@ func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint
 	if !settings.RemoteStorageEnable || isDone(p.uploads, edge.Partition.Partition) {
 		return &checkpoint.Forward{Start: -1}, nil
 	}
-	return checkpoint.RollForward(ctx, p.bucket, edge)
+	forward, err := checkpoint.RollForward(ctx, p.bucket, edge)
+	if p.isDeleted() && errors.Is(err, objectstore.ErrArchived) { // its last upload is restored as unsure
+		return &checkpoint.Forward{Start: -1, Damaged: []string{err.Error()}}, nil
+	}
+	return forward, err
 }
 
 // take adds the segments that are newer than the checkpoint.
@@ -374,6 +378,9 @@ func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item c
 func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {
+	if p.isDeleted() { // it gets no log, and its objects may be archived or moved until an undo
+		return nil, nil
+	}
 	for _, item := range slices.Backward(to.Items) {
 		entries, err := p.entries(ctx, tp, item)
 		if manifest.IsCorrupt(err) {
