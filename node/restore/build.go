@@ -59,7 +59,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkTarget(b.Meta.Image()); err != nil {
 		return err
 	}
-	if err := checkLevel(r.levels()); err != nil {
+	if err := r.checkLevel(b.Meta.Image()); err != nil {
 		return err
 	}
 	if err := r.claim(ctx); err != nil {
@@ -180,10 +180,18 @@ func (r *restoration) levels() (level, known int16) {
 }
 
 // checkLevel rejects a restore that would show deleted records again, or that could not store packed objects.
-func checkLevel(level, known int16) error {
-	if level >= command.Level3 && known < command.Level3 {
+func (r *restoration) checkLevel(target *image.Image) error {
+	level, known := r.levels()
+	switch {
+	case level < command.Level3:
+		return nil
+	case known < command.Level3:
 		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this release offers only level %d: "+
 			"restore it with a newer release", level, known)
+	case r.existing && target.FeatureLevel(command.Feature) < command.Level3:
+		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this node is at level %d: start "+
+			"the node, run `%s` and stop it again, or restore into other directories", level,
+			target.FeatureLevel(command.Feature), command.RaiseCommand(command.Level3))
 	}
 	return nil
 }
