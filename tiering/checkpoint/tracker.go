@@ -18,7 +18,7 @@ type tracker struct {
 	image *image.Image             // as of the last change
 	dirty map[shardID]struct{}     // shards of topics that may have changed
 	all   bool                     // every shard of topics may have changed
-	needs map[kafka.TopicID]uint64 // index of a topic's last creation or reconfiguration that no checkpoint has yet
+	needs map[kafka.TopicID]uint64 // index of a topic's last creation, reconfiguration or undo that no checkpoint has yet
 	// needsAll is the same for all topics: what happened before the node started is not known.
 	needsAll uint64
 	covered  uint64            // index up to which a checkpoint has all
@@ -38,18 +38,19 @@ func newTracker() *tracker {
 	}
 }
 
-// apply takes in a change of the metadata.
-func (t *tracker) apply(img *image.Image, delta image.Delta) {
+// apply takes in a change of the metadata, and reports whether it was an undo.
+func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.image
 	t.image = img
 	if delta.Reset {
 		t.all, t.needsAll = true, img.Index
-		return
+		return false
 	}
 	for _, topic := range delta.TopicsCreated {
 		t.topicChanged(topic, delta.Index)
+		undone = undone || topic.FirstEpoch > 0
 	}
 	for _, topic := range delta.TopicsDeleted {
 		t.topicChanged(topic, delta.Index)
@@ -75,7 +76,19 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) {
 	}
 	for _, tp := range delta.TierChanged {
 		t.dirty[shardOfPartition(tp)] = struct{}{}
+		if shownAgain(before, img, tp) {
+			t.needs[tp.ID], undone = delta.Index, true
+		}
 	}
+	return undone
+}
+
+// shownAgain reports whether hidden records of a partition were brought back between two images. Segments do not record
+// that, so a restore from an earlier checkpoint would hide and then remove them.
+func shownAgain(before, after *image.Image, tp kafka.TopicIDPartition) bool {
+	old, existed := before.PartitionByID(tp)
+	next, exists := after.PartitionByID(tp)
+	return existed && exists && old.Tier != nil && next.Tier != nil && next.Tier.ShownStart() < old.Tier.ShownStart()
 }
 
 // unchanged tells whether a checkpoint says the same of a partition in two images, as after another ISR.

@@ -19,8 +19,8 @@ import (
 )
 
 // Writer writes the checkpoints of a cluster, while this broker is its controller: one per interval if anything has
-// changed, and one at once when an upload on any broker waits for it. On other brokers it writes the offsets of the
-// groups that they coordinate, and has the controller list them.
+// changed, and one at once after an undo or when an upload on any broker waits for it. On other brokers it writes the
+// offsets of the groups that they coordinate, and has the controller list them.
 type Writer struct {
 	options Options
 	metrics metrics
@@ -65,7 +65,9 @@ func (w *Writer) SinceSuccess() time.Duration { return time.Since(*w.succeeded.L
 
 // Apply takes over a change of the cluster's metadata; Store.Watch calls it. It returns at once.
 func (w *Writer) Apply(img *image.Image, delta image.Delta) {
-	w.tracker.apply(img, delta)
+	if undone := w.tracker.apply(img, delta); undone && img.Controller == w.options.BrokerID {
+		w.tracker.nudge()
+	}
 	news := delta.ControllerChanged // whoever it is has to write
 	if img.Controller != w.options.BrokerID {
 		news = news || delta.CheckpointWritten || delta.Reset
