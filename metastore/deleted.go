@@ -256,7 +256,7 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	t.batch.Delete(state.SpaceTier, topicKey(keyDeletedTopic, topic.ID))
 	t.setTopic(&topic)
 	t.delta.TopicsCreated = append(t.delta.TopicsCreated, &topic)
-	t.clampOffsets(&topic)
+	t.clampOffsets(&topic, deleted)
 	return nil
 }
 

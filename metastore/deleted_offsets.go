@@ -3,6 +3,7 @@ package metastore
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -20,6 +21,12 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 	if _, exists := t.image.HeadingByID(cmd.TopicID); !exists && !deleted {
 		return
 	}
+	var ends undoEnds
+	if value := t.get(topicKey(keyUndoEnds, cmd.TopicID)); value != nil && !deleted { // saved only after the undo
+		var err error
+		ends, err = parseUndoEnds(value)
+		t.note(err)
+	}
 	for _, group := range cmd.Groups {
 		key := savedOffsetsKey(cmd.TopicID, group.Name)
 		if len(group.Offsets) == 0 {
@@ -27,6 +34,7 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 			continue
 		}
 		offsets := slices.Clone(group.Offsets)
+		ends.clamp(group.Name, offsets)
 		if value := t.get(key); value != nil {
 			older, err := parseSavedOffsets(value)
 			t.note(err)
@@ -39,16 +47,36 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, cmd.TopicID)
 }
 
-// clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. A consumer
-// would otherwise skip the new records that get those offsets.
-func (t *transition) clampOffsets(topic *image.Topic) {
-	for _, group := range t.savedGroups(topic.ID) {
-		for i := range group.Offsets {
-			offset := &group.Offsets[i]
-			if end, past := topic.PastRemoteEnd(group.Name, offset.Partition, offset.Offset); past {
-				offset.Offset, offset.LeaderEpoch = end, kafka.NoLeaderEpoch
-			}
+// undoEnds are the end offsets with which a topic came back, by partition.
+type undoEnds struct {
+	atMs    int64 // the time of the undo in Unix milliseconds, by the clock of the deletion
+	offsets []int64
+}
+
+func (e undoEnds) clamp(group string, offsets []command.SavedOffset) {
+	for i := range offsets {
+		offset := &offsets[i]
+		if p := int(offset.Partition); p >= 0 && p < len(e.offsets) && offset.Offset > e.offsets[p] &&
+			!kafka.IsImportPosition(group) {
+			offset.Offset, offset.LeaderEpoch = e.offsets[p], kafka.NoLeaderEpoch
 		}
+	}
+}
+
+// clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. A consumer
+// would otherwise skip the new records that get those offsets. It stores the ends for offsets that are not saved yet.
+func (t *transition) clampOffsets(topic *image.Topic, deleted *image.DeletedTopic) {
+	ends := undoEnds{atMs: deleted.DeletedAt + max(t.image.ElapsedMs-deleted.ElapsedMs, 0)}
+	for _, p := range topic.Partitions {
+		end := int64(math.MaxInt64)
+		if p.Tier != nil {
+			end = p.Tier.End
+		}
+		ends.offsets = append(ends.offsets, end)
+	}
+	t.batch.Set(state.SpaceTier, topicKey(keyUndoEnds, topic.ID), encodeUndoEnds(ends))
+	for _, group := range t.savedGroups(topic.ID) {
+		ends.clamp(group.Name, group.Offsets)
 		t.batch.Set(state.SpaceTier, savedOffsetsKey(topic.ID, group.Name), encodeSavedOffsets(group.Offsets))
 	}
 }
@@ -74,4 +102,18 @@ func (s *Store) SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error) 
 		return nil, fmt.Errorf("read the saved offsets of topic %s: %w", topic, err)
 	}
 	return groups, nil
+}
+
+// UndoEnds returns when a topic last came back, in Unix milliseconds, and its end offsets at that time by partition.
+// There are none if it was never deleted.
+func (s *Store) UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err error) {
+	var ends undoEnds
+	err = s.scanTier(topicKey(keyUndoEnds, topic), func(_, value []byte) (err error) {
+		ends, err = parseUndoEnds(value)
+		return err
+	})
+	if err != nil {
+		return 0, nil, fmt.Errorf("read the end offsets of topic %s at its undo: %w", topic, err)
+	}
+	return ends.atMs, ends.offsets, nil
 }

@@ -48,6 +48,20 @@ func parseSavedOffsets(value []byte) ([]command.SavedOffset, error) {
 	return parseRecord("saved offsets", value, (*command.Cursor).SavedOffsets)
 }
 
+func encodeUndoEnds(ends undoEnds) []byte {
+	return command.AppendList(binary.AppendVarint([]byte{recordVersion}, ends.atMs), ends.offsets, binary.AppendVarint)
+}
+
+func parseUndoEnds(value []byte) (undoEnds, error) {
+	return parseRecord("the end offsets at an undo", value, func(c *command.Cursor) undoEnds {
+		ends := undoEnds{atMs: c.Int64()}
+		for range c.Count(1) {
+			ends.offsets = append(ends.offsets, c.Int64())
+		}
+		return ends
+	})
+}
+
 // loadDeleted puts those of the topics into the image that are deleted.
 func (l *loader) loadDeleted(topics map[kafka.TopicID]*image.Topic) error {
 	return l.tier.Scan([]byte{keyUndo}, func(key, value []byte) error {

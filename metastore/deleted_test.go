@@ -101,6 +101,19 @@ func mustGet(t *testing.T, db *state.DB, key []byte) []byte {
 	return value
 }
 
+func TestOffsetsThatAreSavedAfterAnUndoMoveBackToItsEnd(t *testing.T) {
+	m, db, topic := deletedMachine(t)
+	mustApply(t, m, lastUpload(t, m, 0, 0, 10, 20_000))
+	mustApply(t, m, command.UndoDeletion{ID: topic.ID, Name: "other", Partitions: topic.Partitions, AcceptLoss: true})
+	mustApply(t, m, command.SaveOffsets{
+		TopicID: topic.ID, Groups: []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Offset: 15}}}},
+	})
+	offsets, err := parseSavedOffsets(mustGet(t, db, savedOffsetsKey(topic.ID, "g")))
+	if err != nil || !slices.Equal(offsets, []command.SavedOffset{{Offset: 10, LeaderEpoch: kafka.NoLeaderEpoch}}) {
+		t.Errorf("the saved offsets are %+v, %v", offsets, err)
+	}
+}
+
 func TestADeletedTopicKeepsItsEncoding(t *testing.T) {
 	m, db, topic := deletedMachine(t)
 	upload := lastUpload(t, m, 0, 0, 10, 20_000)

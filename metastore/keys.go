@@ -60,6 +60,7 @@ const (
 	keyUndo         = 'u'
 	keyLastUpload   = 'f'
 	keySavedOffsets = 'o'
+	keyUndoEnds     = 'e'
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
 )

@@ -67,7 +67,7 @@ func (t *transition) restoreUndone(found *command.RestoredTopic, deleted *image.
 	topic.FirstEpoch, topic.FormerNames = firstEpoch, formerNames(deleted, topic.Name)
 	t.setTopic(&topic)
 	t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
-	t.clampOffsets(&topic)
+	t.clampOffsets(&topic, deleted)
 	return nil
 }
 

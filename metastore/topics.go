@@ -163,7 +163,7 @@ func (t *transition) removeTopicKeys(id kafka.TopicID) {
 // dropTier replaces all that is known about a topic's objects by one marker: they are all garbage, unless they are kept
 // for good, and are found by listing what is under the topic's id. The index by deadline is left to lapseReservations.
 func (t *transition) dropTier(topic *image.Topic, elapsedMs int64, keep bool) {
-	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage, keySavedOffsets} {
+	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage, keySavedOffsets, keyUndoEnds} {
 		t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(kind, topic.ID)))
 	}
 	marker := command.DeletedTopic{

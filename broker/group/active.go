@@ -21,7 +21,7 @@ func (c *Coordinator) EachActive(visit func(Active)) error {
 		if len(activeGroups(shard, offsets)) == 0 {
 			return nil
 		}
-		if err := eachCommitted(shard, func(one Committed) {
+		if err := c.eachCommitted(shard, func(one Committed) {
 			offsets[one.Group] = append(offsets[one.Group], one)
 		}); err != nil {
 			return err

@@ -71,6 +71,7 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 	var list []coordinator.Record
 	for i := range request.Topics {
 		topic := &request.Topics[i]
+		undoneAt := t.coordinator.endsOf(topic.Topic).AtMs
 		for j := range topic.Partitions {
 			partition := &topic.Partitions[j]
 			if tooLong(partition.Metadata, t.coordinator.options.Config.MaxMetadataLength) {
@@ -85,7 +86,13 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 			key := records.Key{
 				Kind: records.OffsetCommit, Group: request.Group, Topic: topic.Topic, Partition: partition.Partition,
 			}
+			if err := t.checkSaved(key, topic.TopicID); err != nil {
+				return nil, nil, err
+			}
 			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
+			if undoneAt > 0 { // so that clamp leaves it alone, also if this clock is behind
+				value.CommitTimestamp = max(value.CommitTimestamp, undoneAt+1)
+			}
 			list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
 		}
 	}

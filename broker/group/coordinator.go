@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,6 +45,8 @@ type Coordinator struct {
 	options Options
 	runtime *coordinator.Runtime
 	sweep   chan struct{} // a token when there is something in unswept
+	// sweeping is set while a journal may have offsets of deleted topics that are not saved. It changes under mu.
+	sweeping atomic.Bool
 
 	mu      sync.Mutex           // a leaf; guards the fields below
 	unswept []*coordinator.Shard // those in which offsets of deleted topics have to be looked for

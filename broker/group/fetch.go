@@ -114,7 +114,7 @@ func (r *registry) fetchOne(key records.Key, topic kafka.TopicID, requireStable 
 	if err != nil || differ(value.TopicID, topic) {
 		return answer, err
 	}
-	fillOffset(&answer, value)
+	fillOffset(&answer, r.coordinator.clamp(key, value))
 	return answer, nil
 }
 
@@ -130,7 +130,7 @@ func (r *registry) fetchAll(group string, requireStable bool) ([]kmsg.OffsetFetc
 		if requireStable && r.shard.Staged(encoded) {
 			answer.ErrorCode = int16(kafka.UnstableOffsetCommit)
 		} else {
-			fillOffset(&answer, value)
+			fillOffset(&answer, r.coordinator.clamp(key, value))
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != key.Topic {
 			topics = append(topics, kmsg.OffsetFetchResponseGroupTopic{Topic: key.Topic})

@@ -33,13 +33,13 @@ type Committed struct {
 
 // EachOffset visits the offsets that those groups have committed.
 func (c *Coordinator) EachOffset(visit func(Committed)) error {
-	return c.eachShard(func(shard *coordinator.Shard) error { return eachCommitted(shard, visit) })
+	return c.eachShard(func(shard *coordinator.Shard) error { return c.eachCommitted(shard, visit) })
 }
 
-func eachCommitted(shard *coordinator.Shard, visit func(Committed)) error {
+func (c *Coordinator) eachCommitted(shard *coordinator.Shard, visit func(Committed)) error {
 	return eachOffset(shard, records.Prefix(records.OffsetCommit),
 		func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
-			visit(committedOf(key, value))
+			visit(committedOf(key, c.clamp(key, value)))
 			return nil
 		})
 }
@@ -61,7 +61,7 @@ func committedOf(key records.Key, value *kmsg.OffsetCommitValue) Committed {
 func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEpoch, offsets []Committed) error) error {
 	return c.eachShard(func(shard *coordinator.Shard) error {
 		var offsets []Committed
-		if err := eachCommitted(shard, func(committed Committed) { offsets = append(offsets, committed) }); err != nil {
+		if err := c.eachCommitted(shard, func(one Committed) { offsets = append(offsets, one) }); err != nil {
 			return err
 		}
 		if !serves(shard) { // the next leader may have changed the view already

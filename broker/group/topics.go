@@ -26,7 +26,12 @@ func (c *Coordinator) TopicsDeleted() {
 func (c *Coordinator) sweepLater(shards ...*coordinator.Shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unswept = append(c.unswept, shards...)
+	for _, shard := range shards {
+		if !slices.Contains(c.unswept, shard) {
+			c.unswept = append(c.unswept, shard)
+		}
+	}
+	c.sweeping.Store(len(c.unswept) > 0 || c.sweeping.Load())
 	select {
 	case c.sweep <- struct{}{}:
 	default: // Run has not taken them since the last time
@@ -47,6 +52,13 @@ func (c *Coordinator) putBack(unswept []*coordinator.Shard) {
 	c.unswept = append(c.unswept, unswept...)
 }
 
+// swept ends a sweep that has succeeded.
+func (c *Coordinator) swept() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sweeping.Store(len(c.unswept) > 0)
+}
+
 // topicsTimeout bounds the wait for the metadata. Offsets of deleted topics do no harm until it can be asked again.
 const topicsTimeout = 30 * time.Second
 
@@ -59,6 +71,7 @@ const maxSweepBackoff = 4 * time.Second
 func (c *Coordinator) sweepTopics(ctx context.Context) error {
 	shards := c.takeUnswept()
 	if len(shards) == 0 {
+		c.swept()
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, topicsTimeout)
@@ -82,6 +95,7 @@ func (c *Coordinator) sweepTopics(ctx context.Context) error {
 		c.putBack(shards)
 		return err
 	}
+	c.swept()
 	return nil
 }
 
@@ -102,7 +116,7 @@ func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) 
 	for _, id := range slices.Sorted(maps.Keys(orphans)) {
 		c.visit(shard, id, func(r *registry, s *slot) error {
 			removeErr := r.removeOrphans(s, orphans[id], saved)
-			if errors.Is(removeErr, errChanged) {
+			if errors.Is(removeErr, errChanged) || errors.Is(removeErr, errStaged) {
 				err, removeErr = removeErr, nil
 			}
 			return removeErr
@@ -192,6 +206,7 @@ func (r *registry) stillOrphaned(encoded []byte, saved map[string]int64) (bool, 
 		return false, err
 	}
 	var topic kafka.TopicID
+	staged := r.shard.Staged(encoded)
 	entry, found, err := r.shard.Get(encoded)
 	if err != nil {
 		return false, err
@@ -205,5 +220,12 @@ func (r *registry) stillOrphaned(encoded []byte, saved map[string]int64) (bool, 
 			return false, errChanged
 		}
 	}
-	return r.coordinator.orphaned(key, topic), nil
+	orphaned := r.coordinator.orphaned(key, topic)
+	// A tombstone would drop the transaction's offset although its output is committed, and an undo would repeat that.
+	if orphaned && staged && r.coordinator.keeps(&Committed{
+		TopicPartition: kafka.TopicPartition{Topic: key.Topic}, TopicID: topic,
+	}) {
+		return false, errStaged
+	}
+	return orphaned, nil
 }

@@ -33,10 +33,60 @@ type Returned struct {
 	ByGroup map[string][]Committed
 	// Unread has, by name, the topics whose offsets could not be read. Options.AwaitTopics reads them again.
 	Unread map[string]error
+	Ends   map[string]Ends // by the name of the topic
+}
+
+// Ends are the end offsets with which a topic came back.
+type Ends struct {
+	Topic   string
+	TopicID kafka.TopicID
+	AtMs    int64   // the time of the undo
+	Offsets []int64 // by partition
+}
+
+// endsOf returns the ends of a topic that has come back, or none.
+func (c *Coordinator) endsOf(topic string) Ends {
+	if c.options.Undo == nil {
+		return Ends{}
+	}
+	return c.options.Undo.Returned().Ends[topic]
+}
+
+// clamp moves an offset from before an undo back to the end with which its topic came back. The journal still has such
+// an offset if no coordinator saw the topic as deleted.
+func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
+	ends := c.endsOf(key.Topic)
+	if p := int(key.Partition); p >= 0 && p < len(ends.Offsets) && value.Offset > ends.Offsets[p] &&
+		value.CommitTimestamp <= ends.AtMs && !differ(value.TopicID, ends.TopicID) && !kafka.IsImportPosition(key.Group) {
+		value.Offset, value.LeaderEpoch = ends.Offsets[p], int32(kafka.NoLeaderEpoch)
+	}
+	return value
+}
+
+// checkSaved rejects a commit that would overwrite an offset of another topic of that name before the sweep has saved
+// it. Clients retry the error.
+func (t turn) checkSaved(key records.Key, topic kafka.TopicID) error {
+	c := t.coordinator
+	if c.options.Undo == nil || !c.sweeping.Load() {
+		return nil
+	}
+	entry, found, err := t.shard.Get(key.Encode())
+	if err != nil || !found {
+		return err
+	}
+	value, err := parseOffset(key, entry)
+	if err != nil || !differ(value.TopicID, topic) || !c.unsaved(key, value, nil) {
+		return err
+	}
+	c.sweepLater(t.shard) // the last attempt may have failed
+	return kafka.CoordinatorLoadInProgress
 }
 
 // errChanged says that an offset has changed since it was read, so the sweep must be repeated.
 var errChanged = errors.New("the offset has changed in the meantime")
+
+// errStaged says that the sweep must be repeated when a transaction has ended.
+var errStaged = errors.New("an open transaction has an offset of a deleted topic")
 
 // keeps reports whether an orphaned offset may be needed again, and gives it the id of its topic.
 func (c *Coordinator) keeps(committed *Committed) (keeps bool) {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -116,5 +117,73 @@ func TestTheOffsetsOfALostJournalAreNotSaved(t *testing.T) {
 		if saved, err := c.saveOrphans(t.Context(), shards[0], []Committed{{Group: "g"}}); len(saved)+undo.saves > 0 {
 			t.Errorf("saved %v: %v", saved, err)
 		}
+	})
+}
+
+// expectSaved checks the offset that was saved last.
+func (u *memoryUndo) expectSaved(t *testing.T, want int64) {
+	t.Helper()
+	u.with(func() {
+		if n := len(u.saved); n == 0 || u.saved[n-1].TopicID != topicA || u.saved[n-1].Offset != want {
+			t.Errorf("saved %+v, want offset %d last", u.saved, want)
+		}
+	})
+}
+
+func TestAnOffsetIsSavedBeforeANewTopicOverwritesIt(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo, recreated := h.withUndo(), offset{topic: "a", id: topicA2, offset: 1}
+		h.mustCommit("g", a(0, 5))
+		synctest.Wait()
+		h.setNewest(func() error { return errors.New("no controller") })
+		h.topics = memoryTopics{"a": topicA2}
+		h.coordinator.TopicsDeleted()
+		synctest.Wait()
+		h.mustCommit("other", recreated)
+		h.setNewest(func() error { return nil })
+		if code := h.commit(commitRequest("g", recreated))[0]; code != kafka.CoordinatorLoadInProgress {
+			t.Errorf("before the offset is saved, the commit returns %v", code)
+		}
+		synctest.Wait()
+		h.mustCommit("g", recreated)
+		h.expect("g", recreated, at(1))
+		undo.expectSaved(t, 5)
+	})
+}
+
+func TestTheOffsetOfATransactionThatOutlastsItsTopicIsSaved(t *testing.T) {
+	for end, want := range map[record.ControlType]int64{record.Commit: 9, record.Abort: 5} {
+		inBubble(t, func(h *harness) {
+			undo := h.withUndo()
+			h.mustCommit("g", a(0, 5))
+			if code := h.commitInTransaction("g", a(0, 9)); code != kafka.None {
+				t.Fatal(code)
+			}
+			h.topics = memoryTopics{}
+			h.coordinator.TopicsDeleted()
+			time.Sleep(time.Second)
+			h.endTransaction(end)
+			time.Sleep(2 * maxSweepBackoff)
+			synctest.Wait()
+			h.expect("g", a(0, 0), none)
+			undo.expectSaved(t, want)
+		})
+	}
+}
+
+func TestOnlyOffsetsFromBeforeAnUndoMoveBackToItsEnd(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo := h.withUndo()
+		h.mustCommit("g", a(0, 400), a(1, 7))
+		// The undo's clock is ahead of this coordinator's.
+		ends := Ends{Topic: "a", TopicID: topicA, AtMs: time.Now().Add(time.Hour).UnixMilli(), Offsets: []int64{280, 280}}
+		undo.with(func() { undo.returned = &Returned{Ends: map[string]Ends{"a": ends}} })
+		h.expect("g", a(0, 0), at(280))
+		h.expect("g", a(1, 0), at(7))
+		if got := h.fetchAll("g")[kafka.TopicPartition{Topic: "a"}]; got != at(280) {
+			t.Errorf("a fetch of all offsets returns %+v", got)
+		}
+		h.mustCommit("g", a(0, 300))
+		h.expect("g", a(0, 0), at(300))
 	})
 }

@@ -125,7 +125,7 @@ func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	c.topics.Store(&topics{img})
 	c.leaders.apply(img)
 	c.LeadJournals()
-	if len(delta.TopicsDeleted) > 0 {
+	if len(delta.TopicsDeleted) > 0 || delta.Reset {
 		c.Groups.TopicsDeleted()
 	}
 }

@@ -17,6 +17,7 @@ import (
 type SavedOffsets interface {
 	Image() *image.Image
 	SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error)
+	UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err error)
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
@@ -30,6 +31,7 @@ type undo struct {
 	// byTopic has the saved offsets of the topics that have come back, and unread those whose read has failed.
 	byTopic map[kafka.TopicID][]group.Committed
 	unread  map[kafka.TopicID]unreadTopic
+	ends    map[kafka.TopicID]group.Ends
 }
 
 type unreadTopic struct {
@@ -40,7 +42,7 @@ type unreadTopic struct {
 func newUndo(store SavedOffsets, recommitted func()) *undo {
 	u := &undo{
 		store: store, recommitted: recommitted, byTopic: map[kafka.TopicID][]group.Committed{},
-		unread: map[kafka.TopicID]unreadTopic{},
+		unread: map[kafka.TopicID]unreadTopic{}, ends: map[kafka.TopicID]group.Ends{},
 	}
 	u.publish()
 	return u
@@ -54,6 +56,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 	if delta.Reset {
 		clear(u.byTopic)
 		clear(u.unread)
+		clear(u.ends)
 		for topic := range img.Headings() {
 			if topic.FirstEpoch > 0 {
 				changed = append(slices.Clip(changed), topic.ID)
@@ -61,7 +64,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 		}
 	}
 	for _, topic := range delta.TopicsDeleted {
-		if u.waits(topic.ID) {
+		if _, cameBack := u.ends[topic.ID]; cameBack || u.waits(topic.ID) {
 			changed = append(slices.Clip(changed), topic.ID)
 		}
 	}
@@ -71,6 +74,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 	for _, id := range changed {
 		delete(u.byTopic, id)
 		delete(u.unread, id)
+		delete(u.ends, id)
 		if topic, exists := img.HeadingByID(id); exists {
 			u.load(topic)
 			sweep = sweep || len(delta.TopicsCreated) > 0 || delta.Reset || u.waits(id)
@@ -97,7 +101,12 @@ func (u *undo) readAgain() {
 }
 
 func (u *undo) publish() {
-	returned := &group.Returned{ByGroup: map[string][]group.Committed{}, Unread: map[string]error{}}
+	returned := &group.Returned{
+		ByGroup: map[string][]group.Committed{}, Unread: map[string]error{}, Ends: map[string]group.Ends{},
+	}
+	for _, ends := range u.ends {
+		returned.Ends[ends.Topic] = ends
+	}
 	for _, offsets := range u.byTopic {
 		for _, offset := range offsets {
 			returned.ByGroup[offset.Group] = append(returned.ByGroup[offset.Group], offset)
@@ -111,9 +120,16 @@ func (u *undo) publish() {
 
 func (u *undo) load(topic image.Heading) {
 	groups, err := u.store.SavedOffsets(topic.ID)
+	ends := group.Ends{Topic: topic.Name, TopicID: topic.ID}
+	if err == nil {
+		ends.AtMs, ends.Offsets, err = u.store.UndoEnds(topic.ID)
+	}
 	if err != nil {
 		u.unread[topic.ID] = unreadTopic{topic, err}
 		return
+	}
+	if len(ends.Offsets) > 0 {
+		u.ends[topic.ID] = ends
 	}
 	for _, of := range groups {
 		for _, offset := range of.Offsets {

@@ -26,6 +26,8 @@ func (s *flakyStore) SavedOffsets(kafka.TopicID) ([]command.SavedGroup, error) {
 	return []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Offset: 5}}}}, nil
 }
 
+func (*flakyStore) UndoEnds(kafka.TopicID) (int64, []int64, error) { return 1, []int64{9}, nil }
+
 func TestAFailedReadOfSavedOffsetsIsRepeated(t *testing.T) {
 	store := &flakyStore{err: errors.New("I/O error")}
 	u := newUndo(store, nil)
@@ -38,7 +40,8 @@ func TestAFailedReadOfSavedOffsetsIsRepeated(t *testing.T) {
 		t.Errorf("while reads fail: %+v", u.Returned())
 	}
 	store.err = nil
-	if u.readAgain(); len(u.Returned().Unread) > 0 || len(u.Returned().ByGroup["g"]) != 1 {
+	if u.readAgain(); len(u.Returned().Unread) > 0 || len(u.Returned().ByGroup["g"]) != 1 ||
+		len(u.Returned().Ends["t"].Offsets) != 1 {
 		t.Errorf("once reads succeed: %+v", u.Returned())
 	}
 
