@@ -225,9 +225,10 @@ func (u *undoer) noteListing(listed *view.DeletedPartition) {
 	leader := p.spec.Leader
 	if listed.State != view.UndoComplete {
 		p.excuses = append(p.excuses, &excuse{from: listed.End, epoch: p.spec.Epoch})
-		u.acknowledged = min(u.acknowledged, listed.End)
 	}
 	u.model.mu.Unlock()
+	// An undo moves an offset back to the end. After an earlier loss, the commit may have been above it.
+	u.acknowledged = min(u.acknowledged, listed.End)
 	u.reach(undoneWithAborted, int(listed.Aborted))
 	if listed.State != view.UndoComplete {
 		u.reach(undoneIncomplete, 1)
