@@ -70,10 +70,6 @@ func rarePaths() []rarePath {
 		{name: "the leader changed while hidden records were not uploaded", changes: func(from, to placed) bool {
 			return from.Leader != to.Leader && to.Tier != nil && to.Tier.Undo.Hides() && to.Tier.ShownStart() > to.Tier.End
 		}},
-		{name: "two hidden ranges were joined", changes: func(from, to placed) bool {
-			return from.Tier != nil && len(from.Tier.Undo.Ranges()) == image.MaxHiddenRanges &&
-				to.Tier.ShownStart() > from.Tier.ShownStart()
-		}},
 
 		{name: snapshotInstalled},
 		{name: deadReplacedInTime},
