@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -42,7 +43,7 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 }
 
 // deleteRemoved deletes objects whose keys follow from what is known of them. What is left of a topic that is deleted
-// by now goes with the topic.
+// by now goes with the topic, or is collected after an undo.
 func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage) error {
 	for batch := range slices.Chunk(removed, maxBatch) {
 		err := c.deleteBatch(ctx, batch)
@@ -71,21 +72,25 @@ func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage
 
 func (c *Collector) deleteBatch(ctx context.Context, batch []command.Garbage) error {
 	var keys []string
-	objects := make([]command.CollectedObject, len(batch))
-	for i, piece := range batch {
-		objects[i] = piece.Object()
-		if key, known := c.keyOf(piece); known {
+	objects := make([]command.CollectedObject, 0, len(batch))
+	img := c.options.Metadata.Image()
+	for _, piece := range batch {
+		if _, deleted := img.Deleted(piece.Partition.ID); deleted {
+			continue
+		}
+		objects = append(objects, piece.Object())
+		if key, known := c.keyOf(img, piece); known {
 			keys = append(keys, key)
 		}
 	}
-	if err := c.delete(ctx, keys); err != nil {
+	if err := c.delete(ctx, keys); err != nil || len(objects) == 0 {
 		return err
 	}
 	return c.propose(ctx, command.Collected{Objects: objects})
 }
 
-func (c *Collector) keyOf(piece command.Garbage) (key string, known bool) {
-	topic, known := c.options.Metadata.Image().HeadingByID(piece.Partition.ID)
+func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, known bool) {
+	topic, known := img.HeadingByID(piece.Partition.ID)
 	if !known {
 		return "", false
 	}
@@ -103,7 +108,11 @@ func (c *Collector) keyOf(piece command.Garbage) (key string, known bool) {
 // below the log start is garbage, and a damaged part must not keep it for ever. Segments go before the leaves that list
 // them, and these before nodes.
 func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) error {
-	topic, found := c.options.Metadata.Image().HeadingByID(piece.Partition.ID)
+	img := c.options.Metadata.Image()
+	if _, deleted := img.Deleted(piece.Partition.ID); deleted {
+		return nil // it is collected after an undo
+	}
+	topic, found := img.HeadingByID(piece.Partition.ID)
 	if found { // else it goes with the topic
 		kinds := []segment.Kind{segment.KindSegment}
 		if piece.Whole {
@@ -115,7 +124,15 @@ func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) er
 		}
 		for _, kind := range kinds {
 			for _, cluster := range clusters {
-				if err := c.deleteRange(ctx, segment.Folder(cluster, piece.Partition, kind), piece); err != nil {
+				keys, err := c.findExpired(ctx, segment.Folder(cluster, piece.Partition, kind), piece)
+				if err != nil {
+					return err
+				}
+				// While a topic is deleted, none of its objects are found in its log, although an undo needs them.
+				if now, live := c.options.Metadata.Image().HeadingByID(topic.ID); !live || now.FirstEpoch != topic.FirstEpoch {
+					return nil
+				}
+				if err := c.deleteAll(ctx, keys); err != nil {
 					return err
 				}
 			}
@@ -124,8 +141,8 @@ func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) er
 	return c.propose(ctx, command.Collected{Objects: []command.CollectedObject{piece.Object()}})
 }
 
-// deleteRange deletes the objects of a folder whose ranges lie wholly in that of an expired piece.
-func (c *Collector) deleteRange(ctx context.Context, folder string, piece command.Garbage) error {
+// findExpired returns the objects under a prefix whose ranges lie wholly in that of an expired piece.
+func (c *Collector) findExpired(ctx context.Context, folder string, piece command.Garbage) ([]string, error) {
 	from, to := rangeOf(piece)
 	start := c.logStart(piece.Partition)
 	var keys []string
@@ -149,12 +166,12 @@ func (c *Collector) deleteRange(ctx context.Context, folder string, piece comman
 		above, err = c.notOfTheLog(ctx, piece.Partition, above)
 	}
 	if err != nil {
-		return fmt.Errorf("find the expired segments of %s: %w", piece.Partition, err)
+		return nil, fmt.Errorf("find the expired segments of %s: %w", piece.Partition, err)
 	}
 	for _, key := range above {
 		keys = append(keys, key.String())
 	}
-	return c.deleteAll(ctx, keys)
+	return keys, nil
 }
 
 // logStart is below everything that is part of a log; 0 if that is not known.
