@@ -21,6 +21,8 @@ const (
 	// the timeout of the command line.
 	uploadsTimeout = 12 * time.Second
 	uploadsPoll    = 20 * time.Millisecond
+	// placedAtOnce is the most new partitions that one request may have. A topic can have grown beyond that.
+	placedAtOnce = 10_000
 )
 
 // describe returns a deleted topic as it would come back now.
@@ -96,9 +98,7 @@ func (a *API) undoTopic(r *http.Request, c *call.Caller) (undone view.UndoneTopi
 	if deleted.Pending() && !asked.AcceptLoss {
 		return undone, stillUploading(&undone.Deleted)
 	}
-	// The controller adds the remaining replicas when there are enough brokers.
-	replicas := int16(max(min(deleted.Topic.WantedReplicas(), len(img.Brokers)), 1))
-	partitions, err := a.Place(img, 0, int32(len(topic.Partitions)), replicas)
+	partitions, err := a.place(img, deleted.Topic)
 	if err != nil {
 		return undone, err
 	}
@@ -112,6 +112,21 @@ func (a *API) undoTopic(r *http.Request, c *call.Caller) (undone view.UndoneTopi
 	c.Audit("topic brought back", "topic", name, "id", topic.ID.String(), "as", undone.Topic,
 		"incomplete", deleted.Pending())
 	return undone, nil
+}
+
+// place assigns the replicas of a topic that comes back, to as many brokers as accept new ones. The controller adds the
+// remaining replicas when there are enough brokers.
+func (a *API) place(img *image.Image, topic *image.Topic) (placed []command.NewPartition, err error) {
+	brokers := len(slices.DeleteFunc(slices.Clone(img.Brokers), img.AllCordoned))
+	replicas := int16(max(min(topic.WantedReplicas(), brokers), 1))
+	for part := range slices.Chunk(topic.Partitions, placedAtOnce) {
+		next, err := a.Place(img, int32(len(placed)), int32(len(part)), replicas)
+		if err != nil {
+			return nil, err
+		}
+		placed = append(placed, next...)
+	}
+	return placed, nil
 }
 
 func checkName(img *image.Image, name string) error {

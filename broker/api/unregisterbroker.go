@@ -45,6 +45,11 @@ func (h *Handlers) forgetBroker(ctx context.Context, id kafka.BrokerID) error {
 			"and reassign them. If it is lost, reassign them to other brokers and run an unclean election, or delete their "+
 			"topics: %w", id, count, first, kafka.InvalidRequest)
 	}
+	if topic, found := awaitingLastUpload(img, id); found {
+		return fmt.Errorf("broker %d has the only copy of the last records of the deleted topic %q: start it until `firn "+
+			"undo list` shows that they are uploaded. If it is lost, run `firn undo drop` or `firn undo topic "+
+			"--accept-loss`: %w", id, topic, kafka.InvalidRequest)
+	}
 	_, err := h.options.Metadata.Propose(ctx, command.UnregisterBroker{ID: id})
 	return commitError(err)
 }
@@ -62,4 +67,20 @@ func awaiting(img *image.Image, id kafka.BrokerID) (first kafka.TopicPartition, 
 		}
 	}
 	return first, count
+}
+
+// awaitingLastUpload finds a deleted topic with a pending last upload that no other registered broker can do.
+func awaitingLastUpload(img *image.Image, id kafka.BrokerID) (topic string, found bool) {
+	isOther := func(broker kafka.BrokerID) bool {
+		_, registered := img.Broker(broker)
+		return registered && broker != id
+	}
+	for deleted := range img.DeletedTopics() {
+		for i, p := range deleted.Topic.Partitions {
+			if _, awaited := deleted.Awaits(int32(i), id); awaited && !slices.ContainsFunc(p.ISR, isOther) {
+				return deleted.Topic.Name, true
+			}
+		}
+	}
+	return "", false
 }
