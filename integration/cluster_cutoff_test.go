@@ -76,7 +76,7 @@ func TestHistory19ACutOffControllerCollects(t *testing.T) {
 		sent := c.batches("events", partition, 0, 3000)
 		c.eventually("it is in the bucket", func() bool { return c.offsetAt("events", partition, latestTiered) > 2900 })
 
-		c.configure(old, "events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		c.configure(old, "events", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 		c.sleep(14 * time.Minute) // its readers have a minute left
 		c.holdUp(old, objectstore.And(objectstore.On(objectstore.OpList), objectstore.KeyContains("/seg/")), 25*time.Second)()
 		c.cut(old)

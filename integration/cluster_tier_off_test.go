@@ -18,7 +18,7 @@ func movedThenLocal(c *cluster) {
 	c.sleep(30 * time.Second)
 	c.moveReplicas("t", 0, 1, 3, 2)
 	c.inSync("t")
-	c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 	c.sleep(30 * time.Second)
 	c.inSync("t")
 	expectSame(c.t, c.read("t", 0, 0), sent) // the leader had everything on its disk
@@ -66,7 +66,7 @@ func (c *cluster) localStarts() (starts [3]int64) {
 }
 
 func (c *cluster) disableTier() {
-	c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 	c.sleep(time.Minute)
 }
 

@@ -22,7 +22,7 @@ func TestRemoteStorageIsSwitchedOffAndOnAgain(t *testing.T) {
 		before := len(s.objects())
 		expectSame(t, s.read("events", 0, 0), sent)
 
-		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})
@@ -120,7 +120,7 @@ func TestWhatWasSwitchedOffDoesNotComeBack(t *testing.T) {
 		s.eventually("old records are only in the bucket", func() bool {
 			return s.offsetAt("events", earliestLocal) > 500 && s.offsetAt("events", latestTiered) > 1900
 		})
-		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
@@ -34,6 +35,8 @@ func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, el
 		Uploads: make([]image.LastUpload, len(topic.Partitions)), Index: t.index, DeletedAt: cmd.DeletedAt,
 		ElapsedMs: elapsedMs, WaitMs: cmd.MinWaitMs, MinWaitMs: cmd.MinWaitMs, MaxWaitMs: cmd.MaxWaitMs, Kept: cmd.Keep,
 	}
+	hiddenMs := topic.HiddenDueMs() - elapsedMs // a deletion makes no hidden records due earlier
+	deleted.WaitMs, deleted.MaxWaitMs = max(deleted.WaitMs, hiddenMs), max(deleted.MaxWaitMs, hiddenMs)
 	kept := *topic
 	kept.ReplicationFactor, kept.Partitions = int16(topic.WantedReplicas()), nil
 	for i, before := range topic.Partitions {
@@ -243,6 +246,9 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	topic := *deleted.Topic
 	topic.Name, topic.FirstEpoch, topic.Partitions = cmd.Name, deleted.NextEpoch(), nil
 	topic.FormerNames = formerNames(deleted, cmd.Name)
+	if enabled := "true"; !settings.IsTiered(topic.Configs) { // the records are now only in the bucket
+		topic.Configs = alter(topic.Configs, []command.ConfigOp{{Name: "remote.storage.enable", Value: &enabled}})
+	}
 	if int(topic.ReplicationFactor) <= len(cmd.Partitions[0].Replicas) {
 		topic.ReplicationFactor = 0
 	}

@@ -145,9 +145,23 @@ func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
 // undoDuties are what the upload task of a partition does for undo.
 type undoDuties struct{ *Manager }
 
-// KeepsRemote implements upload.Undo.
-func (d undoDuties) KeepsRemote(ctx context.Context, tp kafka.TopicIDPartition, start int64) (bool, error) {
-	return d.Hide(ctx, tp, 0, start, true)
+// KeepsRemote implements upload.Undo. Remote segments whose records are also local stay for their wait too, because a
+// deletion of the topic can only be undone while it has some.
+func (d undoDuties) KeepsRemote(ctx context.Context, tp kafka.TopicIDPartition, start int64, disabledFor time.Duration,
+) (bool, error) {
+	if hidden, err := d.Hide(ctx, tp, 0, start, true); hidden || err != nil {
+		return hidden, err
+	}
+	p, err := d.led(tp)
+	if err != nil {
+		return false, err
+	}
+	undo := d.undoOf(p, true)
+	if !undo.On() {
+		return false, nil
+	}
+	disabledAt := d.options.Now().Add(-disabledFor).UnixMilli()
+	return disabledFor.Milliseconds() < undo.WaitMs(disabledAt, d.oldestTimestamp(ctx, p, p.tier.Start, p.tier.End)), nil
 }
 
 // Tend implements upload.Undo.
@@ -157,8 +171,11 @@ func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch k
 		return nil
 	}
 	p, err := d.led(tp)
-	if err != nil || p.epoch != epoch || p.tier.Version == 0 {
+	if err != nil || p.epoch != epoch {
 		return nil // the task finds out by itself that it has no log, or no longer leads
+	}
+	if err := d.openPaused(ctx, p); err != nil || p.tier.Version == 0 {
+		return err
 	}
 	if end := p.log.EndOffset(); p.tier.Undo.Hides() && max(end, p.tier.End) < p.tier.ShownStart() {
 		clamp := command.ClampHidden{Partition: tp, LeaderEpoch: epoch, LogEnd: end}
@@ -174,6 +191,25 @@ func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch k
 	}
 	_, err = d.options.Metadata.Propose(ctx, command.DelayCleaner{Partition: tp, LeaderEpoch: epoch, CleanAfterMs: after})
 	return err
+}
+
+// openPaused creates the tier state of a partition that has had remote.log.copy.disable from the start. Otherwise the
+// first upload does that, and records cannot be hidden without it.
+func (m *Manager) openPaused(ctx context.Context, p *led) error {
+	if p.tier.Version != 0 || m.options.Shared != nil && !m.options.Shared(p.img) {
+		return nil
+	}
+	cfg, err := settings.ResolveTopic(p.topic.Configs, m.options.Layers(p.img).Lookup)
+	if err != nil || !cfg.RemoteStorageEnable || !cfg.RemoteCopyDisable {
+		return err
+	}
+	open := command.OpenTier{Partition: p.id, LeaderEpoch: p.epoch, Start: p.log.LogStartOffset()}
+	result, err := m.options.Metadata.Propose(ctx, open)
+	if err != nil {
+		return fmt.Errorf("create the tier state of %s: %w", p.id, err)
+	}
+	p.tier, _ = result.(image.TierState)
+	return nil
 }
 
 // cleanAfter returns what image.Undo.CleanAfterMs should be. A partition is marked while it is not compacted, so that

@@ -97,6 +97,7 @@ func (a *API) loss(r *http.Request, c *call.Caller) (view.TopicLoss, error) {
 	if topic, found := img.Topic(f.summary.Name); found {
 		_, shown.Undo = settings.UndoOfDeletion(topic.Name, topic.Configs, a.Layers(img).Lookup,
 			img.FeatureLevel(command.Feature), topic.HasRemoteSegments())
+		shown.Undo = shown.Undo || topic.HiddenDueMs() > img.ElapsedMs
 	}
 	for _, group := range f.groups {
 		if group.Members > 0 && c.SeesGroup(group.Name) {

@@ -153,7 +153,8 @@ func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Imag
 	}
 	cmd := command.DeleteTopic{ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !cfg.RemoteDelete}
 	level := img.FeatureLevel(command.Feature)
-	if undo, ok := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, level, topic.HasRemoteSegments()); ok {
+	undo, kept := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, level, topic.HasRemoteSegments())
+	if kept || topic.HiddenDueMs() > cmd.ElapsedMs {
 		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = time.Now().UnixMilli(), undo.MinMs, undo.MaxMs
 	}
 	_, err = h.options.Metadata.Propose(ctx, cmd)

@@ -155,7 +155,9 @@ func (b *bench) uploadSide(ctx context.Context, t *tier, codec record.Codec, pac
 
 // disable turns tiered storage off for a topic, and waits until it has no remote segments.
 func (t *tier) disable(ctx context.Context, topic string) error {
-	off := map[string]string{"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"}
+	off := map[string]string{
+		"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "firn.undo.ms": "0",
+	}
 	if err := t.alter(ctx, topic, kadm.SetConfig, off); err != nil {
 		return err
 	}

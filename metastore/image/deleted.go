@@ -121,6 +121,19 @@ func (t *Topic) HasRemoteSegments() bool {
 	return slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Tier != nil && p.Tier.Segments > 0 })
 }
 
+// HiddenDueMs returns the elapsed time at which the last of its hidden records are due, or 0 if it has none.
+func (t *Topic) HiddenDueMs() (dueMs int64) {
+	for _, p := range t.Partitions {
+		if p.Tier == nil {
+			continue
+		}
+		for _, hidden := range p.Tier.Undo.Ranges() {
+			dueMs = max(dueMs, hidden.DueMs)
+		}
+	}
+	return dueMs
+}
+
 // LeftMs returns for how long, at least, a topic that is not kept can still be brought back.
 func (d *DeletedTopic) LeftMs(elapsedMs int64) int64 {
 	left := d.ElapsedMs + d.WaitMs - elapsedMs

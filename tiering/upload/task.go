@@ -44,6 +44,8 @@ type Task struct {
 	wake      chan struct{} // has room for one: there may be something to do
 	// awaited is the end of the oldest sealed segment that has to wait for the high watermark; 0 if there is none.
 	awaited atomic.Int64
+	// disabledAt is when Run first saw that tiered storage is disabled; zero while it is enabled.
+	disabledAt time.Time
 }
 
 // errFenced: another leader, or another topic, has taken the partition's place.
@@ -134,7 +136,13 @@ func (t *Task) round(ctx context.Context) (idle time.Duration, err error) {
 	if err := t.tend(ctx); err != nil {
 		return 0, err
 	}
-	switch settings := t.settings.Load(); {
+	settings := t.settings.Load()
+	if !settings.Off {
+		t.disabledAt = time.Time{}
+	} else if t.disabledAt.IsZero() {
+		t.disabledAt = time.Now()
+	}
+	switch {
 	case settings.Off && !settings.Paused:
 		t.awaited.Store(0)
 		return t.options.Interval, t.empty(ctx)
@@ -239,7 +247,8 @@ func (t *Task) empty(ctx context.Context) error {
 		return nil
 	}
 	if t.options.Undo != nil {
-		if keeps, err := t.options.Undo.KeepsRemote(ctx, t.partition.ID, start); keeps || err != nil {
+		keeps, err := t.options.Undo.KeepsRemote(ctx, t.partition.ID, start, time.Since(t.disabledAt))
+		if keeps || err != nil {
 			return err
 		}
 	}

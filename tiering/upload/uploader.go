@@ -46,8 +46,8 @@ type Undo interface {
 	// Tend brings the undo state of a partition in line with its log and its cleanup policy.
 	Tend(ctx context.Context, id kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error
 	// KeepsRemote hides the records below start of a partition whose tiered storage was disabled, and reports whether
-	// its remote segments have to stay for now.
-	KeepsRemote(ctx context.Context, id kafka.TopicIDPartition, start int64) (bool, error)
+	// its remote segments have to stay for now. disabledFor is how long this leader has known of the change.
+	KeepsRemote(ctx context.Context, id kafka.TopicIDPartition, start int64, disabledFor time.Duration) (bool, error)
 }
 
 // Events are told of what uploads do; each func is optional and must not block.
