@@ -164,7 +164,11 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage
 	if err != nil {
 		return storage.EpochEndOffset{Epoch: kafka.NoLeaderEpoch, EndOffset: unknownOffset}, err
 	}
-	return log.EndOffsetForEpoch(epoch), nil
+	end := log.EndOffsetForEpoch(epoch)
+	if start := log.ShownStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
+		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
+	}
+	return end, nil
 }
 
 // Behind tells whether something was appended that readers do not see yet, and that only this broker's disk holds up. A
