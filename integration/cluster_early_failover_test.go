@@ -170,8 +170,10 @@ func (c *cluster) restartProxy(id int, lasts time.Duration, ports ...int) {
 
 func TestALiveNodeIsNotReplacedEarly(t *testing.T) {
 	const lasts = 4 * time.Second // longer than any wait of the detector, and shorter than a session
+	// Also longer than those waits. After a third of a session, the followers would report their leader as unreachable.
+	const briefly = 2900 * time.Millisecond
 	for name, strike := range map[string]func(c *cluster, controller, leader int){
-		"its proxy restarts":              func(c *cluster, _, leader int) { c.restartProxy(leader, lasts, 9092, 9093) },
+		"its proxy restarts":              func(c *cluster, _, leader int) { c.restartProxy(leader, briefly, 9092, 9093) },
 		"the controller's proxy restarts": func(c *cluster, controller, _ int) { c.restartProxy(controller, lasts, 9092, 9093) },
 		"its connections are reset": func(c *cluster, _, leader int) {
 			for range 20 {
