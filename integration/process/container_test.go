@@ -40,7 +40,7 @@ func inContainer(t *testing.T, bytes int64) []string {
 }
 
 // TestANodeLivesWithinTheMemoryOfItsContainer: consumers read much more from the object store at the same time than the
-// container has memory.
+// container has memory. Half of the topics are packed, and their zeros leave almost nothing to download.
 func TestANodeLivesWithinTheMemoryOfItsContainer(t *testing.T) {
 	const (
 		consumers     = 6
@@ -57,8 +57,9 @@ func TestANodeLivesWithinTheMemoryOfItsContainer(t *testing.T) {
 	})
 	producer := node.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := make([]byte, size)
-	for _, topic := range topics {
-		node.CreateTopic(topic, 1, "segment.bytes=16777216", "local.retention.ms=1")
+	for i, topic := range topics {
+		node.CreateTopic(topic, 1, "segment.bytes=16777216", "local.retention.ms=1",
+			fmt.Sprint("firn.remote.pack=", i%2 == 0))
 		for range records {
 			producer.Produce(t.Context(), &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) {
 				if err != nil {

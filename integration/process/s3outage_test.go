@@ -26,7 +26,7 @@ func TestTI13TI14TI22AStoreThatRefuses(t *testing.T) {
 	node := Serve(t, Options{Env: s3.Environment(), Set: []string{
 		"firn.object.store=" + proxy.URL("minio", testBucket, "firn"), "firn.tier.gc.grace.ms=0",
 		"log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200",
-		"firn.tier.checkpoint.interval.ms=1000",
+		"firn.tier.checkpoint.interval.ms=1000", "firn.tier.undo.ms=0",
 	}})
 	node.CreateTopic("events", 1, "segment.bytes=1048576", "remote.storage.enable=true", "local.retention.ms=1")
 	load := startLoader(t, node, "events", kgo.NoCompression())
@@ -158,9 +158,9 @@ func TestObjectsThatGoUnderANode(t *testing.T) {
 		"firn.object.store=" + s3.URL(testBucket, "firn"), "firn.tier.cache.bytes=0",
 		"log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200",
 	}})
-	topics := map[string]func(path string) error{
-		"gone": os.Remove,
-		"cut":  func(path string) error { return os.Truncate(path, 100_000) },
+	topics := map[string]func(path string, size int64) error{
+		"gone": func(path string, _ int64) error { return os.Remove(path) },
+		"cut":  func(path string, size int64) error { return os.Truncate(path, size/10) },
 		"kept": nil,
 	}
 	for topic, harm := range topics {
@@ -174,7 +174,7 @@ func TestObjectsThatGoUnderANode(t *testing.T) {
 			expectAll(t, node, load)
 			continue
 		}
-		if err := harm(filepath.Join(s3.Dir, testBucket, "firn", filepath.FromSlash(entry.Key))); err != nil {
+		if err := harm(filepath.Join(s3.Dir, testBucket, "firn", filepath.FromSlash(entry.Key)), entry.Bytes); err != nil {
 			t.Fatal(err)
 		}
 		reader := node.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
