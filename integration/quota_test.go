@@ -142,16 +142,17 @@ func TestQU08AnAddressOverItsRateHoldsUpNobodyElse(t *testing.T) {
 }
 
 // sunkMegabytes makes a topic of batches of 1 MB, of which all but the last are in the bucket only.
-func (s *scenario) sunkMegabytes(topic string, count int) {
-	s.createTopic(topic, 1, tiered(map[string]string{"internal.segment.bytes": "1100000"}))
+// pack is its firn.remote.pack.
+func (s *scenario) sunkMegabytes(topic string, count int, pack string) {
+	s.createTopic(topic, 1, tiered(map[string]string{"internal.segment.bytes": "1100000", "firn.remote.pack": pack}))
 	s.produce(s.client(), numbered(topic, 0, 0, count, 990_000)...)
 	s.sink(topic)
 }
 
 func TestS29AThrottledConsumerOfHistoryAdvancesAndReadsNothingTwice(t *testing.T) {
 	run(t, 4, []string{"firn.tier.merge.bytes=0"}, func(s *scenario) {
-		s.sunkMegabytes("events", 8)
-		s.sunkMegabytes("other", 2)
+		s.sunkMegabytes("events", 8, "false") // so that the bytes that are read count the records
+		s.sunkMegabytes("other", 2, "true")
 		var read atomic.Int64
 		s.onBucket = func(call objectstore.Call) {
 			if call.Operation == objectstore.OpGet && strings.HasSuffix(call.Key, ".seg") {
@@ -174,7 +175,7 @@ func TestS29AThrottledConsumerOfHistoryAdvancesAndReadsNothingTwice(t *testing.T
 
 func TestReadsOfHistoryKeepToTheLimitOfTheBroker(t *testing.T) {
 	run(t, 5, nil, func(s *scenario) {
-		s.sunkMegabytes("events", 6)
+		s.sunkMegabytes("events", 6, "true")
 		must(t, s.alterBrokers("remote.log.manager.fetch.max.bytes.per.second", "100000"))
 		s.takesSeconds(29, 32, func() { s.readTo("events", 0, 0, 5) })
 		s.takesSeconds(0, 1, func() { s.readTo("events", 0, 5, 6) }) // from the disk

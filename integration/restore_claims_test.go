@@ -93,7 +93,7 @@ func (s *scenario) rival(number int, bucket *objectstore.Memory) *scenario {
 }
 
 func TestARestoredClusterIsRestoredAgain(t *testing.T) {
-	run(t, 86, fewJournals, func(s *scenario) {
+	run(t, 86, append([]string{briefUndo}, fewJournals...), func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		var sent []*kgo.Record
 		for range 3 {

@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -196,7 +198,7 @@ func endOf(t *testing.T, report *firn.RestoreReport, topic string) firn.Restored
 
 func TestSegmentsThatNoCheckpointKnowsAreFound(t *testing.T) {
 	run(t, 81, fewJournals, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.createTopic("events", 1, tiered(map[string]string{"firn.undo.ms": "0"})) // or the start is only in checkpoints
 		sent := s.produceTimed("events", 0, 500)
 		s.sink("events")
 		s.commitAt("g", "events", 450)
@@ -303,7 +305,7 @@ func TestADamagedCheckpointIsSaidAndPassedOver(t *testing.T) {
 // A long history comes back with the parts of its manifest that are sealed: they lie in the bucket already.
 func TestALongHistoryComesBackAsItWasSealed(t *testing.T) {
 	run(t, 90, fewJournals, func(s *scenario) {
-		s.createTopic("events", 1, tiered(map[string]string{"internal.segment.bytes": "1500"}))
+		s.createTopic("events", 1, tiered(map[string]string{"internal.segment.bytes": "1500", "firn.undo.ms": "0"}))
 		sent := s.produceTimed("events", 0, 2600)
 		s.sink("events")
 		s.eventually("a part of the manifest is sealed", func() bool {
@@ -431,6 +433,9 @@ func TestAPartitionWithoutFilesGoesOnWhenItsRecordsAreDeleted(t *testing.T) {
 			t.Errorf("while nobody can tell of the producers: %v", code)
 		}
 		s.deleteRecords("events", 50)
+		if status, body := s.send(http.MethodPost, view.PathUndoDrop+"/events", "{}"); status != http.StatusOK {
+			t.Fatalf("drop: %d %s", status, body)
+		}
 		s.sleep(time.Minute)
 		if offset, code := s.sendBatch(client, producer, 0); code != kafka.None || offset != 50 {
 			t.Errorf("once the records are deleted: offset %d, %v", offset, code)

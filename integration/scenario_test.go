@@ -33,6 +33,9 @@ const (
 	dataDir       = "data"
 )
 
+// briefUndo is for tests that wait for the collection of old records, which would else stay for three days.
+const briefUndo = "firn.tier.undo.ms=1800000"
+
 // scenario is one broker in fake time, with a client on another host of a network in memory. The broker may be stopped,
 // crashed and started again; the clients of the scenario live on.
 type scenario struct {

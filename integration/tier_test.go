@@ -162,7 +162,7 @@ func (s *scenario) expectEpochEnd(topic string, epoch int32, want int64) {
 }
 
 func TestRecordsAreDeletedAcrossBothTiers(t *testing.T) {
-	run(t, 41, nil, func(s *scenario) {
+	run(t, 41, []string{"firn.tier.undo.ms=0"}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		sent := s.produceTimed("events", 0, 1000)
 		s.sink("events")
@@ -197,7 +197,7 @@ func TestRecordsAreDeletedAcrossBothTiers(t *testing.T) {
 }
 
 func TestTotalRetentionAlsoCountsWhatIsRemote(t *testing.T) {
-	run(t, 42, nil, func(s *scenario) {
+	run(t, 42, []string{briefUndo}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		sent := s.produceTimed("events", 0, 1000)
 		s.sink("events")
@@ -281,7 +281,9 @@ func TestACrashAtEachCallOfTheBucket(t *testing.T) {
 				producer.wait()
 				expectOnceInOrder(t, s.read("events", 0, 0), producer.sent)
 				// Whatever the crash has left behind goes with the topic.
-				try(s.admin().DeleteTopic(s.context(), "events")).orFail(t)
+				if _, err := s.admin().DeleteTopic(s.context(), "events"); !s.isOff() {
+					must(t, err) // the last upload, and with it the crash, may come before the response
+				}
 				crashOr("the bucket is empty", func() bool { return len(s.objects()) == 0 })
 				if !crashed {
 					t.Errorf("there were only %d calls", number+1-countdown.Load())
@@ -293,7 +295,7 @@ func TestACrashAtEachCallOfTheBucket(t *testing.T) {
 
 // TestTI13ABucketThatIsAwayHoldsNobodyUp has a bucket refuse everything for an hour, and then lose answers.
 func TestTI13ABucketThatIsAwayHoldsNobodyUp(t *testing.T) {
-	run(t, 44, nil, func(s *scenario) {
+	run(t, 44, []string{briefUndo}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		sent := s.produceTimed("events", 0, 300)
 		s.sink("events")

@@ -13,7 +13,7 @@ import (
 // TestRemoteStorageIsSwitchedOffAndOnAgain: what is remote goes, the log begins where the local one does, and nothing
 // of that is missing later, with power cuts in between.
 func TestRemoteStorageIsSwitchedOffAndOnAgain(t *testing.T) {
-	run(t, 46, nil, func(s *scenario) {
+	run(t, 46, []string{briefUndo}, func(s *scenario) {
 		s.createTopic("events", 1, tiered(map[string]string{"local.retention.ms": "-2", "local.retention.bytes": "60000"}))
 		sent := s.produceTimed("events", 0, 2000)
 		s.eventually("old records are only in the bucket", func() bool {
@@ -22,7 +22,7 @@ func TestRemoteStorageIsSwitchedOffAndOnAgain(t *testing.T) {
 		before := len(s.objects())
 		expectSame(t, s.read("events", 0, 0), sent)
 
-		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
 		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})
@@ -114,13 +114,24 @@ func TestObjectsOfADeletedTopicMayStay(t *testing.T) {
 
 // TestWhatWasSwitchedOffDoesNotComeBack: a restore does not take objects that wait to be collected for newer ones.
 func TestWhatWasSwitchedOffDoesNotComeBack(t *testing.T) {
+	t.Run("with undo", func(t *testing.T) { restoreAfterSwitchingOff(t, true) })
+	t.Run("without undo", func(t *testing.T) { restoreAfterSwitchingOff(t, false) })
+}
+
+func restoreAfterSwitchingOff(t *testing.T, undo bool) {
+	t.Helper()
 	run(t, 49, fewJournals, func(s *scenario) {
 		s.createTopic("events", 1, tiered(map[string]string{"local.retention.ms": "-2", "local.retention.bytes": "60000"}))
+		if !undo {
+			s.alterTopic("events", "firn.undo.ms=0")
+		}
 		s.produceTimed("events", 0, 2000)
 		s.eventually("old records are only in the bucket", func() bool {
 			return s.offsetAt("events", earliestLocal) > 500 && s.offsetAt("events", latestTiered) > 1900
 		})
-		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		s.sleep(time.Minute)
+		remoteEnd := s.offsetAt("events", latestTiered) + 1
+		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
 		s.eventually("the log starts at its local start offset", func() bool {
 			return s.offsetAt("events", earliest) > 500
 		})
@@ -128,6 +139,9 @@ func TestWhatWasSwitchedOffDoesNotComeBack(t *testing.T) {
 		s.checkpointed()
 		if len(s.objects()) < 10 {
 			t.Fatal("the objects are gone too early to be mistaken")
+		}
+		if undo { // the remote segments stay, and all their records are hidden
+			start = remoteEnd
 		}
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{})
