@@ -18,18 +18,21 @@ type node struct {
 	lead       string // how its member usually begins: "name":
 	visit      uint64 // of the object that had it last
 	clock      clock
+
+	precision, scale int // of a decimal
 }
 
 // newNode adds the leaves of a column whose parent has the given levels.
 func (r *Rows) newNode(column *Column, path string, repetition, definition uint8) *node {
 	definition++
 	n := &node{kind: column.Type, path: path, first: len(r.Leaves), definition: definition}
-	if column.Type == List {
+	n.precision, n.scale = column.Precision, column.Scale
+	if column.Type == List || column.Type == Map {
 		repetition, definition = repetition+1, definition+1
 	}
 	for i := range column.Children {
 		child, childPath := &column.Children[i], path+elementPath
-		if column.Type != List {
+		if column.Type == Struct {
 			childPath = joinPath(path, child.Field)
 		}
 		n.adopt(r.newNode(child, childPath, repetition, definition), child.Field)
@@ -183,6 +186,8 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 		r.object(n, repetition)
 	case c == '[' && n.kind == List:
 		return r.list(n, repetition)
+	case c == '{' && n.kind == Map:
+		return r.entries(n, repetition)
 	default:
 		bits, fits := r.scalar(n, c)
 		if !fits {
@@ -259,5 +264,5 @@ func (r *Rows) scalar(column *node, c byte) (bits uint64, fits bool) {
 		s.skip()
 		return r.keep(s.data[start:s.at]), true
 	}
-	return 0, false
+	return r.schemaScalar(column, c)
 }

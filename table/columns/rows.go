@@ -24,6 +24,9 @@ type Record struct {
 type Header struct{ Key, Value []byte }
 
 // Cell is one value of a column without children. Its levels are those of Dremel's encoding of nested data.
+//
+// A Float holds math.Float32bits. A Decimal holds its unscaled value, and above LongPrecision the place of a big-endian
+// two's complement of DecimalBytes. A Map has the levels of a List, and its key is defined wherever an entry is.
 type Cell struct {
 	Bits       uint64 // a number, or the place of bytes: see Rows.Bytes
 	Repetition uint8
@@ -167,6 +170,12 @@ func (r *Rows) Reset() {
 		r.Leaves[i].Cells = r.Leaves[i].Cells[:0]
 	}
 }
+
+// Put adds a cell to a leaf, for rows that are not made of records. The caller adds to Count.
+func (r *Rows) Put(leaf int, c Cell) { r.put(leaf, c) }
+
+// Keep copies bytes and returns the Bits of a cell that holds them.
+func (r *Rows) Keep(data []byte) uint64 { return r.keep(data) }
 
 func (r *Rows) put(leaf int, c Cell) {
 	l := &r.Leaves[leaf]

@@ -22,6 +22,23 @@ const (
 	List      Type = "list" // its one child is the element
 )
 
+// The types that only Iceberg tables have. A sample never shows them: they come from a schema.
+const (
+	Float          Type = "float"
+	Decimal        Type = "decimal"
+	Date           Type = "date"            // days since 1970
+	TimeOfDay      Type = "time"            // microseconds since midnight
+	LocalTimestamp Type = "local_timestamp" // microseconds, without a time zone
+	Map            Type = "map"             // its two children are a required String, the key, and the value
+)
+
+// The precisions up to which the cell of a Decimal is an int or a long, and the highest one.
+const (
+	IntPrecision  = 9
+	LongPrecision = 18
+	MaxPrecision  = 38
+)
+
 // Part is what a column holds if that is no field of the value.
 type Part string
 
@@ -48,6 +65,11 @@ type Column struct {
 	Required bool   `json:"required,omitempty"`
 	Short    bool   `json:"short,omitempty"` // strings that are worth a dictionary and bounds
 	Children Schema `json:"children,omitempty"`
+
+	ID        int  `json:"id,omitempty"`        // the field id in an Iceberg table
+	Precision int  `json:"precision,omitempty"` // of a Decimal
+	Scale     int  `json:"scale,omitempty"`     // of a Decimal
+	Bounded   bool `json:"bounded,omitempty"`   // strings or bytes that need bounds although they may be long
 }
 
 // Schema is the columns of a table, in order.
@@ -75,6 +97,27 @@ func Raw(key, value Type) Schema {
 }
 
 const elementName = "element"
+
+// ListOf returns a list without a name.
+func ListOf(element Column) Column {
+	element.Name = elementName
+	return Column{Type: List, Children: Schema{element}}
+}
+
+// MapOf returns a map without a name.
+func MapOf(value Column) Column {
+	value.Name = "value"
+	return Column{Type: Map, Children: Schema{{Name: "key", Type: String, Required: true}, value}}
+}
+
+// Clone returns a copy that shares no children with the schema.
+func (s Schema) Clone() Schema {
+	clone := slices.Clone(s)
+	for i := range clone {
+		clone[i].Children = clone[i].Children.Clone()
+	}
+	return clone
+}
 
 // Typed is the schema for JSON values, without a field yet: Sample.Extend adds those.
 func Typed(key Type) Schema {
@@ -125,27 +168,38 @@ func (s Schema) Check() error {
 func (s Schema) checkFields(depth int) error {
 	names := map[string]bool{}
 	for _, c := range s {
-		sound := false
-		switch c.Type {
-		case Boolean, Long, Double, Timestamp, String, JSON:
-			sound = len(c.Children) == 0
-		case Struct:
-			sound = len(c.Children) > 0
-		case List:
-			sound = len(c.Children) == 1
-		}
 		isPart := depth == 0 && c.Holds != ""
-		if names[c.Name] || !isPart && (!sound || c.Required || c.Holds != "" || depth > maxDepth) {
+		if names[c.Name] || !isPart && (!c.isValid() || c.Required || c.Holds != "" || depth > maxDepth) {
 			return fmt.Errorf("column %q of type %q is not an export column", c.Name, c.Type)
 		}
 		if names[c.Name] = true; isPart {
 			continue
+		}
+		if c.Type == Map {
+			c.Children = c.Children[1:]
 		}
 		if err := c.Children.checkFields(depth + 1); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// isValid reports whether a column has a known type, and the children that the type requires.
+func (c *Column) isValid() bool {
+	switch c.Type {
+	case Boolean, Int, Long, Float, Double, Date, TimeOfDay, Timestamp, LocalTimestamp, String, Binary, JSON:
+		return len(c.Children) == 0
+	case Decimal:
+		return len(c.Children) == 0 && max(c.Scale, 1) <= c.Precision && c.Precision <= MaxPrecision && c.Scale >= 0
+	case Struct:
+		return len(c.Children) > 0
+	case List:
+		return len(c.Children) == 1
+	case Map:
+		return len(c.Children) == 2 && c.Children[:1].equal(MapOf(Column{}).Children[:1])
+	}
+	return false
 }
 
 func (s Schema) equal(other Schema) bool {

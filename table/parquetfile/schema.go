@@ -27,6 +27,11 @@ func groupOf(schema columns.Schema) group {
 	return g
 }
 
+// SchemaOf returns the library's schema of a file. Columns that have field ids keep them.
+func SchemaOf(schema columns.Schema) *parquet.Schema {
+	return parquet.NewSchema("record", groupOf(schema))
+}
+
 func nodeOf(column *columns.Column) parquet.Node {
 	var node parquet.Node
 	switch column.Type {
@@ -34,27 +39,63 @@ func nodeOf(column *columns.Column) parquet.Node {
 		node = groupOf(column.Children)
 	case columns.List:
 		node = parquet.List(nodeOf(&column.Children[0]))
-	case columns.Boolean:
-		node = parquet.Leaf(parquet.BooleanType)
-	case columns.Int:
-		node = parquet.Leaf(parquet.Int32Type)
-	case columns.Long:
-		node = parquet.Leaf(parquet.Int64Type)
-	case columns.Timestamp:
-		node = parquet.Timestamp(parquet.Microsecond)
-	case columns.Double:
-		node = parquet.Leaf(parquet.DoubleType)
-	case columns.Binary:
-		node = parquet.Leaf(unindexed{parquet.ByteArrayType})
+	case columns.Map:
+		node = parquet.Map(nodeOf(&column.Children[0]), nodeOf(&column.Children[1]))
 	default:
-		if node = parquet.Leaf(unindexed{parquet.String().Type()}); column.Short {
-			node = parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
-		}
+		node = leafOf(column)
 	}
-	if column.Required {
+	if !column.Required {
+		node = parquet.Optional(node)
+	}
+	if column.ID != 0 {
+		node = parquet.FieldID(node, column.ID)
+	}
+	return node
+}
+
+func leafOf(column *columns.Column) parquet.Node {
+	switch column.Type {
+	case columns.Boolean:
+		return parquet.Leaf(parquet.BooleanType)
+	case columns.Int:
+		return parquet.Leaf(parquet.Int32Type)
+	case columns.Long:
+		return parquet.Leaf(parquet.Int64Type)
+	case columns.Float:
+		return parquet.Leaf(parquet.FloatType)
+	case columns.Double:
+		return parquet.Leaf(parquet.DoubleType)
+	case columns.Decimal:
+		return parquet.Decimal(column.Scale, column.Precision, decimalType(column.Precision))
+	case columns.Date:
+		return parquet.Date()
+	case columns.TimeOfDay:
+		return parquet.TimeAdjusted(parquet.Microsecond, false)
+	case columns.Timestamp, columns.LocalTimestamp:
+		return parquet.TimestampAdjusted(parquet.Microsecond, column.Type == columns.Timestamp)
+	}
+	node := parquet.String()
+	if column.Type == columns.Binary {
+		node = parquet.Leaf(parquet.ByteArrayType)
+	}
+	switch {
+	case column.Short:
+		return parquet.Encoded(node, &parquet.RLEDictionary)
+	case column.Bounded:
 		return node
 	}
-	return parquet.Optional(node)
+	return parquet.Leaf(unindexed{node.Type()})
+}
+
+// decimalType returns the physical type that Iceberg prescribes for a precision.
+func decimalType(precision int) parquet.Type {
+	switch {
+	case precision <= columns.IntPrecision:
+		return parquet.Int32Type
+	case precision <= columns.LongPrecision:
+		return parquet.Int64Type
+	}
+	return parquet.FixedLenByteArrayType(columns.DecimalBytes(precision))
 }
 
 // withoutBounds leaves out the least and the greatest value of columns whose values may be large: the footer would
@@ -65,8 +106,10 @@ func withoutBounds(schema columns.Schema, parent []string) (options []parquet.Wr
 		switch column.Type {
 		case columns.List:
 			path = append(path, "list")
+		case columns.Map:
+			path = append(path, "key_value")
 		case columns.String, columns.Binary, columns.JSON:
-			if !column.Short {
+			if !column.Short && !column.Bounded {
 				options = append(options, parquet.SkipPageBounds(path...))
 			}
 		}

@@ -22,6 +22,7 @@ func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
 	w.values = slices.Grow(w.values[:0], len(cells))
 	w.held += cellBytes * len(cells)
 	values, model := w.values[:len(cells)], parquet.ZeroValue(kind)
+	isBytes := kind == parquet.ByteArray || kind == parquet.FixedLenByteArray
 	var repetition, definition uint8 // of the model
 	for i, c := range cells {
 		if c.Repetition != repetition || c.Definition != definition {
@@ -29,7 +30,7 @@ func (w *Writer) convert(rows *columns.Rows, leaf int) []parquet.Value {
 			model = model.Level(int(repetition), int(definition), leaf)
 		}
 		values[i] = model
-		if made := (*content)(unsafe.Pointer(&values[i])); kind == parquet.ByteArray { //nolint:gosec // see content
+		if made := (*content)(unsafe.Pointer(&values[i])); isBytes { //nolint:gosec // see content
 			data := rows.Bytes(c)
 			w.held += len(data)
 			made.ptr, made.u64 = unsafe.SliceData(data), uint64(len(data)) //nolint:gosec // see content

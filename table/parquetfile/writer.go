@@ -59,7 +59,7 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	converted := parquet.NewSchema("record", groupOf(schema))
+	converted := SchemaOf(schema)
 	w := &Writer{file: parquet.NewGenericWriter[any](io.Discard, append(options, converted)...)}
 	for _, path := range converted.Columns() {
 		leaf, _ := converted.Lookup(path...)
@@ -96,3 +96,6 @@ func (w *Writer) Write(rows *columns.Rows) error {
 
 // End completes the file.
 func (w *Writer) End() error { return w.file.Close() }
+
+// Stats describes the file that End has completed.
+func (w *Writer) Stats() Stats { return StatsOf(w.file.File().Metadata()) }

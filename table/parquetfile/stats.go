@@ -1,0 +1,166 @@
+package parquetfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"unicode/utf8"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+const (
+	// boundBytes limits the bounds of strings and bytes, which every manifest repeats. It covers a key with a UUID.
+	boundBytes = 64
+	// filePathID is the column of a delete file that names a data file. Readers need its bounds in full.
+	filePathID = 2147483546
+)
+
+// Stats is what a manifest of an Iceberg table records about a file.
+type Stats struct {
+	Rows    int64         `json:"rows"`
+	Columns []ColumnStats `json:"columns"` // those that have a field id and are not in a list or map
+}
+
+// ColumnStats describes the values of one column in a file.
+type ColumnStats struct {
+	ID     int   `json:"id"`
+	Values int64 `json:"values"` // including nulls
+	Nulls  int64 `json:"nulls"`
+	// Lower and Upper are in Iceberg's binary form of single values. Nil means that there is no bound.
+	Lower []byte `json:"lower,omitzero"`
+	Upper []byte `json:"upper,omitzero"`
+}
+
+// StatsOf returns the statistics of a file from its footer.
+func StatsOf(footer *format.FileMetaData) Stats {
+	stats := Stats{Rows: footer.NumRows}
+	var leaf int
+	var walk func(elements []format.SchemaElement, repeated bool) []format.SchemaElement
+	walk = func(elements []format.SchemaElement, repeated bool) []format.SchemaElement {
+		element, rest := &elements[0], elements[1:]
+		repeated = repeated || element.RepetitionType.V == format.Repeated
+		for range element.NumChildren.V {
+			rest = walk(rest, repeated)
+		}
+		if element.NumChildren.V == 0 {
+			if leaf++; !repeated && element.FieldID != 0 {
+				stats.Columns = append(stats.Columns, columnStats(element, footer.RowGroups, leaf-1))
+			}
+		}
+		return rest
+	}
+	for rest := footer.Schema[1:]; len(rest) > 0; {
+		rest = walk(rest, false)
+	}
+	return stats
+}
+
+func columnStats(element *format.SchemaElement, groups []format.RowGroup, leaf int) ColumnStats {
+	stats, bounded := ColumnStats{ID: int(element.FieldID)}, true
+	compare := comparison(element)
+	var lower, upper []byte
+	for i := range groups {
+		chunk := &groups[i].Columns[leaf].MetaData
+		least, greatest := chunk.Statistics.MinValue, chunk.Statistics.MaxValue
+		stats.Values, stats.Nulls = stats.Values+chunk.NumValues, stats.Nulls+chunk.Statistics.NullCount
+		switch {
+		case chunk.NumValues == chunk.Statistics.NullCount:
+		case least == nil || greatest == nil || isNaN(element, least) || isNaN(element, greatest):
+			bounded = false
+		default:
+			if lower == nil || compare(least, lower) < 0 {
+				lower = least
+			}
+			if upper == nil || compare(greatest, upper) > 0 {
+				upper = greatest
+			}
+		}
+	}
+	if !bounded || lower == nil {
+		return stats
+	}
+	stats.Lower, stats.Upper = bytes.Clone(lower), bytes.Clone(upper)
+	_, isText := element.LogicalType.Value.(*format.StringType)
+	switch {
+	case isDecimal(element):
+		stats.Lower, stats.Upper = decimalBound(element, lower), decimalBound(element, upper)
+	case element.Type.V == format.ByteArray && stats.ID != filePathID:
+		stats.Lower, stats.Upper = truncate(stats.Lower, isText), truncateUp(stats.Upper, isText)
+	}
+	return stats
+}
+
+func isDecimal(element *format.SchemaElement) bool {
+	_, is := element.LogicalType.Value.(*format.DecimalType)
+	return is
+}
+
+func isNaN(element *format.SchemaElement, value []byte) bool {
+	switch element.Type.V {
+	case format.Float:
+		return math.IsNaN(float64(parquet.Float.Value(value).Float()))
+	case format.Double:
+		return math.IsNaN(parquet.Double.Value(value).Double())
+	}
+	return false
+}
+
+// comparison returns the order of a column's plain values.
+func comparison(element *format.SchemaElement) func(a, b []byte) int {
+	kind, isNumber := map[format.Type]parquet.Type{
+		format.Int32: parquet.Int32Type, format.Int64: parquet.Int64Type,
+		format.Float: parquet.FloatType, format.Double: parquet.DoubleType,
+	}[element.Type.V]
+	switch {
+	case isDecimal(element) && !isNumber:
+		kind = parquet.Decimal(0, 1, parquet.ByteArrayType).Type()
+	case !isNumber:
+		return bytes.Compare
+	}
+	return func(a, b []byte) int { return kind.Compare(kind.Kind().Value(a), kind.Kind().Value(b)) }
+}
+
+// decimalBound returns the shortest big-endian two's complement of a plain value.
+func decimalBound(element *format.SchemaElement, value []byte) []byte {
+	switch element.Type.V {
+	case format.Int32:
+		value = binary.BigEndian.AppendUint32(nil, binary.LittleEndian.Uint32(value))
+	case format.Int64:
+		value = binary.BigEndian.AppendUint64(nil, binary.LittleEndian.Uint64(value))
+	}
+	for len(value) > 1 && int8(value[0]) == int8(value[1])>>7 {
+		value = value[1:]
+	}
+	return bytes.Clone(value)
+}
+
+// truncate returns the first boundBytes of a value, or fewer so that a text ends with a whole character.
+func truncate(value []byte, isText bool) []byte {
+	end := min(len(value), boundBytes)
+	for isText && end > 0 && end < len(value) && !utf8.RuneStart(value[end]) {
+		end--
+	}
+	return value[:end]
+}
+
+// truncateUp returns a short value that is not less than the given one, or nil if there is none. It changes value.
+func truncateUp(value []byte, isText bool) []byte {
+	if len(value) <= boundBytes {
+		return value
+	}
+	for value = truncate(value, isText); len(value) > 0; {
+		last, size := rune(value[len(value)-1]), 1
+		if isText {
+			last, size = utf8.DecodeLastRune(value)
+		}
+		switch value = value[:len(value)-size]; {
+		case isText && utf8.ValidRune(last+1):
+			return utf8.AppendRune(value, last+1)
+		case !isText && last < math.MaxUint8:
+			return append(value, byte(last+1))
+		}
+	}
+	return nil
+}
