@@ -1,0 +1,250 @@
+package iceberg
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/twmb/avro"
+	"github.com/twmb/avro/ocf"
+)
+
+// compressAbove is the number of records up to which compression would cost more than it saves.
+const compressAbove = 16
+
+// encodeAvro returns an Avro container file.
+func encodeAvro[T any](schemaText string, header map[string]string, records []T) ([]byte, error) {
+	schema, err := avro.Parse(schemaText)
+	if err != nil {
+		return nil, err
+	}
+	metadata := map[string][]byte{}
+	for name, value := range header {
+		metadata[name] = []byte(value)
+	}
+	options := []ocf.WriterOpt{ocf.WithSchema(schemaText), ocf.WithMetadata(metadata)}
+	if len(records) > compressAbove {
+		options = append(options, ocf.WithCodec(ocf.DeflateCodec(flate.DefaultCompression)))
+	}
+	var out bytes.Buffer
+	writer, err := ocf.NewWriter(&out, schema, options...)
+	if err != nil {
+		return nil, err
+	}
+	for i := range records {
+		if err := writer.Encode(&records[i]); err != nil {
+			return nil, errors.Join(err, writer.Close())
+		}
+	}
+	err = writer.Close()
+	return out.Bytes(), err
+}
+
+// decodeAvro visits the records of an Avro container file.
+func decodeAvro(data []byte, visit func(record) error) error {
+	reader, err := ocf.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = reader.Close() }()
+	var schema any
+	if err := json.Unmarshal(reader.Metadata()["avro.schema"], &schema); err != nil {
+		return err
+	}
+	root := shapeOf(schema, map[string]*shape{})
+	for {
+		var value any
+		if err := reader.Decode(&value); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := visit(root.record(value)); err != nil {
+			return err
+		}
+	}
+}
+
+// shape maps the field ids of an Avro record to the names that its writer chose.
+type shape struct {
+	names    map[int]string
+	children map[int]*shape
+}
+
+// shapeOf returns the shape of the record in an Avro type, looking through unions and arrays; nil if there is none.
+func shapeOf(schema any, named map[string]*shape) *shape {
+	switch schema := schema.(type) {
+	case string:
+		return named[schema[strings.LastIndexByte(schema, '.')+1:]]
+	case []any:
+		for _, branch := range schema {
+			if found := shapeOf(branch, named); found != nil {
+				return found
+			}
+		}
+	case map[string]any:
+		fields, isRecord := schema["fields"].([]any)
+		if !isRecord {
+			return shapeOf(schema["items"], named)
+		}
+		s := &shape{names: map[int]string{}, children: map[int]*shape{}}
+		name, _ := schema["name"].(string)
+		named[name[strings.LastIndexByte(name, '.')+1:]] = s
+		for _, field := range fields {
+			field, _ := field.(map[string]any)
+			if id, ok := field["field-id"].(float64); ok {
+				s.names[int(id)], _ = field["name"].(string)
+				s.children[int(id)] = shapeOf(field["type"], named)
+			}
+		}
+		return s
+	}
+	return nil
+}
+
+func (s *shape) record(value any) record {
+	values, _ := value.(map[string]any)
+	if s == nil {
+		s = &shape{}
+	}
+	return record{shape: s, values: values}
+}
+
+// record is a decoded Avro record whose fields are accessed by id. A missing field reads as its zero value.
+type record struct {
+	shape  *shape
+	values map[string]any
+}
+
+func (r record) get(id int) any { return r.values[r.shape.names[id]] }
+
+func (r record) require(ids ...int) error {
+	for _, id := range ids {
+		if r.get(id) == nil {
+			return fmt.Errorf("the required field with id %d is missing", id)
+		}
+	}
+	return nil
+}
+
+func (r record) child(id int) record { return r.shape.children[id].record(r.get(id)) }
+
+func (r record) children(id int) []record {
+	items, _ := r.get(id).([]any)
+	records := make([]record, len(items))
+	for i, item := range items {
+		records[i] = r.shape.children[id].record(item)
+	}
+	return records
+}
+
+func (r record) text(id int) string {
+	text, _ := r.get(id).(string)
+	return text
+}
+
+// bytes returns nil only for null.
+func (r record) bytes(id int) []byte {
+	data, ok := r.get(id).([]byte)
+	if ok && data == nil {
+		return []byte{}
+	}
+	return data
+}
+
+func (r record) long(id int) int64 {
+	n, _ := number(r.get(id))
+	return n
+}
+
+func optional[T int32 | int64](value any) *T {
+	if n, ok := number(value); ok {
+		return new(T(n))
+	}
+	return nil
+}
+
+func numbers[T int32 | int64](value any) (list []T) {
+	items, _ := value.([]any)
+	for _, item := range items {
+		n, _ := number(item)
+		list = append(list, T(n))
+	}
+	return list
+}
+
+// number returns an int, a long or the days of a date.
+func number(value any) (int64, bool) {
+	switch value := value.(type) {
+	case int32:
+		return int64(value), true
+	case int64:
+		return value, true
+	case time.Time:
+		return value.Unix() / (24 * 60 * 60), true
+	}
+	return 0, false
+}
+
+// avroField returns the JSON of a required field.
+func avroField(id int, name, kind string) string {
+	return fmt.Sprintf(`{"name":%q,"type":%s,"field-id":%d}`, name, kind, id)
+}
+
+// avroOptional returns the JSON of an optional field.
+func avroOptional(id int, name, kind string) string {
+	return fmt.Sprintf(`{"name":%q,"type":["null",%s],"default":null,"field-id":%d}`, name, kind, id)
+}
+
+func avroRecord(name string, fields ...string) string {
+	return fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, strings.Join(fields, ","))
+}
+
+func avroArray(elementID int, kind string) string {
+	return fmt.Sprintf(`{"type":"array","items":%s,"element-id":%d}`, kind, elementID)
+}
+
+// avroMap returns the JSON of a map with int keys. The id of the value follows that of the key.
+func avroMap(keyID int, kind string) string {
+	pair := avroRecord(fmt.Sprintf("k%d_v%d", keyID, keyID+1), avroField(keyID, "key", avroInt),
+		avroField(keyID+1, "value", kind))
+	return fmt.Sprintf(`{"type":"array","items":%s,"logicalType":"map"}`, pair)
+}
+
+const (
+	avroBoolean = `"boolean"`
+	avroInt     = `"int"`
+	avroLong    = `"long"`
+	avroString  = `"string"`
+	avroBytes   = `"bytes"`
+	avroDate    = `{"type":"int","logicalType":"date"}`
+)
+
+// avroName escapes the characters that Avro does not allow in a name, as Iceberg's Java library does.
+func avroName(name string) string {
+	var out strings.Builder
+	for i, c := range name {
+		switch digit := '0' <= c && c <= '9'; {
+		case digit && i == 0:
+			fmt.Fprintf(&out, "_%c", c)
+		case digit || c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z':
+			out.WriteRune(c)
+		default:
+			fmt.Fprintf(&out, "_x%X", c)
+		}
+	}
+	return out.String()
+}
+
+// nullable returns nil for a nil slice, which Avro would otherwise encode as empty.
+func nullable[T any](list []T) *[]T {
+	if list == nil {
+		return nil
+	}
+	return &list
+}

@@ -1,0 +1,101 @@
+package iceberg
+
+// Content says what the rows of a file are.
+type Content int
+
+// The kinds of files. firn never writes equality deletes.
+const (
+	Data Content = iota
+	PositionDeletes
+	EqualityDeletes
+)
+
+// The field ids of the columns file_path and pos of a position delete file.
+const (
+	PathFieldID = 2147483546
+	PosFieldID  = 2147483545
+)
+
+// Parquet is the format of the files that firn writes.
+const Parquet = "PARQUET"
+
+// DataFile describes a data file or a delete file. The maps are keyed by field id, and may omit any column.
+type DataFile struct {
+	Content Content `json:"content,omitempty"`
+	Path    string  `json:"path"`             // absolute: see Storage.Path
+	Format  string  `json:"format,omitempty"` // empty means Parquet
+	Rows    int64   `json:"rows"`
+	Size    int64   `json:"size"`
+	// Day is the partition in days since 1970. It is nil for rows without a time, and in tables without partitions.
+	Day *int32 `json:"day,omitempty"`
+
+	ColumnSizes  map[int]int64  `json:"column_sizes,omitempty"`
+	ValueCounts  map[int]int64  `json:"value_counts,omitempty"` // including nulls and NaNs
+	NullCounts   map[int]int64  `json:"null_counts,omitempty"`
+	NaNCounts    map[int]int64  `json:"nan_counts,omitempty"`
+	Lower        map[int][]byte `json:"lower,omitempty"`
+	Upper        map[int][]byte `json:"upper,omitempty"`
+	SplitOffsets []int64        `json:"split_offsets,omitempty"`
+
+	// ReferencedDataFile is the path of the only data file whose rows a position delete file deletes, or empty.
+	ReferencedDataFile string `json:"referenced_data_file,omitempty"`
+
+	// SequenceNumber and SpecID are set when a file is read from a manifest, and ignored when it is added.
+	SequenceNumber int64 `json:"-"`
+	SpecID         int   `json:"-"`
+
+	// Other writers set these.
+	keyMetadata []byte
+	equalityIDs []int32
+	sortOrderID *int32
+}
+
+// Plain reports whether the file is unencrypted Parquet.
+func (f *DataFile) Plain() bool {
+	return (f.Format == "" || f.Format == Parquet) && len(f.keyMetadata) == 0
+}
+
+// Partition identifies a partition of a table whose spec is Writable.
+type Partition struct {
+	SpecID int
+	HasDay bool
+	Day    int32
+}
+
+// Partition returns the partition of a file that was read from a manifest.
+func (f *DataFile) Partition() Partition {
+	if f.Day == nil {
+		return Partition{SpecID: f.SpecID}
+	}
+	return Partition{SpecID: f.SpecID, HasDay: true, Day: *f.Day}
+}
+
+// DeletesOf returns the position delete files that may apply to each data file, by its path. A delete file without a
+// ReferencedDataFile may apply to several, so its rows must be filtered by path.
+func DeletesOf(files []DataFile) map[string][]DataFile {
+	byPath, byPartition := map[string][]*DataFile{}, map[Partition][]*DataFile{}
+	for i := range files {
+		switch f := &files[i]; {
+		case f.Content != PositionDeletes:
+		case f.ReferencedDataFile != "":
+			byPath[f.ReferencedDataFile] = append(byPath[f.ReferencedDataFile], f)
+		default:
+			byPartition[f.Partition()] = append(byPartition[f.Partition()], f)
+		}
+	}
+	deletes := map[string][]DataFile{}
+	for i := range files {
+		data := &files[i]
+		if data.Content != Data {
+			continue
+		}
+		for _, candidates := range [][]*DataFile{byPath[data.Path], byPartition[data.Partition()]} {
+			for _, f := range candidates {
+				if f.SequenceNumber >= data.SequenceNumber {
+					deletes[data.Path] = append(deletes[data.Path], *f)
+				}
+			}
+		}
+	}
+	return deletes
+}

@@ -1,0 +1,226 @@
+package iceberg
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	statusExisting = iota
+	statusAdded
+	statusDeleted
+)
+
+// entry is a record of a manifest. A nil number is inherited from the manifest list.
+type entry struct {
+	status                             int32
+	snapshotID, sequence, fileSequence *int64
+	file                               DataFile
+}
+
+func (e entry) inherit(m Manifest) entry {
+	e.snapshotID = cmp.Or(e.snapshotID, &m.AddedSnapshotID)
+	e.sequence = cmp.Or(e.sequence, &m.SequenceNumber)
+	if e.status == statusAdded || m.SequenceNumber == 0 { // for others it stays unknown
+		e.fileSequence = cmp.Or(e.fileSequence, &m.SequenceNumber)
+	}
+	e.file.SequenceNumber, e.file.SpecID = *e.sequence, int(m.SpecID)
+	return e
+}
+
+type avroEntry struct {
+	Status       int32    `avro:"status"`
+	SnapshotID   *int64   `avro:"snapshot_id"`
+	Sequence     *int64   `avro:"sequence_number"`
+	FileSequence *int64   `avro:"file_sequence_number"`
+	File         avroFile `avro:"data_file"`
+}
+
+type avroFile struct {
+	Content      int32               `avro:"content"`
+	Path         string              `avro:"file_path"`
+	Format       string              `avro:"file_format"`
+	Partition    map[string]any      `avro:"partition"`
+	Rows         int64               `avro:"record_count"`
+	Size         int64               `avro:"file_size_in_bytes"`
+	ColumnSizes  *[]avroPair[int64]  `avro:"column_sizes"`
+	ValueCounts  *[]avroPair[int64]  `avro:"value_counts"`
+	NullCounts   *[]avroPair[int64]  `avro:"null_value_counts"`
+	NaNCounts    *[]avroPair[int64]  `avro:"nan_value_counts"`
+	Lower        *[]avroPair[[]byte] `avro:"lower_bounds"`
+	Upper        *[]avroPair[[]byte] `avro:"upper_bounds"`
+	KeyMetadata  *[]byte             `avro:"key_metadata"`
+	SplitOffsets *[]int64            `avro:"split_offsets"`
+	EqualityIDs  *[]int32            `avro:"equality_ids"`
+	SortOrderID  *int32              `avro:"sort_order_id"`
+	Referenced   *string             `avro:"referenced_data_file"`
+}
+
+type avroPair[V any] struct {
+	Key   int32 `avro:"key"`
+	Value V     `avro:"value"`
+}
+
+func pairs[V any](m map[int]V) *[]avroPair[V] {
+	var list []avroPair[V]
+	for _, id := range slices.Sorted(maps.Keys(m)) {
+		list = append(list, avroPair[V]{Key: int32(id), Value: m[id]})
+	}
+	return nullable(list)
+}
+
+func unpair[V any](list []record, keyID int, value func(record, int) V) map[int]V {
+	if len(list) == 0 {
+		return nil
+	}
+	m := make(map[int]V, len(list))
+	for _, pair := range list {
+		m[int(pair.long(keyID))] = value(pair, keyID+1)
+	}
+	return m
+}
+
+func manifestSchema(spec *Spec) string {
+	var partition []string
+	for _, f := range spec.Fields {
+		partition = append(partition, avroOptional(f.FieldID, avroName(f.Name), avroDate))
+	}
+	file := avroRecord("r2",
+		avroField(134, "content", avroInt), avroField(100, "file_path", avroString),
+		avroField(101, "file_format", avroString), avroField(102, "partition", avroRecord("r102", partition...)),
+		avroField(103, "record_count", avroLong), avroField(104, "file_size_in_bytes", avroLong),
+		avroOptional(108, "column_sizes", avroMap(117, avroLong)),
+		avroOptional(109, "value_counts", avroMap(119, avroLong)),
+		avroOptional(110, "null_value_counts", avroMap(121, avroLong)),
+		avroOptional(137, "nan_value_counts", avroMap(138, avroLong)),
+		avroOptional(125, "lower_bounds", avroMap(126, avroBytes)),
+		avroOptional(128, "upper_bounds", avroMap(129, avroBytes)),
+		avroOptional(131, "key_metadata", avroBytes), avroOptional(132, "split_offsets", avroArray(133, avroLong)),
+		avroOptional(135, "equality_ids", avroArray(136, avroInt)), avroOptional(140, "sort_order_id", avroInt),
+		avroOptional(143, "referenced_data_file", avroString))
+	return avroRecord("manifest_entry",
+		avroField(0, "status", avroInt), avroOptional(1, "snapshot_id", avroLong),
+		avroOptional(3, "sequence_number", avroLong), avroOptional(4, "file_sequence_number", avroLong),
+		avroField(2, "data_file", file))
+}
+
+// encodeManifest returns a manifest of data files or of delete files. The spec must be Writable.
+func encodeManifest(schema *Schema, spec *Spec, deletes bool, entries []entry) ([]byte, error) {
+	schemaJSON, err := json.Marshal(schema)
+	if err != nil {
+		return nil, err
+	}
+	specJSON, err := json.Marshal(orEmpty(spec.Fields))
+	if err != nil {
+		return nil, err
+	}
+	header := map[string]string{
+		"schema": string(schemaJSON), "schema-id": strconv.Itoa(schema.ID),
+		"partition-spec": string(specJSON), "partition-spec-id": strconv.Itoa(spec.ID),
+		"format-version": strconv.Itoa(formatVersion), "content": "data",
+	}
+	if deletes {
+		header["content"] = "deletes"
+	}
+	records := make([]avroEntry, len(entries))
+	for i, e := range entries {
+		records[i] = avroEntry{
+			Status: e.status, SnapshotID: e.snapshotID, Sequence: e.sequence, FileSequence: e.fileSequence,
+			File: encodeFile(spec, &e.file),
+		}
+	}
+	return encodeAvro(manifestSchema(spec), header, records)
+}
+
+func encodeFile(spec *Spec, f *DataFile) avroFile {
+	file := avroFile{
+		Content: int32(f.Content), Path: f.Path, Format: f.Format, Partition: map[string]any{}, Rows: f.Rows, Size: f.Size,
+		ColumnSizes: pairs(f.ColumnSizes), ValueCounts: pairs(f.ValueCounts), NullCounts: pairs(f.NullCounts),
+		NaNCounts: pairs(f.NaNCounts), Lower: pairs(f.Lower), Upper: pairs(f.Upper),
+		KeyMetadata: nullable(f.keyMetadata), SplitOffsets: nullable(f.SplitOffsets),
+		EqualityIDs: nullable(f.equalityIDs), SortOrderID: f.sortOrderID,
+	}
+	for _, field := range spec.Fields {
+		var day any
+		if f.Day != nil {
+			day = *f.Day
+		}
+		file.Partition[avroName(field.Name)] = day
+	}
+	if f.ReferencedDataFile != "" {
+		file.Referenced = &f.ReferencedDataFile
+	}
+	return file
+}
+
+func decodeManifest(data []byte) (entries []entry, err error) {
+	err = decodeAvro(data, func(r record) error {
+		entries = append(entries, entry{
+			status: int32(r.long(0)), snapshotID: optional[int64](r.get(1)), sequence: optional[int64](r.get(3)),
+			fileSequence: optional[int64](r.get(4)), file: decodeFile(r.child(2)),
+		})
+		return cmp.Or(r.require(0, 2), r.child(2).require(100, 101, 103, 104))
+	})
+	return entries, err
+}
+
+func decodeFile(r record) DataFile {
+	f := DataFile{
+		Content: Content(r.long(134)), Path: r.text(100), Format: strings.ToUpper(r.text(101)),
+		Rows: r.long(103), Size: r.long(104),
+		ColumnSizes: unpair(r.children(108), 117, record.long), ValueCounts: unpair(r.children(109), 119, record.long),
+		NullCounts: unpair(r.children(110), 121, record.long), NaNCounts: unpair(r.children(137), 138, record.long),
+		Lower: unpair(r.children(125), 126, record.bytes), Upper: unpair(r.children(128), 129, record.bytes),
+		keyMetadata: r.bytes(131), SplitOffsets: numbers[int64](r.get(132)), equalityIDs: numbers[int32](r.get(135)),
+		sortOrderID: optional[int32](r.get(140)), ReferencedDataFile: r.text(143),
+	}
+	if partition := r.child(102).values; len(partition) == 1 {
+		for _, value := range partition {
+			f.Day = optional[int32](value)
+		}
+	}
+	path := f.Lower[PathFieldID]
+	if f.Content == PositionDeletes && f.ReferencedDataFile == "" && bytes.Equal(path, f.Upper[PathFieldID]) {
+		f.ReferencedDataFile = string(path)
+	}
+	return f
+}
+
+// describe returns the list entry of a new manifest, without its path and length.
+func describe(snapshot *Snapshot, spec *Spec, deletes bool, entries []entry) Manifest {
+	m := Manifest{
+		SpecID: int32(spec.ID), SequenceNumber: snapshot.SequenceNumber, MinSequenceNumber: snapshot.SequenceNumber,
+		AddedSnapshotID: snapshot.ID, Partitions: &[]PartitionSummary{},
+	}
+	if deletes {
+		m.Content = 1
+	}
+	var days []int32
+	for _, e := range entries {
+		switch e.status {
+		case statusAdded:
+			m.AddedFiles, m.AddedRows = m.AddedFiles+1, m.AddedRows+e.file.Rows
+		case statusExisting:
+			m.ExistingFiles, m.ExistingRows = m.ExistingFiles+1, m.ExistingRows+e.file.Rows
+			m.MinSequenceNumber = min(m.MinSequenceNumber, *e.sequence)
+		default:
+			m.DeletedFiles, m.DeletedRows = m.DeletedFiles+1, m.DeletedRows+e.file.Rows
+		}
+		if e.file.Day != nil {
+			days = append(days, *e.file.Day)
+		}
+	}
+	if len(spec.Fields) > 0 {
+		summary := PartitionSummary{ContainsNull: len(days) < len(entries), ContainsNaN: new(false)}
+		if len(days) > 0 {
+			summary.Lower, summary.Upper = new(IntBound(slices.Min(days))), new(IntBound(slices.Max(days)))
+		}
+		m.Partitions = &[]PartitionSummary{summary}
+	}
+	return m
+}

@@ -1,0 +1,182 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/retry"
+)
+
+// Errors of catalogs and commits.
+var (
+	ErrNoTable  = errors.New("the table does not exist")
+	ErrConflict = errors.New("another writer changed the table")
+	// ErrOutcomeUnknown means that a commit may have taken effect, or may still do so. Its files must not be deleted.
+	ErrOutcomeUnknown = errors.New("the outcome of the commit is unknown")
+)
+
+const (
+	// maxAttempts bounds the commits of one call while other writers keep winning.
+	maxAttempts = 30
+	// maxFailures bounds the consecutive failures that no other writer explains.
+	maxFailures = 5
+	// readers is the number of manifests that are read at a time.
+	readers = 8
+)
+
+// Catalog holds the current metadata of one table.
+type Catalog interface {
+	// Load returns the table, or ErrNoTable.
+	Load(ctx context.Context) (*Table, error)
+	// Create creates the table. It fails if the table exists.
+	Create(ctx context.Context, definition Definition) (*Table, error)
+	// Commit applies a commit that was prepared on base. After any error it may have taken effect all the same.
+	Commit(ctx context.Context, base *Table, commit Commit) (*Table, error)
+}
+
+// Table is one version of a table, with access to its files.
+type Table struct {
+	*Metadata
+	MetadataLocation string
+	Storage          *Storage
+}
+
+// Files returns the live data and delete files of a snapshot, which may be nil. Their maps must not be modified.
+func (t *Table) Files(ctx context.Context, snapshot *Snapshot) ([]DataFile, error) {
+	list, err := t.Storage.Manifests(ctx, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	files := make([][]DataFile, len(list))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(readers)
+	for i, m := range list {
+		group.Go(func() (err error) {
+			files[i], err = t.Storage.FilesOf(ctx, m)
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.Concat(files...), nil
+}
+
+// LoadOrCreate returns the table, and creates it if it does not exist. An existing table may differ from the definition.
+func LoadOrCreate(ctx context.Context, catalog Catalog, definition Definition) (*Table, error) {
+	table, err := catalog.Load(ctx)
+	if !errors.Is(err, ErrNoTable) {
+		return table, err
+	}
+	if table, err = catalog.Create(ctx, definition); err == nil {
+		return table, nil
+	}
+	// Another writer may have been faster, or the response was lost.
+	if table, loadErr := catalog.Load(ctx); loadErr == nil {
+		return table, nil
+	}
+	return nil, fmt.Errorf("create the table: %w", err)
+}
+
+// EvolveSchema gives the table the wanted columns and the properties, and commits nothing if it has them. Columns are
+// matched by name. New ones are appended as optional, and int, float and decimal columns are widened. Nothing is dropped
+// or narrowed. Files must be written with the field ids of the returned table.
+func EvolveSchema(ctx context.Context, catalog Catalog, wanted []Field, properties map[string]string) (*Table, error) {
+	return Transact(ctx, catalog, func(t *Table) (*Commit, error) {
+		updates, err := t.evolve(wanted)
+		if updates = append(updates, t.setProperties(properties)...); err != nil || len(updates) == 0 {
+			return nil, err
+		}
+		return &Commit{Updates: updates, Requirements: []Requirement{
+			{Type: AssertUUID, UUID: t.UUID},
+			{Type: AssertSchema, SchemaID: new(t.CurrentSchemaID)},
+			{Type: AssertLastColumnID, LastColumnID: new(t.LastColumnID)},
+		}}, nil
+	})
+}
+
+// Update adds a snapshot to the main branch. It loads the table, calls decide, and commits the change on the condition
+// that main has not moved. After a failed commit it loads the table and calls decide again. Because that commit may
+// have taken effect, decide must recognize its own change in the table, and then return nil.
+//
+// An error is ErrOutcomeUnknown unless it is certain that none of the changes was or will be committed.
+func Update(ctx context.Context, catalog Catalog, decide func(*Table) (*Change, error)) (*Table, error) {
+	var sent []*draft
+	discardLost := func(t *Table) {
+		sent = slices.DeleteFunc(sent, func(d *draft) bool {
+			if !d.lost(t) {
+				return false
+			}
+			_ = t.Storage.Delete(ctx, d.written...) // at worst they stay as orphans
+			return true
+		})
+	}
+	table, err := Transact(ctx, catalog, func(t *Table) (*Commit, error) {
+		discardLost(t)
+		change, err := decide(t)
+		if change == nil || err != nil {
+			return nil, err
+		}
+		d := t.newDraft()
+		commit, err := d.write(ctx, change)
+		if err != nil {
+			_ = t.Storage.Delete(ctx, d.written...) // no catalog has seen them
+			return nil, err
+		}
+		sent = append(sent, d)
+		return &commit, nil
+	})
+	if err != nil && len(sent) > 0 {
+		return nil, fmt.Errorf("%w (%w)", err, ErrOutcomeUnknown)
+	}
+	if err == nil {
+		discardLost(table)
+	}
+	return table, err
+}
+
+// Transact is the loop of Update for any commit. It ends when a commit succeeds, or when prepare returns nil.
+func Transact(ctx context.Context, catalog Catalog, prepare func(*Table) (*Commit, error)) (*Table, error) {
+	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 2 * time.Second}
+	var base *Table
+	var failure error
+	for attempts, failures := 0, 0; ; attempts++ {
+		table, err := catalog.Load(ctx)
+		if err != nil {
+			return nil, errors.Join(err, failure)
+		}
+		// The status of a failed commit does not matter: some catalogs report a conflict as a bad request.
+		switch {
+		case base == nil:
+		case table.UUID != base.UUID:
+			return nil, errors.New("the table was dropped and recreated during the commit")
+		case table.MetadataLocation == base.MetadataLocation && table.LastUpdatedMs == base.LastUpdatedMs:
+			failures++
+		default:
+			failures = 0
+		}
+		commit, err := prepare(table)
+		if err != nil {
+			return nil, err
+		}
+		if commit == nil {
+			return table, nil
+		}
+		if attempts == maxAttempts || failures == maxFailures {
+			return nil, fmt.Errorf("commit failed %d times: %w", attempts, failure)
+		}
+		base = table
+		if table, failure = catalog.Commit(ctx, base, *commit); failure == nil {
+			return table, nil
+		}
+		delay := backoff.Next()
+		if err := retry.Sleep(ctx, delay/2+time.Duration(newSnapshotID())%delay); err != nil {
+			return nil, errors.Join(err, failure)
+		}
+	}
+}
