@@ -131,6 +131,14 @@ func Typed(key Type) Schema {
 	return schema
 }
 
+// Of returns the column that holds a part, or nil.
+func (s Schema) Of(part Part) *Column {
+	if i := slices.IndexFunc(s, func(c Column) bool { return c.Holds == part }); i >= 0 {
+		return &s[i]
+	}
+	return nil
+}
+
 // TypeOf is the type of the column that holds a part; empty if there is none.
 func (s Schema) TypeOf(part Part) Type {
 	for i := range s {

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -18,9 +19,11 @@ const lookups = 8
 type receipt struct {
 	Totals
 	Sizes map[string]int64 `json:"sizes"` // of the files and the dead letters, by key
+	// DataFiles are the files as an Iceberg table lists them.
+	DataFiles []iceberg.DataFile `json:"data_files,omitempty"`
 }
 
-func receiptKey(plan *Plan, r Range) string { return workFolder(plan.Number) + plan.name(r) + ".json" }
+func receiptKey(plan *Plan, r Range) string { return plan.workFolder() + plan.name(r) + ".json" }
 
 // receipt reads the receipt of a range. It is nil if there is none, or if a file has gone since.
 func (l Ledger) receipt(ctx context.Context, plan *Plan, r Range) (*receipt, error) {
@@ -49,18 +52,18 @@ func (e *UnfinishedError) Error() string {
 	return fmt.Sprintf("the splits %v are not finished", e.Splits)
 }
 
-// Commit ends a plan whose files are all there. It may be repeated.
+// Commit implements Destination.
 func (l Ledger) Commit(ctx context.Context, plan *Plan) (Totals, error) {
 	return l.commit(ctx, plan, func(splits []int) error { return &UnfinishedError{splits} })
 }
 
-// GiveUp ends a plan that cannot be finished. Its unfinished ranges count as gaps.
+// GiveUp implements Destination.
 func (l Ledger) GiveUp(ctx context.Context, plan *Plan) (Totals, error) {
 	return l.commit(ctx, plan, func([]int) error { return nil })
 }
 
 func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits []int) error) (Totals, error) {
-	totals, unfinished, err := l.gather(ctx, plan)
+	all, unfinished, err := l.gather(ctx, plan)
 	if err != nil {
 		return Totals{}, err
 	}
@@ -73,15 +76,15 @@ func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits
 			return Totals{}, err
 		}
 	}
-	if _, err := l.create(ctx, doneKey(plan.Number), totals); err != nil {
+	if _, err := l.create(ctx, doneKey(plan.Number), all.Totals); err != nil {
 		return Totals{}, err
 	}
 	l.sweep(ctx, plan)
-	return totals, nil
+	return all.Totals, nil
 }
 
 // gather adds up the receipts. A range without one is a gap.
-func (l Ledger) gather(ctx context.Context, plan *Plan) (totals Totals, unfinished []int, err error) {
+func (l Ledger) gather(ctx context.Context, plan *Plan) (totals receipt, unfinished []int, err error) {
 	receipts := make([][]*receipt, len(plan.Splits))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(lookups)
@@ -102,6 +105,7 @@ func (l Ledger) gather(ctx context.Context, plan *Plan) (totals Totals, unfinish
 		for i, r := range split.Ranges {
 			if made := receipts[n][i]; made != nil {
 				totals.Add(made.Totals)
+				totals.DataFiles = append(totals.DataFiles, made.DataFiles...)
 			} else {
 				totals.Gaps, unfinished = append(totals.Gaps, r), append(unfinished, n)
 			}
@@ -113,7 +117,7 @@ func (l Ledger) gather(ctx context.Context, plan *Plan) (totals Totals, unfinish
 // sweep removes the receipts and pins of committed plans. What it fails to remove does no harm until the next commit.
 func (l Ledger) sweep(ctx context.Context, plan *Plan) {
 	var keys []string
-	_ = l.Bucket.List(ctx, LedgerFolder+"/work/", "", func(info objectstore.ObjectInfo) error {
+	_ = l.Bucket.List(ctx, workPrefix, "", func(info objectstore.ObjectInfo) error {
 		if info.Key < workFolder(plan.Number+1) {
 			keys = append(keys, info.Key)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// day counts days of UTC from the year 1 on.
+// day counts days of UTC from the year 1 on. For an Iceberg table it counts from 1970, or is noDay.
 type day int32
 
 const (
@@ -31,12 +32,29 @@ func dayOf(timestamp int64) day {
 	return day((min(max(timestamp, year1), year10000-1) - year1) / millisPerDay)
 }
 
+// noDay is the partition of an Iceberg table for records without a timestamp.
+const noDay day = math.MinInt32
+
+// dayOf returns the day of a record's file. An Iceberg table needs the exact one, because readers skip files by it.
+func (l *laterDays) dayOf(timestamp int64) day {
+	switch {
+	case !l.exact:
+		return dayOf(timestamp)
+	case timestamp == columns.NoTimestamp:
+		return noDay
+	case timestamp < 0:
+		return day((timestamp+1)/millisPerDay - 1)
+	}
+	return day(timestamp / millisPerDay) // it overflows only for dead letters
+}
+
 func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + year1).UTC() }
 
 // laterDays sorts the records of one partition by day, on the disk. Those of a day keep their order.
 type laterDays struct {
 	spool         spool
 	memoryBytes   int
+	exact         bool      // the days are those of an Iceberg table
 	memory        []byte    // encoded records
 	runs          []stretch // of memory
 	blocks        []stretch // of the spool
@@ -54,7 +72,7 @@ func byDayAndPlace(a, b stretch) int {
 }
 
 func (l *laterDays) add(r *columns.Record) error {
-	d, start := dayOf(r.Timestamp), int64(len(l.memory))
+	d, start := l.dayOf(r.Timestamp), int64(len(l.memory))
 	if n := len(l.runs); n == 0 || l.runs[n-1].day != d || start-l.runs[n-1].start >= blockBytes {
 		l.runs = append(l.runs, stretch{day: d, start: start})
 	}

@@ -219,7 +219,7 @@ func TestTheLedgerOfVersionOne(t *testing.T) {
 	plan.ID = "01"
 	totals := Totals{Rows: 1, Files: 2, Bytes: 3, Dead: 4, Gaps: []Range{{1, 2, 3, 0}}}
 	got, err := json.MarshalIndent(map[string]any{
-		planKey(1): plan, doneKey(1): totals, receiptKey(plan, r): receipt{totals, map[string]int64{plan.fileKey(r, dayOf(0)): 3}},
+		planKey(1): plan, doneKey(1): totals, receiptKey(plan, r): receipt{Totals: totals, Sizes: map[string]int64{plan.fileKey(r, dayOf(0)): 3}},
 	}, "", " ")
 	if must(t, err); *rewrite {
 		must(t, os.WriteFile(golden, got, 0o644))

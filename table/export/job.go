@@ -4,10 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
 	"strconv"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/parquetfile"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -36,6 +41,8 @@ type job struct {
 	made receipt
 	open bool // a file is begun
 	day  day  // of that file
+
+	checksum hash.Hash32 // of that file, if it is for a table
 }
 
 func newJob(e *Export, plan *Plan) (*job, error) {
@@ -48,7 +55,7 @@ func newJob(e *Export, plan *Plan) (*job, error) {
 	return &job{
 		Export: e, plan: plan, columns: string(schema), byDay: plan.Layout.PartitionBy == ByDay, writer: writer,
 		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
-		later: laterDays{spool: empty, memoryBytes: sortBytes},
+		later: laterDays{spool: empty, memoryBytes: sortBytes, exact: plan.Table != nil},
 	}, err
 }
 
@@ -60,7 +67,7 @@ func (j *job) close() {
 
 // finish writes the files of a range and then its receipt, unless it has one.
 func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
-	before, err := j.Ledger.receipt(ctx, j.plan, r)
+	before, err := j.Work().receipt(ctx, j.plan, r)
 	if err != nil {
 		return Totals{}, err
 	}
@@ -80,11 +87,11 @@ func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
 	}
 	j.made.Misfits = j.rows.TakeMisfits()
 	if j.made.Dead > 0 {
-		if err := j.publish(ctx, DeadFolder+j.plan.name(r)+".jsonl", &j.dead); err != nil {
+		if err := j.publish(ctx, j.plan.deadKey(r), &j.dead); err != nil {
 			return Totals{}, err
 		}
 	}
-	return j.made.Totals, j.Ledger.write(ctx, receiptKey(j.plan, r), j.made)
+	return j.made.Totals, j.Work().write(ctx, receiptKey(j.plan, r), j.made)
 }
 
 func (j *job) read(ctx context.Context) (err error) {
@@ -128,7 +135,7 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 
 // add makes a row of a record, or a dead letter, or keeps it for its own day.
 func (j *job) add(r *columns.Record) error {
-	if j.byDay && j.open && dayOf(r.Timestamp) != j.day {
+	if j.byDay && j.open && j.later.dayOf(r.Timestamp) != j.day {
 		return j.later.add(r)
 	}
 	if reason := j.rows.Add(r); reason != nil {
@@ -136,7 +143,7 @@ func (j *job) add(r *columns.Record) error {
 		return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
 	}
 	if !j.open {
-		j.beginFile(dayOf(r.Timestamp))
+		j.beginFile(j.later.dayOf(r.Timestamp))
 	}
 	if j.rows.Count < lotRows && j.rows.Size() < lotBytes {
 		return nil
@@ -146,7 +153,12 @@ func (j *job) add(r *columns.Record) error {
 
 func (j *job) beginFile(d day) {
 	j.open, j.day = true, d
-	j.writer.Begin(&j.file, map[string]string{
+	var out io.Writer = &j.file
+	if j.plan.Table != nil {
+		j.checksum = crc32.New(crc32.MakeTable(crc32.Castagnoli))
+		out = io.MultiWriter(out, j.checksum)
+	}
+	j.writer.Begin(out, map[string]string{
 		"firn.version": strconv.Itoa(Version), "firn.topic": j.plan.Topic, "firn.topic_id": j.plan.TopicID,
 		"firn.partition": strconv.Itoa(int(j.at.Partition)), "firn.from": strconv.FormatInt(j.at.From, 10),
 		"firn.to": strconv.FormatInt(j.at.To, 10), "firn.columns": j.columns,
@@ -172,6 +184,9 @@ func (j *job) endFile(ctx context.Context) error {
 		return err
 	}
 	key := j.plan.fileKey(j.at, j.day)
+	if j.plan.Table != nil {
+		key = j.listFile()
+	}
 	if err := j.publish(ctx, key, &j.file); err != nil {
 		return err
 	}
@@ -180,12 +195,25 @@ func (j *job) endFile(ctx context.Context) error {
 	return nil
 }
 
+// listFile adds the completed file of a table to the receipt, and returns its key. The key depends on the content: if
+// compaction has changed the range since another attempt, the manifest must not describe that attempt's file.
+func (j *job) listFile() (key string) {
+	key = fmt.Sprintf("%s%d-%d-%x-%08x.parquet", dataPrefix(j.plan.ID), j.at.Partition, j.at.From, j.file.size,
+		j.checksum.Sum32())
+	file := datafile.Describe(j.writer.Stats(), j.Table.loaded.Storage.Path(key), j.file.size)
+	if j.byDay && j.day != noDay {
+		file.Day = new(int32(j.day))
+	}
+	j.made.DataFiles = append(j.made.DataFiles, file)
+	return key
+}
+
 // publish puts a spool in its place and empties it. A file that an earlier attempt has put there stays: somebody may
 // have read it, and it may have records that the log has lost since.
 func (j *job) publish(ctx context.Context, key string, from *spool) error {
-	info, err := j.Ledger.Bucket.Stat(ctx, key)
+	info, err := j.Work().Bucket.Stat(ctx, key)
 	if errors.Is(err, objectstore.ErrNotFound) {
-		info.Size, err = from.size, j.Ledger.Bucket.Put(ctx, key, from.file, from.size, objectstore.PutOptions{})
+		info.Size, err = from.size, j.Work().Bucket.Put(ctx, key, from.file, from.size, objectstore.PutOptions{})
 	}
 	j.made.Sizes[key], from.size = info.Size, 0
 	return err

@@ -32,7 +32,7 @@ type Ledger struct{ Bucket objectstore.Bucket }
 func planKey(number int) string    { return fmt.Sprintf("%s/%010d.json", LedgerFolder, number) }
 func doneKey(number int) string    { return fmt.Sprintf("%s/%010d.done", LedgerFolder, number) }
 func workFolder(number int) string { return fmt.Sprintf("%s/work/%010d/", LedgerFolder, number) }
-func pinKey(plan *Plan) string     { return workFolder(plan.Number) + "pin-" + plan.ID + ".json" }
+func pinKey(plan *Plan) string     { return plan.workFolder() + "pin-" + plan.ID + ".json" }
 
 // Newest reads the last plan; nil if there is none.
 func (l Ledger) Newest(ctx context.Context) (*Plan, error) {
@@ -65,15 +65,47 @@ func (l Ledger) Plan(ctx context.Context, number int) (*Plan, error) {
 	return &plan, nil
 }
 
-// Begin writes a plan down, unless another one has got its number. A pin that is not nil is kept until the commit, so
-// that every task reads the same objects.
+// Last implements Destination.
+func (l Ledger) Last(ctx context.Context) (plan *Plan, committed bool, err error) {
+	if plan, err = l.Newest(ctx); plan != nil {
+		_, committed, err = l.Done(ctx, plan)
+	}
+	return plan, committed, err
+}
+
+// Begin implements Destination.
 func (l Ledger) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error {
+	if err := l.begin(ctx, plan, pin, planKey(plan.Number)); err != nil {
+		return err
+	}
+	// The number may have been free only because Trim has removed its plan.
+	return l.Bucket.List(ctx, LedgerFolder+"/0", planKey(plan.Number), func(objectstore.ObjectInfo) error {
+		return fmt.Errorf("%w: it is past plan %d", ErrBusy, plan.Number)
+	})
+}
+
+// Trim removes old plans, which would slow down every run. It keeps so many that a stalled run of an earlier release,
+// which does not expect that, is unlikely to reuse a number.
+func (l Ledger) Trim(ctx context.Context) error {
+	const keptPlans = 100
+	var keys []string
+	err := l.Bucket.List(ctx, LedgerFolder+"/0", "", func(info objectstore.ObjectInfo) error {
+		keys = append(keys, info.Key)
+		return nil
+	})
+	if err != nil || len(keys) <= 2*keptPlans { // a plan has two objects
+		return err
+	}
+	return l.Bucket.Delete(ctx, keys[:len(keys)-2*keptPlans]...)
+}
+
+func (l Ledger) begin(ctx context.Context, plan *Plan, pin json.RawMessage, key string) error {
 	if pin != nil {
 		if err := l.write(ctx, pinKey(plan), pin); err != nil {
 			return err
 		}
 	}
-	created, err := l.create(ctx, planKey(plan.Number), plan)
+	created, err := l.create(ctx, key, plan)
 	if err == nil && !created {
 		return fmt.Errorf("%w: it has just written plan %d", ErrBusy, plan.Number)
 	}

@@ -28,6 +28,10 @@ type Plan struct {
 	Gaps []Range `json:"gaps"`
 	// Next is where the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
+	// Table is nil unless the plan is for an Iceberg table.
+	Table *TablePlan `json:"table,omitempty"`
+	// Waiting are deleted records before which the plan ends, because an undo can still bring them back.
+	Waiting []Range `json:"-"`
 	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
 	Unseen []string `json:"-"`
 }
@@ -40,6 +44,8 @@ type Layout struct {
 	Compression string       `json:"compression"`
 	// Types are the types that the user has declared, by field. A request adds to those of the table.
 	Types map[string]columns.Type `json:"types,omitempty"`
+	// Maintain is "false" if an Iceberg table is left to others to maintain.
+	Maintain string `json:"maintain,omitempty"`
 }
 
 // The values of a Layout.
@@ -99,6 +105,38 @@ func (p *Plan) check() error {
 // name is that of a range's files. The zeros make names sort by offset.
 func (p *Plan) name(r Range) string {
 	return fmt.Sprintf("%s-%d-%020d-%020d", p.TopicID, r.Partition, r.From, r.To)
+}
+
+// baseColumns returns the columns that every table of a layout has.
+func (l Layout) baseColumns(key, value columns.Type) columns.Schema {
+	if l.Schema == SchemaRaw {
+		return columns.Raw(key, value)
+	}
+	return columns.Typed(key)
+}
+
+// workFolder holds the pin and the receipts. A table reuses the number of a plan that was dropped or rolled back.
+func (p *Plan) workFolder() string {
+	if p.Table != nil {
+		return workPrefix + p.ID + "/"
+	}
+	return workFolder(p.Number)
+}
+
+// deadKey is that of a range's dead letters. After a divergence, a table exports other records with the same offsets.
+func (p *Plan) deadKey(r Range) string {
+	if p.Table != nil {
+		return DeadFolder + p.name(r) + "-" + p.ID + ".jsonl"
+	}
+	return DeadFolder + p.name(r) + ".jsonl"
+}
+
+// elsewhere is the advice for a request that does not fit the plan's destination.
+func (p *Plan) elsewhere() string {
+	if p.Table != nil {
+		return "another table"
+	}
+	return "another directory"
 }
 
 func (p *Plan) fileKey(r Range, d day) string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/parquetfile"
 )
 
@@ -35,27 +36,24 @@ type Wanted struct {
 
 // Start is the offset at which a partition goes on after a plan, which may be nil.
 func (r Request) Start(last *Plan, wanted Wanted) int64 {
-	if last == nil || last.Number == 0 {
+	if last == nil {
 		return wanted.From
 	}
 	if position, known := last.Next[r.TopicID.Hex()][wanted.Partition]; known {
 		return position
 	}
-	if r.TopicID.Hex() != last.TopicID || int(wanted.Partition) >= last.Partitions {
+	if last.Number != 0 && (r.TopicID.Hex() != last.TopicID || int(wanted.Partition) >= last.Partitions) {
 		return 0 // all of it came since the last run
 	}
 	return wanted.From
 }
 
 // Plan makes the plan that follows a committed one, or the first if last is nil. It writes nothing.
-func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (*Plan, error) {
+func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan, err error) {
 	if last == nil {
-		if err := e.Ledger.checkNoFiles(ctx, request.TopicID.Hex()); err != nil {
+		if last, err = e.beforeFirst(ctx, request); err != nil {
 			return nil, err
 		}
-		last = &Plan{Topic: request.Topic, Layout: request.Layout.or(Layout{
-			Schema: SchemaRaw, PartitionBy: ByNothing, Compression: parquetfile.Compressions()[0],
-		})}
 	}
 	if err := last.Accepts(request.Topic, request.Layout); err != nil {
 		return nil, err
@@ -68,7 +66,7 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
-	if err := plan.settleColumns(glances); err != nil {
+	if err := plan.settleColumns(glances, e.Table); err != nil {
 		return nil, err
 	}
 	sized := make([][]Range, len(ranges))
@@ -83,6 +81,20 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (*Plan, 
 	return plan, err
 }
 
+// beforeFirst returns the state of a destination that has no plan.
+func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, err error) {
+	last = &Plan{Topic: request.Topic, Layout: request.Layout.or(Layout{
+		Schema: SchemaRaw, PartitionBy: ByNothing, Compression: parquetfile.Compressions()[0],
+	})}
+	if e.Table == nil {
+		return last, e.Ledger.checkNoFiles(ctx, request.TopicID.Hex())
+	}
+	if last.Table = new(TablePlan); e.Table.loaded != nil {
+		last.Layout.PartitionBy, err = e.Table.partitionBy()
+	}
+	return last, err
+}
+
 func (l Layout) or(before Layout) Layout {
 	types := before.Types
 	if len(l.Types) > 0 {
@@ -93,15 +105,16 @@ func (l Layout) or(before Layout) Layout {
 	return Layout{
 		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
 		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
+		Maintain: cmp.Or(l.Maintain, before.Maintain),
 	}
 }
 
 // Accepts tells why a topic in a layout does not belong into the table of a plan.
 func (p *Plan) Accepts(topic string, layout Layout) error {
-	const advice = "omit the flag, or export to another directory"
+	advice := "omit the flag, or export to " + p.elsewhere()
 	switch layout = layout.or(p.Layout); {
 	case topic != p.Topic:
-		return fmt.Errorf("the destination contains topic %s: export %s to another directory", p.Topic, topic)
+		return fmt.Errorf("the destination contains topic %s: export %s to %s", p.Topic, topic, p.elsewhere())
 	case layout.Schema != p.Layout.Schema:
 		return fmt.Errorf("the table was created with --schema %s: %s", p.Layout.Schema, advice)
 	case layout.PartitionBy != p.Layout.PartitionBy:
@@ -151,7 +164,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 		r.From = request.Start(p, wanted)
 		if wanted.LogEnd >= 0 && r.From > wanted.LogEnd {
 			return nil, nil, fmt.Errorf("partition %d ends at offset %d, but the table has it up to %d: the log has lost "+
-				"records and will reuse their offsets; export to another directory", r.Partition, wanted.LogEnd, r.From)
+				"records and will reuse their offsets; export to %s", r.Partition, wanted.LogEnd, r.From, p.elsewhere())
 		}
 		if r.From < wanted.LogStart {
 			plan.Gaps = append(plan.Gaps, Range{Partition: r.Partition, From: r.From, To: wanted.LogStart})
@@ -167,10 +180,10 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 	return plan, ranges, nil
 }
 
-// settleColumns gives the plan the columns of the table so far, and those that the sample adds.
-func (p *Plan) settleColumns(glances []glance) (err error) {
+// settleColumns gives the plan the columns of the table so far, and those that the sample adds. table may be nil.
+func (p *Plan) settleColumns(glances []glance, table *Table) (err error) {
 	var sample columns.Sample
-	typed := p.Layout.Schema == SchemaInfer
+	typed, first, fields := p.Layout.Schema == SchemaInfer, len(p.Columns) == 0, table.fields()
 	for _, g := range glances {
 		for _, r := range g.records {
 			if sample.SeeBytes(r.Key, r.Value); typed {
@@ -178,25 +191,34 @@ func (p *Plan) settleColumns(glances []glance) (err error) {
 			}
 		}
 	}
+	if first && fields != nil {
+		p.Columns = p.Layout.firstColumns(&sample, fields)
+	}
 	if p.Unseen, err = declare(&sample, p.Columns, p.Layout.Types); err != nil {
 		return err
 	}
-	if len(p.Columns) == 0 {
-		if err := sample.Fault(); err != nil {
-			return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
-				"raw exports values unchanged", err)
-		}
-		key, value := sample.Types()
-		key, value = cmp.Or(p.Layout.Bytes, key), cmp.Or(p.Layout.Bytes, value)
-		if p.Columns = columns.Raw(key, value); typed {
-			p.Columns = columns.Typed(key)
-		}
+	if err := sample.Fault(); first && err != nil {
+		return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
+			"raw exports values unchanged", err)
 	}
-	switch {
-	case typed && p.Layout.PartitionBy == ByDay:
-		p.Columns = sample.Extend(p.Columns, ByDay) // readers make that column from the folder's name
-	case typed:
-		p.Columns = sample.Extend(p.Columns)
+	if len(p.Columns) == 0 {
+		p.Columns = p.Layout.firstColumns(&sample, nil)
+	}
+	reserved := takenNames(fields)
+	if table == nil && p.Layout.PartitionBy == ByDay {
+		reserved = []string{ByDay} // readers make that column from the folder's name
+	}
+	if typed {
+		p.Columns = sample.Extend(p.Columns, reserved...)
 	}
 	return nil
+}
+
+// firstColumns returns the columns of a first plan without those of new fields. A table may have some already.
+func (l Layout) firstColumns(sample *columns.Sample, fields []iceberg.Field) columns.Schema {
+	key, value := sample.Types()
+	named := l.baseColumns(key, value)
+	key = cmp.Or(l.Bytes, bytesIn(fields, named.Of(columns.Key)), key)
+	value = cmp.Or(l.Bytes, bytesIn(fields, named.Of(columns.Value)), value)
+	return adopt(matchColumns(l.baseColumns(key, value), fields, false), fields)
 }

@@ -13,7 +13,20 @@ import (
 // Export joins a topic and a destination.
 type Export struct {
 	Source Source
+	// The destination is Table, or else Ledger.
 	Ledger Ledger
+	Table  *Table
+	// Lineage and Hidden serve only a table, and may be nil. Hidden returns the deleted records that an undo can still
+	// bring back.
+	Lineage Lineage
+	Hidden  func(context.Context) []Range
+	// Runner is this process. IsDead reports whether another one is known to have ended.
+	Runner Runner
+	IsDead func(Runner) bool
+	// Note reports what the user should know, and Watch is called for the time in which files are written. Both may be
+	// nil.
+	Note  func(format string, args ...any)
+	Watch func() (stop func())
 	// Scratch is a folder of FS for files that are not complete. It needs room for about two splits a job.
 	FS      vfs.FS
 	Scratch string
@@ -30,6 +43,9 @@ type Progress struct {
 // Run writes the files of some ranges of a plan, with so many jobs at a time. It passes over ranges that are finished.
 // The totals include those.
 func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {
+	if e.Watch != nil {
+		defer e.Watch()()
+	}
 	e.Progress.Planned.Add(sumBytes(ranges))
 	results := make([]Totals, len(ranges))
 	var taken atomic.Int64

@@ -1,0 +1,246 @@
+package export
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+// maxStalePlans bounds the plans that one run drops, as while leaders or other writers keep changing.
+const maxStalePlans = 3
+
+// Destination decides which plan is open and commits it. Ledger and Table implement it.
+type Destination interface {
+	// Last returns the newest plan, or nil, and reports whether it is committed.
+	Last(ctx context.Context) (plan *Plan, committed bool, err error)
+	// Begin records the plan that follows a committed one, or fails with ErrBusy if another process was faster. A pin
+	// that is not nil is kept until the commit, so that every task reads the same objects.
+	Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error
+	// Commit ends a plan whose files are all there. It may be repeated.
+	Commit(ctx context.Context, plan *Plan) (Totals, error)
+	// GiveUp ends a plan that cannot be finished. Its unfinished ranges count as gaps.
+	GiveUp(ctx context.Context, plan *Plan) (Totals, error)
+}
+
+// Topic is what a run needs from the cluster besides records.
+type Topic interface {
+	// Complete sets the offsets of the request for the plan after last, which may be nil. It may pin objects.
+	Complete(ctx context.Context, last *Plan, request *Request) error
+	// Resume prepares to read the rest of a plan that an earlier run has left.
+	Resume(ctx context.Context, plan *Plan) error
+	// Pin returns the pin that Complete has taken, or nil.
+	Pin() json.RawMessage
+	// Release releases the pin, if there is one.
+	Release()
+}
+
+// Result is what a run has committed. It is valid also if the run failed afterwards.
+type Result struct {
+	Totals
+	Layout Layout
+	// AsOf is a time such that the destination has all wanted records that were committed before it. The time since then
+	// is the lag. It is zero if the run failed before it got there, or is waiting.
+	AsOf time.Time
+	// Diverged are offsets whose rows a table keeps, although the log has lost their records and reuses them.
+	Diverged []Range
+	// Waiting are deleted records that an undo can still bring back. A table does not continue past them until then.
+	Waiting []Range
+}
+
+// Destination returns the table, or else the ledger.
+func (e *Export) Destination() Destination {
+	if e.Table != nil {
+		return e.Table
+	}
+	return e.Ledger
+}
+
+// Work returns the place of pins and receipts. For a table, it is known once a plan is open.
+func (e *Export) Work() Ledger {
+	if e.Table != nil {
+		return e.Table.ledger()
+	}
+	return e.Ledger
+}
+
+func (e *Export) note(format string, args ...any) {
+	if e.Note != nil {
+		e.Note(format, args...)
+	}
+}
+
+// All finishes the plan that an earlier run has left, if there is one, and then one of its own. The request needs no
+// offsets.
+func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
+	if e.Table != nil { // its claim starts with a plan: until then it may have no location
+		err = e.all(ctx, topic, request, &result)
+		return result, err
+	}
+	err = e.Ledger.Alone(ctx, e.Runner, e.IsDead, func() error { return e.all(ctx, topic, request, &result) })
+	return result, err
+}
+
+func (e *Export) all(ctx context.Context, topic Topic, request Request, result *Result) error {
+	for stale := 0; ; {
+		started := time.Now()
+		plan, resumed, err := e.Open(ctx, topic, request)
+		if err == nil && plan.Number != 0 {
+			err = e.finish(ctx, topic, plan, request.Jobs, result)
+		}
+		if errors.Is(err, errStale) && stale < maxStalePlans {
+			if stale++; plan != nil {
+				err = e.drop(ctx, topic, plan, err)
+			}
+			if err == nil || errors.Is(err, errStale) {
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if result.Layout, result.Waiting = plan.Layout, plan.Waiting; resumed {
+			continue
+		}
+		if len(plan.Waiting) == 0 {
+			result.AsOf = started
+		}
+		return nil
+	}
+}
+
+func (e *Export) drop(ctx context.Context, topic Topic, plan *Plan, reason error) error {
+	e.note("dropping plan %d: %s", plan.Number, reason)
+	topic.Release()
+	return e.Table.drop(ctx, plan)
+}
+
+// finish writes and commits a plan.
+func (e *Export) finish(ctx context.Context, topic Topic, plan *Plan, jobs int, result *Result) error {
+	work := func() error {
+		totals, err := e.write(ctx, plan, jobs)
+		if err != nil {
+			return err
+		}
+		topic.Release()
+		if result.Add(totals); plan.Table != nil {
+			result.Diverged = append(result.Diverged, plan.Table.Diverged...)
+		}
+		result.Layout = plan.Layout
+		return nil
+	}
+	if e.Table == nil {
+		return work()
+	}
+	return e.Work().Alone(ctx, e.Runner, e.IsDead, work)
+}
+
+func (e *Export) write(ctx context.Context, plan *Plan, jobs int) (Totals, error) {
+	totals, err := e.Run(ctx, plan, plan.Ranges(), jobs)
+	if err := e.checkRead(ctx, plan, totals, err); err != nil {
+		return Totals{}, err
+	}
+	return e.Destination().Commit(ctx, plan)
+}
+
+// checkRead returns why the records that were read for a plan must not be committed. A log that has diverged meanwhile
+// also explains a failed read.
+func (e *Export) checkRead(ctx context.Context, plan *Plan, read Totals, failure error) error {
+	if err := e.Verify(ctx, plan); err != nil && (failure == nil || errors.Is(err, errStale)) {
+		return err
+	}
+	if failure != nil || plan.Table == nil {
+		return failure
+	}
+	if hidden := e.hiddenIn(ctx, read.Gaps); len(hidden) > 0 {
+		return fmt.Errorf("%w: %s were deleted meanwhile", errStale, hidden[0])
+	}
+	return nil
+}
+
+// Open returns the plan that is not committed, or else begins the next one. If there is nothing to do, the plan has the
+// number 0.
+func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *Plan, resumed bool, err error) {
+	last, committed, err := e.Destination().Last(ctx)
+	if err == nil && last != nil {
+		err = e.accept(last, request)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	if last == nil || committed {
+		plan, err = e.begin(ctx, topic, last, request)
+		return plan, false, err
+	}
+	e.note("resuming uncommitted plan %d", last.Number)
+	if err = topic.Resume(ctx, last); err == nil {
+		err = e.Verify(ctx, last)
+	}
+	if !errors.Is(err, errStale) {
+		return last, true, err
+	}
+	if err := e.drop(ctx, topic, last, err); err != nil {
+		return nil, false, err
+	}
+	return e.Open(ctx, topic, request)
+}
+
+// accept returns why a request does not belong to the destination whose newest plan is last.
+func (e *Export) accept(last *Plan, request Request) error {
+	same := last.TopicID == request.TopicID.Hex()
+	if e.Table == nil {
+		return last.Accepts(request.Topic, request.Layout)
+	}
+	if same && request.TopicID != (kafka.TopicID{}) { // an undo may have given it another name
+		last.Topic = request.Topic
+	}
+	if !same && last.TopicID != "" && last.Topic == request.Topic {
+		return fmt.Errorf("the table has an earlier topic named %s, with the id %s: check -b; if the topic was deleted and "+
+			"recreated, export it to another table", last.Topic, last.TopicID)
+	}
+	return last.Accepts(request.Topic, request.Layout)
+}
+
+func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Request) (plan *Plan, err error) {
+	if e.Table != nil {
+		plan, err = e.planTable(ctx, topic, last, request)
+	} else if err = topic.Complete(ctx, last, &request); err == nil {
+		plan, err = e.Plan(ctx, last, request)
+	}
+	if err != nil || plan.Number == 0 {
+		if topic.Release(); err == nil && e.Table != nil && last != nil && plan.Layout.Maintain != last.Layout.Maintain {
+			err = e.Table.remember(ctx, plan)
+		}
+		return plan, err
+	}
+	if e.Table != nil && e.Table.guessed {
+		e.note("no snapshot of the table records its position any more: continuing at its property %s, which is wrong "+
+			"if the table was rolled back", keyNext)
+	}
+	for _, field := range plan.Unseen {
+		e.note("--types: no sampled record has the field %s; its column is null unless other records have it", field)
+	}
+	err = e.Destination().Begin(ctx, plan, topic.Pin())
+	if errors.Is(err, ErrBusy) || err != nil && plan.Table != nil && plan.Table.UUID == "" { // else it may be recorded
+		topic.Release()
+		return nil, err
+	}
+	return plan, err
+}
+
+// Every calls run at an interval, or at once if it took longer, until it fails or the context ends.
+func Every(ctx context.Context, interval time.Duration, run func() error) error {
+	for {
+		started := time.Now()
+		if err := run(); err != nil {
+			return err
+		}
+		if err := retry.Sleep(ctx, interval-time.Since(started)); err != nil {
+			return err
+		}
+	}
+}

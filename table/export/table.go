@@ -1,0 +1,227 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// The properties in which a table remembers its options.
+const (
+	keyVersion = "firn.version"
+	keyTopic   = "firn.topic"
+	keyLayout  = "firn.layout"
+	keyColumns = "firn.columns"
+)
+
+// Table is an Iceberg table as a destination. The table itself records what is committed. Its _firn/ has only the open
+// plan, receipts, the claim and dead letters. A Table is not for concurrent use.
+type Table struct {
+	Catalog iceberg.Catalog
+
+	loaded  *iceberg.Table // nil while it does not exist
+	guessed bool           // no snapshot has its position
+}
+
+// TablePlan is the part of a plan that only an Iceberg table needs.
+type TablePlan struct {
+	UUID     string `json:"uuid"`
+	Previous string `json:"previous"` // the id of the plan before; empty for the first
+	// PlannedMs is a time before the end offsets were read, in Unix milliseconds; 0 if it is not known.
+	PlannedMs int64 `json:"planned_ms"`
+	From      Marks `json:"from"` // before the plan, of the partitions that it moves
+	Next      Marks `json:"next"` // after it, of all partitions
+	// Diverged are offsets whose rows the table keeps, although the log has lost their records and reuses them.
+	Diverged []Range `json:"diverged,omitempty"`
+}
+
+// Loaded returns the table as it was last seen, or nil if it does not exist.
+func (t *Table) Loaded() *iceberg.Table { return t.loaded }
+
+func (t *Table) ledger() Ledger { return Ledger{t.loaded.Storage.Bucket} }
+
+// openPlanKey is that of the plan that follows another. It is found without a listing, which a catalog's credentials
+// may not allow.
+func openPlanKey(previous string) string { return openPlanPrefix + cmp.Or(previous, "first") + ".json" }
+
+// Last implements Destination. Of a committed plan it returns only the position, the layout and the current columns.
+func (t *Table) Last(ctx context.Context) (_ *Plan, committed bool, err error) {
+	if t.loaded, err = t.Catalog.Load(ctx); errors.Is(err, iceberg.ErrNoTable) {
+		return nil, false, nil
+	} else if err != nil {
+		return nil, false, err
+	}
+	last, err := t.committed()
+	if err != nil || last == nil {
+		return nil, false, err
+	}
+	open, err := t.openPlan(ctx, openPlanKey(last.ID))
+	switch {
+	case err != nil:
+		return nil, false, err
+	case open == nil:
+		return last, true, nil
+	case checkFit(t.loaded, open) != nil:
+		return last, true, t.drop(ctx, open)
+	}
+	return open, false, nil
+}
+
+func (t *Table) openPlan(ctx context.Context, key string) (*Plan, error) {
+	var plan Plan
+	found, err := t.ledger().read(ctx, key, &plan)
+	if !found {
+		return nil, err
+	}
+	if err = plan.check(); err == nil && (plan.Table == nil || openPlanKey(plan.Table.Previous) != key) {
+		err = errors.New("it belongs to no table")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("plan %s is unusable: %w", t.loaded.Storage.Path(key), err)
+	}
+	return &plan, nil
+}
+
+// committed returns what the table remembers, or nil if firn has never written to it.
+func (t *Table) committed() (*Plan, error) {
+	properties := t.loaded.Properties
+	p, guessed, err := positionOf(t.loaded)
+	if t.guessed = guessed; err != nil || p.plan == "" && properties[keyVersion] == "" {
+		return nil, err
+	}
+	if version := properties[keyVersion]; version != strconv.Itoa(Version) {
+		return nil, fmt.Errorf("the table's property %s is %.20q, but this release supports %d", keyVersion, version, Version)
+	}
+	last := &Plan{
+		Version: Version, Number: p.number, ID: p.plan, Topic: properties[keyTopic], TopicID: p.topicID,
+		Partitions: p.partitions, Next: map[string]map[int32]int64{p.topicID: p.next.offsets()},
+		Table: &TablePlan{UUID: t.loaded.UUID, PlannedMs: p.plannedMs, Next: p.next},
+	}
+	err = json.Unmarshal([]byte(properties[keyLayout]), &last.Layout)
+	if err = cmp.Or(err, json.Unmarshal([]byte(properties[keyColumns]), &last.Columns)); len(last.Columns) > 0 {
+		err = cmp.Or(err, last.Columns.Check())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the table's property %s or %s is %w: %w", keyLayout, keyColumns, errDamaged, err)
+	}
+	last.Columns = adopt(matchColumns(last.Columns, t.fields(), false), t.fields())
+	last.Layout.PartitionBy, err = t.partitionBy()
+	return last, err
+}
+
+// fields returns the table's columns; none if it does not exist.
+func (t *Table) fields() []iceberg.Field {
+	if t == nil || t.loaded == nil {
+		return nil
+	}
+	return t.loaded.Schema().Fields
+}
+
+func (t *Table) partitionBy() (string, error) {
+	if day, err := t.loaded.DayColumn(); err != nil || day == 0 {
+		return ByNothing, err
+	}
+	return ByDay, nil
+}
+
+// options returns the properties in which a table remembers how a plan was written.
+func (p *Plan) options() map[string]string {
+	layout, _ := json.Marshal(p.Layout) // neither can fail
+	schema, _ := json.Marshal(p.Columns)
+	return map[string]string{
+		keyVersion: strconv.Itoa(Version), keyTopic: p.Topic, keyLayout: string(layout), keyColumns: string(schema),
+	}
+}
+
+// Begin implements Destination. It creates the table or adds columns first, so that no other writer can take the field
+// ids that the plan's files will have.
+func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error {
+	definition := iceberg.Definition{Fields: wantedFields(plan.tableColumns(), nil), Properties: plan.options()}
+	for i := range definition.Fields {
+		definition.Fields[i].Required = false
+	}
+	if plan.Layout.PartitionBy == ByDay {
+		definition.DayColumn = plan.tableColumns().Of(columns.Time).Name
+	}
+	table, err := iceberg.LoadOrCreate(ctx, t.Catalog, definition)
+	if err != nil {
+		return err
+	}
+	switch p, _, err := positionOf(table); {
+	case err != nil:
+		return err
+	case p.plan != plan.Table.Previous:
+		return errMoved
+	case t.loaded == nil && (table.Properties[keyTopic] != plan.Topic ||
+		table.Properties[keyLayout] != definition.Properties[keyLayout]):
+		return fmt.Errorf("%w: it has just been created", errStale)
+	}
+	if err := checkPartitions(table, plan); err != nil {
+		return err
+	}
+	wanted := wantedFields(plan.tableColumns(), table.Schema().Fields)
+	if table, err = iceberg.EvolveSchema(ctx, t.Catalog, wanted, plan.options()); err != nil {
+		return err
+	}
+	t.loaded = table
+	plan.Table.UUID, plan.Columns = table.UUID, matchColumns(plan.Columns, t.fields(), false)
+	if !hasIDs(plan.Columns) {
+		return fmt.Errorf("%w: its columns have changed", errStale)
+	}
+	return t.ledger().begin(ctx, plan, pin, openPlanKey(plan.Table.Previous))
+}
+
+// remember stores the options of a plan that has nothing to commit.
+func (t *Table) remember(ctx context.Context, plan *Plan) error {
+	_, err := iceberg.EvolveSchema(ctx, t.Catalog, t.fields(), map[string]string{keyLayout: plan.options()[keyLayout]})
+	return err
+}
+
+// checkPartitions rejects a table that is not partitioned as the plan's files are.
+func checkPartitions(table *iceberg.Table, plan *Plan) error {
+	day, err := table.DayColumn()
+	if err != nil {
+		return err
+	}
+	timestamp := matchColumns(plan.tableColumns(), table.Schema().Fields, false).Of(columns.Time)
+	switch {
+	case day != 0 && day != timestamp.ID:
+		return fmt.Errorf("the table is partitioned by the day of another column than %s: use another table", timestamp.Name)
+	case (day != 0) != (plan.Layout.PartitionBy == ByDay):
+		return fmt.Errorf("%w: its partitioning has changed", errStale)
+	}
+	return nil
+}
+
+// checkFit rejects an open plan whose files must not be added to a table, whatever its position.
+func checkFit(table *iceberg.Table, plan *Plan) error {
+	switch {
+	case table.UUID != plan.Table.UUID:
+		return fmt.Errorf("%w: it was dropped and recreated", errStale)
+	case wasCommitted(table, plan.ID): // expiry is about to delete its files
+		return fmt.Errorf("%w: it was rolled back", errStale)
+	}
+	return checkPartitions(table, plan)
+}
+
+// Find returns the plan with an id, or without one the newest, and reports whether it is committed. It returns nil if
+// the plan is neither open nor in the table.
+func (t *Table) Find(ctx context.Context, id string) (_ *Plan, committed bool, err error) {
+	last, committed, err := t.Last(ctx)
+	switch {
+	case err != nil || last == nil || last.ID == "":
+		return nil, false, err
+	case id == "" || id == last.ID:
+		return last, committed, nil
+	case !isInMain(t.loaded, id):
+		return nil, false, nil
+	}
+	last.ID, last.Splits, last.Gaps = id, nil, nil
+	return last, true, nil
+}

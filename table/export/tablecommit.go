@@ -1,0 +1,147 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// The keys of a summary that record what a plan did not export.
+const (
+	keyDead     = "firn.dead"
+	keyGaps     = "firn.gaps"
+	keyDiverged = "firn.diverged"
+)
+
+// maxSummaryRanges keeps a summary small.
+const maxSummaryRanges = 20
+
+// errStale says that a plan can never be committed, and that a new one can take its place.
+var errStale = errors.New("the plan no longer fits the table")
+
+var errMoved = fmt.Errorf("%w: its position has changed", errStale)
+
+// filesFunc returns the files that a plan adds to and removes from a version of a table. It is called after each load.
+type filesFunc func(*iceberg.Table) (*iceberg.Change, Totals, error)
+
+// Commit implements Destination.
+func (t *Table) Commit(ctx context.Context, plan *Plan) (Totals, error) {
+	return t.commit(ctx, plan, appended(ctx, plan, false))
+}
+
+// GiveUp implements Destination.
+func (t *Table) GiveUp(ctx context.Context, plan *Plan) (Totals, error) {
+	return t.commit(ctx, plan, appended(ctx, plan, true))
+}
+
+// appended takes the files from the receipts, and checks that they exist.
+func appended(ctx context.Context, plan *Plan, giveUp bool) filesFunc {
+	return func(table *iceberg.Table) (*iceberg.Change, Totals, error) {
+		all, unfinished, err := Ledger{table.Storage.Bucket}.gather(ctx, plan)
+		if err == nil && len(unfinished) > 0 && !giveUp {
+			err = &UnfinishedError{unfinished}
+		}
+		return &iceberg.Change{Add: all.DataFiles}, all.Totals, err
+	}
+}
+
+// commit adds a plan's files and its position in one snapshot, unless the table has them.
+func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals, error) {
+	var totals *Totals
+	table, err := iceberg.Update(ctx, t.Catalog, func(table *iceberg.Table) (*iceberg.Change, error) {
+		t.loaded = table
+		if done, err := t.checkOpen(ctx, plan); done || err != nil {
+			return nil, err
+		}
+		change, counted, err := files(table)
+		if err != nil {
+			return nil, err
+		}
+		totals = &counted
+		plan.describe(change, counted)
+		return change, nil
+	})
+	if errors.Is(err, errStale) || errors.As(err, new(*UnfinishedError)) { // as after another run's commit
+		if now, loadErr := t.Catalog.Load(ctx); loadErr == nil && isInMain(now, plan.ID) {
+			table, err = now, nil
+		}
+	}
+	if err != nil {
+		return Totals{}, err
+	}
+	t.loaded = table
+	t.sweep(ctx, plan)
+	if totals == nil {
+		return totalsOf(commitOf(table, plan.ID)), nil
+	}
+	return *totals, nil
+}
+
+// checkOpen reports whether the loaded table has a plan, and fails if it neither has it nor can take it.
+func (t *Table) checkOpen(ctx context.Context, plan *Plan) (done bool, err error) {
+	p, _, err := positionOf(t.loaded)
+	if done = p.plan == plan.ID || isInMain(t.loaded, plan.ID); done || err != nil {
+		return done, err
+	}
+	if err := checkFit(t.loaded, plan); err != nil {
+		return false, err
+	}
+	if p.plan != plan.Table.Previous {
+		return false, errMoved
+	}
+	open, err := t.openPlan(ctx, openPlanKey(p.plan))
+	if err == nil && (open == nil || open.ID != plan.ID) { // its files may be about to be deleted
+		err = fmt.Errorf("%w: another run has dropped it", errStale)
+	}
+	return false, err
+}
+
+// describe adds the plan's position and options to its change.
+func (p *Plan) describe(change *iceberg.Change, totals Totals) {
+	next := position{p.ID, p.Number, p.Partitions, p.TopicID, p.Table.PlannedMs, p.Table.Next}
+	change.Summary, change.Properties = next.summary(p.Table.From), p.options()
+	for key, value := range next.values() {
+		change.Properties[key] = value
+	}
+	change.Summary[keyFrom] = p.Table.From.String()
+	for key, value := range map[string]string{
+		keyPrevious: p.Table.Previous, keyDead: strconv.FormatInt(totals.Dead, 10), keyGaps: rangesText(totals.Gaps),
+		keyDiverged: rangesText(p.Table.Diverged),
+	} {
+		if value != "" && value != "0" {
+			change.Summary[key] = value
+		}
+	}
+}
+
+func rangesText(ranges []Range) string {
+	var items []string
+	for _, r := range ranges[:min(len(ranges), maxSummaryRanges)] {
+		items = append(items, fmt.Sprintf("%d:%d:%d", r.Partition, r.From, r.To))
+	}
+	return strings.Join(items, ",")
+}
+
+// totalsOf returns what the snapshot of another process's commit says. It may be nil.
+func totalsOf(s *iceberg.Snapshot) (totals Totals) {
+	if s == nil {
+		return totals
+	}
+	count := func(key string) int64 {
+		n, _ := strconv.ParseInt(s.Summary[key], 10, 64) // a count of 0 is omitted
+		return n
+	}
+	totals.Rows, totals.Files = count("added-records"), int(count("added-data-files"))
+	totals.Bytes, totals.Dead = count("added-files-size"), count(keyDead)
+	for item := range strings.SplitSeq(s.Summary[keyGaps], ",") {
+		var gap Range
+		if _, err := fmt.Sscanf(item, "%d:%d:%d", &gap.Partition, &gap.From, &gap.To); err == nil {
+			totals.Gaps = append(totals.Gaps, gap)
+		}
+	}
+	return totals
+}

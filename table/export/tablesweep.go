@@ -1,0 +1,131 @@
+package export
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	workPrefix = LedgerFolder + "/work/"
+	// openPlanPrefix sorts after the plans' directories, so a listing that has a plan's receipts also has the plan.
+	openPlanPrefix = workPrefix + "plan-"
+	// droppedPrefix is followed by the time in Unix milliseconds and the id of a plan that will never be committed.
+	droppedPrefix = workPrefix + "unused-"
+	// droppedGrace is how long the files of a dropped plan stay: a commit that was already sent must have ended.
+	droppedGrace = 24 * time.Hour
+)
+
+// dataPrefix starts the keys of all files that a plan adds to a table.
+func dataPrefix(plan string) string { return "data/" + plan + "-" }
+
+// drop makes way for another plan, and leaves a note to delete this one's files.
+func (t *Table) drop(ctx context.Context, plan *Plan) error {
+	if !wasCommitted(t.loaded, plan.ID) {
+		note := fmt.Sprintf("%s%d-%s", droppedPrefix, time.Now().UnixMilli(), plan.ID)
+		if err := t.ledger().write(ctx, note, plan.ID); err != nil {
+			return err
+		}
+	}
+	key := openPlanKey(plan.Table.Previous)
+	if open, err := t.openPlan(ctx, key); open == nil || open.ID != plan.ID {
+		return err
+	}
+	return t.ledger().Bucket.Delete(ctx, key)
+}
+
+// sweep removes what a committed plan and earlier ones have left in _firn/. The next commit repeats what fails.
+func (t *Table) sweep(ctx context.Context, plan *Plan) {
+	keys, err := t.list(ctx, workPrefix)
+	if err != nil {
+		return
+	}
+	var others []*Plan
+	for _, key := range keys {
+		if !strings.HasPrefix(key, openPlanPrefix) {
+			continue
+		}
+		switch open, err := t.openPlan(ctx, key); {
+		case err != nil:
+			return
+		case open == nil:
+		case open.ID == plan.ID:
+			_ = t.ledger().Bucket.Delete(ctx, key)
+		default:
+			others = append(others, open)
+		}
+	}
+	if others, err = t.dropStale(ctx, others); err != nil {
+		return
+	}
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		if note, ok := strings.CutPrefix(key, droppedPrefix); ok {
+			return !t.purge(ctx, note)
+		}
+		return strings.HasPrefix(key, openPlanPrefix) ||
+			slices.ContainsFunc(others, func(open *Plan) bool { return strings.HasPrefix(key, open.workFolder()) })
+	})
+	_ = t.ledger().Bucket.Delete(ctx, keys...)
+}
+
+// dropStale drops the plans that do not start at the table's position, and returns the rest.
+func (t *Table) dropStale(ctx context.Context, plans []*Plan) (open []*Plan, err error) {
+	if len(plans) == 0 {
+		return nil, nil
+	}
+	table, err := t.Catalog.Load(ctx) // the plans may be newer than the loaded table
+	if err != nil {
+		return nil, err
+	}
+	t.loaded = table
+	p, _, err := positionOf(table)
+	for _, plan := range plans {
+		if plan.Table.Previous == p.plan {
+			open = append(open, plan)
+		} else if err == nil {
+			err = t.drop(ctx, plan)
+		}
+	}
+	return open, err
+}
+
+// purge deletes the files of a dropped plan once they are due, and reports whether its note is no longer needed.
+func (t *Table) purge(ctx context.Context, note string) bool {
+	digits, plan, _ := strings.Cut(note, "-")
+	droppedMs, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || plan == "" || time.Since(time.UnixMilli(droppedMs)) < droppedGrace {
+		return false
+	}
+	if wasCommitted(t.loaded, plan) {
+		return true
+	}
+	// It may have been committed by a snapshot that has expired. Its files are then in the oldest one of a branch.
+	unused, err := t.list(ctx, dataPrefix(plan))
+	for _, s := range t.loaded.Snapshots {
+		if err != nil || len(unused) == 0 || t.loaded.Parent(s) != nil {
+			continue
+		}
+		var files []iceberg.DataFile
+		files, err = t.loaded.Files(ctx, s)
+		for _, file := range files {
+			if key, _ := t.loaded.Storage.Key(file.Path); strings.HasPrefix(key, dataPrefix(plan)) {
+				unused = slices.DeleteFunc(unused, func(other string) bool { return other == key })
+			}
+		}
+	}
+	return err == nil && t.ledger().Bucket.Delete(ctx, unused...) == nil
+}
+
+func (t *Table) list(ctx context.Context, prefix string) (keys []string, err error) {
+	err = t.ledger().Bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
+		keys = append(keys, info.Key)
+		return nil
+	})
+	return keys, err
+}

@@ -1,0 +1,81 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/table/export"
+)
+
+var _ export.Lineage = (*Brokers)(nil)
+
+// LeaderEpochs implements export.Lineage.
+func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
+	err = persist(ctx, func() error {
+		request := kmsg.NewPtrMetadataRequest()
+		request.Topics = []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}
+		response, err := request.RequestWith(ctx, b.Client)
+		if err != nil || len(response.Topics) != 1 {
+			return cmp.Or(err, records.ErrNoAnswer)
+		}
+		topic := response.Topics[0]
+		if topic.ErrorCode == 0 && topic.TopicID != b.TopicID {
+			return errMadeAnew
+		}
+		epochs = map[int32]int32{}
+		for _, p := range topic.Partitions {
+			if p.LeaderEpoch >= 0 {
+				epochs[p.Partition] = p.LeaderEpoch
+			}
+		}
+		return kerr.ErrorForCode(topic.ErrorCode)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("get the leader epochs: %w", err)
+	}
+	return epochs, nil
+}
+
+// EpochEnds implements export.Lineage.
+func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
+	if len(epochs) == 0 {
+		return nil, nil
+	}
+	ends := map[int32]export.EpochEnd{}
+	err := persist(ctx, func() error {
+		responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{b.Topic: epochs})
+		for partition := range epochs {
+			switch end, found := responses[b.Topic][partition]; {
+			case !found || end.Err != nil:
+				return fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
+			case end.EndOffset >= 0:
+				ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.EndOffset}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("get the end offsets of leader epochs: %w", err)
+	}
+	return ends, nil
+}
+
+// persist repeats a request for as long as a change of leader may take.
+func persist(ctx context.Context, request func() error) error {
+	for started := time.Now(); ; {
+		if err := request(); err == nil || isFinal(err) || time.Since(started) > fetchPatience {
+			return err
+		}
+		if retry.Sleep(ctx, fetchPause) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
