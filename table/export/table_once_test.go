@@ -1,0 +1,378 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// The process dies before and after each request, or goes on after that one has failed. The table is new, or gains a
+// column.
+func TestAFaultAtAnyRequestLeavesEachOffsetOnceInATable(t *testing.T) {
+	for _, test := range []struct {
+		fault        objectstore.Fault
+		dies, exists bool
+	}{
+		{objectstore.Refuse(), true, false}, {objectstore.LoseAnswer(), true, false},
+		{objectstore.LoseAnswer(), true, true}, {objectstore.LoseAnswer(), false, true},
+	} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				for n, reached := 1, true; reached; n++ {
+					w := newTableWorld(t, 2)
+					w.request.Layout.Schema, w.request.Layout.PartitionBy = SchemaInfer, ByDay
+					if test.exists {
+						w.add(0, `{"old":1}`)
+						w.export()
+					}
+					w.add(0, objects(2)...)
+					w.add(1, `{"n":1}`, `torn`)
+					rules := []objectstore.Rule{{When: objectstore.Times(n, n, objectstore.Always()), Then: test.fault}}
+					if test.dies {
+						rules = append(rules, objectstore.Rule{When: objectstore.Times(n, math.MaxInt, objectstore.Always()), Then: objectstore.Refuse()})
+					}
+					var calls atomic.Int64
+					_, err := w.try(objectstore.NewFaulty(w.bucket, func(objectstore.Call, objectstore.Fault) { calls.Add(1) }, rules...))
+					if reached = calls.Load() >= int64(n); !reached && n < 40 || err != nil && !errors.Is(err, objectstore.ErrUnavailable) {
+						t.Fatalf("request %d: %v", n, err)
+					}
+					w.add(0, `{"n":3}`)
+					w.export()
+					w.checkEachOnce()
+					if files, _ := w.listed(); len(w.keys("data/")) != len(files) || len(w.keys(workPrefix)) > 0 {
+						t.Fatalf("request %d has left %v", n, w.keys(""))
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAWriterThatComesLateAddsNothingToATable(t *testing.T) {
+	w := asTable(busyWorld(t))
+	late, plan := w.write()
+	w.export()
+	w.add(0, objects(2)...)
+	w.export()
+	if totals, err := late.Table.Commit(t.Context(), plan); err != nil || totals.Rows != 10 || totals.Dead != 1 {
+		t.Errorf("a second commit: %+v, %v", totals, err)
+	}
+	w.expire(w.table().Snapshots[0])
+	if _, err := late.Table.Commit(t.Context(), plan); !errors.Is(err, errStale) {
+		t.Errorf("a commit after its snapshot has expired: %v", err)
+	}
+	if result := w.export(); result.Rows != 0 || result.AsOf.IsZero() {
+		t.Errorf("the position went back: %+v", result)
+	}
+	w.checkEachOnce()
+}
+
+func TestRunsThatIgnoreEachOthersClaimWriteEachOffsetOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 2)
+		for round := range 20 {
+			w.add(round%2, objects(2)...)
+			var runs sync.WaitGroup
+			for range 3 {
+				e := w.process(w.bucket)
+				e.Note = nil
+				runs.Go(func() {
+					if _, err := e.All(t.Context(), cluster{w}, w.wanted()); err != nil && !errors.Is(err, ErrBusy) {
+						t.Errorf("round %d: %v", round, err)
+					}
+				})
+			}
+			runs.Wait()
+			w.checkEachOnce()
+		}
+	})
+}
+
+func TestAFailedCommitIsJudgedByTheTable(t *testing.T) {
+	failed := errors.New("400 Bad Request")
+	for name, around := range map[string]func(w *tableWorld, commit func() error) error{
+		"the response is lost":  func(_ *tableWorld, commit func() error) error { commit(); return failed },
+		"the request is lost":   func(*tableWorld, func() error) error { return failed },
+		"another writer first":  func(w *tableWorld, commit func() error) error { w.commitAsOther(); commit(); return failed },
+		"another writer second": func(w *tableWorld, commit func() error) error { commit(); w.commitAsOther(); return failed },
+		"and it expires ours": func(w *tableWorld, commit func() error) error {
+			commit()
+			w.expire(w.table().Parent(w.commitAsOther()))
+			return failed
+		},
+	} {
+		w := asTable(busyWorld(t))
+		w.onFirstCommit(func(commit func() error) error { return around(w, commit) })
+		if result := w.export(); result.Rows != 10 || result.Dead != 1 || len(w.keys("data/")) != result.Files {
+			t.Errorf("%s: %+v, %v", name, result, w.keys("data/"))
+		}
+		w.checkEachOnce()
+	}
+}
+
+func TestFilesThatOrphanRemovalTookAreWrittenAgain(t *testing.T) {
+	w := asTable(busyWorld(t))
+	e, plan := w.write()
+	must(t, w.bucket.Delete(t.Context(), w.keys("data/")[0]))
+	_, err := e.Table.Commit(t.Context(), plan)
+	refused(t, err, "are not finished")
+	w.reads.Store(0)
+	if w.export(); w.reads.Load() != 1 {
+		t.Errorf("%d ranges were read again", w.reads.Load())
+	}
+	w.checkEachOnce()
+}
+
+func TestAManifestDescribesTheFileOfItsOwnAttempt(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.add(0, "a")
+	w.add(0, "b")
+	_, plan := w.write()
+	must(t, w.bucket.Delete(t.Context(), receiptKey(plan, plan.Ranges()[0])))
+	w.logs[0].batches = w.logs[0].batches[1:] // compacted
+	w.export()
+	same(t, w.rows(), []string{"0/1"})
+}
+
+// Each case starts with the snapshots 0: firn, 1: another engine, 2 and 3: firn, 4: another engine.
+func TestThePositionFollowsTheMainBranch(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		main    int
+		expired []int
+		tag     bool
+		rows    int64
+		guessed bool
+	}{
+		{"no rollback", 4, nil, false, 0, false},
+		{"to firn's snapshot", 2, nil, false, 1, false},
+		{"to another engine's", 1, nil, false, 2, false},
+		{"and the rest has expired", 0, []int{1, 2, 3, 4}, false, 2, false},
+		{"and its history has expired", 1, []int{0}, false, 2, false},
+		{"to the oldest one left", 2, []int{0, 1}, false, 1, false},
+		{"all of firn's have expired", 4, []int{0, 1, 2, 3}, false, 0, true},
+		{"a tag has kept an old one", 4, []int{1, 2, 3}, true, 0, true},
+	} {
+		for _, partitions := range []int{2, maxSummaryPartitions + 1} {
+			t.Run(fmt.Sprint(test.name, partitions), func(t *testing.T) {
+				w := newTableWorld(t, partitions)
+				for i := range 3 {
+					w.add(i%2, "a")
+					if w.export(); i != 1 {
+						w.commitAsOther()
+					}
+				}
+				snapshots := w.table().Snapshots
+				same(t, snapshots[3].Summary[keyPartial] != "", partitions > maxSummaryPartitions)
+				w.rollBack(snapshots[test.main])
+				if test.tag {
+					w.alter(iceberg.TableUpdate{Action: iceberg.SetRef, RefName: "old", Ref: &iceberg.Ref{SnapshotID: snapshots[0].ID, Type: iceberg.Tag}})
+				}
+				for _, i := range test.expired {
+					w.expire(snapshots[i])
+				}
+				w.add(1, "b")
+				same(t, w.export().Rows, test.rows+1)
+				w.checkNoted("no snapshot of the table records its position", test.guessed)
+				w.checkEachOnce()
+			})
+		}
+	}
+}
+
+func TestARollbackBeforeTheFirstCommitStartsAtTheSameOffsets(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.add(0, "a")
+	e, plan := w.write()
+	empty := w.commitAsOther()
+	_, err := e.Table.Commit(t.Context(), plan)
+	must(t, err)
+	w.rollBack(empty)
+	_, err = e.Table.Commit(t.Context(), plan)
+	refused(t, err, "it was rolled back")
+	must(t, e.Work().write(t.Context(), openPlanKey(""), plan)) // as if the commit had been killed before its sweep
+	w.export()
+	w.checkEachOnce()
+	if files, _ := w.listed(); strings.Contains(files[0].Path, plan.ID) {
+		t.Errorf("%s is in use again, although expiry will delete it", files[0].Path)
+	}
+}
+
+func TestALostPositionIsNotGuessedForManyPartitions(t *testing.T) {
+	w := newTableWorld(t, maxSummaryPartitions+1)
+	for i := range 3 {
+		w.add(i, "a")
+		w.export()
+	}
+	snapshots := w.table().Snapshots
+	w.rollBack(snapshots[1])
+	w.expire(snapshots[0], snapshots[2])
+	if _, err := w.try(w.bucket); !errors.Is(err, errLostPosition) {
+		t.Error(err)
+	}
+}
+
+func TestTheFilesOfADroppedPlanAreDeletedAfterADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 1)
+		w.request.Layout.Maintain = "false"
+		step := func() {
+			w.add(0, "a")
+			w.export()
+		}
+		step()
+		step()
+		w.add(0, "b")
+		e, dropped := w.write()
+		snapshots := w.table().Snapshots
+		w.rollBack(snapshots[0])
+		_, err := e.Table.Commit(t.Context(), dropped)
+		refused(t, err, "its position has changed")
+		step()
+		// A note may also be about a plan that was committed, if its snapshot had expired.
+		kept := snapshots[0].Summary[keyPlan]
+		must(t, e.Work().write(t.Context(), fmt.Sprint(droppedPrefix, time.Now().UnixMilli(), "-", kept), kept))
+		w.expire(snapshots...)
+		time.Sleep(droppedGrace - time.Second)
+		step()
+		same(t, len(w.keys(dataPrefix(dropped.ID))), 1)
+		time.Sleep(time.Second)
+		step()
+		same(t, len(w.keys(dataPrefix(dropped.ID)))+len(w.keys(workPrefix)), 0)
+		w.checkEachOnce()
+	})
+}
+
+func TestATableContinuesWhereTheLogHasDiverged(t *testing.T) {
+	for name, test := range map[string]struct {
+		lose func(w *tableWorld)
+		want []Range
+	}{
+		"a clean election": {func(w *tableWorld) { w.elect(2, 4) }, nil},
+		"a restore":        {func(w *tableWorld) { w.elect(1001, 3) }, []Range{{From: 3, To: 4}}},
+		"a leader that has missed an epoch, and has a longer log": {func(w *tableWorld) {
+			w.elect(1, 2)
+			w.epochs = w.epochs[:1]
+			w.add(0, "x", "y", "z")
+			w.elect(2, 5)
+		}, []Range{{From: 2, To: 4}}},
+	} {
+		for _, grown := range []int{0, 3} {
+			t.Run(fmt.Sprint(name, grown), func(t *testing.T) {
+				w := newTableWorld(t, 1)
+				w.add(0, "a", "b")
+				w.elect(1, 2)
+				w.add(0, "c")
+				w.add(0, "d")
+				w.export()
+				test.lose(w)
+				for range grown {
+					w.add(0, "e")
+				}
+				same(t, w.export().Diverged, test.want)
+				w.add(0, "f")
+				same(t, w.export().Diverged, []Range(nil))
+				w.checkEachOnce()
+			})
+		}
+	}
+}
+
+func TestAPlanIsDroppedIfTheLogDivergesBeforeItsCommit(t *testing.T) {
+	for _, whileReading := range []bool{false, true} {
+		w := newTableWorld(t, 1)
+		w.add(0, "a")
+		w.add(0, "b")
+		diverge := func() {
+			w.onRead, w.written = nil, w.written[:1]
+			w.elect(1, 1)
+			w.add(0, "c", "d")
+		}
+		if w.onRead = diverge; !whileReading {
+			w.onRead = nil
+			w.write()
+			diverge()
+		}
+		same(t, w.export().Diverged, []Range(nil))
+		w.checkNoted("dropping plan 1", true)
+		w.export()
+		w.checkEachOnce()
+	}
+}
+
+func TestOnlyItsOwnTopicAndClusterWriteToATable(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.add(0, "a")
+	w.elect(1000, 1)
+	w.export()
+	w.add(0, "b")
+	restored := w.epochs
+	w.epochs = []epochStart{{}}
+	if _, err := w.try(w.bucket); !errors.Is(err, ErrSuperseded) {
+		t.Errorf("from the cluster before the restore: %v", err)
+	}
+	w.epochs, w.request.TopicID = restored, kafka.TopicID{8}
+	_, err := w.try(w.bucket)
+	refused(t, err, "deleted and recreated, export it to another table")
+	w.request.Topic = "Events"
+	_, err = w.try(w.bucket)
+	refused(t, err, "contains topic events: export Events to another table")
+	w.request.TopicID = kafka.TopicID{7} // brought back under another name
+	same(t, w.export().Rows, int64(1))
+	w.checkEachOnce()
+}
+
+func TestATableWaitsAtHiddenRecordsUntilTheyAreBackOrGone(t *testing.T) {
+	for _, test := range []struct{ whileReading, undone bool }{{false, true}, {true, true}, {false, false}} {
+		w := newTableWorld(t, 2)
+		w.add(0, "a")
+		w.export()
+		w.add(0, "b", "c", "d")
+		w.add(1, "e")
+		hide := func() { w.logs[0].start, w.hidden = 3, []Range{{From: 2, To: 3}} }
+		if w.onRead = hide; !test.whileReading {
+			hide()
+		}
+		result := w.export()
+		same(t, []any{result.Gaps, result.Waiting, result.AsOf.IsZero()}, []any{[]Range{{From: 1, To: 2}}, w.hidden, true})
+		same(t, w.rows(), []string{"0/0", "1/0"})
+		w.onRead, w.hidden = nil, nil
+		want := []string{"0/0", "0/3", "1/0"}
+		if test.undone {
+			w.logs[0].start, want = 2, []string{"0/0", "0/2", "0/3", "1/0"}
+		}
+		same(t, len(w.export().Gaps) == 0, test.undone)
+		same(t, w.rows(), want)
+	}
+}
+
+func TestATrimmedLedgerRejectsTheNumberOfARemovedPlan(t *testing.T) {
+	w := newWorld(t, 1)
+	w.add(0, "a")
+	e := w.exporter(w.bucket)
+	stalled, err := e.Plan(t.Context(), nil, w.wanted())
+	must(t, err)
+	for range 102 {
+		w.add(0, "b")
+		w.export()
+	}
+	must(t, e.Ledger.Trim(t.Context()))
+	same(t, len(w.files(".done")), 100)
+	if err := e.Ledger.Begin(t.Context(), stalled, nil); !errors.Is(err, ErrBusy) {
+		t.Error(err)
+	}
+	w.add(0, "c")
+	w.export()
+	w.checkEachOnce()
+}
