@@ -15,6 +15,19 @@ type credentials struct {
 // fetchCredentials gets credentials from where they come from, which may be far away.
 type fetchCredentials func(ctx context.Context) (credentials, error)
 
+// Credentials are access keys that the caller of Open obtains itself.
+type Credentials struct {
+	ID, Secret, Token string
+	Expires           time.Time // zero: never
+}
+
+func fetchFrom(source func(context.Context) (Credentials, error)) fetchCredentials {
+	return func(ctx context.Context) (credentials, error) {
+		c, err := source(ctx)
+		return credentials{id: c.ID, secret: c.Secret, token: c.Token, expires: c.Expires}, err
+	}
+}
+
 // credentialError is a failure to get any: not the store's, and it may pass.
 type credentialError struct{ err error }
 

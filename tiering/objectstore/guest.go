@@ -26,3 +26,17 @@ func OpenAsGuest(ctx context.Context, text, own string, deps Dependencies) (*Sto
 	store.Bucket, store.folder = bucket, folder
 	return store, nil
 }
+
+// OpenUnprobed opens a store without sending it a request. It is for credentials that may not allow what the probe
+// does, such as listing the bucket.
+func OpenUnprobed(ctx context.Context, text string, deps Dependencies) (*Store, error) {
+	store, err := open(ctx, text, deps, NewDirectory)
+	if err != nil {
+		return nil, err
+	}
+	store.probed.Store(true)
+	return store, nil
+}
+
+// CreatesAtomically reports whether PutIfAbsent is safe against concurrent writers, as far as the probe has found.
+func (s *Store) CreatesAtomically() bool { return s.s3 == nil || s.s3.conditional.Load() }

@@ -49,6 +49,8 @@ type Dependencies struct {
 	// Reopen says that this store has been opened before. The root of a file:// bucket is then not created: while it is
 	// missing, the store is unreachable.
 	Reopen bool
+	// Credentials replaces the environment's credentials for an s3:// URL. It is called again before they expire.
+	Credentials func(context.Context) (Credentials, error)
 }
 
 // Open makes the store that a URL names and probes it. A store that cannot be reached is no error: it is probed again
@@ -172,6 +174,7 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies
 		next: transport, heavy: deps.Heavy, requests: metrics.http.MustCurryWith(prometheus.Labels{"bucket": s.label}),
 	}
 	cfg.Transport, cfg.Heavy = NewLimiter().Transport(s.traffic), deps.Heavy
+	cfg.credentials = deps.Credentials
 	library, credentials, err := connect(ctx, &cfg, transport, func(expires time.Time, err error) {
 		metrics.renewed(s.label, expires, err)
 	})
@@ -220,6 +223,9 @@ func connect(ctx context.Context, cfg *S3Config, transport http.RoundTripper, ob
 			return nil, nil, fmt.Errorf("no region for bucket %s: set region= in the URL or AWS_REGION", cfg.Bucket)
 		}
 		cfg.Region = defaultRegion
+	}
+	if cfg.credentials != nil {
+		found.fetch = fetchFrom(cfg.credentials)
 	}
 	credentials := newCredentialCache(found.fetch, observe)
 	return newAWS(*cfg, credentials), credentials, nil

@@ -37,6 +37,8 @@ type S3Config struct {
 	Heavy *heavy.Budget
 
 	encryption encryption
+
+	credentials func(context.Context) (Credentials, error) // nil: those of the environment
 }
 
 // S3 is a bucket in a store that speaks Amazon's protocol. Every request is made once: repeating is Retrying's, except
