@@ -145,6 +145,10 @@ var imports = []importRow{
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
 	{packages: "table/columns", never: "github.com/parquet-go net os"},
 	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
+	{
+		packages: "table/catalog/...", may: "table/catalog/... table/iceberg tiering/objectstore",
+		never: pebbleAndRaft + " github.com/parquet-go github.com/spf13",
+	},
 	{packages: "table/parquetfile", may: "table/columns", never: "net os"},
 	{
 		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",

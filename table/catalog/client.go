@@ -1,0 +1,223 @@
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/firnlog/firn/internal/retry"
+)
+
+const (
+	// requestTimeout allows for a catalog that reads and writes several MB of metadata in a slow store.
+	requestTimeout = 2 * time.Minute
+	// maxResponseBytes bounds the memory for a table's metadata.
+	maxResponseBytes = 256 << 20
+	// readAttempts bounds a request that is safe to repeat. The waits add up to six seconds.
+	readAttempts = 6
+	// maxMessageBytes bounds what an error quotes from a response.
+	maxMessageBytes = 500
+)
+
+// statusError is a response that reports a failure.
+type statusError struct {
+	status  int
+	message string
+}
+
+func (e *statusError) Error() string {
+	return strings.TrimSuffix(fmt.Sprintf("%d %s: %s", e.status, http.StatusText(e.status), e.message), ": ")
+}
+
+// statusOf returns the HTTP status with which the catalog rejected a request, or 0.
+func statusOf(err error) int {
+	if failure, ok := errors.AsType[*statusError](err); ok {
+		return failure.status
+	}
+	return 0
+}
+
+// client sends authenticated requests to a catalog.
+type client struct {
+	http    *http.Client
+	base    string // without /v1
+	headers http.Header
+	secrets []string
+	tokens  *tokens
+	signer  *signer // nil without SigV4
+}
+
+func newClient(ctx context.Context, c config) (*client, error) {
+	cl := &client{base: c["uri"], secrets: c.secrets(), headers: http.Header{}, http: &http.Client{
+		Timeout:   requestTimeout,
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 30 * time.Second},
+		// A redirect would send the credentials elsewhere.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	cl.headers.Set("Accept", "application/json")
+	cl.headers.Set("User-Agent", "firn")
+	if c[accessKeyID] == "" {
+		cl.headers.Set("X-Iceberg-Access-Delegation", "vended-credentials")
+	}
+	for name, value := range c {
+		header, isHeader := strings.CutPrefix(name, "header.")
+		if (isHeader || name == "token") && strings.ContainsFunc(value, unicode.IsControl) {
+			return nil, fmt.Errorf("the catalog property %s has a line break or another control character", name)
+		}
+		if isHeader {
+			cl.headers.Set(header, value)
+		}
+	}
+	kind := strings.ToLower(c["rest.auth.type"])
+	if !slices.Contains([]string{"", "none", "oauth2", "sigv4"}, kind) {
+		return nil, fmt.Errorf("rest.auth.type=%s is not supported: use token, credential or rest.sigv4-enabled", kind)
+	}
+	var err error
+	if cl.tokens, err = newTokens(c, cl); err != nil {
+		return nil, err
+	}
+	if kind == "sigv4" || strings.EqualFold(c["rest.sigv4-enabled"], "true") {
+		cl.signer, err = newSigner(ctx, c)
+	}
+	return cl, err
+}
+
+// get sends a GET request, and repeats it after temporary failures.
+func (c *client) get(ctx context.Context, path string, into any) error {
+	return repeat(ctx, func() error { return c.call(ctx, http.MethodGet, path, nil, into) })
+}
+
+// post sends a POST request. It repeats it only after 401, which means that nothing was done.
+func (c *client) post(ctx context.Context, path string, document, into any) error {
+	body, err := json.Marshal(document)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, http.MethodPost, path, body, into)
+}
+
+// errNoResponse marks a request that may or may not have reached the server.
+var errNoResponse = errors.New("no response")
+
+func repeat(ctx context.Context, attempt func() error) error {
+	backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
+	for n := 1; ; n++ {
+		err := attempt()
+		status := statusOf(err)
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+		temporary := errors.Is(err, errNoResponse) && !untrusted || status >= http.StatusInternalServerError ||
+			status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+		if !temporary || n == readAttempts || retry.Sleep(ctx, backoff.Next()) != nil {
+			return err
+		}
+	}
+}
+
+func (c *client) call(ctx context.Context, method, path string, body []byte, into any) error {
+	token, err := c.tokens.get(ctx)
+	if err != nil {
+		return err
+	}
+	err = c.send(ctx, method, path, token, body, into)
+	// 419 is the protocol's status for an expired token.
+	if status := statusOf(err); (status == http.StatusUnauthorized || status == 419) && c.tokens.forget(token) {
+		if token, err = c.tokens.get(ctx); err != nil {
+			return err
+		}
+		err = c.send(ctx, method, path, token, body, into)
+	}
+	switch status := statusOf(err); {
+	case err == nil:
+		return nil
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		return fmt.Errorf("%s %s%s: %w; check token, credential or rest.sigv4-enabled in the properties file of "+
+			"--catalog, and the permissions in the catalog", method, c.base, path, err)
+	}
+	return fmt.Errorf("%s %s%s: %w", method, c.base, path, err)
+}
+
+func (c *client) send(ctx context.Context, method, path, token string, body []byte, into any) error {
+	request, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header = c.headers.Clone()
+	if body != nil {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	if c.signer != nil {
+		if err := c.signer.sign(request, body); err != nil {
+			return err
+		}
+	}
+	return c.exchange(request, into, token, request.Header.Get("X-Amz-Security-Token"))
+}
+
+// exchange sends a request and decodes the response. The secrets are removed from errors, like those of the properties.
+func (c *client) exchange(request *http.Request, into any, secrets ...string) error {
+	var data []byte
+	response, err := c.http.Do(request)
+	if err == nil {
+		defer response.Body.Close()
+		data, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	}
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", errNoResponse, err)
+	case len(data) > maxResponseBytes:
+		return fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
+	case response.StatusCode/100 != 2:
+		return &statusError{status: response.StatusCode, message: redact(messageOf(data), append(secrets, c.secrets...))}
+	case into == nil:
+		return nil
+	}
+	if err := json.Unmarshal(data, into); err != nil {
+		return fmt.Errorf("unusable response: %w", err)
+	}
+	return nil
+}
+
+// messageOf returns the explanation in an error response of a catalog, an OAuth2 server or AWS. Any other body is
+// dropped: it may echo the request.
+func messageOf(data []byte) string {
+	var body struct {
+		Error       json.RawMessage `json:"error"`
+		Description string          `json:"error_description"`
+		Message     string          `json:"message"`
+	}
+	var detail struct{ Message, Type string }
+	_ = json.Unmarshal(data, &body)
+	if json.Unmarshal(body.Error, &detail) != nil {
+		_ = json.Unmarshal(body.Error, &detail.Type)
+	}
+	return strings.Trim(detail.Type+": "+cmp.Or(detail.Message, body.Description, body.Message), ": ")
+}
+
+// redact returns a server's message as one short line without secrets.
+func redact(message string, secrets []string) string {
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
+	for _, secret := range secrets {
+		if secret != "" {
+			message = strings.NewReplacer(secret, "***", url.QueryEscape(secret), "***").Replace(message)
+		}
+	}
+	message = strings.ToValidUTF8(message[:min(len(message), maxMessageBytes)], "")
+	return strings.Join(strings.FieldsFunc(message, unicode.IsControl), " ")
+}

@@ -1,0 +1,92 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"strings"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// ownPrefix is the part of a table's location that readers ignore.
+const ownPrefix = "_firn"
+
+// Options name a table.
+type Options struct {
+	// Catalog is the URL of a REST catalog, or the name of a properties file. If empty, the table has no catalog.
+	Catalog string
+	// Table is NAMESPACE.TABLE in the catalog.
+	Table string
+	// To is the table's location as an object store URL. With a catalog it is optional.
+	To string
+	// Store is used to open the location, which may happen more than once. Its Registerer is ignored.
+	Store objectstore.Dependencies
+}
+
+// Handle is an open table, which need not exist yet.
+type Handle struct {
+	iceberg.Catalog
+	// URI and Warehouse say how other programs reach the catalog. They are empty without one.
+	URI, Warehouse string
+	// SelfMaintained means that the service compacts the table and expires its snapshots, so firn must not.
+	SelfMaintained bool
+
+	close func() error
+}
+
+// Close releases the connections and directories.
+func (h *Handle) Close() error { return h.close() }
+
+// Open connects to the catalog, or probes the location of a table without one.
+func Open(ctx context.Context, options Options) (*Handle, error) {
+	to, err := parseTo(options.To)
+	if err != nil {
+		return nil, err
+	}
+	if options.Catalog != "" {
+		return openREST(ctx, options, to)
+	}
+	if options.Table != "" {
+		return nil, errors.New("--table names a table in a catalog: add --catalog")
+	}
+	if to == nil {
+		return nil, errors.New("a table needs --to or --catalog")
+	}
+	store, err := objectstore.OpenAsGuest(ctx, to.String(), ownPrefix, ownDependencies(options.Store))
+	if err != nil {
+		return nil, err
+	}
+	if !store.CreatesAtomically() {
+		return nil, errors.Join(fmt.Errorf("%s does not support conditional writes (If-None-Match), so concurrent "+
+			"commits could overwrite each other: use a REST catalog with --catalog", store), store.Close())
+	}
+	return &Handle{Catalog: iceberg.NewDirectory(iceberg.NewStorage(locationOf(to), store)), close: store.Close}, nil
+}
+
+// parseTo returns nil for an empty text. Its errors do not quote the text, which may hold a secret.
+func parseTo(text string) (to *url.URL, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	to, err = url.Parse(text)
+	switch {
+	case err != nil || to.User != nil || to.Scheme != "file" && to.Scheme != "s3" && to.Scheme != "minio":
+		return nil, errors.New("a table's location must be a directory, s3://BUCKET/PREFIX or minio://BUCKET/PREFIX, " +
+			"without credentials")
+	case strings.ContainsAny(to.Path, "?#"):
+		return nil, errors.New("a table's location must not contain ? or #, because readers take it for a URL")
+	}
+	return to, nil
+}
+
+// locationOf returns the location by which readers know an object store URL.
+func locationOf(to *url.URL) string {
+	if to.Scheme == "file" {
+		return "file://" + path.Clean(to.Path)
+	}
+	return "s3://" + to.Host + strings.TrimRight(to.Path, "/")
+}

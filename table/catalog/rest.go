@@ -1,0 +1,216 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// rest is a table in a REST catalog. It is safe for concurrent use.
+type rest struct {
+	client    *client
+	config    config // the user's properties, between the catalog's defaults and overrides
+	root      string // /v1 and the catalog's prefix
+	separator string // of a namespace's levels, escaped
+	namespace []string
+	name      string
+	to        *url.URL // may be nil
+	deps      objectstore.Dependencies
+
+	mu      sync.Mutex // guards the fields below
+	storage *iceberg.Storage
+	stores  []*objectstore.Store // more than one if the table was recreated elsewhere
+}
+
+// tableResponse is the response to loading, creating or committing.
+type tableResponse struct {
+	MetadataLocation string            `json:"metadata-location"`
+	Metadata         *iceberg.Metadata `json:"metadata"`
+	access
+}
+
+func openREST(ctx context.Context, options Options, to *url.URL) (*Handle, error) {
+	c, err := loadConfig(options.Catalog)
+	if err != nil {
+		return nil, err
+	}
+	levels := strings.Split(options.Table, ".")
+	if len(levels) < 2 || slices.Contains(levels, "") {
+		return nil, errors.New("--catalog needs --table NAMESPACE.TABLE")
+	}
+	service := c["rest.signing-name"]
+	if (service == "glue" || service == "s3tables") && options.Table != strings.ToLower(options.Table) {
+		return nil, fmt.Errorf("names in Glue and S3 Tables are lower-case: use --table %s", strings.ToLower(options.Table))
+	}
+	r := &rest{namespace: levels[:len(levels)-1], name: levels[len(levels)-1], to: to, deps: options.Store}
+	if r.client, err = newClient(ctx, c); err != nil {
+		return nil, err
+	}
+	if err := r.configure(ctx, c); err != nil {
+		return nil, errors.Join(err, r.close())
+	}
+	return &Handle{
+		Catalog: r, URI: c["uri"], Warehouse: c["warehouse"], SelfMaintained: r.selfMaintained(), close: r.close,
+	}, nil
+}
+
+func (r *rest) selfMaintained() bool { return r.config["rest.signing-name"] == "s3tables" }
+
+// configure merges the catalog's configuration with the user's. Authentication stays as the user has set it.
+func (r *rest) configure(ctx context.Context, own config) error {
+	path := "/v1/config"
+	if own["warehouse"] != "" {
+		path += "?warehouse=" + strings.ReplaceAll(url.QueryEscape(own["warehouse"]), "+", "%20")
+	}
+	var response struct{ Defaults, Overrides config }
+	if err := r.client.get(ctx, path, &response); statusOf(err) == http.StatusNotFound {
+		return fmt.Errorf("%w; check the catalog's uri and warehouse", err)
+	} else if err != nil {
+		return err
+	}
+	r.config = config{}
+	for _, layer := range []config{response.Defaults, own, response.Overrides} {
+		maps.Copy(r.config, layer)
+	}
+	uri, _, err := parseURI(r.config["uri"])
+	if err != nil || strings.HasPrefix(own["uri"], "https:") && !strings.HasPrefix(uri, "https:") {
+		return errors.New("the catalog overrides its uri with one that is invalid or lacks TLS")
+	}
+	r.client.base = uri
+	// A prefix may have several path segments, and is already escaped.
+	r.root = strings.TrimSuffix("/v1/"+strings.Trim(r.config["prefix"], "/"), "/")
+	r.separator = cmp.Or(r.config["namespace-separator"], "%1F")
+	return nil
+}
+
+func (r *rest) close() error {
+	r.client.http.CloseIdleConnections()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var err error
+	for _, store := range r.stores {
+		err = errors.Join(err, store.Close())
+	}
+	r.stores = nil
+	return err
+}
+
+func (r *rest) namespacePath(levels []string) string {
+	escaped := make([]string, len(levels))
+	for i, level := range levels {
+		escaped[i] = url.PathEscape(level)
+	}
+	return r.root + "/namespaces/" + strings.Join(escaped, r.separator)
+}
+
+func (r *rest) tablePath() string {
+	return r.namespacePath(r.namespace) + "/tables/" + url.PathEscape(r.name)
+}
+
+// Load implements iceberg.Catalog.
+func (r *rest) Load(ctx context.Context) (*iceberg.Table, error) {
+	var response tableResponse
+	if err := r.client.get(ctx, r.tablePath(), &response); statusOf(err) == http.StatusNotFound {
+		return nil, fmt.Errorf("%w: %w", iceberg.ErrNoTable, err)
+	} else if err != nil {
+		return nil, err
+	}
+	return r.table(ctx, &response)
+}
+
+// Create implements iceberg.Catalog. It does not stage the creation, which Glue rejects.
+func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceberg.Table, error) {
+	schema, spec, err := definition.Layout()
+	if err != nil {
+		return nil, err
+	}
+	if err := r.ensureNamespace(ctx, r.namespace); err != nil {
+		return nil, err
+	}
+	properties := map[string]string{"format-version": "2"}
+	if !r.selfMaintained() { // otherwise the catalog keeps a metadata file for every commit, forever
+		properties["write.metadata.delete-after-commit.enabled"] = "true"
+		properties["write.metadata.previous-versions-max"] = "10"
+	}
+	maps.Copy(properties, definition.Properties)
+	request := map[string]any{
+		"name": r.name, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false,
+	}
+	if r.to != nil {
+		request["location"] = locationOf(r.to)
+	}
+	var response tableResponse
+	// A repeated creation does no harm: at most one succeeds.
+	err = repeat(ctx, func() error {
+		return r.client.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response)
+	})
+	if statusOf(err) == http.StatusBadRequest && r.to == nil {
+		return nil, fmt.Errorf("%w; if the catalog needs a location, pass --to", err)
+	} else if err != nil {
+		return nil, err
+	}
+	return r.table(ctx, &response)
+}
+
+func (r *rest) ensureNamespace(ctx context.Context, levels []string) error {
+	err := r.client.get(ctx, r.namespacePath(levels), nil)
+	if err == nil || statusOf(err) == http.StatusForbidden { // creating tables may be allowed all the same
+		return nil
+	}
+	if statusOf(err) != http.StatusNotFound {
+		return err
+	}
+	if len(levels) > 1 {
+		if err := r.ensureNamespace(ctx, levels[:len(levels)-1]); err != nil {
+			return err
+		}
+	}
+	err = repeat(ctx, func() error {
+		return r.client.post(ctx, r.root+"/namespaces", map[string]any{"namespace": levels, "properties": config{}}, nil)
+	})
+	if statusOf(err) == http.StatusConflict {
+		return nil
+	}
+	return err
+}
+
+// Commit implements iceberg.Catalog.
+func (r *rest) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
+	request := struct {
+		Identifier map[string]any `json:"identifier"`
+		iceberg.Commit
+	}{map[string]any{"namespace": r.namespace, "name": r.name}, commit}
+	var response tableResponse
+	switch err := r.client.post(ctx, r.tablePath(), request, &response); {
+	case statusOf(err) == http.StatusConflict:
+		return nil, fmt.Errorf("%w: %w", iceberg.ErrConflict, err)
+	case err != nil:
+		return nil, err
+	case response.Metadata == nil:
+		return nil, errors.New("the catalog's response to a commit has no metadata")
+	}
+	return &iceberg.Table{
+		Metadata: response.Metadata, MetadataLocation: response.MetadataLocation, Storage: base.Storage,
+	}, nil
+}
+
+func (r *rest) table(ctx context.Context, response *tableResponse) (*iceberg.Table, error) {
+	if response.Metadata == nil {
+		return nil, errors.New("the catalog's response has no table metadata")
+	}
+	storage, err := r.storageOf(ctx, response.Metadata.Location, response.access)
+	if err != nil {
+		return nil, err
+	}
+	return &iceberg.Table{Metadata: response.Metadata, MetadataLocation: response.MetadataLocation, Storage: storage}, nil
+}

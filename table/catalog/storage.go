@@ -1,0 +1,167 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	accessKeyID = "s3.access-key-id"
+	// assumedLifetime applies to vended credentials without an expiry. It is the shortest that AWS issues.
+	assumedLifetime = 15 * time.Minute
+)
+
+// access is what a catalog says about reaching a table's files.
+type access struct {
+	Config      config `json:"config"`
+	Credentials []struct {
+		Prefix string `json:"prefix"`
+		Config config `json:"config"`
+	} `json:"storage-credentials"`
+}
+
+// over returns the properties for a location: base, then the table's, then the credentials with the longest prefix.
+func (a access) over(base config, location string) config {
+	var best config
+	longest := -1
+	for _, c := range a.Credentials {
+		if prefix := iceberg.Canonical(c.Prefix); strings.HasPrefix(location, prefix) && len(prefix) > longest {
+			best, longest = c.Config, len(prefix)
+		}
+	}
+	merged := config{}
+	for _, layer := range []config{base, a.Config, best} {
+		if layer[accessKeyID] != "" { // a token belongs to its keys
+			delete(merged, "s3.session-token")
+			delete(merged, "s3.session-token-expires-at-ms")
+		}
+		maps.Copy(merged, layer)
+	}
+	return merged
+}
+
+// ownDependencies gives a store a registry and a random generator that it shares with no other.
+func ownDependencies(deps objectstore.Dependencies) objectstore.Dependencies {
+	deps.Registerer = prometheus.NewRegistry()
+	deps.Rand = rand.New(rand.NewPCG(deps.Rand.Uint64(), deps.Rand.Uint64()))
+	return deps
+}
+
+func (r *rest) storageOf(ctx context.Context, tableLocation string, granted access) (*iceberg.Storage, error) {
+	location := iceberg.Canonical(tableLocation)
+	r.mu.Lock()
+	storage := r.storage
+	if storage != nil && iceberg.Canonical(storage.Location) == location {
+		r.mu.Unlock()
+		return storage, nil
+	}
+	deps := ownDependencies(r.deps)
+	r.mu.Unlock()
+	if r.to != nil && locationOf(r.to) != location {
+		return nil, fmt.Errorf("the catalog keeps the table in %s, not in %s: omit --to, or use another --table",
+			tableLocation, locationOf(r.to))
+	}
+	c := granted.over(r.config, location)
+	address, err := storeURL(location, c, r.to)
+	if err != nil {
+		return nil, err
+	}
+	if c[accessKeyID] != "" {
+		address.Scheme = strings.Replace(address.Scheme, "minio", "s3", 1)
+		deps.Credentials = r.credentials(location, c)
+	}
+	store, err := objectstore.OpenUnprobed(ctx, address.String(), deps)
+	if err != nil {
+		return nil, fmt.Errorf("open the table's location %s: %w", tableLocation, err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.storage, r.stores = iceberg.NewStorage(tableLocation, store), append(r.stores, store)
+	return r.storage, nil
+}
+
+// storeURL returns the object store URL of a location. The parameters of to, which may be nil, take precedence.
+func storeURL(location string, c config, to *url.URL) (*url.URL, error) {
+	if path, ok := strings.CutPrefix(location, "file:///"); ok {
+		return &url.URL{Scheme: "file", Path: "/" + path}, nil
+	}
+	inS3, ok := strings.CutPrefix(location, "s3://")
+	if !ok {
+		return nil, fmt.Errorf("the table is in %s, but firn can only write to file:// and s3:// locations", location)
+	}
+	bucket, prefix, _ := strings.Cut(inS3, "/")
+	address := &url.URL{Scheme: "s3", Host: bucket, Path: "/" + prefix}
+	parameters := map[string]string{
+		"endpoint": c["s3.endpoint"], "path_style": strings.ToLower(c["s3.path-style-access"]),
+		"region": cmp.Or(c["s3.region"], c["client.region"], c["rest.signing-region"]),
+	}
+	switch sse := strings.ToLower(c["s3.sse.type"]); sse {
+	case "", "none":
+	case "s3":
+		parameters["sse"] = sse
+	case "kms":
+		parameters["sse"], parameters["sse_kms_key"] = sse, c["s3.sse.key"]
+	default:
+		return nil, fmt.Errorf("s3.sse.type=%s is not supported: use s3 or kms", sse)
+	}
+	query := url.Values{}
+	for name, value := range parameters {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	if to != nil {
+		address.Scheme = to.Scheme
+		maps.Copy(query, to.Query())
+	}
+	address.RawQuery = query.Encode()
+	return address, nil
+}
+
+// credentials returns a source that yields the keys of first, and loads the table again for each renewal.
+func (r *rest) credentials(location string, first config) func(context.Context) (objectstore.Credentials, error) {
+	initial := keysOf(first)
+	if first[accessKeyID] == r.config[accessKeyID] { // they are configured, not vended
+		initial.Expires = time.Time{}
+	}
+	var used atomic.Bool
+	return func(ctx context.Context) (objectstore.Credentials, error) {
+		if initial.Expires.IsZero() || !used.Swap(true) && time.Until(initial.Expires) > time.Minute {
+			return initial, nil
+		}
+		var granted access
+		if err := r.client.get(ctx, r.tablePath(), &granted); err != nil {
+			return objectstore.Credentials{}, err
+		}
+		keys := keysOf(granted.over(nil, location))
+		if keys.ID == "" {
+			return keys, errors.New("the catalog no longer vends credentials for the table")
+		}
+		return keys, nil
+	}
+}
+
+func keysOf(c config) objectstore.Credentials {
+	keys := objectstore.Credentials{
+		ID: c[accessKeyID], Secret: c["s3.secret-access-key"], Token: c["s3.session-token"],
+		Expires: time.Now().Add(assumedLifetime),
+	}
+	if ms, err := strconv.ParseInt(c["s3.session-token-expires-at-ms"], 10, 64); err == nil {
+		keys.Expires = time.UnixMilli(ms)
+	}
+	return keys
+}
