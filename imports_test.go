@@ -150,6 +150,12 @@ var imports = []importRow{
 		never: pebbleAndRaft + " github.com/parquet-go github.com/spf13",
 	},
 	{packages: "table/parquetfile", may: "table/columns", never: "net os"},
+	{packages: "table/connect", may: "table/columns", never: "github.com/parquet-go net os"},
+	{packages: "table/spill", never: "github.com/parquet-go net os"},
+	{
+		packages: "table/rewrite", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "table/columns table/datafile table/iceberg table/parquetfile table/spill tiering/objectstore",
+	},
 	{
 		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
 		testsMay: "integration/bench/bare",

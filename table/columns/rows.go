@@ -43,6 +43,8 @@ type Leaf struct {
 type Rows struct {
 	Leaves []Leaf // depth first, in the order of the schema
 	Count  int
+	// NamedFloats makes the strings "NaN", "Infinity" and "-Infinity" fit a Float or Double, as Kafka Connect writes them.
+	NamedFloats bool
 
 	topicBytes         int
 	bytes              []byte // the topic's name, then what cells refer to

@@ -22,7 +22,7 @@ const (
 	List      Type = "list" // its one child is the element
 )
 
-// The types that only Iceberg tables have. A sample never shows them: they come from a schema.
+// The types that a sample never shows: they come from a schema.
 const (
 	Float          Type = "float"
 	Decimal        Type = "decimal"

@@ -54,6 +54,14 @@ func (r *Rows) parseText(column *node, text []byte) (bits uint64, fits bool) {
 		if len(text) > 0 && beginsNumber(text[0]) && jsonscan.SkipNumber(text, 0) == len(text) {
 			return r.decimal(column, text)
 		}
+	case Float, Double:
+		if name := string(text); r.NamedFloats && (name == "NaN" || name == "Infinity" || name == "-Infinity") {
+			f, _ := strconv.ParseFloat(name, 64)
+			if column.kind == Float {
+				return uint64(math.Float32bits(float32(f))), true
+			}
+			return math.Float64bits(f), true
+		}
 	case Date:
 		t, err := time.Parse(time.DateOnly, string(text))
 		return uint64(t.UnixMicro() / microsPerDay), err == nil

@@ -1,0 +1,71 @@
+package columns
+
+import "slices"
+
+// Merge returns a typed schema with columns for the fields that a record's own schema describes. Those have a Field
+// and no Name. Existing columns keep their name and order, and their type unless widen is set: then an int may become
+// a long, a float a double, and a decimal wider. Like Extend, it limits the number and depth of the columns.
+func (s Schema) Merge(fields Schema, widen bool, reserved ...string) Schema {
+	known := s.leaves() - Typed(Binary).leaves()
+	m := merger{room: maxLeaves - known, widen: widen}
+	merged := m.members(s, fields, 0, reserved)
+	if known == 0 {
+		return slices.Concat(merged[len(s):], s)
+	}
+	return merged
+}
+
+type merger struct {
+	room  int // for leaves
+	widen bool
+}
+
+func (m *merger) members(known, fields Schema, depth int, reserved []string) Schema {
+	schema := slices.Clone(known)
+	for _, field := range fields {
+		if i := schema.indexOf(field.Field); i >= 0 {
+			schema[i] = m.grow(schema[i], field, depth)
+		} else if len(field.Field) <= maxNameBytes && m.admit(&field, depth) {
+			schema = append(schema, field)
+		}
+	}
+	giveNames(schema, reserved)
+	return schema
+}
+
+func (m *merger) grow(column, field Column, depth int) Column {
+	switch {
+	case column.Type == Int && field.Type == Long, column.Type == Float && field.Type == Double:
+		if m.widen {
+			column.Type = field.Type
+		}
+	case column.Type != field.Type:
+	case column.Type == Decimal && m.widen: // Iceberg cannot change a scale
+		column.Precision = min(max(column.Precision, field.Precision-field.Scale+column.Scale), MaxPrecision)
+	case column.Type == Struct:
+		column.Children = m.members(column.Children, field.Children, depth+1, nil)
+	case column.Type == List || column.Type == Map:
+		last := len(column.Children) - 1
+		column.Children = slices.Clone(column.Children)
+		column.Children[last] = m.grow(column.Children[last], field.Children[last], depth+1)
+	}
+	return column
+}
+
+// admit fits a new column into the limits, and reports whether anything is left of it.
+func (m *merger) admit(column *Column, depth int) bool {
+	if depth >= maxDepth && len(column.Children) > 0 {
+		column.Type, column.Children = JSON, nil
+	}
+	switch column.Type {
+	case Struct:
+		column.Children = m.members(nil, column.Children, depth+1, nil)
+		return len(column.Children) > 0
+	case List, Map:
+		last := len(column.Children) - 1
+		column.Children, m.room = slices.Clone(column.Children), m.room-last // a map's key
+		return m.admit(&column.Children[last], depth+1)
+	}
+	m.room--
+	return m.room >= 0
+}

@@ -1,0 +1,104 @@
+package connect
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// Debezium's default placeholder for a large value that an update has not changed, as text and as base64.
+const (
+	placeholder       = `"__debezium_unavailable_value"`
+	base64Placeholder = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
+	// maxPlaceholderBytes covers each of its forms, with spaces.
+	maxPlaceholderBytes = 256
+)
+
+var (
+	errNoEvent   = errors.New(`the value is not a Debezium change event: it has no "op"`)
+	errTextAfter = errors.New(`"after" is a string, as in events from MongoDB, which are not supported`)
+	errNoAfter   = errors.New(`the event has no object in "after"`)
+)
+
+// openEnvelope reads a change event, which is valid JSON, and returns its row. That is nil unless the event sets one.
+func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
+	if envelope[0] != '{' {
+		return nil, errNoEvent
+	}
+	var op []byte
+	processed := func(value []byte, unit time.Duration) { // the finest of the three is the greatest
+		n, _ := strconv.ParseInt(string(value), 10, 64)
+		e.Processed = max(e.Processed, n*int64(unit))
+	}
+	jsonscan.Members(envelope, func(name, value []byte) {
+		switch string(name) {
+		case `"op"`:
+			op = value
+		case `"after"`:
+			after = value
+		case `"ts_ms"`:
+			processed(value, time.Millisecond)
+		case `"ts_us"`:
+			processed(value, time.Microsecond)
+		case `"ts_ns"`:
+			processed(value, time.Nanosecond)
+		}
+	})
+	if e.row = e.row.field("after"); e.row != nil && e.row.Type == "string" {
+		return nil, errTextAfter
+	}
+	switch string(op) {
+	case `"c"`, `"r"`, `"u"`:
+		return after, e.checkRow(after)
+	case `"d"`:
+	case `"t"`:
+		e.Truncate = true
+	case "":
+		return nil, errNoEvent
+	default:
+		return nil, fmt.Errorf(`the event has "op":%.20s, which changes no row`, op)
+	}
+	return nil, nil
+}
+
+func (e *Event) checkRow(after []byte) error {
+	switch jsonscan.ByteAt(after, 0) {
+	case '{':
+		jsonscan.Members(after, func(name, value []byte) {
+			if isPlaceholder(value) {
+				e.Unavailable = append(e.Unavailable, string(unquote(name)))
+			}
+		})
+		return nil
+	case '"':
+		return errTextAfter
+	}
+	return errNoAfter
+}
+
+// isPlaceholder knows the forms for text, bytes, hstore, and arrays of text, bytes, integers and UUIDs.
+func isPlaceholder(value []byte) bool {
+	if len(value) < len(placeholder) || len(value) > maxPlaceholderBytes {
+		return false
+	}
+	if value[0] != '"' && bytes.ContainsAny(value, " \n") {
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, value) // it is valid
+		value = compact.Bytes()
+	}
+	switch string(value) {
+	case placeholder, "[" + placeholder + "]", base64Placeholder, "[" + base64Placeholder + "]",
+		`"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565"`, // binary.handling.mode=hex
+		"{" + placeholder + ":" + placeholder + "}",
+		`"{\"__debezium_unavailable_value\":\"__debezium_unavailable_value\"}"`,
+		"[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]",
+		`["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]`:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,170 @@
+package connect
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+)
+
+// maxCachedBytes of schemas are kept parsed: hundreds of versions of a wide table.
+const maxCachedBytes = 4 << 20
+
+var (
+	errNoSchema = errors.New(`the value is not an object of "schema" and "payload", as Kafka Connect writes it with ` +
+		`schemas.enable=true`)
+	errNoStruct = errors.New("the payload is not a struct")
+)
+
+// Event is a decoded record.
+type Event struct {
+	// Record has the payloads as key and value. Its value is a JSON object, or nil for a deletion or truncation.
+	Record columns.Record
+	// Truncate is set if the source table was emptied.
+	Truncate bool
+	// Unavailable lists the fields that have Debezium's placeholder for an unchanged value.
+	Unavailable []string
+	// Processed is when Debezium processed the event, in Unix nanoseconds, or 0.
+	Processed int64
+
+	row *schema // of the value; nil if it has none
+}
+
+// Decoder decodes one record at a time. With neither option set, it changes nothing.
+type Decoder struct {
+	// Schemas requires a schema beside each value.
+	Schemas bool
+	// Debezium requires each value to be a change event, with or without a schema.
+	Debezium bool
+
+	keys, values schemaCache
+	key          bytes.Buffer
+	plain        []byte
+	event        Event
+}
+
+// Decode returns the event of a record, or the reason why it has none. The event refers to the record's bytes, and is
+// valid until the next call.
+func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
+	e := &d.event
+	*e = Event{Record: *record, Unavailable: e.Unavailable[:0]}
+	if !d.Schemas && !d.Debezium {
+		return e, nil
+	}
+	if err := d.decodeKey(); err != nil || record.Value == nil {
+		return e, err
+	}
+	s, payload, err := d.values.open(record.Value)
+	switch {
+	case errors.Is(err, errNoSchema) && !d.Schemas:
+		payload = bytes.TrimSpace(record.Value)
+	case err != nil:
+		return nil, err
+	}
+	switch e.row = s; {
+	case isNull(payload): // some converters write a tombstone in this way
+		e.Record.Value, e.row = nil, nil
+		return e, nil
+	case d.Debezium:
+		if payload, err = e.openEnvelope(payload); err != nil {
+			return nil, err
+		}
+	case payload[0] != '{':
+		return nil, errNoStruct
+	}
+	if e.row != nil && e.row.column.Type != columns.Struct {
+		return nil, errNoStruct
+	}
+	if e.Record.Value = payload; payload != nil && e.row != nil && e.row.form != formPlain {
+		d.plain = e.row.appendPlain(d.plain[:0], payload)
+		e.Record.Value = d.plain
+	}
+	return e, nil
+}
+
+// decodeKey replaces a key that has a schema with its payload as compact JSON, so that a new schema keeps its identity.
+func (d *Decoder) decodeKey() error {
+	key := &d.event.Record.Key
+	if !bytes.Contains(*key, []byte(`"payload"`)) {
+		return nil
+	}
+	s, payload, err := d.keys.open(*key)
+	switch {
+	case errors.Is(err, errBadSchema):
+		return fmt.Errorf("in the key, %w", err)
+	case err != nil: // another converter has written it
+	case isNull(payload):
+		*key = nil
+	default:
+		d.key.Reset()
+		d.plain = s.appendPlain(d.plain[:0], payload)
+		_ = json.Compact(&d.key, d.plain) // it is valid
+		*key = d.key.Bytes()
+	}
+	return nil
+}
+
+func isNull(value []byte) bool { return string(value) == "null" }
+
+// schemaCache splits keys or values into schema and payload, and parses each schema once.
+type schemaCache struct {
+	parsed map[string]*schema
+	bytes  int
+	lead   []byte // of the last text, up to its payload
+	last   *schema
+}
+
+var errBadSchema = errors.New("the schema is invalid")
+
+// open returns a valid JSON value and its schema, which is nil if it is null.
+func (c *schemaCache) open(text []byte) (s *schema, payload []byte, err error) {
+	text = bytes.TrimSpace(text)
+	if rest, same := bytes.CutPrefix(text, c.lead); same && len(c.lead) > 0 {
+		if end := jsonscan.SkipValue(rest, 0); end > 0 && string(rest[end:]) == "}" {
+			return c.last, rest[:end], nil
+		}
+	}
+	var described []byte
+	members := 0
+	if jsonscan.ByteAt(text, 0) != '{' || len(text) != jsonscan.Members(text, func(name, value []byte) {
+		switch members++; string(name) {
+		case `"schema"`:
+			described = value
+		case `"payload"`:
+			payload = value
+		}
+	}) {
+		if !jsonscan.Valid(text) {
+			return nil, nil, fmt.Errorf("the value is %w", jsonscan.Fault(text))
+		}
+	}
+	if members != 2 || described == nil || payload == nil {
+		return nil, nil, errNoSchema
+	}
+	if s, err = c.parse(described); err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", errBadSchema, err)
+	}
+	// Both slices end with the same array, so their capacities give the payload's position.
+	if start := cap(text) - cap(payload); start+len(payload) == len(text)-1 && start > cap(text)-cap(described) {
+		c.lead, c.last = append(c.lead[:0], text[:start]...), s
+	}
+	return s, payload, nil
+}
+
+func (c *schemaCache) parse(text []byte) (*schema, error) {
+	if s, known := c.parsed[string(text)]; known {
+		return s, nil
+	}
+	s, err := parseSchema(text)
+	if err != nil {
+		return nil, err
+	}
+	if c.bytes += len(text); c.parsed == nil || c.bytes > maxCachedBytes {
+		c.parsed, c.bytes = map[string]*schema{}, len(text)
+	}
+	c.parsed[string(text)] = s
+	return s, nil
+}

@@ -1,0 +1,6 @@
+// Package connect decodes what Kafka Connect's JSON converter writes: a payload beside its schema, and in it perhaps
+// a change event of Debezium. It derives columns from the schemas, and hands the payload to columns.Rows. Only values
+// of logical types, such as decimals and dates, are rewritten on the way.
+//
+// table/export and table/upsert use it. It does no I/O.
+package connect

@@ -1,0 +1,192 @@
+package connect
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"math/big"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+)
+
+const (
+	// maxDoubleBytes of a number have at most 17 digits beside the point.
+	maxDoubleBytes = 18
+	// maxPlainScale is PostgreSQL's highest scale. Decimals beyond it are written with an exponent.
+	maxPlainScale = 16383
+)
+
+// appendPlain appends a valid JSON value in the form that columns.Rows reads. A value that contradicts its schema is
+// appended unchanged, so that it becomes a misfit.
+func (s *schema) appendPlain(dst, value []byte) []byte {
+	if s == nil {
+		return append(dst, value...)
+	}
+	switch s.form {
+	case formNested:
+		return s.appendNested(dst, value)
+	case formCount:
+		if n, err := strconv.ParseInt(string(value), 10, 64); err == nil {
+			return s.appendTime(dst, n)
+		}
+	case formUTC:
+		if text, found := bytes.CutSuffix(value, []byte(`Z"`)); found {
+			return append(append(dst, text...), '"')
+		}
+	case formDouble:
+		if len(value) <= maxDoubleBytes {
+			break
+		}
+		if f, err := strconv.ParseFloat(string(value), 64); err == nil {
+			return strconv.AppendFloat(dst, f, 'e', -1, 64)
+		}
+	case formDecimal:
+		return appendDecimal(dst, value, value, s.scale)
+	case formVariableDecimal:
+		if scale, err := strconv.ParseInt(string(member(value, "scale")), 10, 32); err == nil {
+			return appendDecimal(dst, value, member(value, "value"), int(scale))
+		}
+	}
+	return append(dst, value...)
+}
+
+func (s *schema) appendNested(dst, value []byte) []byte {
+	switch kind := s.column.Type; {
+	case value[0] == '{' && kind != columns.List:
+		dst = append(dst, '{')
+		jsonscan.Members(value, func(name, value []byte) {
+			child := s.Values
+			if kind == columns.Struct {
+				child = s.byField[string(unquote(name))]
+			}
+			dst = append(child.appendPlain(append(append(dst, name...), ':'), value), ',')
+		})
+		return closeList(dst, '}')
+	case value[0] == '[' && kind == columns.List:
+		dst = append(dst, '[')
+		elements(value, func(element []byte) { dst = append(s.Items.appendPlain(dst, element), ',') })
+		return closeList(dst, ']')
+	case value[0] == '[' && kind == columns.Map:
+		return s.appendPairs(dst, value)
+	}
+	return append(dst, value...)
+}
+
+// appendPairs appends a map whose keys are no strings as an object. Connect writes it as an array of pairs.
+func (s *schema) appendPairs(dst, value []byte) []byte {
+	object, valid := append(dst, '{'), true //nolint:gocritic // dst is still needed if the value is invalid
+	elements(value, func(element []byte) {
+		var pair [][]byte
+		elements(element, func(part []byte) { pair = append(pair, part) })
+		if valid = valid && len(pair) == 2; !valid {
+			return
+		}
+		key := s.Keys.appendPlain(nil, pair[0])
+		if key[0] != '"' {
+			key, _ = json.Marshal(string(key)) // never fails for a string
+		}
+		object = append(s.Values.appendPlain(append(append(object, key...), ':'), pair[1]), ',')
+	})
+	if !valid {
+		return append(dst, value...)
+	}
+	return closeList(object, '}')
+}
+
+func (s *schema) appendTime(dst []byte, count int64) []byte {
+	var t time.Time
+	switch kind := s.column.Type; {
+	case kind == columns.TimeOfDay && (count < 0 || count >= int64(day/s.unit)),
+		kind == columns.Date && count != int64(int32(count)):
+		return strconv.AppendInt(dst, count, 10)
+	case kind == columns.Date:
+		t = time.Unix(count*int64(day/time.Second), 0)
+	default:
+		perSecond := int64(time.Second / s.unit)
+		t = time.Unix(count/perSecond, count%perSecond*int64(s.unit))
+	}
+	layout := time.RFC3339Nano
+	switch s.column.Type {
+	case columns.Date:
+		layout = time.DateOnly
+	case columns.TimeOfDay:
+		layout = "15:04:05.999999999"
+	case columns.LocalTimestamp:
+		layout = "2006-01-02T15:04:05.999999999"
+	}
+	return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
+}
+
+// appendDecimal appends a decimal as a string, which fits both a decimal and a text column, or else the whole value.
+func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
+	if jsonscan.SkipNumber(unscaled, 0) == len(unscaled) { // decimal.format=NUMERIC
+		return append(append(append(dst, '"'), unscaled...), '"')
+	}
+	var buffer [32]byte
+	complement, err := base64.StdEncoding.AppendDecode(buffer[:0], unquote(unscaled))
+	if err != nil || len(complement) == 0 {
+		return append(dst, whole...)
+	}
+	var n big.Int
+	n.SetBytes(complement)
+	if dst = append(dst, '"'); int8(complement[0]) < 0 {
+		dst = append(dst, '-')
+		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(complement))), &n)
+	}
+	digits := n.Append(buffer[:0], 10)
+	switch point := len(digits) - scale; {
+	case scale == 0:
+		dst = append(dst, digits...)
+	case scale < 0 || scale > maxPlainScale:
+		dst = strconv.AppendInt(append(append(dst, digits...), 'E'), int64(-scale), 10)
+	case point > 0:
+		dst = append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
+	default:
+		dst = append(append(append(dst, "0."...), bytes.Repeat([]byte("0"), -point)...), digits...)
+	}
+	return append(dst, '"')
+}
+
+func closeList(dst []byte, closing byte) []byte {
+	return append(bytes.TrimSuffix(dst, []byte(",")), closing)
+}
+
+// elements visits the elements of a valid value, if it is an array.
+func elements(array []byte, visit func([]byte)) {
+	if array[0] != '[' {
+		return
+	}
+	for at := jsonscan.SkipSpace(array, 1); at < len(array)-1; {
+		end := jsonscan.SkipValue(array, at)
+		visit(array[at:end])
+		at = jsonscan.SkipSpace(array, jsonscan.SkipSpace(array, end)+1)
+	}
+}
+
+// member returns a member of a valid value, or nil.
+func member(object []byte, wanted string) (found []byte) {
+	if jsonscan.ByteAt(object, 0) == '{' {
+		jsonscan.Members(object, func(name, value []byte) {
+			if string(unquote(name)) == wanted {
+				found = value
+			}
+		})
+	}
+	return found
+}
+
+// unquote returns the text of a valid value, or nil if it is no string.
+func unquote(value []byte) []byte {
+	if jsonscan.ByteAt(value, 0) != '"' {
+		return nil
+	}
+	if bytes.IndexByte(value, '\\') < 0 {
+		return value[1 : len(value)-1]
+	}
+	var text string
+	_ = json.Unmarshal(value, &text) // it is valid
+	return []byte(text)
+}

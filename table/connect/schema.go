@@ -1,0 +1,203 @@
+package connect
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// schema is a schema as Connect's JSON converter writes it. Defaults are ignored, so a null stays null.
+type schema struct {
+	Type       string                     `json:"type"`
+	Name       string                     `json:"name"`  // of a logical type
+	Field      string                     `json:"field"` // its name in a struct
+	Fields     []*schema                  `json:"fields"`
+	Items      *schema                    `json:"items"`
+	Keys       *schema                    `json:"keys"`
+	Values     *schema                    `json:"values"`
+	Parameters map[string]json.RawMessage `json:"parameters"`
+
+	column  columns.Column // without children
+	form    form
+	unit    time.Duration // of a count
+	scale   int           // of a decimal
+	byField map[string]*schema
+}
+
+// form is how a payload writes a value.
+type form uint8
+
+const (
+	formPlain           form = iota // as columns.Rows reads it, and so is everything within it
+	formNested                      // a struct, array or map that has values of other forms
+	formCount                       // a date or time as a count of units
+	formUTC                         // a date or time as text, followed by Z
+	formDouble                      // older JDKs write some with 18 digits
+	formDecimal                     // the unscaled value in base64, or a number
+	formVariableDecimal             // a struct of scale and unscaled value
+)
+
+const day = 24 * time.Hour
+
+func parseSchema(text []byte) (*schema, error) {
+	var s *schema
+	if err := json.Unmarshal(text, &s); err != nil {
+		return nil, err
+	}
+	if s == nil {
+		return nil, nil
+	}
+	return s, s.resolve()
+}
+
+// resolve checks a schema and sets its unexported fields.
+func (s *schema) resolve() error {
+	if s == nil {
+		return errors.New("a field, an array or a map has no type")
+	}
+	var children []*schema
+	switch s.Type {
+	case "struct":
+		s.column.Type, s.byField, children = columns.Struct, map[string]*schema{}, s.Fields
+	case "array":
+		s.column.Type, children = columns.List, []*schema{s.Items}
+	case "map":
+		s.column.Type, s.form, children = columns.Map, formNested, []*schema{s.Keys, s.Values}
+	default:
+		if err := s.resolvePrimitive(); err != nil {
+			return err
+		}
+	}
+	for _, child := range children {
+		if err := child.resolve(); err != nil {
+			return err
+		}
+		if child.form != formPlain {
+			s.form = formNested
+		}
+		if s.byField != nil {
+			s.byField[child.Field] = child
+		}
+	}
+	return s.resolveLogical()
+}
+
+func (s *schema) resolvePrimitive() error {
+	switch s.Type {
+	case "boolean":
+		s.column.Type = columns.Boolean
+	case "int8", "int16", "int32":
+		s.column.Type = columns.Int
+	case "int64":
+		s.column.Type = columns.Long
+	case "float", "float32":
+		s.column.Type = columns.Float
+	case "double", "float64":
+		s.column.Type, s.form = columns.Double, formDouble
+	case "string":
+		s.column.Type, s.column.Short = columns.String, s.Name == "io.debezium.data.Enum"
+	case "bytes":
+		s.column.Type = columns.Binary
+	default:
+		return fmt.Errorf("the type %.40q is unknown", s.Type)
+	}
+	return nil
+}
+
+// resolveLogical applies a logical type. One that is unknown leaves the type that carries it.
+func (s *schema) resolveLogical() error {
+	const connect, debezium = "org.apache.kafka.connect.data.", "io.debezium.time."
+	set := func(kind columns.Type, form form, unit time.Duration) {
+		s.column.Type, s.form, s.unit = kind, form, unit
+	}
+	switch s.Name {
+	case connect + "Decimal":
+		return s.resolveDecimal()
+	case "io.debezium.data.VariableScaleDecimal": // no decimal column holds every scale
+		set(columns.String, formVariableDecimal, 0)
+	case connect + "Date", debezium + "Date":
+		set(columns.Date, formCount, day)
+	case connect + "Time", debezium + "Time":
+		set(columns.TimeOfDay, formCount, time.Millisecond)
+	case debezium + "MicroTime":
+		set(columns.TimeOfDay, formCount, time.Microsecond)
+	case debezium + "NanoTime":
+		set(columns.TimeOfDay, formCount, time.Nanosecond)
+	case connect + "Timestamp":
+		set(columns.Timestamp, formCount, time.Millisecond)
+	case debezium + "Timestamp":
+		set(columns.LocalTimestamp, formCount, time.Millisecond)
+	case debezium + "MicroTimestamp":
+		set(columns.LocalTimestamp, formCount, time.Microsecond)
+	case debezium + "NanoTimestamp":
+		set(columns.LocalTimestamp, formCount, time.Nanosecond)
+	case debezium + "ZonedTimestamp":
+		set(columns.Timestamp, formPlain, 0)
+	case debezium + "IsoDate":
+		set(columns.Date, formUTC, 0)
+	case debezium + "IsoTime":
+		set(columns.TimeOfDay, formUTC, 0)
+	case debezium + "IsoTimestamp":
+		set(columns.LocalTimestamp, formUTC, 0)
+	}
+	return nil
+}
+
+func (s *schema) resolveDecimal() error {
+	scale, valid := s.parameter("scale")
+	if !valid {
+		return fmt.Errorf("the decimal %.40q has no scale", s.Field)
+	}
+	precision, valid := s.parameter("connect.decimal.precision")
+	if !valid || precision < 1 {
+		precision = columns.MaxPrecision
+	}
+	s.form, s.scale = formDecimal, scale
+	s.column = decimalColumn(precision-scale, scale)
+	return nil
+}
+
+// decimalColumn returns the column for numbers with so many digits before and after the point. Either may be negative.
+func decimalColumn(whole, fraction int) columns.Column {
+	precision := max(whole, 0) + max(fraction, 0)
+	if precision > columns.MaxPrecision {
+		return columns.Column{Type: columns.String}
+	}
+	return columns.Column{Type: columns.Decimal, Precision: precision, Scale: max(fraction, 0)}
+}
+
+func (s *schema) parameter(name string) (value int, valid bool) {
+	n, err := strconv.ParseInt(strings.Trim(string(s.Parameters[name]), `"`), 10, 16)
+	return int(n), err == nil
+}
+
+// field returns the schema of a struct's field, or nil.
+func (s *schema) field(name string) *schema {
+	if s == nil {
+		return nil
+	}
+	return s.byField[name]
+}
+
+// toColumn returns a column without a name.
+func (s *schema) toColumn() columns.Column {
+	column := s.column
+	switch column.Type {
+	case columns.List:
+		return columns.ListOf(s.Items.toColumn())
+	case columns.Map:
+		return columns.MapOf(s.Values.toColumn())
+	case columns.Struct:
+		for _, field := range s.Fields {
+			child := field.toColumn()
+			child.Field = field.Field
+			column.Children = append(column.Children, child)
+		}
+	}
+	return column
+}

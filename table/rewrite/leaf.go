@@ -1,0 +1,221 @@
+package rewrite
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// bufferedValues are decoded at a time for each leaf.
+const bufferedValues = 128
+
+// levels maps the file's levels to the schema's, down to one column. They differ where a column became optional.
+type levels struct {
+	definitions []uint8         // by the file's level; the last one also stands for all deeper ones
+	parent      *parquet.Column // the deepest group that the file has; nil for the root
+}
+
+// enter returns the levels within a column that the file has.
+func (l levels) enter(source *parquet.Column, required bool) levels {
+	level := l.definitions[len(l.definitions)-1]
+	if !required {
+		level++
+	}
+	kept := l.definitions
+	if source.Required() {
+		kept = kept[:len(kept)-1]
+	}
+	return levels{definitions: append(slices.Clone(kept), level), parent: source}
+}
+
+// leaf reads a leaf of the schema. If the file lacks it within a struct, the source is a neighbour in that struct,
+// whose levels show where the struct is null.
+type leaf struct {
+	column      *columns.Column
+	source      *parquet.Column // nil if every row is null, or with a fault
+	fault       error
+	missing     bool
+	repeated    bool
+	definitions []uint8
+	repetition  int // values of a deeper level are the neighbour's own
+
+	groups        int   // begun
+	row, groupEnd int64 // of the next value, and of its row group
+	pages         parquet.Pages
+	page          parquet.Page
+	values        parquet.ValueReader
+	buffer, ahead []parquet.Value
+}
+
+func childByID(group *parquet.Column, id int) *parquet.Column {
+	if i := slices.IndexFunc(group.Columns(), func(c *parquet.Column) bool { return c.ID() == id }); i >= 0 {
+		return group.Columns()[i]
+	}
+	return nil
+}
+
+// bind adds the leaves of a column. The source is nil if the file lacks it.
+func (r *Reader) bind(column *columns.Column, source *parquet.Column, at levels) {
+	switch {
+	case source == nil && column.Required:
+		r.bindAll(column, leaf{fault: fmt.Errorf("it lacks the required column %s", column.Name)})
+	case source == nil:
+		l := leaf{missing: true, source: at.parent, definitions: at.definitions}
+		for l.source != nil && !l.source.Leaf() {
+			l.source, l.repetition = l.source.Columns()[0], at.parent.MaxRepetitionLevel()
+		}
+		r.bindAll(column, l)
+	case !holds(column, source):
+		r.bindAll(column, leaf{fault: fmt.Errorf("its column %s cannot be read as %s", source.Name(), column.Type)})
+	case source.Leaf():
+		r.bindAll(column, leaf{
+			source: source, definitions: at.enter(source, column.Required).definitions,
+			repetition: source.MaxRepetitionLevel(),
+		})
+	case column.Type == columns.Struct:
+		for i := range column.Children {
+			r.bind(&column.Children[i], childByID(source, column.Children[i].ID), at.enter(source, column.Required))
+		}
+	default:
+		entries := source.Columns()[0]
+		for i := range column.Children {
+			r.bind(&column.Children[i], entries.Columns()[i], at.enter(source, column.Required).enter(entries, false))
+		}
+	}
+}
+
+func (r *Reader) bindAll(column *columns.Column, l leaf) {
+	for i := range column.Children {
+		r.bindAll(&column.Children[i], l)
+	}
+	if len(column.Children) == 0 {
+		l.column, l.repeated = column, l.source != nil && l.source.MaxRepetitionLevel() > 0
+		r.leaves = append(r.leaves, l)
+	}
+}
+
+// holds reports whether a column can take the values of the file's column with its id.
+func holds(column *columns.Column, source *parquet.Column) bool {
+	if children := source.Columns(); source.Repeated() || source.Leaf() != (len(column.Children) == 0) {
+		return false
+	} else if !source.Leaf() {
+		return column.Type == columns.Struct ||
+			len(children) == 1 && children[0].Repeated() && len(children[0].Columns()) == len(column.Children)
+	}
+	switch kind := source.Type().Kind(); column.Type {
+	case columns.Boolean:
+		return kind == parquet.Boolean
+	case columns.Int, columns.Date:
+		return kind == parquet.Int32
+	case columns.Long:
+		return kind == parquet.Int32 || kind == parquet.Int64
+	case columns.TimeOfDay, columns.Timestamp, columns.LocalTimestamp:
+		return kind == parquet.Int64
+	case columns.Float:
+		return kind == parquet.Float
+	case columns.Double:
+		return kind == parquet.Float || kind == parquet.Double
+	case columns.Decimal:
+		return slices.Contains([]parquet.Kind{parquet.Int32, parquet.Int64, parquet.FixedLenByteArray}, kind)
+	default:
+		return kind == parquet.ByteArray
+	}
+}
+
+// fill makes sure that a value is ahead. It may pass whole pages before a row. It returns io.EOF at the group's end.
+func (l *leaf) fill(row int64) (err error) {
+	for len(l.ahead) == 0 {
+		if l.values == nil {
+			parquet.Release(l.page)
+			if l.page, err = l.pages.ReadPage(); err != nil {
+				l.page = nil
+				return err
+			}
+			if count := l.page.NumValues(); !l.repeated && l.row+count <= row {
+				l.row += count
+				continue
+			}
+			l.values = l.page.Values()
+		}
+		l.buffer = slices.Grow(l.buffer[:0], bufferedValues)[:bufferedValues]
+		n, err := l.values.ReadValues(l.buffer)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if l.ahead = l.buffer[:n]; n == 0 || err != nil {
+			l.values = nil
+		}
+	}
+	return nil
+}
+
+func (l *leaf) close() {
+	if l.pages != nil {
+		parquet.Release(l.page)
+		_ = l.pages.Close() // it only returns buffers
+	}
+	l.pages, l.page, l.values, l.ahead = nil, nil, nil, nil
+}
+
+// put adds a value of the source as a cell.
+func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value) {
+	if value.RepetitionLevel() > l.repetition {
+		return
+	}
+	c := columns.Cell{
+		Repetition: uint8(value.RepetitionLevel()),
+		Definition: l.definitions[min(value.DefinitionLevel(), len(l.definitions)-1)],
+	}
+	switch kind := l.column.Type; {
+	case l.missing || value.IsNull():
+	case kind == columns.Decimal:
+		c.Bits = decimalBits(rows, value, l.column.Precision)
+	case value.Kind() == parquet.ByteArray:
+		c.Bits = rows.Keep(value.ByteArray())
+	case kind == columns.Float:
+		c.Bits = uint64(math.Float32bits(value.Float()))
+	case value.Kind() == parquet.Float:
+		c.Bits = math.Float64bits(float64(value.Float()))
+	case kind == columns.Double:
+		c.Bits = math.Float64bits(value.Double())
+	case kind != columns.Boolean:
+		c.Bits = uint64(integer(value))
+	case value.Boolean():
+		c.Bits = 1
+	}
+	rows.Put(index, c)
+}
+
+func integer(value parquet.Value) int64 {
+	if value.Kind() == parquet.Int32 {
+		return int64(value.Int32())
+	}
+	return value.Int64()
+}
+
+// decimalBits converts a decimal of any physical type into the cell for a precision.
+func decimalBits(rows *columns.Rows, value parquet.Value, precision int) uint64 {
+	var long [8]byte
+	var wide [16]byte
+	stored := long[:]
+	if value.Kind() == parquet.FixedLenByteArray {
+		stored = value.ByteArray()
+	} else {
+		binary.BigEndian.PutUint64(stored, uint64(integer(value)))
+	}
+	for i := range wide {
+		wide[i] = byte(int8(stored[0]) >> 7) // the sign
+	}
+	copy(wide[len(wide)-len(stored):], stored)
+	if precision <= columns.LongPrecision {
+		return binary.BigEndian.Uint64(wide[len(long):])
+	}
+	return rows.Keep(wide[len(wide)-columns.DecimalBytes(precision):])
+}

@@ -1,0 +1,177 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// readBytes is the largest request for one column. A smaller file takes a single request.
+const readBytes = 512 << 10
+
+// Reader reads single leaves of a file, as cells of a schema that may be newer than the file. It fetches only the
+// leaves and row groups that are asked for. For each leaf, rows must be asked for in ascending order, each once.
+type Reader struct {
+	path   string
+	object object
+	file   *parquet.File
+	leaves []leaf
+}
+
+// object is a file in a bucket. It keeps the first error, which the library may report as the end of a column.
+type object struct {
+	ctx    context.Context
+	bucket objectstore.Bucket
+	key    string
+	err    error
+}
+
+// ReadAt implements io.ReaderAt.
+func (o *object) ReadAt(dst []byte, position int64) (int, error) {
+	n, err := o.bucket.Get(o.ctx, o.key, position, dst)
+	o.err = cmp.Or(o.err, err)
+	return n, err
+}
+
+// Open reads the footer of a file. The schema must have field ids.
+func Open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile, schema columns.Schema) (
+	_ *Reader, err error,
+) {
+	r := &Reader{path: file.Path, object: object{ctx: ctx, bucket: storage.Bucket}}
+	defer r.explain(&err)
+	if !file.Plain() {
+		return nil, errors.New("it is not unencrypted Parquet")
+	}
+	if r.object.key, err = storage.Key(file.Path); err != nil {
+		return nil, err
+	}
+	r.file, err = parquet.OpenFile(&r.object, file.Size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
+		parquet.SkipMagicBytes(true), parquet.OptimisticRead(true), parquet.ReadBufferSize(readBytes))
+	switch {
+	case err != nil:
+		return nil, err
+	case r.file.NumRows() != file.Rows:
+		return nil, fmt.Errorf("it has %d rows, but the table lists %d", r.file.NumRows(), file.Rows)
+	case slices.ContainsFunc(r.file.Root().Columns(), func(c *parquet.Column) bool { return c.ID() == 0 }):
+		return nil, errors.New("it has no field ids: rewrite it with the engine that added it")
+	}
+	for i := range schema {
+		r.bind(&schema[i], childByID(r.file.Root(), schema[i].ID), levels{definitions: []uint8{0}})
+	}
+	return r, nil
+}
+
+// explain names the file in an error. It also turns a panic into one: the library trusts the lengths in a file.
+func (r *Reader) explain(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("it is corrupt: %v", cause)
+	}
+	if *err != nil {
+		*err = fmt.Errorf("read %s: %w", r.path, cmp.Or(r.object.err, *err))
+	}
+}
+
+// Close releases the pages.
+func (r *Reader) Close() {
+	for i := range r.leaves {
+		r.leaves[i].close()
+	}
+}
+
+// Scalar is the value of a leaf that is in no list or map.
+type Scalar struct {
+	Null   bool
+	Number int64  // of an int, long or timestamp
+	Bytes  []byte // of a string or binary; valid until the leaf is read again
+}
+
+// Scalar reads a row's value of a leaf that is in no list or map.
+func (r *Reader) Scalar(row int64, index int) (_ Scalar, err error) {
+	defer r.explain(&err)
+	l := &r.leaves[index]
+	if l.source == nil {
+		return Scalar{Null: true}, l.fault
+	}
+	if err := r.seek(l, row); err != nil {
+		return Scalar{}, err
+	}
+	value := l.ahead[0]
+	l.ahead, l.row = l.ahead[1:], row+1
+	switch {
+	case value.IsNull():
+		return Scalar{Null: true}, nil
+	case value.Kind() == parquet.ByteArray:
+		return Scalar{Bytes: value.ByteArray()}, nil
+	}
+	return Scalar{Number: integer(value)}, nil
+}
+
+// Read adds a row's cells of the leaves [first, end) to rows of the schema. It leaves their Count.
+func (r *Reader) Read(row int64, first, end int, rows *columns.Rows) (err error) {
+	defer r.explain(&err)
+	for index := first; index < end; index++ {
+		l := &r.leaves[index]
+		if l.source == nil {
+			if rows.Put(index, columns.Cell{}); l.fault != nil {
+				return l.fault
+			}
+			continue
+		}
+		if err := r.seek(l, row); err != nil {
+			return err
+		}
+		for more := true; more; {
+			l.put(rows, index, l.ahead[0])
+			if more, err = r.step(l); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// step passes a value, and reports whether its row has another.
+func (r *Reader) step(l *leaf) (more bool, err error) {
+	if l.ahead = l.ahead[1:]; l.repeated {
+		if err := l.fill(0); err != nil && (!errors.Is(err, io.EOF) || r.object.err != nil) {
+			return false, err
+		}
+		if len(l.ahead) > 0 && l.ahead[0].RepetitionLevel() > 0 {
+			return true, nil
+		}
+	}
+	l.row++
+	return false, nil
+}
+
+// seek makes the first value of a row the next one of a leaf.
+func (r *Reader) seek(l *leaf, row int64) error {
+	for row >= l.groupEnd {
+		l.close()
+		l.row, l.groupEnd = l.groupEnd, l.groupEnd+r.file.RowGroups()[l.groups].NumRows()
+		l.groups++
+	}
+	if l.pages == nil {
+		l.pages = r.file.RowGroups()[l.groups-1].ColumnChunks()[l.source.Index()].Pages()
+	}
+	for {
+		if err := l.fill(row); err != nil {
+			return fmt.Errorf("column %s ends before row %d: %w", l.source.Name(), row, err)
+		}
+		if l.row >= row {
+			return nil
+		}
+		if _, err := r.step(l); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package rewrite
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// shortBytes is the most that a value of a dictionary-encoded column takes on average, if the dictionary is worth it.
+const shortBytes = 16
+
+// Rewrite writes the undeleted rows of some data files of one partition into new files, in their order and with the
+// table's current columns. deletes has the position delete files by the path of the data file. The caller must make
+// sure that no equality deletes apply.
+func (r Rewriter) Rewrite(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
+	deletes map[string][]iceberg.DataFile,
+) ([]iceberg.DataFile, error) {
+	return r.Without(ctx, table, data, func(file *iceberg.DataFile) (*Positions, error) {
+		return Deleted(ctx, table.Storage, file, deletes[file.Path])
+	})
+}
+
+// Without is Rewrite with a function that returns the rows to omit from each file.
+func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
+	omit func(*iceberg.DataFile) (*Positions, error),
+) ([]iceberg.DataFile, error) {
+	if len(data) == 0 {
+		return nil, nil
+	}
+	schema, err := columnsLike(ctx, table, data)
+	if err != nil {
+		return nil, err
+	}
+	w, err := r.NewWriter(table.Storage, schema)
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	for i := range data {
+		omitted, err := omit(&data[i])
+		if err == nil {
+			err = w.copy(ctx, &data[i], schema, omitted)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	files, err := w.Finish(ctx)
+	for i := range files {
+		files[i].Day = data[0].Day
+	}
+	return files, err
+}
+
+// columnsLike returns the table's columns, with bounds and dictionaries for the strings that have them in the files.
+func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile) (columns.Schema, error) {
+	schema, err := datafile.Columns(table.Schema().Fields)
+	if err != nil {
+		return nil, err
+	}
+	last, err := Open(ctx, table.Storage, &data[len(data)-1], schema)
+	if err != nil {
+		return nil, err
+	}
+	defer last.Close()
+	groups := last.file.Metadata().RowGroups
+	for _, l := range last.leaves { // their columns point into schema
+		if l.column.Type != columns.String && l.column.Type != columns.Binary {
+			continue
+		}
+		l.column.Bounded = slices.ContainsFunc(data, func(f iceberg.DataFile) bool { return f.Lower[l.column.ID] != nil })
+		if l.source != nil && !l.missing && len(groups) > 0 {
+			chunk := &groups[0].Columns[l.source.Index()].MetaData
+			const headerBytes = 256 // of the pages, which count in a small file
+			l.column.Short = chunk.DictionaryPageOffset != 0 &&
+				chunk.TotalUncompressedSize <= headerBytes+shortBytes*(chunk.NumValues-chunk.Statistics.NullCount)
+		}
+	}
+	return schema, nil
+}
+
+func (w *Writer) copy(ctx context.Context, file *iceberg.DataFile, schema columns.Schema, omitted *Positions) error {
+	r, err := Open(ctx, w.storage, file, schema)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for row := range file.Rows {
+		if omitted.Has(row) {
+			continue
+		}
+		if err := r.Read(row, 0, len(r.leaves), w.Rows); err != nil {
+			return err
+		}
+		if err := w.EndRow(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

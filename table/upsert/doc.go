@@ -1,0 +1,6 @@
+// Package upsert keeps the newest row of each key in an Iceberg table. It sorts the changes of a run by key on disk,
+// finds the rows that they replace by reading the keys of the table's files, and writes data files and position
+// deletes. Its memory does not grow with the number of keys, and it keeps no index.
+//
+// table/export uses it. It knows no positions in the log, never commits, and never writes equality deletes.
+package upsert

@@ -1,0 +1,151 @@
+package upsert
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// oldFile is a data file of the table.
+type oldFile struct {
+	iceberg.DataFile
+	deletes []iceberg.DataFile
+	// overlaps is set if a changed key is within the file's bounds.
+	overlaps bool
+}
+
+// addressBytes hold the number of a file in an attempt, and a row in it. Addresses sort as bytes.
+const addressBytes = 4 + 8
+
+func appendAddress(dst []byte, file int, row int64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(dst, uint32(file)), uint64(row))
+}
+
+func parseAddress(address []byte) (file int, row int64) {
+	return int(binary.BigEndian.Uint32(address)), int64(binary.BigEndian.Uint64(address[4:]))
+}
+
+// markOverlaps builds the filters, and finds the files that may have a key whose old row is needed.
+func (a *attempt) markOverlaps(ctx context.Context) error {
+	if len(a.files) == 0 || a.ReplaceAll && a.incomplete == 0 {
+		return nil
+	}
+	id := a.Columns[slices.IndexFunc(a.Columns, func(c columns.Column) bool { return c.Holds == columns.Key })].ID
+	slices.SortFunc(a.files, func(f, g oldFile) int {
+		return cmp.Or(bytes.Compare(f.Lower[id], g.Lower[id]), cmp.Compare(f.Path, g.Path))
+	})
+	k, err := a.keys(ctx)
+	if err != nil {
+		return err
+	}
+	a.changed, a.needsRow = newFilter(a.sorted.Len()), newFilter(a.incomplete)
+	for rest := a.files; ctx.Err() == nil && k.next(); {
+		if k.last[0].isIncomplete() {
+			a.needsRow.add(k.key)
+		} else if a.ReplaceAll {
+			continue
+		}
+		// This is the least key that is not below these files' lower bounds.
+		for a.changed.add(k.key); len(rest) > 0 && bytes.Compare(rest[0].Lower[id], k.key) <= 0; rest = rest[1:] {
+			upper, bounded := rest[0].Upper[id]
+			rest[0].overlaps = !bounded || bytes.Compare(k.key, upper) <= 0
+		}
+	}
+	return cmp.Or(k.cursor.Err(), ctx.Err())
+}
+
+// collect adds the live rows of a file whose keys may have changed to a.candidates. The file need not be sorted. Only
+// its keys are read, and other columns of the row groups that have a candidate.
+func (a *attempt) collect(ctx context.Context, number int) error {
+	file := &a.files[number]
+	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	var deleted *rewrite.Positions
+	for row := range file.Rows {
+		key, err := r.Scalar(row, a.layout.key)
+		if err != nil {
+			return err
+		}
+		if key.Null || !a.changed.mayHave(key.Bytes) {
+			continue
+		}
+		if deleted == nil {
+			if deleted, err = rewrite.Deleted(ctx, a.table.Storage, &file.DataFile, file.deletes); err != nil {
+				return err
+			}
+		}
+		if deleted.Has(row) {
+			continue
+		}
+		if err := a.addCandidate(r, number, row, key.Bytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addCandidate adds an entry of the row's address and its version, which has only the cells that may be inherited.
+func (a *attempt) addCandidate(r *rewrite.Reader, file int, row int64, key []byte) (err error) {
+	old := version{row: a.added.row[:0]}
+	if old.place, err = a.placeOf(r, row); err != nil || !a.ReplaceAll && a.truncations.removeOld(old.place) {
+		return err
+	}
+	if a.needsRow.mayHave(key) {
+		defer a.rows.Reset()
+		for _, leaves := range a.inherited {
+			if err := r.Read(row, leaves.first, leaves.end, a.rows); err != nil {
+				return err
+			}
+		}
+		old.row = a.layout.appendRow(old.row, a.rows)
+		a.added.row = old.row
+	}
+	a.entry = old.append(appendAddress(a.entry[:0], file, row))
+	return a.candidates.Add(key, a.entry)
+}
+
+// placeOf reads the partition and timestamp of a row. One that another engine has inserted may have neither.
+func (a *attempt) placeOf(r *rewrite.Reader, row int64) (place, error) {
+	partition, err := r.Scalar(row, a.layout.partition)
+	if err != nil {
+		return place{}, err
+	}
+	timestamp, err := r.Scalar(row, a.layout.timestamp)
+	const microsPerMilli = 1000
+	p := place{partition: int32(partition.Number), timestamp: timestamp.Number / microsPerMilli}
+	if partition.Null {
+		p.partition = -1
+	}
+	if timestamp.Null {
+		p.timestamp = columns.NoTimestamp
+	}
+	return p, err
+}
+
+// addTruncated adds the rows of a file that a truncation removes.
+func (a *attempt) addTruncated(ctx context.Context, file *oldFile, deleted *rewrite.Positions) error {
+	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for row := range file.Rows {
+		p, err := a.placeOf(r, row)
+		if err != nil {
+			return err
+		}
+		if a.truncations.removeOld(p) {
+			deleted.Add(row)
+		}
+	}
+	return nil
+}

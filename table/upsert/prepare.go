@@ -1,0 +1,220 @@
+package upsert
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/spill"
+)
+
+// Result is what a commit must change in the table.
+type Result struct {
+	Add, Remove []iceberg.DataFile
+	Rows        int64 // written for changed keys
+	Removed     int64 // old rows that were replaced or deleted
+
+	basis []string // the paths of the files that it depends on
+}
+
+// attempt applies the changes to one state of the table.
+type attempt struct {
+	*Changes
+	Result
+	table             *iceberg.Table
+	files             []oldFile
+	changed, needsRow filter
+	candidates        *spill.Sorter // old rows by key
+	replaced          *spill.Sorter // addresses of old rows
+	deleteWriter      *rewrite.Writer
+}
+
+// Prepare writes the files that apply the changes to the table's current snapshot. After a failed commit, call it again
+// with the reloaded table: it returns the same result unless another writer has touched files that may have the keys.
+func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, error) {
+	a := &attempt{Changes: c, table: table}
+	if err := a.chooseFiles(ctx); err != nil {
+		return nil, err
+	}
+	if c.prepared != nil && slices.Equal(c.prepared.basis, a.basis) {
+		return c.prepared, nil
+	}
+	a.candidates, a.replaced = c.newSorter(2), c.newSorter(4)
+	defer a.candidates.Close()
+	defer a.replaced.Close()
+	for i := range a.files {
+		if !a.files[i].overlaps {
+			continue
+		}
+		if err := a.collect(ctx, i); err != nil {
+			return nil, err
+		}
+	}
+	a.changed, a.needsRow = filter{}, filter{}
+	if err := a.writeRows(ctx); err != nil {
+		return nil, err
+	}
+	a.candidates.Close()
+	if err := a.removeRows(ctx); err != nil {
+		return nil, err
+	}
+	c.prepared = new(a.Result)
+	return c.prepared, nil
+}
+
+// chooseFiles sets the files that the changes may affect, and the basis.
+func (a *attempt) chooseFiles(ctx context.Context) error {
+	if day, err := a.table.DayColumn(); err != nil || day != 0 {
+		return cmp.Or(err, errors.New("upserts require a table without partitions: use another table"))
+	}
+	all, err := a.table.Files(ctx, a.table.Current())
+	if err != nil {
+		return err
+	}
+	deletes := iceberg.DeletesOf(all)
+	for _, file := range all {
+		switch {
+		case file.Content == iceberg.EqualityDeletes:
+			return fmt.Errorf("another writer has added equality deletes, which firn cannot apply: compact the table with "+
+				"that engine until %s is gone", file.Path)
+		case file.Content == iceberg.Data:
+			a.files = append(a.files, oldFile{DataFile: file, deletes: deletes[file.Path]})
+		}
+	}
+	if err := a.markOverlaps(ctx); err != nil {
+		return err
+	}
+	a.files = slices.DeleteFunc(a.files, func(f oldFile) bool {
+		return !f.overlaps && !a.ReplaceAll && len(a.truncations) == 0 && (!a.RewriteFiles || len(f.deletes) == 0)
+	})
+	for _, file := range a.files {
+		a.basis = append(a.basis, file.Path)
+		for _, d := range file.deletes {
+			a.basis = append(a.basis, d.Path)
+		}
+	}
+	slices.Sort(a.basis)
+	return nil
+}
+
+// writeRows merges the changes with the candidates. It writes the new rows, and adds the old ones to a.replaced.
+func (a *attempt) writeRows(ctx context.Context) error {
+	k, err := a.keys(ctx)
+	if err != nil {
+		return err
+	}
+	old, err := a.candidates.Open(ctx)
+	if err != nil {
+		return err
+	}
+	w, err := a.Files.NewWriter(a.table.Storage, a.Columns)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	var before version
+	for more := old.Next(); k.next(); {
+		newest, wins := &k.last[0], true
+		for ; more && bytes.Compare(old.Key, k.key) <= 0; more = old.Next() {
+			if !bytes.Equal(old.Key, k.key) {
+				continue
+			}
+			if before.decode(old.Value[addressBytes:]); wins && !a.ReplaceAll && !k.replaces(before.place) {
+				wins = false
+				continue
+			}
+			newest.inherit(&a.layout, &before, false)
+			if err := a.replaced.Add(old.Value[:addressBytes], nil); err != nil {
+				return err
+			}
+		}
+		if !wins || len(newest.row) == 0 {
+			continue
+		}
+		a.Rows++
+		a.layout.put(w.Rows, newest.row)
+		if err := w.EndRow(ctx); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(k.cursor.Err(), old.Err()); err != nil {
+		return err
+	}
+	a.Result.Add, err = w.Finish(ctx)
+	return err
+}
+
+// removeRows removes the replaced and truncated rows from each file.
+func (a *attempt) removeRows(ctx context.Context) error {
+	replaced, err := a.replaced.Open(ctx)
+	if err != nil {
+		return err
+	}
+	if a.deleteWriter, err = a.Files.NewWriter(a.table.Storage, rewrite.DeleteColumns()); err != nil {
+		return err
+	}
+	defer a.deleteWriter.Close()
+	more := replaced.Next()
+	for i := range a.files {
+		var rows rewrite.Positions
+		for ; more; more = replaced.Next() {
+			file, row := parseAddress(replaced.Key)
+			if file != i {
+				break
+			}
+			rows.Add(row)
+		}
+		if err := a.removeFrom(ctx, &a.files[i], &rows); err != nil {
+			return err
+		}
+	}
+	return replaced.Err()
+}
+
+// removeFrom gives a file one delete file for its old and new deletions, or rewrites it, or removes it altogether.
+func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.Positions) error {
+	convert := a.RewriteFiles && len(file.deletes) > 0
+	if rows.Len() == 0 && len(a.truncations) == 0 && !a.ReplaceAll && !convert {
+		return nil
+	}
+	deleted, err := rewrite.Deleted(ctx, a.table.Storage, &file.DataFile, file.deletes)
+	if err != nil {
+		return err
+	}
+	before := deleted.Len()
+	for row := range file.Rows {
+		if a.ReplaceAll || rows.Has(row) {
+			deleted.Add(row)
+		}
+	}
+	if len(a.truncations) > 0 && deleted.Len() < file.Rows {
+		if err := a.addTruncated(ctx, file, deleted); err != nil {
+			return err
+		}
+	}
+	var added []iceberg.DataFile
+	switch a.Removed += deleted.Len() - before; {
+	case deleted.Len() == file.Rows:
+		a.Remove = append(a.Remove, file.DataFile)
+	case deleted.Len() == before && (!convert || before == 0):
+		return nil
+	case a.RewriteFiles:
+		a.Remove = append(a.Remove, file.DataFile)
+		added, err = a.Files.Without(ctx, a.table, []iceberg.DataFile{file.DataFile},
+			func(*iceberg.DataFile) (*rewrite.Positions, error) { return deleted, nil })
+	default:
+		added, err = a.deleteWriter.WriteDeletes(ctx, &file.DataFile, deleted)
+	}
+	a.Result.Add = append(a.Result.Add, added...)
+	for _, d := range file.deletes {
+		if d.ReferencedDataFile != "" { // otherwise it may have rows of other files
+			a.Remove = append(a.Remove, d)
+		}
+	}
+	return err
+}

@@ -1,0 +1,167 @@
+package upsert
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"slices"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+)
+
+// layout encodes the cells of one row for sorting. Only this process reads them, so it is no stored format.
+//
+// A leaf is a sequence of cells. A cell is its definition level, shifted by a bit that says whether another cell
+// follows; its number or bytes; and then that cell's repetition level.
+type layout struct {
+	isBytes []bool          // by leaf
+	fields  map[string]span // the top-level columns of fields
+	// These are leaves. A raw table has no "other".
+	key, partition, timestamp, other int
+}
+
+// span is the leaves [first, end).
+type span struct{ first, end int }
+
+func newLayout(schema columns.Schema) layout {
+	l := layout{fields: map[string]span{}}
+	for i := range schema {
+		first := len(l.isBytes)
+		switch l.addLeaves(&schema[i]); schema[i].Holds {
+		case "":
+			l.fields[schema[i].Field] = span{first, len(l.isBytes)}
+		case columns.Key:
+			l.key = first
+		case columns.Partition:
+			l.partition = first
+		case columns.Time:
+			l.timestamp = first
+		case columns.Other:
+			l.other = first
+		}
+	}
+	return l
+}
+
+func (l *layout) addLeaves(c *columns.Column) {
+	for i := range c.Children {
+		l.addLeaves(&c.Children[i])
+	}
+	if len(c.Children) == 0 {
+		l.isBytes = append(l.isBytes, c.Type == columns.String || c.Type == columns.Binary || c.Type == columns.JSON ||
+			c.Type == columns.Decimal && c.Precision > columns.LongPrecision)
+	}
+}
+
+// appendRow encodes the only row of rows. A leaf without cells is encoded as null.
+func (l *layout) appendRow(dst []byte, rows *columns.Rows) []byte {
+	for leaf, isBytes := range l.isBytes {
+		cells := rows.Leaves[leaf].Cells
+		if len(cells) == 0 {
+			dst = append(dst, 0, 0)
+		}
+		for i, c := range cells {
+			if i > 0 {
+				dst = append(dst, c.Repetition)
+			}
+			if dst = append(dst, c.Definition<<1); i+1 < len(cells) {
+				dst[len(dst)-1] |= 1
+			}
+			if isBytes {
+				dst = appendBytes(dst, rows.Bytes(c))
+			} else {
+				dst = binary.AppendVarint(dst, int64(c.Bits))
+			}
+		}
+	}
+	return dst
+}
+
+// readLeaf passes the cells of a leaf, and adds them to rows unless that is nil.
+func (l *layout) readLeaf(from *encoded, leaf int, rows *columns.Rows) {
+	for c := (columns.Cell{}); ; c.Repetition = from.byte() {
+		head := from.byte()
+		if c.Definition = head >> 1; !l.isBytes[leaf] {
+			c.Bits = uint64(from.number())
+		} else if data := from.bytes(); rows != nil {
+			c.Bits = rows.Keep(data)
+		}
+		if rows != nil {
+			rows.Put(leaf, c)
+		}
+		if head&1 == 0 {
+			return
+		}
+	}
+}
+
+// put adds the cells of an encoded row to rows.
+func (l *layout) put(rows *columns.Rows, row encoded) {
+	for leaf := range l.isBytes {
+		l.readLeaf(&row, leaf, rows)
+	}
+}
+
+// split returns the encoded leaves of a row.
+func (l *layout) split(row encoded) [][]byte {
+	leaves := make([][]byte, len(l.isBytes))
+	for leaf := range leaves {
+		start := row
+		l.readLeaf(&row, leaf, nil)
+		leaves[leaf] = start[:len(start)-len(row)]
+	}
+	return leaves
+}
+
+// combine returns the newer row with some fields of the older one. A field may be in its column, in "other", or both.
+func (l *layout) combine(newer, older []byte, fields []string) []byte {
+	leaves, old := l.split(newer), l.split(older)
+	for _, field := range fields {
+		s := l.fields[field]
+		copy(leaves[s.first:s.end], old[s.first:s.end])
+	}
+	other := appendMembers(appendMembers(nil, leaves[l.other], fields, false), old[l.other], fields, true)
+	if leaves[l.other] = []byte{0, 0}; len(other) > 0 {
+		other[0] = '{'
+		leaves[l.other] = appendBytes([]byte{1 << 1}, append(other, '}'))
+	}
+	return slices.Concat(leaves...)
+}
+
+// appendMembers appends those members of an encoded "other" that are listed, or those that are not, each after a comma.
+func appendMembers(dst []byte, leaf encoded, fields []string, listed bool) []byte {
+	leaf.byte()
+	if object := leaf.bytes(); jsonscan.ByteAt(object, 0) == '{' {
+		jsonscan.Members(object, func(name, value []byte) {
+			var field string
+			if _ = json.Unmarshal(name, &field); slices.Contains(fields, field) == listed { // the name is valid
+				dst = append(append(append(append(dst, ','), name...), ':'), value...)
+			}
+		})
+	}
+	return dst
+}
+
+func appendBytes[T []byte | string](dst []byte, data T) []byte {
+	return append(binary.AppendVarint(dst, int64(len(data))), data...)
+}
+
+// encoded is the part of an entry that is not read yet.
+type encoded []byte
+
+func (e *encoded) byte() (b byte) {
+	b, *e = (*e)[0], (*e)[1:]
+	return b
+}
+
+func (e *encoded) number() int64 {
+	n, size := binary.Varint(*e)
+	*e = (*e)[size:]
+	return n
+}
+
+func (e *encoded) bytes() (data []byte) {
+	size := e.number()
+	data, *e = (*e)[:size], (*e)[size:]
+	return data
+}
