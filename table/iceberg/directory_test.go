@@ -1,0 +1,143 @@
+package iceberg
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+func hintOf(t *testing.T, catalog *Directory) string {
+	return string(must(catalog.storage.Read(t.Context(), hintKey)))
+}
+
+func TestAnAppendTakesEffectOnceWhereverItFails(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		for call, reached := 1, true; reached; call++ {
+			synctest.Test(t, func(t *testing.T) {
+				bucket, catalog := create(t, "")
+				must(appendFile(t.Context(), catalog, "a"))
+				rules := []objectstore.Rule{{When: objectstore.Times(call, call, objectstore.Always()), Then: objectstore.LoseAnswer()}}
+				if killed {
+					rules = append(rules, objectstore.Rule{When: objectstore.Times(call, 1<<30, objectstore.Always()), Then: objectstore.Refuse()})
+				}
+				reached = false
+				faulty := objectstore.NewFaulty(bucket, func(c objectstore.Call, _ objectstore.Fault) { reached = c.Number >= call }, rules...)
+				if _, err := appendFile(t.Context(), open(faulty), "b"); err != nil {
+					must(appendFile(t.Context(), open(bucket), "b"))
+				}
+				if hint, files := hintOf(t, catalog), live(t, bucket); files != "a@1 b@2" || hint != "3" {
+					t.Errorf("call %d, killed %v: files %s, hint %s", call, killed, files, hint)
+				}
+			})
+		}
+	}
+}
+
+func TestAPausedWriterCannotCommitUnderTheNumberOfADeletedVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for others := keptVersions - 1; others <= keptVersions+4; others++ {
+			bucket, catalog := create(t, "")
+			paused := false
+			must(Update(t.Context(), open(bucket), func(*Table) (*Change, error) {
+				for i := 0; i < others && !paused; i++ {
+					must(appendFile(t.Context(), catalog, fmt.Sprint(i)))
+				}
+				paused = true
+				return &Change{Add: []DataFile{file("late")}}, nil
+			}))
+			sizes, _, _ := catalog.versions(t.Context())
+			if files := live(t, bucket); !strings.Contains(files, fmt.Sprint("late@", others+1)) || len(sizes) != keptVersions+1 {
+				t.Errorf("after %d other commits: %s, and %d versions", others, files, len(sizes))
+			}
+		}
+	})
+}
+
+func TestUnknownMetadataIsPreserved(t *testing.T) {
+	bucket, catalog := create(t, "")
+	must(appendFile(t.Context(), catalog, "a"))
+	storage := catalog.storage
+	text := strings.NewReplacer(
+		`"format-version"`, `"statistics":[{"snapshot-id":9007199254740993}],"format-version"`,
+		`"manifest-list"`, `"in-snapshot":1,"manifest-list"`, `"name":"time"`, `"name":"time","in-field":2,"doc":"when"`,
+		`"spec-id"`, `"in-spec":3,"spec-id"`, `"type":"branch"`, `"type":"branch","min-snapshots-to-keep":4`,
+		`"schemas":[{`, `"schemas":[{"identifier-field-ids":[1],`,
+	).Replace(string(must(storage.Read(t.Context(), versionKey(2)))))
+	must(bucket.PutIfAbsent(t.Context(), versionKey(3), []byte(text)))
+	must(EvolveSchema(t.Context(), catalog, append(definition("").Fields, Field{Name: "n", Type: Long}), nil))
+	must(appendFile(t.Context(), catalog, "b"))
+	text = string(must(storage.Read(t.Context(), versionKey(5))))
+	for part, count := range map[string]int{
+		`"statistics":[{"snapshot-id":9007199254740993}]`: 1, `"in-snapshot":1`: 1, `"in-field":2`: 2, `"doc":"when"`: 2,
+		`"in-spec":3`: 1, `"min-snapshots-to-keep":4`: 1, `"identifier-field-ids":[1]`: 2, `"sort-orders"`: 1,
+	} {
+		if strings.Count(text, part) != count {
+			t.Errorf("%s is not %d times in %s", part, count, text)
+		}
+	}
+}
+
+func TestUnusableTablesAreRejected(t *testing.T) {
+	for want, edit := range map[string][2]string{
+		"format version 3":         {`"format-version":2`, `"format-version":3`},
+		"was created in s3://away": {`"location":"s3://lake`, `"location":"s3://away`},
+		"missing snapshot":         {`"snapshots":[`, `"snapshots":[],"others":[`},
+		"partitioned by [time_day": {`"transform":"day"`, `"transform":"hour"`},
+		"outside the table's":      {`"manifest-list":"s3://lake`, `"manifest-list":"s3://away`},
+		"invalid character":        {`{`, `<`},
+	} {
+		bucket, catalog := create(t, "time")
+		must(appendFile(t.Context(), catalog, "a"))
+		text := strings.Replace(string(must(catalog.storage.Read(t.Context(), versionKey(2)))), edit[0], edit[1], 1)
+		must(bucket.PutIfAbsent(t.Context(), versionKey(3), []byte(text)))
+		if _, err := appendFile(t.Context(), open(bucket), "b"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	bucket := objectstore.NewMemory()
+	must(bucket.PutIfAbsent(t.Context(), "metadata/00001-a.metadata.json", []byte("{}")))
+	if _, err := LoadOrCreate(t.Context(), open(bucket), definition("")); err == nil || !strings.Contains(err.Error(), "--catalog") {
+		t.Errorf("the location of a catalog's table: %v", err)
+	}
+}
+
+func TestManifestsAreReadByFieldID(t *testing.T) {
+	// This writer has other names, another order, a field that firn does not know, and a day as a plain int.
+	schema := avroRecord("entry", avroField(2, "f", avroRecord("file",
+		avroField(104, "record_count", avroLong), avroField(103, "file_size_in_bytes", avroLong),
+		avroField(105, "block_size", avroLong), avroField(101, "format", avroString), avroField(100, "p", avroString),
+		avroField(102, "part", avroRecord("part", avroField(1000, "d", avroInt))))),
+		avroOptional(3, "seq", avroLong), avroField(0, "s", avroInt))
+	file := map[string]any{"record_count": 100, "file_size_in_bytes": 7, "block_size": 1, "format": "parquet", "p": "a", "part": map[string]any{"d": 5}}
+	entries := must(decodeManifest(must(encodeAvro(schema, nil, []map[string]any{{"f": file, "s": 0, "seq": 3}, {"f": file, "s": 1, "seq": nil}}))))
+	for i, sequence := range []int64{3, 9} {
+		got := entries[i].inherit(Manifest{SequenceNumber: 9}).file
+		if text := string(must(json.Marshal(got))); text != `{"path":"a","format":"PARQUET","rows":7,"size":100,"day":5}` || got.SequenceNumber != sequence {
+			t.Errorf("entry %d: %s at %d", i, text, got.SequenceNumber)
+		}
+	}
+	if _, err := decodeList(must(encodeAvro(schema, nil, []map[string]any{{"f": file, "s": 0, "seq": 3}}))); err == nil {
+		t.Error("a manifest was taken for a manifest list")
+	}
+}
+
+func TestBounds(t *testing.T) {
+	for _, test := range []struct {
+		value        string
+		isText       bool
+		lower, upper string
+	}{
+		{"abcd", true, "abcd", "abcd"}, {"abcde", true, "abcd", "abce"}, {"abcé", true, "abc", "abd"},
+		{"a\ud7ffb", true, "a\ud7ff", "a\ue000"}, {"\U0010ffffa", true, "\U0010ffff", ""},
+		{"ab\xff\xffa", false, "ab\xff\xff", "ac"}, {"\xff\xff\xff\xffa", false, "\xff\xff\xff\xff", ""},
+	} {
+		lower, upper := LowerBound([]byte(test.value), test.isText, 4), UpperBound([]byte(test.value), test.isText, 4)
+		if string(lower) != test.lower || string(upper) != test.upper || (upper == nil) != (test.upper == "") {
+			t.Errorf("%q: %q to %q", test.value, lower, upper)
+		}
+	}
+}
