@@ -1,0 +1,121 @@
+package maintain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+func everyFile(*iceberg.DataFile) bool { return true }
+
+func TestWhichFilesAreMerged(t *testing.T) {
+	const KiB, MiB = 1 << 10, 1 << 20
+	times := func(n int, size int64) []int64 { return slices.Repeat([]int64{size}, n) }
+	for name, test := range map[string]struct {
+		sizes []int64
+		want  string // the number of files in each group
+	}{
+		"too few":               {times(7, KiB), "[]"},
+		"tiny ones are alike":   {append(times(7, 100), 900*KiB), "[8]"},
+		"a larger one stays":    {append(times(8, KiB), 2*MiB), "[8]"},
+		"a factor of eight":     {append(times(7, MiB), 8*MiB), "[8]"},
+		"more than that":        {append(times(7, MiB), 9*MiB), "[]"},
+		"up to the target size": {times(8, 30*MiB), "[4]"},
+		"not small":             {times(20, 32*MiB), "[]"},
+		"a backlog":             {times(1000, 16*MiB), "[8 8 8 8 8 8 8 8]"},
+	} {
+		var files []iceberg.DataFile
+		for i, size := range test.sizes {
+			files = append(files, iceberg.DataFile{Path: fmt.Sprint(i), Size: size, Rows: 1})
+		}
+		var counts []int
+		for _, group := range planRewrites(files, everyFile) {
+			counts = append(counts, len(group))
+		}
+		if fmt.Sprint(counts) != test.want {
+			t.Errorf("%s: got %v, want %s", name, counts, test.want)
+		}
+		if planRewrites(append(files, iceberg.DataFile{Content: iceberg.EqualityDeletes}), everyFile) != nil {
+			t.Errorf("%s: files are rewritten beside equality deletes", name)
+		}
+	}
+}
+
+func TestARowIsRewrittenOnlyAFewTimes(t *testing.T) {
+	const commits, size = 5000, 200 << 10
+	var files []iceberg.DataFile
+	var written int64
+	for i := range commits {
+		files = append(files, iceberg.DataFile{Path: fmt.Sprint(i), Size: size})
+		for _, group := range planRewrites(files, everyFile) {
+			merged := iceberg.DataFile{Path: group[0].Path + "+"}
+			for _, f := range group {
+				merged.Size += f.Size
+				files = slices.DeleteFunc(files, func(other iceberg.DataFile) bool { return other.Path == f.Path })
+			}
+			files, written = append(files, merged), written+merged.Size
+		}
+	}
+	if times := float64(written) / (commits * size); times > 6 || len(files) > 40 {
+		t.Errorf("a row was rewritten %.1f times, and %d files are left", times, len(files))
+	}
+}
+
+// history returns a table whose snapshot with the id n was committed n steps after time 0.
+func history(count int, step time.Duration, summaryBytes int, more ...iceberg.TableUpdate) *iceberg.Metadata {
+	var updates []iceberg.TableUpdate
+	for id := int64(1); id <= int64(count); id++ {
+		updates = append(updates, iceberg.TableUpdate{Action: iceberg.AddSnapshot, Snapshot: &iceberg.Snapshot{
+			ID: id, ParentID: new(id - 1), SequenceNumber: id, TimestampMs: id * step.Milliseconds(),
+			Summary: map[string]string{"a": strings.Repeat("a", summaryBytes)},
+		}})
+	}
+	updates = append(updates, ref(iceberg.Main, iceberg.Ref{SnapshotID: int64(count), Type: iceberg.Branch}))
+	return must(must(iceberg.NewMetadata("s3://lake/t", iceberg.Definition{})).Apply(iceberg.Commit{Updates: append(updates, more...)}))
+}
+
+func ref(name string, r iceberg.Ref) iceberg.TableUpdate {
+	return iceberg.TableUpdate{Action: iceberg.SetRef, RefName: name, Ref: &r}
+}
+
+func property(name, value string) iceberg.TableUpdate {
+	return iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: map[string]string{name: value}}
+}
+
+func TestWhichSnapshotsExpire(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, test := range map[string]struct {
+		table   *iceberg.Metadata
+		needed  int64
+		expired int
+		stays   int64
+	}{
+		"young":                   {history(1000, time.Second, 0), 0, 0, 1},
+		"too many":                {history(1001, time.Second, 0), 0, 101, 102},
+		"too large":               {history(200, time.Second, 10_000), 0, 60, 61},
+		"replaced just now":       {history(2, 7*day, 0), 0, 0, 1},
+		"old":                     {history(6, 2*day, 0), 0, 4, 5},
+		"waiting for a batch":     {history(28, time.Hour, 0), 0, 0, 1},
+		"a batch":                 {history(29, time.Hour, 0), 0, 3, 4},
+		"needed":                  {history(6, 2*day, 0), 3, 2, 3},
+		"tag":                     {history(6, 2*day, 0, ref("t", iceberg.Ref{SnapshotID: 2, Type: iceberg.Tag})), 0, 3, 2},
+		"branch":                  {history(6, 2*day, 0, ref("b", iceberg.Ref{SnapshotID: 3, Type: iceberg.Branch, MinSnapshotsToKeep: 2})), 0, 2, 2},
+		"main was rolled back":    {history(6, 2*day, 0, ref(iceberg.Main, iceberg.Ref{SnapshotID: 1, Type: iceberg.Branch})), 0, 3, 1},
+		"the table's count":       {history(6, 2*day, 0, property(propertyMinCount, "5")), 0, 1, 2},
+		"the table's longer age":  {history(1001, time.Second, 0, property(propertyMaxAge, "9223372036854775807")), 0, 0, 1},
+		"the table's shorter age": {history(6, time.Second, 0, property(propertyMaxAge, "0")), 0, 4, 5},
+		"shared files":            {history(6, 2*day, 0, property("gc.enabled", "false")), 0, 0, 1},
+	} {
+		expired := must(planExpiry(test.table, test.table.Snapshots[len(test.table.Snapshots)-1].TimestampMs, test.needed))
+		if len(expired) != test.expired || slices.Contains(expired, test.table.Snapshot(test.stays)) {
+			t.Errorf("%s: %d snapshots expire, want %d without %d", name, len(expired), test.expired, test.stays)
+		}
+	}
+	if _, err := planExpiry(history(6, day, 0, property(propertyMaxAge, "7d")), 0, 0); err == nil {
+		t.Error("an invalid age was accepted")
+	}
+}

@@ -1,0 +1,128 @@
+package maintain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+const (
+	// defaultMaxAge is how long a snapshot stays after the next one has replaced it.
+	defaultMaxAge = 24 * time.Hour
+	// maxSnapshots and maxSnapshotBytes keep the table's metadata, which every commit writes, under 2 MB.
+	maxSnapshots     = 1000
+	maxSnapshotBytes = 1_600_000
+	// snapshotOverhead is about the size of a snapshot's JSON and log entry without summary and path.
+	snapshotOverhead = 260
+	// batchShare is the slack of a tenth in each limit that lets one commit expire many snapshots.
+	batchShare = 10
+
+	propertyMaxAge   = "history.expire.max-snapshot-age-ms"
+	propertyMinCount = "history.expire.min-snapshots-to-keep"
+)
+
+// planExpiry returns the snapshots to expire. It keeps main's history back to the snapshot needed, if that is in it.
+func planExpiry(m *iceberg.Metadata, nowMs, needed int64) (expired []*iceberg.Snapshot, err error) {
+	if strings.EqualFold(m.Properties["gc.enabled"], "false") { // other tables may share its files
+		return nil, nil
+	}
+	ownMaxAge, err := numberProperty(m, propertyMaxAge)
+	if err != nil {
+		return nil, err
+	}
+	minCount, err := numberProperty(m, propertyMinCount)
+	if err != nil {
+		return nil, err
+	}
+	maxAge := cmp.Or(ownMaxAge, defaultMaxAge.Milliseconds())
+	newestFirst := slices.SortedFunc(slices.Values(m.Snapshots), func(a, b *iceberg.Snapshot) int {
+		return cmp.Or(cmp.Compare(b.SequenceNumber, a.SequenceNumber), cmp.Compare(b.TimestampMs, a.TimestampMs))
+	})
+	// Age counts from the next commit: until then, queries started on the snapshot.
+	ages, replacedMs := make(map[int64]int64, len(newestFirst)), nowMs
+	for _, s := range newestFirst {
+		ages[s.ID], replacedMs = nowMs-replacedMs, s.TimestampMs
+	}
+	held := heldSnapshots(m, ages, maxAge, minCount, needed)
+	bytes, due := 0, false
+	for i, s := range newestFirst {
+		bytes += sizeOf(s)
+		limited := ownMaxAge == 0
+		nearLimit := i >= maxSnapshots-maxSnapshots/batchShare || bytes > maxSnapshotBytes-maxSnapshotBytes/batchShare
+		if !held[s.ID] && (ages[s.ID] > maxAge || limited && nearLimit) {
+			expired = append(expired, s)
+			due = due || limited && (i >= maxSnapshots || bytes > maxSnapshotBytes) ||
+				ages[s.ID] > maxAge+maxAge/batchShare
+		}
+	}
+	if !due {
+		return nil, nil
+	}
+	return expired, nil
+}
+
+// heldSnapshots returns the snapshots that a branch, a tag or the caller keeps.
+func heldSnapshots(m *iceberg.Metadata, ages map[int64]int64, maxAge, minCount, needed int64) map[int64]bool {
+	held := map[int64]bool{}
+	for name, ref := range m.Refs {
+		if held[ref.SnapshotID] = true; ref.Type == iceberg.Tag {
+			continue
+		}
+		history := slices.Collect(m.AncestorsOf(m.Snapshot(ref.SnapshotID)))
+		count, age := cmp.Or(int64(ref.MinSnapshotsToKeep), minCount), ref.MaxSnapshotAgeMs
+		if name == iceberg.Main {
+			count = max(count, int64(1+slices.IndexFunc(history, func(s *iceberg.Snapshot) bool { return s.ID == needed })))
+		} else {
+			age = cmp.Or(age, maxAge)
+		}
+		for i, s := range history {
+			if int64(i) < count || age > 0 && ages[s.ID] <= age {
+				held[s.ID] = true
+			}
+		}
+	}
+	return held
+}
+
+// numberProperty returns 0 if the table does not have the property, and otherwise at least 1.
+func numberProperty(m *iceberg.Metadata, name string) (int64, error) {
+	text, ok := m.Properties[name]
+	if !ok {
+		return 0, nil
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("the table's property %s is %.40q: set it to a positive number, or remove it", name, text)
+	}
+	return min(max(n, 1), 1<<60), nil
+}
+
+func sizeOf(s *iceberg.Snapshot) int {
+	size := snapshotOverhead + len(s.ManifestList)
+	for name, value := range s.Summary {
+		size += len(name) + len(value) + len(`"":"",`)
+	}
+	return size
+}
+
+// witnesses returns the listed snapshots that must be read to learn which files of some expired ones are still in use.
+//
+// It leaves out a snapshot that firn wrote after all expired ones, and whose parent is listed: its files are either the
+// parent's, or newer than the expired snapshots. Another writer's may bring back an old file, as a cherry-pick does.
+func witnesses(m *iceberg.Metadata, expired []*iceberg.Snapshot) (list []*iceberg.Snapshot) {
+	var newest int64
+	for _, s := range expired {
+		newest = max(newest, s.SequenceNumber)
+	}
+	for _, s := range m.Snapshots {
+		if !s.ByFirn() || m.Parent(s) == nil || s.SequenceNumber <= newest || s == m.Current() {
+			list = append(list, s)
+		}
+	}
+	return list
+}
