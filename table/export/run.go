@@ -40,6 +40,12 @@ type Progress struct {
 	Rows, Files   atomic.Int64
 }
 
+// RunSplit writes the files of one split, and fails if they must not be committed.
+func (e *Export) RunSplit(ctx context.Context, plan *Plan, n, jobs int) (Totals, error) {
+	totals, err := e.Run(ctx, plan, plan.Splits[n].Ranges, jobs)
+	return totals, e.checkRead(ctx, plan, totals, err)
+}
+
 // Run writes the files of some ranges of a plan, with so many jobs at a time. It passes over ranges that are finished.
 // The totals include those.
 func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {

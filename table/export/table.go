@@ -41,6 +41,9 @@ type TablePlan struct {
 	Diverged []Range `json:"diverged,omitempty"`
 }
 
+// IsOwn reports whether an export has written to a table.
+func IsOwn(table *iceberg.Table) bool { return table.Properties[keyVersion] != "" }
+
 // Loaded returns the table as it was last seen, or nil if it does not exist.
 func (t *Table) Loaded() *iceberg.Table { return t.loaded }
 

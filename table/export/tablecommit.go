@@ -21,7 +21,7 @@ const (
 const maxSummaryRanges = 20
 
 // errStale says that a plan can never be committed, and that a new one can take its place.
-var errStale = errors.New("the plan no longer fits the table")
+var errStale = errors.New("the plan cannot be committed to the table")
 
 var errMoved = fmt.Errorf("%w: its position has changed", errStale)
 

@@ -1,7 +1,6 @@
 package export
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -24,13 +23,27 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// destination is where a table lies: the URL of an object store or a folder.
-type destination struct{ url url.URL }
+// destination is where a table lies: the URL of an object store or a folder. With a catalog, the URL may be empty.
+type destination struct {
+	url            url.URL
+	catalog, table string
+}
 
-func parseDestination(text string) (destination, error) {
+func parseDestination(to, catalog, table string) (d destination, err error) {
+	if to != "" || catalog == "" {
+		d, err = parseLocation(to)
+	}
+	if _, statErr := os.Stat(catalog); statErr == nil && err == nil { // a printed plan is used in other directories
+		catalog, err = filepath.Abs(catalog)
+	}
+	d.catalog, d.table = catalog, table
+	return d, err
+}
+
+func parseLocation(text string) (destination, error) {
 	if !strings.Contains(text, "://") {
 		folder, err := filepath.Abs(text)
-		return destination{url.URL{Scheme: "file", Path: folder}}, err
+		return destination{url: url.URL{Scheme: "file", Path: folder}}, err
 	}
 	parsed, err := url.Parse(text)
 	if err != nil || !slices.Contains([]string{"s3", "minio", "file"}, parsed.Scheme) {
@@ -38,13 +51,16 @@ func parseDestination(text string) (destination, error) {
 		return destination{}, errors.New("the destination must be a directory, s3://BUCKET/PREFIX or " +
 			"minio://BUCKET/PREFIX; for HDFS and others, export to a directory and copy it")
 	}
-	return destination{*parsed}, nil
+	return destination{url: *parsed}, nil
 }
 
-func (d destination) isFolder() bool { return d.url.Scheme == "file" }
+func (d destination) isFolder() bool { return d.url.Scheme == "file" && d.catalog == "" }
 
 // String names the place as readers of the table do.
 func (d destination) String() string {
+	if d.catalog != "" {
+		return d.table
+	}
 	if d.isFolder() {
 		return filepath.Clean(d.url.Path)
 	}
@@ -68,12 +84,12 @@ func (d destination) checkOutside(cluster kafka.UUID) error {
 	return nil
 }
 
-func (d destination) open(ctx context.Context, warnings io.Writer) (*objectstore.Store, error) {
-	return objectstore.OpenAsGuest(ctx, d.url.String(), export.LedgerFolder, objectstore.Dependencies{
+func storeDependencies(warnings io.Writer) objectstore.Dependencies {
+	return objectstore.Dependencies{
 		Logger:     slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelError})),
 		Registerer: prometheus.NewRegistry(), FS: vfs.Shared(),
 		Rand: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid()))),
-	})
+	}
 }
 
 func thisRunner() export.Runner {

@@ -11,10 +11,12 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export TOPIC --to DIR",
-		Short: "Export a topic to Parquet files",
+		Short: "Export a topic to Parquet files or an Iceberg table",
 		Long: "Export all committed records of a topic to Parquet files, in a directory or an object store. Run it " +
 			"again to\n" +
 			"add new records. It is safe to kill at any time: each offset appears in the files exactly once.\n\n" +
+			"With --iceberg or --catalog, the files form an Apache Iceberg table, and each run commits one snapshot. New\n" +
+			"fields become columns. The table remembers its options, including --iceberg.\n\n" +
 			"Remote segments are read directly from the bucket, and the rest through the Kafka protocol. So the command\n" +
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
 			"A record that cannot be converted to a row " +
@@ -25,13 +27,17 @@ func Command() *cobra.Command {
 			"plan, run and commit do the same work in steps, across many machines. To export a topic that has one of\n" +
 			"these names, put it last, after --.",
 		Example: "  firn export flights --to out\n" +
-			"  firn export flights --to s3://lake/flights --schema infer --partition-by day",
+			"  firn export flights --to s3://lake/flights --schema infer --partition-by day\n" +
+			"  firn export flights --to lake/flights --iceberg --schema infer --every 1m\n" +
+			"  firn export flights --catalog http://localhost:8181 --table web.flights",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
 	f.addSourceFlags()
 	f.addPlanFlags()
 	f.addWorkFlags()
+	cmd.Flags().DurationVar(&f.every, "every", 0,
+		"repeat the export at this interval until interrupted; failures after the first run are reported and retried")
 	cmd.AddCommand(planCommand(), runCommand(), commitCommand())
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*result, error) {
 		s, err := f.begin(args[0])
@@ -39,38 +45,26 @@ func Command() *cobra.Command {
 			return nil, err
 		}
 		defer s.close()
-		done := newResult(args[0], s.destination)
-		err = s.Ledger.Alone(s.ctx, thisRunner(), isDead, func() error { return s.exportAll(done) })
-		s.noteMisfits(done)
-		if err != nil {
-			if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
-				s.note("%s", problems)
-			}
-			return nil, s.explain(err)
+		if f.every > 0 {
+			return nil, s.exportEvery()
 		}
-		done.countReads(&s.source)
-		return done, done.problems()
+		return s.exportAll()
 	})
 }
 
-// exportAll finishes the plan that an earlier run has left, if there is one, and then one of its own.
-func (s *session) exportAll(done *result) error {
-	for {
-		plan, resumed, err := s.openPlan()
-		if err != nil || plan.Number == 0 {
-			return err
+// exportAll is one run. The result is nil if it has failed.
+func (s *session) exportAll() (*result, error) {
+	all, err := s.All(s.ctx, s, s.request())
+	done := s.newResult(s.topic)
+	done.Add(all.Totals)
+	done.declared, done.Diverged, done.Waiting = all.Layout.Types, all.Diverged, all.Waiting
+	s.noteMisfits(done)
+	if err != nil {
+		if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
+			s.note("%s", problems)
 		}
-		if _, err := s.run(plan, plan.Ranges()); err != nil {
-			return err
-		}
-		totals, err := s.Ledger.Commit(s.ctx, plan)
-		if err != nil {
-			return err
-		}
-		s.unpin()
-		done.declared = plan.Layout.Types
-		if done.Add(totals); !resumed {
-			return nil
-		}
+		return nil, s.explain(err)
 	}
+	done.countReads(&s.source)
+	return done, done.problems()
 }

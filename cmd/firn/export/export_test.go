@@ -2,6 +2,7 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -36,6 +37,7 @@ type cluster struct {
 	t      *testing.T
 	node   *firn.Node
 	store  string
+	http   string // takes the place of the node's HTTP listener
 	client *kgo.Client
 	admin  *kadm.Client
 }
@@ -114,7 +116,7 @@ func (c *cluster) export(line string, status int, text string) []byte {
 	var out, notes bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&notes)
-	root.SetArgs(strings.Fields("export " + strings.ReplaceAll(line, "--http", "--http "+c.node.HTTPAddr())))
+	root.SetArgs(strings.Fields("export " + strings.ReplaceAll(line, "--http", "--http "+cmp.Or(c.http, c.node.HTTPAddr()))))
 	err := root.ExecuteContext(c.t.Context())
 	if all := fmt.Sprint(&out, &notes, err); cli.ExitStatus(err) != status || !strings.Contains(all, text) {
 		c.t.Fatalf("%s: status %d, %s; want %d, %s", line, cli.ExitStatus(err), all, status, text)

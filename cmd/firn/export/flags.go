@@ -36,6 +36,10 @@ type flags struct {
 	cluster               string
 
 	to           string
+	iceberg      bool
+	catalog      string
+	table        string
+	every        time.Duration
 	offset       string
 	offsets      records.OffsetRange
 	partitions   []int32
@@ -85,6 +89,10 @@ func (f *flags) addSourceFlags() {
 func (f *flags) addPlanFlags() {
 	set := f.cmd.Flags()
 	set.StringVar(&f.to, "to", "", "destination `DIR`, or a URL as in firn.object.store: s3://BUCKET/PREFIX")
+	set.BoolVar(&f.iceberg, "iceberg", false, "write an Iceberg table (default as in the last run, initially plain files)")
+	set.StringVar(&f.catalog, "catalog", "",
+		"`URL` of an Iceberg REST catalog, or a file with its properties; implies --iceberg, and makes --to optional")
+	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.addChoice(&f.layout.Schema, "schema",
@@ -93,7 +101,7 @@ func (f *flags) addPlanFlags() {
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",
-		"day creates a directory for each UTC day of the timestamps (default as in the last run, initially none)",
+		"day creates a directory or partition for each UTC day of the timestamps (default as in the last run, initially none)",
 		export.ByNothing, export.ByDay)
 	f.addChoice(&f.layout.Compression, "compression",
 		"compression codec of the files (default as in the last run, initially zstd)",
@@ -146,7 +154,15 @@ func (f *flags) check() error {
 
 func (f *flags) checkPlan() (err error) {
 	switch {
-	case f.to == "":
+	case f.changed("catalog") && f.catalog == "":
+		return errors.New("--catalog is empty: specify the catalog's URL or a properties file")
+	case (f.catalog == "") != (f.table == ""):
+		return errors.New("--catalog and --table NAMESPACE.TABLE must be used together")
+	case f.catalog != "" && f.changed("iceberg") && !f.iceberg:
+		return errors.New("--catalog cannot be combined with --iceberg=false")
+	case f.changed("every") && f.every < time.Second:
+		return errors.New("--every must be at least 1s")
+	case f.to == "" && f.catalog == "":
 		return errors.New("--to is missing: specify a directory, or s3://BUCKET/PREFIX")
 	case f.lease <= 0:
 		return errors.New("--lease must be positive")

@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -39,22 +40,34 @@ func (s *session) takePin(from map[int32]int64) error {
 		return s.doWithoutBucket(err)
 	}
 	if err := s.usePin(); err != nil {
-		s.unpin()
+		s.Release()
 		return s.doWithoutBucket(err)
 	}
 	return nil
 }
 
-// resume has the rest of a plan read from the objects that were pinned for it.
-func (s *session) resume(plan *export.Plan) error {
+// Pin implements export.Topic.
+func (s *session) Pin() json.RawMessage {
+	if s.pin == nil {
+		return nil
+	}
+	pin, _ := json.Marshal(s.pin) // it was read from JSON
+	return pin
+}
+
+// Resume implements export.Topic. The rest of the plan is read from the objects that were pinned for it.
+func (s *session) Resume(ctx context.Context, plan *export.Plan) error {
+	if plan.TopicID != s.topicID.Hex() && s.Table != nil {
+		return fmt.Errorf("plan %d belongs to a different topic named %s: check -b", plan.Number, s.topic)
+	}
 	if plan.TopicID != s.topicID.Hex() && len(plan.Splits) > 0 {
 		return fmt.Errorf("plan %d is not committed, and belongs to a different topic named %s: check -b; if that topic "+
 			"was deleted, abandon the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
 	}
-	if s.client == nil {
-		return nil
+	if err := s.checkOwner(ctx); err != nil || s.client == nil {
+		return err
 	}
-	if _, err := s.Ledger.Pin(s.ctx, plan, &s.pin); err != nil || s.flags.fromBrokers {
+	if _, err := s.Work().Pin(ctx, plan, &s.pin); err != nil || s.flags.fromBrokers {
 		return err
 	}
 	return s.doWithoutBucket(s.usePin())
@@ -108,8 +121,8 @@ func (s *session) noteDetour(reason error) {
 	s.note("reading uploaded records through the brokers: %s", cli.ErrorLine(s.ctx, reason))
 }
 
-// unpin releases the objects, also when the command is interrupted.
-func (s *session) unpin() {
+// Release implements export.Topic. It works also when the command is interrupted.
+func (s *session) Release() {
 	if s.pin == nil {
 		return
 	}

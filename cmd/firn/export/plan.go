@@ -1,8 +1,7 @@
 package export
 
 import (
-	"encoding/json"
-	"errors"
+	"context"
 	"maps"
 	"slices"
 
@@ -34,7 +33,7 @@ func planCommand() *cobra.Command {
 			return nil, err
 		}
 		defer s.close()
-		plan, _, err := s.openPlan()
+		plan, _, err := s.Open(s.ctx, s, s.request())
 		if err != nil {
 			return nil, s.explain(err)
 		}
@@ -46,66 +45,37 @@ func planCommand() *cobra.Command {
 	return cmd
 }
 
-// openPlan takes up the plan that is not committed, or else begins the next one.
-func (s *session) openPlan() (plan *export.Plan, resumed bool, err error) {
-	last, err := s.Ledger.Newest(s.ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	if last != nil {
-		if err := last.Accepts(s.topic, s.flags.layout); err != nil {
-			return nil, false, err
-		}
-		switch _, done, err := s.Ledger.Done(s.ctx, last); {
-		case err != nil:
-			return nil, false, err
-		case !done:
-			s.note("resuming uncommitted plan %d", last.Number)
-			return last, true, s.resume(last)
-		case last.TopicID != s.topicID.Hex():
-			s.note("topic %s has a different id than in the last run: its records are appended, and offsets may repeat", s.topic)
-		case s.flags.offsets.From.Kind != records.AtStart:
-			s.note("continuing where plan %d ended: the start of -o applies only to a partition's first run", last.Number)
-		}
-	}
-	plan, err = s.beginPlan(last)
-	return plan, false, err
-}
-
-func (s *session) beginPlan(last *export.Plan) (*export.Plan, error) {
-	wanted, err := s.wanted()
-	if err != nil {
-		return nil, err
-	}
-	request := export.Request{
-		To: s.destination.url.String(), Topic: s.topic, TopicID: s.topicID, Partitions: s.partitions, Wanted: wanted,
+func (s *session) request() export.Request {
+	return export.Request{
+		To: s.destination.url.String(), Topic: s.topic, TopicID: s.topicID, Partitions: s.partitions,
 		Layout: s.flags.layout, SplitBytes: int64(s.flags.splitBytes), Jobs: s.flags.jobs,
 	}
-	from := map[int32]int64{}
-	for _, w := range wanted {
+}
+
+// Complete implements export.Topic.
+func (s *session) Complete(ctx context.Context, last *export.Plan, request *export.Request) (err error) {
+	switch {
+	case last == nil || last.Number == 0:
+	case last.TopicID != s.topicID.Hex():
+		s.note("topic %s has a different id than in the last run: its records are appended, and offsets may repeat", s.topic)
+	case s.flags.offsets.From.Kind != records.AtStart && !s.continued:
+		s.note("continuing where plan %d ended: the start of -o applies only to a partition's first run", last.Number)
+	}
+	s.continued = true
+	if request.Wanted, err = s.wanted(); err != nil {
+		return err
+	}
+	from, idle := map[int32]int64{}, last != nil
+	for _, w := range request.Wanted {
 		from[w.Partition] = request.Start(last, w)
+		idle = idle && from[w.Partition] >= w.To
 	}
-	if err := s.takePin(from); err != nil {
-		return nil, err
-	}
-	plan, err := s.Plan(s.ctx, last, request)
-	if err != nil || plan.Number == 0 {
-		s.unpin()
-		return plan, err
-	}
-	for _, field := range plan.Unseen {
-		s.note("--types: no sampled record has the field %s; its column is null unless other records have it", field)
-	}
-	var pin json.RawMessage
-	if s.pin != nil {
-		if pin, err = json.Marshal(s.pin); err != nil {
-			return nil, err
+	if !idle {
+		if err := s.checkOwner(ctx); err != nil {
+			return err
 		}
 	}
-	if err = s.Ledger.Begin(s.ctx, plan, pin); errors.Is(err, export.ErrBusy) { // after others the plan may be there
-		s.unpin()
-	}
-	return plan, err
+	return s.takePin(from)
 }
 
 // wanted finds out what -o and -p mean in offsets, at this moment.

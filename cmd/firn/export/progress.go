@@ -45,17 +45,18 @@ func (p progress) describe(elapsed time.Duration) string {
 	return fmt.Sprintf("%s, %v left", line, time.Duration(p.SecondsLeft)*time.Second)
 }
 
-// run writes ranges of a plan, and tells meanwhile how far it has come.
-func (s *session) run(plan *export.Plan, ranges []export.Range) (export.Totals, error) {
+// watchProgress reports how far the files of a plan are, until it is stopped.
+func (s *session) watchProgress() (stop func()) {
 	s.Progress = export.Progress{}
 	var watching sync.WaitGroup
-	defer watching.Wait()
 	ended := make(chan struct{})
-	defer close(ended)
 	if s.flags.progress != progressNone {
 		watching.Go(func() { s.watch(ended) })
 	}
-	return s.Run(s.ctx, plan, ranges, s.flags.jobs)
+	return func() {
+		close(ended)
+		watching.Wait()
+	}
 }
 
 func (s *session) watch(ended <-chan struct{}) {

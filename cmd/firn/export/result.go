@@ -25,13 +25,25 @@ type result struct {
 	BucketBytes int64 `json:"bucket_bytes"`
 	BrokerBytes int64 `json:"broker_bytes"`
 
-	split    bool                    // the table is not complete yet
+	// Table is set for an Iceberg table, and so may the rest be.
+	Table *printedTable `json:"table,omitempty"`
+	// Diverged are offsets whose rows the table keeps, although the log has lost their records and reuses them.
+	Diverged []export.Range `json:"diverged,omitempty"`
+	// Waiting are deleted records that an undo can still bring back. The table does not continue past them until then.
+	Waiting []export.Range `json:"waiting,omitempty"`
+
+	brief    bool                    // without the queries
 	declared map[string]columns.Type // by the plan
 }
 
-func newResult(topic string, to destination) *result {
+func (s *session) newResult(topic string) *result {
 	totals := export.Totals{Gaps: []export.Range{}, Misfits: []columns.Misfit{}}
-	return &result{Topic: topic, To: to.String(), Totals: totals}
+	r := &result{Topic: topic, To: s.destination.String(), Totals: totals}
+	if s.Table != nil && s.Table.Loaded() != nil {
+		table := s.Table.Loaded()
+		r.Table = &printedTable{table.Location, table.MetadataLocation, s.destination, s.catalog}
+	}
+	return r
 }
 
 func (r *result) countReads(from *source.Topic) {
@@ -45,11 +57,15 @@ func (r *result) WriteText(w io.Writer) (err error) {
 	}
 	if r.Rows == 0 {
 		_, err = fmt.Fprintf(w, "no new rows of %s for %s\n", r.Topic, r.To)
-		return err
+	} else {
+		_, err = fmt.Fprintf(w, "exported %s of %s to %s: %s, %s\n", cli.Counted(int(r.Rows), "row"), r.Topic, r.To,
+			cli.Counted(r.Files, "file"), cli.ByteSize(r.Bytes))
 	}
-	_, err = fmt.Fprintf(w, "exported %s of %s to %s: %s, %s\n", cli.Counted(int(r.Rows), "row"), r.Topic, r.To,
-		cli.Counted(r.Files, "file"), cli.ByteSize(r.Bytes))
-	if !r.split {
+	switch {
+	case r.brief:
+	case r.Table != nil:
+		r.Table.writeQueries(w)
+	case r.Rows > 0:
 		_, err = fmt.Fprintf(w, "in DuckDB: select * from read_parquet('%s/**/*.parquet', union_by_name = true);\n",
 			strings.ReplaceAll(r.To, "'", "''"))
 	}
@@ -60,8 +76,20 @@ func (r *result) WriteText(w io.Writer) (err error) {
 func (r *result) problems() error {
 	var found []error
 	if r.Dead > 0 {
-		found = append(found, fmt.Errorf("%s did not fit the table: see %s/%s", cli.Counted(int(r.Dead), "record"), r.To,
+		location := r.To
+		if r.Table != nil {
+			location = strings.TrimPrefix(r.Table.Location, "file://")
+		}
+		found = append(found, fmt.Errorf("%s did not fit the table: see %s/%s", cli.Counted(int(r.Dead), "record"), location,
 			export.DeadFolder))
+	}
+	if len(r.Diverged) > 0 {
+		found = append(found, fmt.Errorf("the log has lost exported records in %s, first %s: the table keeps their rows, and "+
+			"also gets the new records with those offsets", cli.Counted(len(r.Diverged), "partition"), r.Diverged[0]))
+	}
+	if len(r.Waiting) > 0 {
+		found = append(found, fmt.Errorf("%s were deleted before the export, and the table waits for them: `firn undo records "+
+			"%s` brings them back, and after `firn undo drop %[2]s` it continues without them", r.Waiting[0], r.Topic))
 	}
 	if len(r.Gaps) > 0 {
 		var offsets int64
@@ -144,6 +172,8 @@ type printedPlan struct {
 	Number  int             `json:"number"`
 	ID      string          `json:"id"`
 	To      string          `json:"to"`
+	Catalog string          `json:"catalog,omitempty"` // as --catalog
+	Table   string          `json:"table,omitempty"`
 	Topic   string          `json:"topic"`
 	TopicID string          `json:"topic_id"`
 	Columns []printedColumn `json:"columns"`
@@ -160,6 +190,7 @@ func newPrintedPlan(plan *export.Plan, to destination) *printedPlan {
 	printed := &printedPlan{
 		Version: plan.Version, Number: plan.Number, ID: plan.ID, To: to.url.String(), Topic: plan.Topic,
 		TopicID: plan.TopicID, Columns: []printedColumn{}, Splits: plan.Splits, Gaps: plan.Gaps,
+		Catalog: to.catalog, Table: to.table,
 	}
 	for _, column := range plan.Columns {
 		printed.Columns = append(printed.Columns, printedColumn{column.Name, string(column.Type)})

@@ -13,10 +13,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/table/catalog"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // session is one command with its destination and its topic.
@@ -25,6 +27,7 @@ type session struct {
 	flags       *flags
 	ctx         context.Context
 	destination destination
+	catalog     *catalog.Handle // nil for plain files
 	opened      []io.Closer
 
 	topic      string
@@ -36,13 +39,14 @@ type session struct {
 	snapshot   *bulk.Snapshot // with --no-broker
 	bucket     *bulk.Bucket   // nil until it is needed
 	pin        *view.Pin      // of the open plan; nil if it has none
+	continued  bool           // a plan was made, so the note about -o would be a repetition
 
 	telling sync.Mutex // guards stderr
 }
 
 // begin opens what a new plan needs. The topic comes first, so that a wrong name leaves no folder behind.
 func (f *flags) begin(topic string) (*session, error) {
-	to, err := parseDestination(f.to)
+	to, err := parseDestination(f.to, f.catalog, f.table)
 	if err = cmp.Or(f.check(), f.checkPlan(), err); err != nil {
 		return nil, cli.UsageError(f.cmd, err)
 	}
@@ -84,13 +88,35 @@ func (s *session) explain(err error) error {
 }
 
 func (s *session) openDestination() error {
-	store, err := s.destination.open(s.ctx, s.flags.cmd.ErrOrStderr())
+	s.FS, s.Scratch = vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
+	s.Runner, s.IsDead, s.Note, s.Watch = thisRunner(), isDead, s.note, s.watchProgress
+	if s.destination.catalog != "" {
+		return s.openTable()
+	}
+	store, err := objectstore.OpenAsGuest(s.ctx, s.destination.url.String(), export.LedgerFolder,
+		storeDependencies(s.flags.cmd.ErrOrStderr()))
 	if err != nil {
 		return err
 	}
-	s.opened = append(s.opened, store)
-	s.Ledger.Bucket, s.FS, s.Scratch = store, vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
-	return nil
+	isTable, err := s.isTable(store)
+	if err == nil && isTable {
+		_ = store.Close() // nothing was written
+		return s.openTable()
+	}
+	s.opened, s.Ledger.Bucket = append(s.opened, store), store
+	return err
+}
+
+// reopenTopic starts over for another run: the cluster may have been away, or the topic may have changed.
+func (s *session) reopenTopic() error {
+	if s.client != nil {
+		s.client.Close()
+	}
+	s.ctx, s.client, s.pin, s.source = s.flags.cmd.Context(), nil, nil, source.Topic{}
+	if s.flags.noBroker {
+		s.clusterID = kafka.UUID{}
+	}
+	return s.openTopic(s.topic)
 }
 
 func (s *session) openTopic(topic string) (err error) {
@@ -115,6 +141,9 @@ func (s *session) openTopic(topic string) (err error) {
 	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster) // a cluster with another kind of id is not firn
 	s.topicID, s.partitions = kafka.TopicID(found[topic].ID), len(found[topic].Partitions)
 	s.source.Brokers = &source.Brokers{Client: s.client.Client, Topic: topic, TopicID: s.topicID}
+	if s.Lineage = s.source.Brokers; s.clusterID != (kafka.UUID{}) {
+		s.Hidden = s.hidden
+	}
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 const planHelp = "PLAN is a file with the output of `firn export plan`, or the destination directory or URL for its " +
-	"latest plan."
+	"latest plan. A table in a catalog needs the file."
 
 func runCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -34,31 +34,29 @@ func runCommand() *cobra.Command {
 		if !f.changed("split") {
 			return nil, cli.UsageError(cmd, errors.New("--split is missing"))
 		}
-		return f.withPlan(args[0], func(s *session, plan *export.Plan) (*result, error) { return s.runSplit(plan, *split) })
+		return f.withPlan(args[0], func(s *session, plan *export.Plan, committed bool) (*result, error) {
+			return s.runSplit(plan, committed, *split)
+		})
 	})
 }
 
-func (s *session) runSplit(plan *export.Plan, n int) (*result, error) {
-	if n < 0 || n >= len(plan.Splits) {
+func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, error) {
+	if (n < 0 || n >= len(plan.Splits)) && (!committed || s.Table == nil) { // a table does not keep committed plans
 		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, numbered from 0", n,
 			len(plan.Splits)))
 	}
-	done := newResult(plan.Topic, s.destination)
-	done.split = true
-	switch _, committed, err := s.Ledger.Done(s.ctx, plan); {
-	case err != nil:
-		return nil, err
-	case committed:
+	done := s.newResult(plan.Topic)
+	if done.brief = true; committed {
 		s.note("plan %d is already committed", plan.Number)
 		return done, nil
 	}
 	if err := s.openTopic(plan.Topic); err != nil {
 		return nil, err
 	}
-	if err := s.resume(plan); err != nil {
+	if err := s.Resume(s.ctx, plan); err != nil {
 		return nil, err
 	}
-	totals, err := s.run(plan, plan.Splits[n].Ranges)
+	totals, err := s.RunSplit(s.ctx, plan, n, s.flags.jobs)
 	if err != nil {
 		return nil, s.explain(err)
 	}
@@ -82,35 +80,45 @@ func commitCommand() *cobra.Command {
 	f := newFlags(cmd)
 	giveUp := cmd.Flags().Bool("give-up", false, "permanently skip the unfinished splits, and report them as gaps")
 	return cli.PrintResult(cmd, func(_ *cobra.Command, args []string) (*result, error) {
-		return f.withPlan(args[0], func(s *session, plan *export.Plan) (*result, error) {
-			done, commit := newResult(plan.Topic, s.destination), s.Ledger.Commit
-			if plan.Number == 0 {
-				return done, nil
-			}
-			if *giveUp {
-				commit = s.Ledger.GiveUp
-			}
-			if _, err := s.Ledger.Pin(s.ctx, plan, &s.pin); err != nil {
-				return nil, err
-			}
-			totals, err := commit(s.ctx, plan)
-			if errors.As(err, new(*export.UnfinishedError)) {
-				err = fmt.Errorf("%w: `firn export run PLAN --split N` writes one", err)
-			}
-			if err != nil {
-				return nil, err
-			}
-			s.unpin()
-			done.Add(totals)
-			done.declared = plan.Layout.Types
-			s.noteMisfits(done)
-			return done, done.problems()
+		return f.withPlan(args[0], func(s *session, plan *export.Plan, _ bool) (*result, error) {
+			return s.commit(plan, *giveUp)
 		})
 	})
 }
 
-// withPlan does a step with the plan that an argument names. The plan itself always comes from the ledger.
-func (f *flags) withPlan(name string, step func(*session, *export.Plan) (*result, error)) (*result, error) {
+func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
+	commit := s.Destination().Commit
+	if plan.Number == 0 {
+		return s.newResult(plan.Topic), nil
+	}
+	if giveUp {
+		commit = s.Destination().GiveUp
+	}
+	if _, err := s.Work().Pin(s.ctx, plan, &s.pin); err != nil {
+		return nil, err
+	}
+	totals, err := commit(s.ctx, plan)
+	if errors.As(err, new(*export.UnfinishedError)) {
+		err = fmt.Errorf("%w: `firn export run PLAN --split N` writes one", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.Release()
+	done := s.newResult(plan.Topic)
+	if done.Add(totals); plan.Table != nil {
+		done.Diverged = plan.Table.Diverged
+	}
+	done.declared = plan.Layout.Types
+	s.noteMisfits(done)
+	return done, done.problems()
+}
+
+// step is work on a plan, which may be committed already.
+type step func(s *session, plan *export.Plan, committed bool) (*result, error)
+
+// withPlan does a step with the plan that an argument names. The plan itself always comes from the destination.
+func (f *flags) withPlan(name string, do step) (*result, error) {
 	if err := f.check(); err != nil {
 		return nil, cli.UsageError(f.cmd, err)
 	}
@@ -120,35 +128,51 @@ func (f *flags) withPlan(name string, step func(*session, *export.Plan) (*result
 	}
 	s := &session{flags: f, ctx: f.cmd.Context()}
 	defer s.close()
-	if s.destination, err = parseDestination(named.To); err != nil {
+	if s.destination, err = parseDestination(named.To, named.Catalog, named.Table); err != nil {
 		return nil, err
 	}
 	noPlan := fmt.Errorf("%s has no plan: create one with `firn export plan`, in a location that all machines share",
 		s.destination)
-	if s.destination.isFolder() { // opening it would make it
-		if _, err := os.Stat(s.destination.url.Path + "/" + export.LedgerFolder); errors.Is(err, os.ErrNotExist) {
-			return nil, noPlan
-		}
+	lacks := func(name string) bool {
+		_, err := os.Stat(s.destination.url.Path + "/" + name)
+		return errors.Is(err, os.ErrNotExist)
+	}
+	if s.destination.isFolder() && lacks(export.LedgerFolder) && lacks("metadata") { // opening it would make it
+		return nil, noPlan
 	}
 	if err := s.openDestination(); err != nil {
 		return nil, err
 	}
-	plan := &export.Plan{ID: named.ID, Topic: named.Topic}
-	if named.ID == "" {
-		plan, err = s.Ledger.Newest(s.ctx)
-	} else if named.Number != 0 {
-		plan, err = s.Ledger.Plan(s.ctx, named.Number)
-	}
+	plan, committed, err := s.findPlan(named)
 	switch {
 	case err != nil:
 		return nil, err
+	case plan == nil && named.ID != "":
+		return nil, fmt.Errorf("%s has neither committed nor kept the plan in %s: `firn export plan` prints the current one",
+			s.destination, name)
 	case plan == nil:
 		return nil, noPlan
 	case named.ID != "" && plan.ID != named.ID:
 		return nil, fmt.Errorf("%s has a different plan %d than %s: `firn export plan` prints it", s.destination, plan.Number,
 			name)
 	}
-	return step(s, plan)
+	return do(s, plan, committed)
+}
+
+// findPlan returns a printed plan as the destination has it, or without an id the newest one.
+func (s *session) findPlan(named printedPlan) (plan *export.Plan, committed bool, err error) {
+	switch {
+	case named.ID != "" && named.Number == 0:
+		return &export.Plan{ID: named.ID, Topic: named.Topic}, false, nil
+	case s.Table != nil:
+		return s.Table.Find(s.ctx, named.ID)
+	case named.ID == "":
+		return s.Ledger.Last(s.ctx)
+	}
+	if plan, err = s.Ledger.Plan(s.ctx, named.Number); err == nil {
+		_, committed, err = s.Ledger.Done(s.ctx, plan)
+	}
+	return plan, committed, err
 }
 
 // readPlanArgument reads a printed plan. Of a destination it returns only To.
@@ -161,7 +185,8 @@ func readPlanArgument(name string) (named printedPlan, err error) {
 		return named, fmt.Errorf("read the plan: %w", err)
 	}
 	defer file.Close()
-	if json.NewDecoder(textfile.NewReader(file)).Decode(&named) != nil || named.ID == "" || named.To == "" {
+	if json.NewDecoder(textfile.NewReader(file)).Decode(&named) != nil || named.ID == "" ||
+		named.To+named.Catalog == "" {
 		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints", name)
 	}
 	return named, nil

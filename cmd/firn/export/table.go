@@ -1,0 +1,156 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/table/catalog"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// httpTimeout bounds the questions to the HTTP listener, without which an export works too.
+const httpTimeout = 15 * time.Second
+
+// holds reports whether a destination has a key with a prefix that also contains a text.
+func holds(ctx context.Context, bucket objectstore.Bucket, prefix, text string) (found bool, err error) {
+	err = bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
+		if found = strings.Contains(info.Key, text); found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found, err
+}
+
+// isTable reports whether a destination without a catalog is an Iceberg table, or is to become one.
+func (s *session) isTable(bucket objectstore.Bucket) (bool, error) {
+	plain, err := holds(s.ctx, bucket, export.LedgerFolder+"/0", "")
+	if err != nil || plain && !s.flags.iceberg {
+		return false, err
+	}
+	table, err := holds(s.ctx, bucket, "metadata/", ".metadata.json")
+	if plain && !table && err == nil {
+		err = fmt.Errorf("%s has a plain Parquet export, whose files lack Iceberg's field ids: omit --iceberg, or export to "+
+			"another directory", s.destination)
+	}
+	return table || s.flags.iceberg, err
+}
+
+func (s *session) openTable() (err error) {
+	d := s.destination
+	s.catalog, err = catalog.Open(s.flags.cmd.Context(), catalog.Options{
+		Catalog: d.catalog, Table: d.table, To: d.url.String(), Store: storeDependencies(s.flags.cmd.ErrOrStderr()),
+	})
+	if err != nil {
+		return err
+	}
+	s.opened, s.Table = append(s.opened, s.catalog), &export.Table{Catalog: s.catalog}
+	if s.flags.iceberg || d.catalog != "" {
+		return nil
+	}
+	// Without the flag, the user may have meant plain files.
+	switch table, err := s.catalog.Load(s.ctx); {
+	case errors.Is(err, iceberg.ErrNoTable):
+		return fmt.Errorf("%s has an Iceberg table that belongs to a catalog: use --catalog and --table, or export to "+
+			"another directory", d)
+	case err == nil && !export.IsOwn(table):
+		return fmt.Errorf("%s has another program's Iceberg table: use --iceberg to add rows to it, or export to another "+
+			"directory", d)
+	default:
+		return err
+	}
+}
+
+// ask reads a document of the HTTP API, if the cluster has one.
+func (s *session) ask(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, httpTimeout)
+	defer cancel()
+	if err := s.findListener(); err != nil {
+		return err
+	}
+	return s.flags.server.Get(ctx, path, into)
+}
+
+// checkOwner rejects a cluster that knows of its restored successor. If it cannot be asked, the leader epochs reject it
+// once the successor has written to the table.
+func (s *session) checkOwner(ctx context.Context) error {
+	if s.Table == nil || s.clusterID == (kafka.UUID{}) {
+		return nil
+	}
+	if s.client == nil {
+		owner, err := checkpoint.Owner(ctx, s.bucket, s.clusterID)
+		if err == nil && owner != s.clusterID {
+			err = export.ErrSuperseded
+		}
+		return err
+	}
+	var health view.Health
+	if s.ask(ctx, view.PathHealth, &health) == nil &&
+		slices.ContainsFunc(health.Findings, func(f view.HealthFinding) bool { return f.Check == "bucket_taken_over" }) {
+		return export.ErrSuperseded
+	}
+	return nil
+}
+
+// hidden returns the topic's deleted records that an undo can still bring back.
+func (s *session) hidden(ctx context.Context) (ranges []export.Range) {
+	var undo view.Undo
+	if err := s.ask(ctx, view.PathUndo, &undo); err != nil {
+		s.note("failed to find out whether the deleted records can be brought back: %s", cli.ErrorLine(ctx, err))
+	}
+	for _, r := range undo.Records {
+		if r.Topic == s.topic && r.LeftMs > 0 {
+			ranges = append(ranges, export.Range{Partition: r.Partition, From: r.From, To: r.To})
+		}
+	}
+	return ranges
+}
+
+// printedTable says where an Iceberg table is.
+type printedTable struct {
+	Location string `json:"location"`
+	Metadata string `json:"metadata"` // the current metadata file
+
+	to      destination
+	catalog *catalog.Handle
+}
+
+// writeQueries prints how other programs open the table.
+func (t *printedTable) writeQueries(w io.Writer) {
+	sql := func(text, quote string) string { return quote + strings.ReplaceAll(text, quote, quote+quote) + quote }
+	if t.to.catalog == "" {
+		fmt.Fprintf(w, "in DuckDB:    select * from iceberg_scan(%s);\n", sql(t.to.String(), "'"))
+		fmt.Fprintf(w, "in PyIceberg: pyiceberg.table.StaticTable.from_metadata(%q).scan().to_arrow()\n", t.to)
+		fmt.Fprintf(w, "in Spark:     spark.read.format(\"iceberg\").load(%q)\n", t.to)
+		return
+	}
+	uri, warehouse := t.catalog.URI, t.catalog.Warehouse
+	duckDB, python, spark := "endpoint "+sql(uri, "'"), "uri="+strconv.Quote(uri), "lake.uri="+uri
+	if warehouse != "" {
+		python, spark = python+", warehouse="+strconv.Quote(warehouse), spark+", lake.warehouse="+warehouse
+	}
+	if cli.IsURL(t.to.catalog) {
+		duckDB += ", authorization_type 'none'"
+	} else {
+		fmt.Fprintln(w, "with the catalog's credentials added:")
+	}
+	dot := strings.LastIndexByte(t.to.table, '.')
+	fmt.Fprintf(w, "in DuckDB:    attach %s as lake (type iceberg, %s); select * from lake.%s.%s;\n",
+		sql(warehouse, "'"), duckDB, sql(t.to.table[:dot], `"`), sql(t.to.table[dot+1:], `"`))
+	fmt.Fprintf(w, "in PyIceberg: pyiceberg.catalog.load_catalog(%s).load_table(%q).scan().to_arrow()\n", python, t.to.table)
+	fmt.Fprintf(w, "in Spark:     spark.table(%q)  # spark.sql.catalog.lake=org.apache.iceberg.spark.SparkCatalog, "+
+		"lake.type=rest, %s\n", "lake."+t.to.table, spark)
+}
