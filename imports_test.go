@@ -274,7 +274,10 @@ var imports = []importRow{
 			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},
-	{packages: "cmd/firn/demo", may: "cmd/firn/httpapi admin/view"}, // a client, whatever node it is shown
+	{ // a client, whatever node it is shown
+		packages: "cmd/firn/demo",
+		may:      "cmd/firn/httpapi admin/view table/catalog table/export table/source tiering/objectstore",
+	},
 	{
 		packages: "cmd/firn/bench",
 		may:      "cmd/firn/cli cmd/firn/bench/load cmd/firn/demo cmd/firn/produce cmd/firn/consume cmd/firn/topic",

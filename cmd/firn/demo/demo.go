@@ -72,7 +72,10 @@ type Summary struct {
 	DayEnd         int64   `json:"day_end_offset"`
 	RestoreSeconds float64 `json:"restore_seconds"`
 	RestoredEnd    int64   `json:"restored_end_offset"`
-	Same           bool    `json:"same"` // everything read was what was produced, each time
+	TableRows      int64   `json:"table_rows"`
+	TableBytes     int64   `json:"table_bytes"`
+	Table          string  `json:"table,omitempty"` // where the Iceberg table is, if it was kept
+	Same           bool    `json:"same"`            // everything read was what was produced, each time
 	Seconds        float64 `json:"seconds"`
 	Dir            string  `json:"dir,omitempty"` // where the data is, if it was kept
 }

@@ -176,7 +176,7 @@ func TestTheDirectoryMustBeTheDemosOwn(t *testing.T) {
 
 func TestTheSummaryNamesWhatToTryNext(t *testing.T) {
 	summary := Summary{Events: 27004, EventBytes: 5 << 20, RemoteBytes: 6 << 20, Objects: 31, RemoteEnd: 26000,
-		LocalStart: 26000, LocalBytes: 1 << 20, Dir: "/data/kept"}
+		LocalStart: 26000, LocalBytes: 1 << 20, Dir: "/data/kept", Table: "/data/kept/lake/flights"}
 	var out bytes.Buffer
 	if err := errors.Join(summary.WriteText(&out), summary.WriteNext(&out, "s3://b/f?a=1&b='")); err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestTheSummaryNamesWhatToTryNext(t *testing.T) {
 		t.Errorf("the way to the console is missing in\n%s", &out)
 	}
 	for _, want := range []string{"27004 (5.0 MiB)", "6.0 MiB in 31 objects, offsets 0–25999", "offsets 26000–27003",
-		"firn serve --data-dir /data/kept", "kcat -b", "confluent_kafka"} {
+		"firn serve --data-dir /data/kept", "kcat -b", "confluent_kafka", "iceberg_scan('/data/kept/lake/flights')"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &out)
 		}

@@ -74,5 +74,11 @@ func (s *show) thirdLife(ctx context.Context, node Node) error {
 		"last %d\n"+
 		"events were in the active segment, and were lost with the disk.", s.summary.RestoreSeconds,
 		int64(len(s.events))-s.summary.RestoredEnd)
-	return s.replay(ctx, node, s.summary.RestoredEnd)
+	if err := s.replay(ctx, node, s.summary.RestoredEnd); err != nil {
+		return err
+	}
+	if err := s.exportTable(ctx, node); err != nil {
+		return fmt.Errorf("export an Iceberg table: %w", err)
+	}
+	return nil
 }

@@ -27,10 +27,24 @@ func (s *Summary) WriteText(w io.Writer) error {
   bucket    %s in %d objects, offsets 0–%d
   local     %s, offsets %d–%d
   restored  offsets 0–%d in %.2f s, from the bucket alone
+  table     %d rows in %s, as Apache Iceberg
   time      %.1f s in total; produce %.1f s, uploaded after %.1f s, replay %.2f s (%.0f events/s)
 `, s.Events, mebibytes(s.EventBytes), stored, s.Objects, s.RemoteEnd-1,
 		mebibytes(s.LocalBytes), s.LocalStart, s.Events-1, s.RestoredEnd-1, s.RestoreSeconds,
+		s.TableRows, mebibytes(s.TableBytes),
 		s.Seconds, s.ProduceSeconds, s.TierSeconds, s.ReplaySeconds, s.ReplayRate)
+	if err != nil {
+		return err
+	}
+	lead, table := "Query the table with DuckDB:", s.Table
+	if table == "" {
+		lead, table = "`firn demo --dir demo` keeps the table, for a query with DuckDB:", "demo/"+tableDir
+	}
+	_, err = fmt.Fprintf(w, `
+%s
+  select carrier, count(*) as flights, round(avg(departure_delay_min)) as delay
+  from iceberg_scan('%s') group by carrier order by flights desc;
+`, lead, strings.ReplaceAll(table, "'", "''"))
 	return err
 }
 
