@@ -64,6 +64,8 @@ export FIRN_GOPEERS ?= $(BIN)/tools/gopeers
 export FIRN_HELM ?= $(BIN)/tools/helm
 export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
+export FIRN_ICEBERG ?= $(CACHE)/iceberg
+export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -115,7 +117,7 @@ long-faults: build python ## inject every fault of `make faults` and three more,
 long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
 	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
-long-tables: build versitygw python kafka-lib spark ## kill export and import fifty times each; test Spark with HDFS
+long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark ## kill export and import fifty times each; test Spark with HDFS and Iceberg
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
 
 long-packaging: ## run test-chart and test-packages
@@ -312,7 +314,7 @@ ci: ## run everything that CI runs after `make test`
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
 	$(MAKE) simulate FOR=5m
-	$(MAKE) python node java
+	$(MAKE) python iceberg node java
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults
 	FIRN_CI=1 $(MAKE) console
@@ -365,14 +367,32 @@ $(CACHE)/python/.installed: integration/clients/requirements.txt
 	$(CACHE)/python/bin/python -m pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
+.PHONY: iceberg
+iceberg: $(CACHE)/iceberg/.installed ## install PyIceberg, and DuckDB with its Iceberg extension
+
+$(CACHE)/iceberg/.installed: integration/tables/iceberg/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile -r $<
+	@touch $@
+
+define SPARK_INSTALL
+$(PYTHON) -m venv --clear $(@D)
+$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -r $<
+$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(@D)/jars
+@touch $@
+endef
+
 .PHONY: spark
 spark: $(CACHE)/spark/.installed ## install PySpark, its Kafka source and HDFS
 
 $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
-	$(PYTHON) -m venv --clear $(CACHE)/spark
-	$(CACHE)/spark/bin/python -m pip install --quiet --disable-pip-version-check -r $<
-	$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CACHE)/spark/jars
-	@touch $@
+	$(SPARK_INSTALL)
+
+.PHONY: iceberg-spark
+iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg's runtime
+
+$(CACHE)/iceberg-spark/.installed: integration/tables/iceberg/spark/requirements.txt integration/tables/iceberg/spark/pom.xml
+	$(SPARK_INSTALL)
 
 define NPM_INSTALL
 rm -rf $(@D)

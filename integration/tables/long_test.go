@@ -4,6 +4,8 @@ package tables
 
 import (
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/integration/launch"
@@ -23,6 +25,17 @@ func TestLongFiftyKillsOnApacheKafka(t *testing.T) {
 	}.Start(t.Context())))
 	s.killImports(50)
 	s.killExports(50)
+	s.judge(append([]string{"complete", "flights"}, s.killTableExports(50)...)...)
+}
+
+func TestLongSparkReadsAndMaintainsIcebergTablesAfterFiftyKills(t *testing.T) {
+	home := process.Program(t, "FIRN_ICEBERG_SPARK", "../../.cache/iceberg-spark")
+	s := withFirn(t)
+	s.flights("-p 24")
+	tables := s.killTableExports(50)
+	s.judge(append([]string{"complete", "flights"}, tables...)...)
+	tables = slices.DeleteFunc(tables, func(to string) bool { return strings.HasPrefix(to, "s3:") })
+	s.run(filepath.Join(home, "bin", "python"), append([]string{"-B", must(filepath.Abs("iceberg/spark/proofs.py"))}, tables...)...)
 }
 
 func TestLongSparkReadsAndWrites(t *testing.T) {

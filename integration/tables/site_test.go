@@ -30,6 +30,7 @@ type site struct {
 	dir    string
 	env    []string
 	broker *launch.Broker
+	s3     *launch.Broker
 	client *kgo.Client
 	admin  *kadm.Client
 }
@@ -76,13 +77,17 @@ func (s *site) check(err error) {
 	}
 }
 
-// startS3 starts a server whose bucket is also the site's folder "bucket".
+// startS3 starts a server whose bucket is also the site's folder "bucket", unless it has one.
 func (s *site) startS3() *launch.Broker {
+	if s.s3 != nil {
+		return s.s3
+	}
 	server := must(launch.S3{
 		Binary: process.Program(s, "FIRN_VERSITYGW", "../../bin/tools/versitygw"), Dir: s.TempDir(), CPU: launch.AnyCPU,
 	}.Start(s.Context()))
 	s.Cleanup(server.Kill)
 	s.check(os.Symlink(filepath.Join(server.Dir, "buckets", "history"), filepath.Join(s.dir, "bucket")))
+	s.s3 = server
 	return server
 }
 

@@ -3,6 +3,7 @@ package export
 import (
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -67,6 +68,46 @@ func BenchmarkExport(b *testing.B) {
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(b.N*size)/(1<<20)/ours.Seconds(), "MiB/CPU-s")
 			b.ReportMetric(theirs.Seconds()/ours.Seconds(), "of-bare")
+		})
+	}
+}
+
+// Whole runs from memory to memory, in turns. The goal for of-plain is 0.9.
+func BenchmarkAppendToATable(b *testing.B) {
+	file, err := os.Open("../../cmd/firn/demo/data/flights-2013-01.jsonl.gz")
+	must(b, err)
+	defer file.Close()
+	events, err := sampledata.Read(file)
+	must(b, err)
+	for _, schema := range []string{SchemaRaw, SchemaInfer} {
+		b.Run(schema, func(b *testing.B) {
+			w := asTable(&world{logs: make([]partitionLog, 1), request: Request{Topic: "bench", Jobs: 1, Layout: Layout{Schema: schema}}})
+			log := &w.logs[0]
+			for some := range slices.Chunk(slices.Repeat([][]byte(events), 6), 500) {
+				builder := record.NewBuilder(record.BuilderOptions{BaseOffset: log.end, Codec: record.LZ4})
+				for _, value := range some {
+					builder.Append(1, nil, value)
+				}
+				log.batches, log.end = append(log.batches, builder.Build()), log.end+int64(len(some))
+			}
+			run := func(e *Export) time.Duration {
+				e.Source, e.FS, e.Scratch = w, vfs.OS(), b.TempDir()
+				runtime.GC()
+				return processorTime(b, func() error {
+					result, err := e.All(b.Context(), cluster{w}, w.wanted())
+					if result.Rows != log.end {
+						b.Errorf("%+v", result)
+					}
+					return err
+				})
+			}
+			var plain, table time.Duration
+			for b.Loop() {
+				plain += run(&Export{Ledger: Ledger{objectstore.NewMemory()}})
+				table += run(&Export{Table: &Table{Catalog: catalogOf(objectstore.NewMemory())}, Lineage: cluster{w}})
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(plain.Seconds()/table.Seconds(), "of-plain")
 		})
 	}
 }
