@@ -140,6 +140,9 @@ func (e *Export) finish(ctx context.Context, topic Topic, plan *Plan, jobs int, 
 }
 
 func (e *Export) write(ctx context.Context, plan *Plan, jobs int) (Totals, error) {
+	if plan.Layout.Upserts() && len(plan.Splits) > 0 {
+		return e.upsert(ctx, plan)
+	}
 	totals, err := e.Run(ctx, plan, plan.Ranges(), jobs)
 	if err := e.checkRead(ctx, plan, totals, err); err != nil {
 		return Totals{}, err
@@ -171,6 +174,9 @@ func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *
 	}
 	if err != nil {
 		return nil, false, err
+	}
+	if request.InSteps && (request.Layout.Upserts() || last != nil && last.Layout.Upserts()) {
+		return nil, false, errUpsertInSteps
 	}
 	if last == nil || committed {
 		plan, err = e.begin(ctx, topic, last, request)

@@ -209,7 +209,7 @@ func TestRangesCoverTheirPartitionWithoutOverlap(t *testing.T) {
 	})
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
+var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
 
 func TestTheLedgerOfVersionOne(t *testing.T) {
 	const golden = "testdata/ledger-v1.golden"
@@ -221,7 +221,7 @@ func TestTheLedgerOfVersionOne(t *testing.T) {
 	got, err := json.MarshalIndent(map[string]any{
 		planKey(1): plan, doneKey(1): totals, receiptKey(plan, r): receipt{Totals: totals, Sizes: map[string]int64{plan.fileKey(r, dayOf(0)): 3}},
 	}, "", " ")
-	if must(t, err); *rewrite {
+	if must(t, err); *rewriteGolden {
 		must(t, os.WriteFile(golden, got, 0o644))
 	}
 	want, err := os.ReadFile(golden)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
 	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/parquetfile"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -36,6 +37,8 @@ type job struct {
 	writer     *parquetfile.Writer
 	file, dead spool
 	later      laterDays
+	decoder    *connect.Decoder            // nil if values are used as they are
+	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
 
 	at   Range
 	made receipt
@@ -52,11 +55,15 @@ func newJob(e *Export, plan *Plan) (*job, error) {
 	}
 	schema, err := json.Marshal(plan.Columns)
 	empty := spool{fs: e.FS, folder: e.Scratch}
-	return &job{
+	j := &job{
 		Export: e, plan: plan, columns: string(schema), byDay: plan.Layout.PartitionBy == ByDay, writer: writer,
 		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
 		later: laterDays{spool: empty, memoryBytes: sortBytes, exact: plan.Table != nil},
-	}, err
+	}
+	if plan.Layout.Schema == SchemaConnect {
+		j.decoder, j.rows.NamedFloats = plan.Layout.decoder(), true
+	}
+	return j, err
 }
 
 func (j *job) close() {
@@ -135,10 +142,13 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 
 // add makes a row of a record, or a dead letter, or keeps it for its own day.
 func (j *job) add(r *columns.Record) error {
+	if j.divert != nil {
+		return j.divert(r)
+	}
 	if j.byDay && j.open && j.later.dayOf(r.Timestamp) != j.day {
 		return j.later.add(r)
 	}
-	if reason := j.rows.Add(r); reason != nil {
+	if reason := j.addRow(r); reason != nil {
 		j.made.Dead++
 		return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
 	}

@@ -50,6 +50,7 @@ func (e *Export) planTable(ctx context.Context, topic Topic, last *Plan, request
 	if err := topic.Complete(ctx, from, &request); err != nil {
 		return nil, err
 	}
+	behind := request.leavesRecords(table.Next)
 	for i := range request.Wanted {
 		if _, ok := checked[request.Wanted[i].Partition]; ok { // an open transaction may hide records that are there
 			request.Wanted[i].LogEnd = -1
@@ -59,6 +60,11 @@ func (e *Export) planTable(ctx context.Context, topic Topic, last *Plan, request
 	plan, err := e.Plan(ctx, from, request)
 	if err != nil {
 		return nil, err
+	}
+	if plan.Layout.Upserts() && (behind || len(waiting) > 0) { // older tombstones stay unread
+		if table.PlannedMs = 0; last != nil {
+			table.PlannedMs = last.Table.PlannedMs
+		}
 	}
 	plan.Table, plan.Waiting = table, waiting
 	plan.mark(from, request, leaders)

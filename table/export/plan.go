@@ -38,7 +38,7 @@ type Plan struct {
 
 // Layout is how a table is written. In a request, an empty field means: as before.
 type Layout struct {
-	Schema      string       `json:"schema"`          // SchemaRaw or SchemaInfer
+	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer or SchemaConnect
 	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
 	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
 	Compression string       `json:"compression"`
@@ -46,6 +46,8 @@ type Layout struct {
 	Types map[string]columns.Type `json:"types,omitempty"`
 	// Maintain is "false" if an Iceberg table is left to others to maintain.
 	Maintain string `json:"maintain,omitempty"`
+	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
+	Deletes  string `json:"deletes,omitempty"` // in a table, empty means DeletesPosition
 }
 
 // The values of a Layout.
@@ -54,6 +56,13 @@ const (
 	SchemaInfer = "infer"
 	ByNothing   = "none"
 	ByDay       = "day"
+
+	SchemaConnect   = "connect"
+	ModeAppend      = "append"
+	ModeUpsert      = "upsert"
+	ModeDebezium    = "debezium"
+	DeletesPosition = "position"
+	DeletesRewrite  = "rewrite"
 )
 
 // Split is the work of one task: one large range, or small ones of several partitions.
@@ -154,6 +163,8 @@ type Totals struct {
 	Bytes int64   `json:"bytes"` // of the files
 	Dead  int64   `json:"dead"`  // records that lie beside the table
 	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
+	// Removed are the rows of a table that upserts have replaced or deleted.
+	Removed int64 `json:"removed,omitempty"`
 	// Misfits are the values that are only in the column "other".
 	Misfits []columns.Misfit `json:"misfits,omitzero"`
 }
@@ -161,7 +172,7 @@ type Totals struct {
 // Add adds other totals.
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
-	t.Gaps = append(t.Gaps, more.Gaps...)
+	t.Gaps, t.Removed = append(t.Gaps, more.Gaps...), t.Removed+more.Removed
 	for _, misfit := range more.Misfits {
 		t.Misfits = columns.AddMisfit(t.Misfits, misfit)
 	}

@@ -25,6 +25,8 @@ type Request struct {
 	// SplitBytes is the size of a split, as stored. With 0 it is 256 MiB, or less if Jobs would not all have work.
 	SplitBytes int64
 	Jobs       int
+	// InSteps is set if other processes are to write the splits.
+	InSteps bool
 }
 
 // Wanted is what is asked of a partition. From counts only until the partition has a position.
@@ -105,7 +107,8 @@ func (l Layout) or(before Layout) Layout {
 	return Layout{
 		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
 		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
-		Maintain: cmp.Or(l.Maintain, before.Maintain),
+		Maintain: cmp.Or(l.Maintain, before.Maintain), Mode: cmp.Or(l.Mode, before.Mode),
+		Deletes: cmp.Or(l.Deletes, before.Deletes),
 	}
 }
 
@@ -121,6 +124,9 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 		return fmt.Errorf("the table was created with --partition-by %s: %s", p.Layout.PartitionBy, advice)
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
 		return errors.New("--types requires a table with --schema infer")
+	}
+	if err := p.acceptsMode(layout); err != nil {
+		return err
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
 		if has := p.Columns.TypeOf(part); has != "" && layout.Bytes != "" && has != layout.Bytes {
@@ -182,34 +188,29 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 
 // settleColumns gives the plan the columns of the table so far, and those that the sample adds. table may be nil.
 func (p *Plan) settleColumns(glances []glance, table *Table) (err error) {
-	var sample columns.Sample
-	typed, first, fields := p.Layout.Schema == SchemaInfer, len(p.Columns) == 0, table.fields()
-	for _, g := range glances {
-		for _, r := range g.records {
-			if sample.SeeBytes(r.Key, r.Value); typed {
-				sample.SeeFields(r.Value)
-			}
-		}
-	}
+	seen, first, fields := p.Layout.sample(glances), len(p.Columns) == 0, table.fields()
+	sample := &seen.Sample
 	if first && fields != nil {
-		p.Columns = p.Layout.firstColumns(&sample, fields)
+		p.Columns = p.Layout.firstColumns(sample, fields)
 	}
-	if p.Unseen, err = declare(&sample, p.Columns, p.Layout.Types); err != nil {
+	if p.Unseen, err = declare(sample, p.Columns, p.Layout.Types); err != nil {
 		return err
 	}
-	if err := sample.Fault(); first && err != nil {
-		return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
-			"raw exports values unchanged", err)
+	if err := seen.check(p.Layout); first && err != nil {
+		return err
 	}
 	if len(p.Columns) == 0 {
-		p.Columns = p.Layout.firstColumns(&sample, nil)
+		p.Columns = p.Layout.firstColumns(sample, nil)
 	}
 	reserved := takenNames(fields)
 	if table == nil && p.Layout.PartitionBy == ByDay {
 		reserved = []string{ByDay} // readers make that column from the folder's name
 	}
-	if typed {
+	switch p.Layout.Schema {
+	case SchemaInfer:
 		p.Columns = sample.Extend(p.Columns, reserved...)
+	case SchemaConnect:
+		p.Columns = p.Columns.Merge(seen.schemas.Fields(), table != nil, reserved...)
 	}
 	return nil
 }

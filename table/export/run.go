@@ -20,6 +20,8 @@ type Export struct {
 	// bring back.
 	Lineage Lineage
 	Hidden  func(context.Context) []Range
+	// Compaction reads the topic's current settings. Only upserts require it.
+	Compaction func(context.Context) (Compaction, error)
 	// Runner is this process. IsDead reports whether another one is known to have ended.
 	Runner Runner
 	IsDead func(Runner) bool
@@ -49,6 +51,9 @@ func (e *Export) RunSplit(ctx context.Context, plan *Plan, n, jobs int) (Totals,
 // Run writes the files of some ranges of a plan, with so many jobs at a time. It passes over ranges that are finished.
 // The totals include those.
 func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {
+	if plan.Layout.Upserts() && len(ranges) > 0 {
+		return Totals{}, errUpsertInSteps
+	}
 	if e.Watch != nil {
 		defer e.Watch()()
 	}

@@ -193,7 +193,7 @@ func TestTheTableDocumentsOfVersionOne(t *testing.T) {
 			openPlanKey(""): plan, "summary": change.Summary, "properties": change.Properties,
 			receiptKey(plan, plan.Ranges()[0]): receipt{Sizes: map[string]int64{"data/01-0-0-1.parquet": 3}, DataFiles: []iceberg.DataFile{file}},
 		}, "", " ")
-		if must(t, err); *rewrite {
+		if must(t, err); *rewriteGolden {
 			must(t, os.WriteFile(golden, got, 0o644))
 		}
 		want, err := os.ReadFile(golden)

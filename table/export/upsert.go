@@ -1,0 +1,200 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/upsert"
+)
+
+var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by key: " +
+	"use `firn export TOPIC`")
+
+// Compaction is how a topic's cleanup policy removes tombstones.
+type Compaction struct {
+	Compacts, Deletes bool          // cleanup.policy
+	DeleteRetention   time.Duration // delete.retention.ms
+}
+
+// Upserts reports whether the table has the newest row of each key, and not a row for each record.
+func (l Layout) Upserts() bool { return l.Mode == ModeUpsert || l.Mode == ModeDebezium }
+
+// acceptsMode returns why the mode of a layout does not fit the plan's destination, or the layout's other options.
+func (p *Plan) acceptsMode(l Layout) error {
+	switch had := cmp.Or(p.Layout.Mode, ModeAppend); {
+	case l.Upserts() && p.Table == nil:
+		return fmt.Errorf("--mode %s requires an Iceberg table: plain Parquet files cannot delete rows", l.Mode)
+	case cmp.Or(l.Mode, ModeAppend) != had:
+		return fmt.Errorf("the table was created with --mode %s: omit the flag, or export to %s", had, p.elsewhere())
+	case l.Upserts() && l.PartitionBy != ByNothing:
+		return fmt.Errorf("--mode %s requires a table without partitions: a key's new row may be of another day", l.Mode)
+	case l.Mode == ModeDebezium && l.Schema == SchemaRaw:
+		return errors.New("--mode debezium requires --schema connect, or --schema infer for events without a schema")
+	case l.Deletes != "" && !l.Upserts():
+		return errors.New("--deletes requires --mode upsert or --mode debezium")
+	}
+	return nil
+}
+
+// leavesRecords reports whether a request ends before the log in a partition that the table has or gets.
+func (r Request) leavesRecords(position Marks) bool {
+	left := maps.Clone(position)
+	for _, wanted := range r.Wanted {
+		if delete(left, wanted.Partition); wanted.LogEnd < 0 || wanted.To < wanted.LogEnd {
+			return true
+		}
+	}
+	return len(left) > 0
+}
+
+// upsertJob reads a whole plan into one sort. It has no receipts: after a failure, the plan is read again.
+type upsertJob struct {
+	job
+	changes *upsert.Changes
+	totals  Totals
+	again   bool    // it reads the topic from its start, and has written the dead letters
+	records int64   // of the current range
+	sparse  []Range // those that had fewer records than offsets
+}
+
+// upsert reads, writes and commits a plan of a table that has the newest row of each key.
+func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
+	if e.Watch != nil {
+		defer e.Watch()()
+	}
+	u := &upsertJob{job: job{Export: e, plan: plan, dead: spool{fs: e.FS, folder: e.Scratch}}}
+	defer u.close()
+	e.Progress.Planned.Add(sumBytes(plan.Ranges()))
+	err := u.readAll(ctx, plan.Ranges())
+	defer func() { u.changes.Close() }()
+	gaps := u.totals.Gaps
+	if u.totals.Misfits = u.changes.TakeMisfits(); err == nil {
+		err = u.checkTombstones(ctx)
+	}
+	if err := e.checkRead(ctx, plan, Totals{Gaps: gaps}, err); err != nil {
+		return Totals{}, err
+	}
+	u.totals.Gaps = slices.Concat(plan.Gaps, u.totals.Gaps)
+	added := 0
+	totals, err := e.Table.commit(ctx, plan, func(table *iceberg.Table) (*iceberg.Change, Totals, error) {
+		result, err := u.changes.Prepare(ctx, table)
+		if err != nil {
+			return nil, Totals{}, err
+		}
+		totals := u.totals
+		totals.Rows, totals.Removed, totals.Files, added = result.Rows, result.Removed, len(result.Add), len(result.Add)
+		for _, file := range result.Add {
+			totals.Bytes += file.Size
+		}
+		return &iceberg.Change{Add: result.Add, Remove: result.Remove}, totals, nil
+	})
+	if err == nil {
+		e.Progress.Files.Add(int64(totals.Files))
+		e.Table.deleteUnused(ctx, plan, added)
+	}
+	return totals, err
+}
+
+// readAll starts a new sort, and reads some ranges into it.
+func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
+	layout := u.plan.Layout
+	u.changes = upsert.New(upsert.Options{
+		Columns: u.plan.Columns, Topic: u.plan.Topic, Decoder: layout.decoder(),
+		Files:        rewrite.Rewriter{FS: u.FS, Scratch: u.Scratch, Compression: layout.Compression, Prefix: u.plan.ID + "-"},
+		RewriteFiles: layout.Deletes == DeletesRewrite, ReplaceAll: u.again,
+	})
+	u.divert = u.add
+	slices.SortFunc(ranges, func(a, b Range) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
+	})
+	for _, r := range ranges {
+		u.at, u.made, u.records = r, receipt{Sizes: map[string]int64{}}, 0
+		err := u.read(ctx)
+		if err == nil && u.made.Dead > 0 {
+			err = u.publish(ctx, u.plan.deadKey(r), &u.dead)
+		}
+		if err != nil {
+			return fmt.Errorf("export %s: %w", r, err)
+		}
+		if u.again {
+			continue
+		}
+		u.totals.Add(u.made.Totals)
+		u.Progress.Rows.Add(u.records)
+		if r.Bytes = 0; u.records < r.To-r.From && len(u.made.Gaps) == 0 {
+			u.sparse = append(u.sparse, r)
+		}
+	}
+	return nil
+}
+
+func (u *upsertJob) add(r *columns.Record) error {
+	u.records++
+	reason, err := u.changes.Add(r)
+	if reason == nil || u.again {
+		return err
+	}
+	u.made.Dead++
+	return writeDeadLetter(&u.dead, u.plan.Topic, r, reason)
+}
+
+// checkTombstones handles tombstones that compaction may have removed before they were read. That takes an offset
+// without a record, and more than delete.retention.ms since the table was last current.
+func (u *upsertJob) checkTombstones(ctx context.Context) error {
+	if u.plan.Table.Previous == "" || len(u.sparse)+len(u.totals.Gaps)+len(u.plan.Gaps) == 0 {
+		return nil
+	}
+	before, _, err := positionOf(u.Table.loaded)
+	if err != nil {
+		return err
+	}
+	policy, err := u.Compaction(ctx)
+	if err != nil {
+		return fmt.Errorf("read the topic's cleanup policy, to check for missed tombstones: %w", err)
+	}
+	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
+	switch {
+	case !policy.Compacts || time.Since(time.UnixMilli(before.plannedMs)) < policy.DeleteRetention:
+	case !policy.Deletes:
+		u.note("%s: reading the whole topic again", late)
+		var all []Range
+		for partition, next := range u.plan.Next[u.plan.TopicID] {
+			all = append(all, Range{Partition: partition, To: next})
+		}
+		u.again = true
+		u.changes.Close()
+		return u.readAll(ctx, all)
+	case len(u.sparse) > 0:
+		u.note("%s: the table may keep rows of deleted keys, and the affected offsets count as a gap", late)
+		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
+	}
+	return nil
+}
+
+// deleteUnused deletes the files of a committed plan's other attempts, which can never be committed. If it fails, they
+// stay as orphans.
+func (t *Table) deleteUnused(ctx context.Context, plan *Plan, added int) {
+	unused, err := t.list(ctx, dataPrefix(plan.ID))
+	commit := commitOf(t.loaded, plan.ID)
+	if err != nil || len(unused) <= added || commit == nil {
+		return
+	}
+	files, err := t.loaded.Files(ctx, commit)
+	if err != nil {
+		return
+	}
+	listed := map[string]bool{}
+	for _, file := range files {
+		key, _ := t.loaded.Storage.Key(file.Path) // a file elsewhere is not the plan's
+		listed[key] = true
+	}
+	_ = t.ledger().Bucket.Delete(ctx, slices.DeleteFunc(unused, func(key string) bool { return listed[key] })...)
+}
