@@ -66,6 +66,7 @@ export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_ICEBERG ?= $(CACHE)/iceberg
 export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
+export FIRN_DEBEZIUM ?= $(CACHE)/debezium
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -94,8 +95,8 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
-LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-packaging long-configs \
-	long-console long-breakages long-seeds long-race long-fuzz
+LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
+	long-configs long-console long-breakages long-seeds long-race long-fuzz
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -118,7 +119,12 @@ long-overload: build ## check that ten minutes of CPU overload cause no fencing 
 	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
 long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark ## kill export and import fifty times each; test Spark with HDFS and Iceberg
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong \
+		-skip '$(LONG_UPSERTS)'
+
+LONG_UPSERTS := ^TestLong(Upserts|Debezium)
+long-upserts: build iceberg kafka-lib debezium ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m ./integration/tables -run '$(LONG_UPSERTS)' -v
 
 long-packaging: ## run test-chart and test-packages
 	$(MAKE) test-chart test-packages
@@ -393,6 +399,14 @@ iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg
 
 $(CACHE)/iceberg-spark/.installed: integration/tables/iceberg/spark/requirements.txt integration/tables/iceberg/spark/pom.xml
 	$(SPARK_INSTALL)
+
+.PHONY: debezium
+debezium: $(CACHE)/debezium/.installed ## install Debezium's connector for PostgreSQL
+
+$(CACHE)/debezium/.installed: integration/tables/debezium/pom.xml
+	rm -rf $(@D)
+	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(@D)
+	@touch $@
 
 define NPM_INSTALL
 rm -rf $(@D)

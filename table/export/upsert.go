@@ -156,7 +156,10 @@ func (u *upsertJob) checkTombstones(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	policy, err := u.Compaction(ctx)
+	policy, err := Compaction{}, errors.ErrUnsupported
+	if u.Compaction != nil {
+		policy, err = u.Compaction(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("read the topic's cleanup policy, to check for missed tombstones: %w", err)
 	}

@@ -16,7 +16,8 @@ func Command() *cobra.Command {
 			"again to\n" +
 			"add new records. It is safe to kill at any time: each offset appears in the files exactly once.\n\n" +
 			"With --iceberg or --catalog, the files form an Apache Iceberg table, and each run commits one snapshot. New\n" +
-			"fields become columns. The table remembers its options, including --iceberg.\n\n" +
+			"fields become columns. The table remembers its options, including --iceberg. With --mode upsert or\n" +
+			"--mode debezium, it has the newest row of each key.\n\n" +
 			"Remote segments are read directly from the bucket, and the rest through the Kafka protocol. So the command\n" +
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
 			"A record that cannot be converted to a row " +
@@ -29,6 +30,7 @@ func Command() *cobra.Command {
 		Example: "  firn export flights --to out\n" +
 			"  firn export flights --to s3://lake/flights --schema infer --partition-by day\n" +
 			"  firn export flights --to lake/flights --iceberg --schema infer --every 1m\n" +
+			"  firn export db.public.orders --to lake/orders --iceberg --schema connect --mode debezium\n" +
 			"  firn export flights --catalog http://localhost:8181 --table web.flights",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -57,7 +59,7 @@ func (s *session) exportAll() (*result, error) {
 	all, err := s.All(s.ctx, s, s.request())
 	done := s.newResult(s.topic)
 	done.Add(all.Totals)
-	done.declared, done.Diverged, done.Waiting = all.Layout.Types, all.Diverged, all.Waiting
+	done.layout, done.Diverged, done.Waiting = all.Layout, all.Diverged, all.Waiting
 	s.noteMisfits(done)
 	if err != nil {
 		if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells

@@ -96,8 +96,10 @@ func (f *flags) addPlanFlags() {
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.addChoice(&f.layout.Schema, "schema",
-		"infer creates typed columns from JSON values (default as in the last run, initially raw)",
-		export.SchemaRaw, export.SchemaInfer)
+		"infer creates typed columns from JSON values, and connect from the schemas in Kafka Connect's JSON (default as in "+
+			"the last run, initially raw)",
+		export.SchemaRaw, export.SchemaInfer, export.SchemaConnect)
+	f.addUpsertFlags()
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",

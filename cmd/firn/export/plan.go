@@ -33,7 +33,9 @@ func planCommand() *cobra.Command {
 			return nil, err
 		}
 		defer s.close()
-		plan, _, err := s.Open(s.ctx, s, s.request())
+		request := s.request()
+		request.InSteps = true
+		plan, _, err := s.Open(s.ctx, s, request)
 		if err != nil {
 			return nil, s.explain(err)
 		}

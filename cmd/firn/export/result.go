@@ -32,8 +32,8 @@ type result struct {
 	// Waiting are deleted records that an undo can still bring back. The table does not continue past them until then.
 	Waiting []export.Range `json:"waiting,omitempty"`
 
-	brief    bool                    // without the queries
-	declared map[string]columns.Type // by the plan
+	brief  bool          // without the queries
+	layout export.Layout // of the plan
 }
 
 func (s *session) newResult(topic string) *result {
@@ -60,6 +60,9 @@ func (r *result) WriteText(w io.Writer) (err error) {
 	} else {
 		_, err = fmt.Fprintf(w, "exported %s of %s to %s: %s, %s\n", cli.Counted(int(r.Rows), "row"), r.Topic, r.To,
 			cli.Counted(r.Files, "file"), cli.ByteSize(r.Bytes))
+	}
+	if r.Removed > 0 {
+		fmt.Fprintf(w, "replaced or deleted %s\n", cli.Counted(int(r.Removed), "earlier row"))
 	}
 	switch {
 	case r.brief:
@@ -130,9 +133,11 @@ func (s *session) noteMisfits(done *result) {
 	if len(misfits) > notedMisfits {
 		s.note("and %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
 	}
-	if len(named) > 0 {
+	if len(named) > 0 && done.layout.Schema == export.SchemaConnect {
+		s.note("these values are only in the column other. If a field's type has changed, export to a new destination")
+	} else if len(named) > 0 {
 		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+
-			"--schema infer --types %s", suggestTypes(done.declared, named))
+			"--schema infer --types %s", suggestTypes(done.layout.Types, named))
 	}
 }
 

@@ -61,7 +61,7 @@ func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, e
 		return nil, s.explain(err)
 	}
 	done.Add(totals)
-	done.declared = plan.Layout.Types
+	done.layout = plan.Layout
 	s.noteMisfits(done)
 	done.countReads(&s.source)
 	return done, nil
@@ -109,7 +109,7 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 	if done.Add(totals); plan.Table != nil {
 		done.Diverged = plan.Table.Diverged
 	}
-	done.declared = plan.Layout.Types
+	done.layout = plan.Layout
 	s.noteMisfits(done)
 	return done, done.problems()
 }

@@ -1,0 +1,21 @@
+//go:build integration
+
+package tables
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// upserts runs a function of iceberg/upserts.py.
+func (s *site) upserts(args ...string) {
+	s.Helper()
+	s.env = append(s.env, "PYTHONPYCACHEPREFIX="+filepath.Join(icebergHome(s.T), "compiled"))
+	s.run(filepath.Join(icebergHome(s.T), "bin", "python"), append([]string{must(filepath.Abs("iceberg/upserts.py"))}, args...)...)
+}
+
+func TestDuckDBAndPyIcebergReadUpserts(t *testing.T) { withFirn(t).upserts("random_history") }
+
+func TestDuckDBAndPyIcebergReadConnectTypes(t *testing.T) { withFirn(t).upserts("connect_types") }
+
+func TestUpsertsMissNoTombstoneOfACompactedTopic(t *testing.T) { withFirn(t).upserts("late_run") }
