@@ -27,12 +27,14 @@ func encodeAvro[T any](schemaText string, header map[string]string, records []T)
 	for name, value := range header {
 		metadata[name] = []byte(value)
 	}
-	options := []ocf.WriterOpt{ocf.WithSchema(schemaText), ocf.WithMetadata(metadata)}
+	// There is always a codec: the library would omit the null codec from the header, and PyIceberg rejects such a file.
+	level := flate.NoCompression
 	if len(records) > compressAbove {
-		options = append(options, ocf.WithCodec(ocf.DeflateCodec(flate.DefaultCompression)))
+		level = flate.DefaultCompression
 	}
 	var out bytes.Buffer
-	writer, err := ocf.NewWriter(&out, schema, options...)
+	writer, err := ocf.NewWriter(&out, schema, ocf.WithSchema(schemaText), ocf.WithMetadata(metadata),
+		ocf.WithCodec(ocf.DeflateCodec(level)))
 	if err != nil {
 		return nil, err
 	}
