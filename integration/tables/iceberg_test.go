@@ -35,7 +35,7 @@ func TestIcebergReadersFindEveryRecordOfBucketAndTail(t *testing.T) {
 	s.judge("by_day")
 }
 
-func TestIcebergReadersFollowNewColumns(t *testing.T) { withFirn(t).judge("evolved") }
+func TestIcebergReadersFollowNewColumnsAndMergedFiles(t *testing.T) { withFirn(t).judge("evolved") }
 
 func TestIcebergTablesInPyIcebergsCatalog(t *testing.T) { withFirn(t).judge("through_a_catalog") }
 

@@ -42,7 +42,8 @@ type Topic interface {
 // Result is what a run has committed. It is valid also if the run failed afterwards.
 type Result struct {
 	Totals
-	Layout Layout
+	Commits int // of plans
+	Layout  Layout
 	// AsOf is a time such that the destination has all wanted records that were committed before it. The time since then
 	// is the lag. It is zero if the run failed before it got there, or is waiting.
 	AsOf time.Time
@@ -75,10 +76,12 @@ func (e *Export) note(format string, args ...any) {
 }
 
 // All finishes the plan that an earlier run has left, if there is one, and then one of its own. The request needs no
-// offsets.
+// offsets. If it has committed to a table, it then maintains that.
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
 	if e.Table != nil { // its claim starts with a plan: until then it may have no location
-		err = e.all(ctx, topic, request, &result)
+		if err = e.all(ctx, topic, request, &result); err == nil && result.Commits > 0 {
+			err = e.Maintain(ctx, result.Layout)
+		}
 		return result, err
 	}
 	err = e.Ledger.Alone(ctx, e.Runner, e.IsDead, func() error { return e.all(ctx, topic, request, &result) })
@@ -130,7 +133,7 @@ func (e *Export) finish(ctx context.Context, topic Topic, plan *Plan, jobs int, 
 		if result.Add(totals); plan.Table != nil {
 			result.Diverged = append(result.Diverged, plan.Table.Diverged...)
 		}
-		result.Layout = plan.Layout
+		result.Commits, result.Layout = result.Commits+1, plan.Layout
 		return nil
 	}
 	if e.Table == nil {

@@ -24,6 +24,8 @@ const (
 // plan, receipts, the claim and dead letters. A Table is not for concurrent use.
 type Table struct {
 	Catalog iceberg.Catalog
+	// SelfMaintained means that the catalog's service maintains the table, so firn must not.
+	SelfMaintained bool
 
 	loaded  *iceberg.Table // nil while it does not exist
 	guessed bool           // no snapshot has its position

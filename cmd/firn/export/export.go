@@ -1,6 +1,8 @@
 package export
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -54,19 +56,22 @@ func Command() *cobra.Command {
 	})
 }
 
-// exportAll is one run. The result is nil if it has failed.
+// exportAll is one run. The result is nil if it has failed before its commit.
 func (s *session) exportAll() (*result, error) {
 	all, err := s.All(s.ctx, s, s.request())
 	done := s.newResult(s.topic)
 	done.Add(all.Totals)
 	done.layout, done.Diverged, done.Waiting = all.Layout, all.Diverged, all.Waiting
 	s.noteMisfits(done)
-	if err != nil {
-		if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
-			s.note("%s", problems)
-		}
-		return nil, s.explain(err)
-	}
 	done.countReads(&s.source)
-	return done, done.problems()
+	if err == nil {
+		return done, done.problems()
+	}
+	if problems := done.problems(); problems != nil { // of a plan that is committed: no later run tells
+		s.note("%s", problems)
+	}
+	if errors.Is(err, export.ErrMaintenance) {
+		return done, err
+	}
+	return nil, s.explain(err)
 }

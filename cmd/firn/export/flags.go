@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,6 +38,7 @@ type flags struct {
 
 	to           string
 	iceberg      bool
+	maintain     bool
 	catalog      string
 	table        string
 	every        time.Duration
@@ -93,6 +95,8 @@ func (f *flags) addPlanFlags() {
 	set.StringVar(&f.catalog, "catalog", "",
 		"`URL` of an Iceberg REST catalog, or a file with its properties; implies --iceberg, and makes --to optional")
 	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
+	set.BoolVar(&f.maintain, "maintain", true,
+		"iceberg: merge small files and expire old snapshots after a commit; the table remembers --maintain=false")
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.addChoice(&f.layout.Schema, "schema",
@@ -176,6 +180,9 @@ func (f *flags) checkPlan() (err error) {
 		f.layout.Bytes = columns.String
 	case f.binary:
 		f.layout.Bytes = columns.Binary
+	}
+	if f.changed("maintain") {
+		f.layout.Maintain = strconv.FormatBool(f.maintain)
 	}
 	if f.layout.Types, err = columns.ParseTypes(f.types); err != nil {
 		return fmt.Errorf("--types: %w", err)

@@ -105,6 +105,9 @@ func (s *session) openDestination() error {
 		return s.openTable()
 	}
 	s.opened, s.Ledger.Bucket = append(s.opened, store), store
+	if err == nil && s.flags.changed("maintain") {
+		return cli.UsageError(s.flags.cmd, errors.New("--maintain requires an Iceberg table: add --iceberg"))
+	}
 	return err
 }
 

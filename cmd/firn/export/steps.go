@@ -105,13 +105,14 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 		return nil, err
 	}
 	s.Release()
+	err = s.Maintain(s.ctx, plan.Layout)
 	done := s.newResult(plan.Topic)
 	if done.Add(totals); plan.Table != nil {
 		done.Diverged = plan.Table.Diverged
 	}
 	done.layout = plan.Layout
 	s.noteMisfits(done)
-	return done, done.problems()
+	return done, errors.Join(done.problems(), err)
 }
 
 // step is work on a plan, which may be committed already.

@@ -57,7 +57,8 @@ func (s *session) openTable() (err error) {
 	if err != nil {
 		return err
 	}
-	s.opened, s.Table = append(s.opened, s.catalog), &export.Table{Catalog: s.catalog}
+	s.opened = append(s.opened, s.catalog)
+	s.Table = &export.Table{Catalog: s.catalog, SelfMaintained: s.catalog.SelfMaintained}
 	if s.flags.iceberg || d.catalog != "" {
 		return nil
 	}

@@ -65,7 +65,7 @@ func TestATableIsRememberedAndOtherDestinationsAreRejected(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"t --iceberg": "--to is missing", "t --to x --table a.b": "used together", "t --catalog c": "used together",
-		"t --to x --every 10ms": "at least 1s", "plan t --to x --every 1m": "unknown flag",
+		"t --to plain --maintain": "requires an Iceberg table", "t --to x --every 10ms": "at least 1s", "plan t --to x --every 1m": "unknown flag",
 	} {
 		c.export(line, cli.ExitUsage, want)
 	}
