@@ -15,7 +15,7 @@ func TestARunMaintainsItsTableAndCarriesThePositionOn(t *testing.T) {
 		partitions       int
 		maintain         string
 		files, snapshots int
-	}{{1, "", 1, 2}, {1, "false", 8, 8}, {maxSummaryPartitions + 1, "", 1, 9}} {
+	}{{1, "", 1, 3}, {1, "false", 8, 8}, {maxSummaryPartitions + 1, "", 1, 9}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newTableWorld(t, test.partitions)

@@ -142,7 +142,7 @@ func TestAFaultAtAnyRequestLeavesAnUpsertWholeOrAbsent(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			for n, reached := 1, true; reached; n++ {
 				w := newKeyedWorld(t, 1)
-				w.request.Layout.Deletes = test.deletes
+				w.request.Layout.Deletes, w.request.Layout.Maintain = test.deletes, "false" // it counts files and snapshots
 				for _, key := range []string{"a", "b", "c"} {
 					w.put(0, key, "old")
 				}
