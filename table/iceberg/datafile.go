@@ -1,5 +1,7 @@
 package iceberg
 
+import "encoding/binary"
+
 // Content says what the rows of a file are.
 type Content int
 
@@ -99,3 +101,9 @@ func DeletesOf(files []DataFile) map[string][]DataFile {
 	}
 	return deletes
 }
+
+// IntBound encodes a bound of an int or date column.
+func IntBound(v int32) []byte { return binary.LittleEndian.AppendUint32(nil, uint32(v)) }
+
+// LongBound encodes a bound of a long column, or of a time or timestamp column in microseconds.
+func LongBound(v int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(v)) }

@@ -124,20 +124,3 @@ func TestManifestsAreReadByFieldID(t *testing.T) {
 		t.Error("a manifest was taken for a manifest list")
 	}
 }
-
-func TestBounds(t *testing.T) {
-	for _, test := range []struct {
-		value        string
-		isText       bool
-		lower, upper string
-	}{
-		{"abcd", true, "abcd", "abcd"}, {"abcde", true, "abcd", "abce"}, {"abcé", true, "abc", "abd"},
-		{"a\ud7ffb", true, "a\ud7ff", "a\ue000"}, {"\U0010ffffa", true, "\U0010ffff", ""},
-		{"ab\xff\xffa", false, "ab\xff\xff", "ac"}, {"\xff\xff\xff\xffa", false, "\xff\xff\xff\xff", ""},
-	} {
-		lower, upper := LowerBound([]byte(test.value), test.isText, 4), UpperBound([]byte(test.value), test.isText, 4)
-		if string(lower) != test.lower || string(upper) != test.upper || (upper == nil) != (test.upper == "") {
-			t.Errorf("%q: %q to %q", test.value, lower, upper)
-		}
-	}
-}

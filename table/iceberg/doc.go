@@ -1,4 +1,4 @@
-// Package iceberg reads and writes the metadata of Apache Iceberg tables in format version 2: the table's JSON, schemas,
+// Package iceberg reads and writes the metadata of Apache Iceberg tables in format version 2: table JSON, schemas,
 // manifest lists and manifests. A commit is a list of requirements and updates that a Catalog applies atomically.
 // Directory is the catalog that needs no service.
 //

@@ -67,7 +67,7 @@ func (t *Table) Files(ctx context.Context, snapshot *Snapshot) ([]DataFile, erro
 	return slices.Concat(files...), nil
 }
 
-// LoadOrCreate returns the table, and creates it if it does not exist. An existing table may differ from the definition.
+// LoadOrCreate returns the table, and creates it if it does not exist. An existing one may differ from the definition.
 func LoadOrCreate(ctx context.Context, catalog Catalog, definition Definition) (*Table, error) {
 	table, err := catalog.Load(ctx)
 	if !errors.Is(err, ErrNoTable) {
@@ -84,8 +84,8 @@ func LoadOrCreate(ctx context.Context, catalog Catalog, definition Definition) (
 }
 
 // EvolveSchema gives the table the wanted columns and the properties, and commits nothing if it has them. Columns are
-// matched by name. New ones are appended as optional, and int, float and decimal columns are widened. Nothing is dropped
-// or narrowed. Files must be written with the field ids of the returned table.
+// matched by name. New ones are appended as optional, and int, float and decimal columns are widened. Nothing is
+// dropped or narrowed. Files must be written with the field ids of the returned table.
 func EvolveSchema(ctx context.Context, catalog Catalog, wanted []Field, properties map[string]string) (*Table, error) {
 	return Transact(ctx, catalog, func(t *Table) (*Commit, error) {
 		updates, err := t.evolve(wanted)

@@ -87,7 +87,8 @@ func (s *Server) createNamespace(r *http.Request) (int, any) {
 		return http.StatusBadRequest, err
 	}
 	name := strings.Join(request.Namespace, "\x1f")
-	if parent := strings.Join(request.Namespace[:len(request.Namespace)-1], "\x1f"); parent != "" && !s.namespaces[parent] {
+	parent := strings.Join(request.Namespace[:len(request.Namespace)-1], "\x1f")
+	if parent != "" && !s.namespaces[parent] {
 		return http.StatusNotFound, "no such parent namespace"
 	}
 	if s.namespaces[name] {
