@@ -94,21 +94,22 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 		expired int
 		stays   int64
 	}{
-		"young":                   {history(1000, time.Second, 0), 0, 0, 1},
-		"too many":                {history(1001, time.Second, 0), 0, 101, 102},
-		"too large":               {history(200, time.Second, 10_000), 0, 60, 61},
-		"replaced just now":       {history(2, 7*day, 0), 0, 0, 1},
-		"old":                     {history(6, 2*day, 0), 0, 4, 5},
-		"waiting for a batch":     {history(28, time.Hour, 0), 0, 0, 1},
-		"a batch":                 {history(29, time.Hour, 0), 0, 3, 4},
-		"needed":                  {history(6, 2*day, 0), 3, 2, 3},
-		"tag":                     {history(6, 2*day, 0, ref("t", iceberg.Ref{SnapshotID: 2, Type: iceberg.Tag})), 0, 3, 2},
-		"branch":                  {history(6, 2*day, 0, ref("b", iceberg.Ref{SnapshotID: 3, Type: iceberg.Branch, MinSnapshotsToKeep: 2})), 0, 2, 2},
-		"main was rolled back":    {history(6, 2*day, 0, ref(iceberg.Main, iceberg.Ref{SnapshotID: 1, Type: iceberg.Branch})), 0, 3, 1},
-		"the table's count":       {history(6, 2*day, 0, property(propertyMinCount, "5")), 0, 1, 2},
-		"the table's longer age":  {history(1001, time.Second, 0, property(propertyMaxAge, "9223372036854775807")), 0, 0, 1},
-		"the table's shorter age": {history(6, time.Second, 0, property(propertyMaxAge, "0")), 0, 4, 5},
-		"shared files":            {history(6, 2*day, 0, property("gc.enabled", "false")), 0, 0, 1},
+		"young":                     {history(1000, time.Second, 0), 0, 0, 1},
+		"too many":                  {history(1001, time.Second, 0), 0, 101, 102},
+		"too large":                 {history(200, time.Second, 10_000), 0, 60, 61},
+		"replaced just now":         {history(2, 7*day, 0), 0, 0, 1},
+		"old":                       {history(6, 2*day, 0), 0, 4, 5},
+		"waiting for a batch":       {history(28, time.Hour, 0), 0, 0, 1},
+		"a batch":                   {history(29, time.Hour, 0), 0, 3, 4},
+		"needed":                    {history(6, 2*day, 0), 3, 2, 3},
+		"tag":                       {history(6, 2*day, 0, ref("t", iceberg.Ref{SnapshotID: 2, Type: iceberg.Tag})), 0, 3, 2},
+		"branch":                    {history(6, 2*day, 0, ref("b", iceberg.Ref{SnapshotID: 3, Type: iceberg.Branch, MinSnapshotsToKeep: 2})), 0, 2, 2},
+		"young history of a branch": {history(1051, time.Second, 0, ref("b", iceberg.Ref{SnapshotID: 50, Type: iceberg.Branch})), 0, 101, 1},
+		"main was rolled back":      {history(6, 2*day, 0, ref(iceberg.Main, iceberg.Ref{SnapshotID: 1, Type: iceberg.Branch})), 0, 3, 1},
+		"the table's count":         {history(6, 2*day, 0, property(propertyMinCount, "5")), 0, 1, 2},
+		"the table's longer age":    {history(1001, time.Second, 0, property(propertyMaxAge, "9223372036854775807")), 0, 0, 1},
+		"the table's shorter age":   {history(6, time.Second, 0, property(propertyMaxAge, "0")), 0, 4, 5},
+		"shared files":              {history(6, 2*day, 0, property("gc.enabled", "false")), 0, 0, 1},
 	} {
 		expired := must(planExpiry(test.table, test.table.Snapshots[len(test.table.Snapshots)-1].TimestampMs, test.needed))
 		if len(expired) != test.expired || slices.Contains(expired, test.table.Snapshot(test.stays)) {

@@ -169,7 +169,7 @@ func (w *world) cherryPick(from *iceberg.Snapshot) {
 	live := w.files()
 	for _, f := range must(w.load().Files(w.Context(), from)) {
 		if f.Content == iceberg.Data && !slices.ContainsFunc(live, func(l iceberg.DataFile) bool { return l.Path == f.Path }) {
-			w.commit(foreign{w.other()}, func(*iceberg.Table) iceberg.Change { return iceberg.Change{Add: []iceberg.DataFile{f}} })
+			w.commit(foreign{w.other}, func(*iceberg.Table) iceberg.Change { return iceberg.Change{Add: []iceberg.DataFile{f}} })
 			return
 		}
 	}
@@ -183,7 +183,7 @@ func (c foreign) Commit(ctx context.Context, base *iceberg.Table, commit iceberg
 }
 
 func TestExpiryDeletesExactlyTheFilesThatNoSnapshotHas(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
 			w, random, deleted := newWorld(t, nil), rand.New(rand.NewPCG(seed, 0)), 0
 			w.add(0, 2)

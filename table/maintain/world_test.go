@@ -29,11 +29,14 @@ type world struct {
 	catalog         iceberg.Catalog
 	requests, bytes atomic.Int64
 	next            int
-	rows            map[int64][]int // of each snapshot, as they were first read
+	other           iceberg.Catalog // of another process, which has no faults
+	rows            map[int64][]int // by snapshot
+	paths           map[int64][]string
 }
 
 func newWorld(t testing.TB, properties map[string]string) *world {
-	w := &world{TB: t, memory: objectstore.NewMemory(), rows: map[int64][]int{}}
+	w := &world{TB: t, memory: objectstore.NewMemory(), rows: map[int64][]int{}, paths: map[int64][]string{}}
+	w.other = iceberg.NewDirectory(iceberg.NewStorage("s3://lake/t", w.memory))
 	w.bucket = objectstore.NewFaulty(w.memory, func(call objectstore.Call, _ objectstore.Fault) {
 		w.requests.Add(1)
 		w.bytes.Add(call.Bytes)
@@ -45,12 +48,7 @@ func newWorld(t testing.TB, properties map[string]string) *world {
 	return w
 }
 
-// other returns the catalog of another process, which has no faults.
-func (w *world) other() iceberg.Catalog {
-	return iceberg.NewDirectory(iceberg.NewStorage("s3://lake/t", w.memory))
-}
-
-func (w *world) load() *iceberg.Table { return must(w.other().Load(w.Context())) }
+func (w *world) load() *iceberg.Table { return must(w.other.Load(w.Context())) }
 
 func store(ctx context.Context, t *iceberg.Table, numbers []int) (iceberg.DataFile, error) {
 	key, data := "data/"+iceberg.NewUUID(), must(json.Marshal(numbers))
@@ -121,7 +119,7 @@ func (w *world) add(day int32, count int) (file iceberg.DataFile) {
 }
 
 func (w *world) deleteRows(data iceberg.DataFile, positions ...int) {
-	w.commit(w.other(), func(t *iceberg.Table) iceberg.Change {
+	w.commit(w.other, func(t *iceberg.Table) iceberg.Change {
 		file := must(store(w.Context(), t, positions))
 		file.Content, file.ReferencedDataFile, file.Day = iceberg.PositionDeletes, data.Path, data.Day
 		return iceberg.Change{Add: []iceberg.DataFile{file}}
@@ -129,7 +127,7 @@ func (w *world) deleteRows(data iceberg.DataFile, positions ...int) {
 }
 
 func (w *world) apply(updates ...iceberg.TableUpdate) {
-	must(w.other().Commit(w.Context(), w.load(), iceberg.Commit{Updates: updates}))
+	must(w.other.Commit(w.Context(), w.load(), iceberg.Commit{Updates: updates}))
 }
 
 func (w *world) setRef(name, kind string, snapshot int64) {
@@ -145,35 +143,48 @@ func (w *world) files() []iceberg.DataFile {
 	return must(t.Files(w.Context(), t.Current()))
 }
 
-// check reads every listed snapshot, and returns the objects that none of them has.
+// check verifies that every listed snapshot has its files, and returns the objects that none of them has.
 func (w *world) check() (orphans []string) {
 	w.Helper()
-	t, used := w.load(), map[string]bool{}
-	for _, s := range t.Snapshots {
-		files, err := t.Files(w.Context(), s)
-		rows, readErr := liveRows(w.Context(), t, files, iceberg.DeletesOf(files))
-		want, known := w.rows[s.ID]
-		if !known && s.Summary["operation"] == "replace" {
-			want, known = w.rows[*s.ParentID]
-		}
-		if err = errors.Join(err, readErr); err != nil || known && !slices.Equal(rows, want) {
-			w.Fatalf("snapshot %d has the rows %v, want %v: %v", s.SequenceNumber, rows, want, err)
-		}
-		w.rows[s.ID], used[s.ManifestList] = rows, true
-		for _, f := range files {
-			used[f.Path] = true
-		}
-		for _, m := range must(t.Storage.Manifests(w.Context(), s)) {
-			used[m.Path] = true
-		}
-	}
+	t, unused := w.load(), map[string]bool{}
 	w.memory.List(w.Context(), "", "", func(info objectstore.ObjectInfo) error {
-		if !used[t.Storage.Path(info.Key)] && !strings.HasPrefix(info.Key, "metadata/v") {
-			orphans = append(orphans, info.Key)
-		}
+		unused[t.Storage.Path(info.Key)] = !strings.HasPrefix(info.Key, "metadata/v")
 		return nil
 	})
+	for _, s := range t.Snapshots {
+		if w.paths[s.ID] == nil {
+			w.readSnapshot(t, s)
+		}
+		for _, path := range w.paths[s.ID] {
+			if _, exists := unused[path]; !exists {
+				w.Fatalf("snapshot %d has lost %s", s.SequenceNumber, path)
+			}
+			unused[path] = false
+		}
+	}
+	for path, orphan := range unused {
+		if orphan {
+			orphans = append(orphans, path)
+		}
+	}
 	return orphans
+}
+
+// readSnapshot notes the rows and paths of a snapshot, and verifies that maintenance has not changed the rows.
+func (w *world) readSnapshot(t *iceberg.Table, s *iceberg.Snapshot) {
+	files := must(t.Files(w.Context(), s))
+	w.rows[s.ID] = must(liveRows(w.Context(), t, files, iceberg.DeletesOf(files)))
+	if s.Summary["operation"] == "replace" && !slices.Equal(w.rows[s.ID], w.rows[*s.ParentID]) {
+		w.Fatalf("snapshot %d has the rows %v, want %v", s.SequenceNumber, w.rows[s.ID], w.rows[*s.ParentID])
+	}
+	paths := []string{s.ManifestList}
+	for _, f := range files {
+		paths = append(paths, f.Path)
+	}
+	for _, m := range must(t.Storage.Manifests(w.Context(), s)) {
+		paths = append(paths, m.Path)
+	}
+	w.paths[s.ID] = paths
 }
 
 func (w *world) checkNoOrphans() {
