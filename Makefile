@@ -67,6 +67,7 @@ export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_ICEBERG ?= $(CACHE)/iceberg
 export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
 export FIRN_DEBEZIUM ?= $(CACHE)/debezium
+export FIRN_ICEBERG_SERVLET ?= $(CACHE)/iceberg-servlet
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -96,7 +97,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 	$(FAULTS) -timeout 15m
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
-	long-configs long-console long-breakages long-seeds long-race long-fuzz
+	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -118,11 +119,14 @@ long-faults: build python ## inject every fault of `make faults` and three more,
 long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
 	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
-long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark ## kill export and import fifty times each; test Spark with HDFS and Iceberg
+long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark iceberg-servlet ## kill export and import fifty times each; test Spark with HDFS and Iceberg
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong \
 		-skip '$(LONG_UPSERTS)'
 
 LONG_UPSERTS := ^TestLong(Upserts|Debezium)
+long-iceberg-go: build ## read each kind of exported table with apache/iceberg-go
+	CGO_ENABLED=0 $(GO) -C integration/tools/iceberg test -count=1 ./...
+
 long-upserts: build iceberg kafka-lib debezium ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m ./integration/tables -run '$(LONG_UPSERTS)' -v
 
@@ -393,6 +397,14 @@ spark: $(CACHE)/spark/.installed ## install PySpark, its Kafka source and HDFS
 
 $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
 	$(SPARK_INSTALL)
+
+.PHONY: iceberg-servlet
+iceberg-servlet: $(CACHE)/iceberg-servlet/.installed ## install Apache's REST catalog for Iceberg
+
+$(CACHE)/iceberg-servlet/.installed: integration/tables/iceberg/servlet/pom.xml
+	rm -rf $(@D)
+	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DoutputDirectory=$(@D)
+	@touch $@
 
 .PHONY: iceberg-spark
 iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg's runtime
