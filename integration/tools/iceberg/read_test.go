@@ -137,7 +137,7 @@ func TestNewColumnsAndTimeTravel(t *testing.T) {
 func TestAQueryByDaySkipsOtherFiles(t *testing.T) {
 	s := newSite(t)
 	var records []string
-	for day := 1; day <= 20; day++ { // enough for a compressed manifest
+	for day := 1; day <= 20; day++ {
 		records = append(records, fmt.Sprintf(`{"value":"%d","timestamp":"2013-01-%02[1]dT10:00:00Z"}`, day))
 	}
 	s.export("t", "--partition-by day", records...)
