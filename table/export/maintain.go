@@ -13,7 +13,7 @@ import (
 // ErrMaintenance says that a run has committed its rows, but has failed to maintain the table afterwards.
 var ErrMaintenance = errors.New("the rows are committed, but the table's maintenance failed")
 
-// Maintain merges a table's small files and manifests and expires its snapshots, as far as that is due and left to firn.
+// Maintain merges a table's small files and manifests and expires its snapshots, unless that is left to others.
 func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if e.Table == nil || e.Table.SelfMaintained || layout.Maintain == "false" {
 		return nil

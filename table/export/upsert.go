@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/table/upsert"
 )
 
-var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by key: " +
-	"use `firn export TOPIC`")
+var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by " +
+	"key: use `firn export TOPIC`")
 
 // Compaction is how a topic's cleanup policy removes tombstones.
 type Compaction struct {
@@ -108,7 +108,9 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 	layout := u.plan.Layout
 	u.changes = upsert.New(upsert.Options{
 		Columns: u.plan.Columns, Topic: u.plan.Topic, Decoder: layout.decoder(),
-		Files:        rewrite.Rewriter{FS: u.FS, Scratch: u.Scratch, Compression: layout.Compression, Prefix: u.plan.ID + "-"},
+		Files: rewrite.Rewriter{
+			FS: u.FS, Scratch: u.Scratch, Compression: layout.Compression, Prefix: u.plan.ID + "-",
+		},
 		RewriteFiles: layout.Deletes == DeletesRewrite, ReplaceAll: u.again,
 	})
 	u.divert = u.add

@@ -51,7 +51,8 @@ func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (map[in
 	}
 	ends := map[int32]export.EpochEnd{}
 	err := persist(ctx, func() error {
-		responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{b.Topic: epochs})
+		request := kadm.OffsetForLeaderEpochRequest{b.Topic: epochs}
+		responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, request)
 		for partition := range epochs {
 			switch end, found := responses[b.Topic][partition]; {
 			case !found || end.Err != nil:

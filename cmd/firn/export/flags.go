@@ -107,7 +107,8 @@ func (f *flags) addPlanFlags() {
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",
-		"day creates a directory or partition for each UTC day of the timestamps (default as in the last run, initially none)",
+		"day creates a directory or partition for each UTC day of the timestamps (default as in the last run, "+
+			"initially none)",
 		export.ByNothing, export.ByDay)
 	f.addChoice(&f.layout.Compression, "compression",
 		"compression codec of the files (default as in the last run, initially zstd)",

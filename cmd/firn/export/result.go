@@ -87,12 +87,13 @@ func (r *result) problems() error {
 			export.DeadFolder))
 	}
 	if len(r.Diverged) > 0 {
-		found = append(found, fmt.Errorf("the log has lost exported records in %s, first %s: the table keeps their rows, and "+
-			"also gets the new records with those offsets", cli.Counted(len(r.Diverged), "partition"), r.Diverged[0]))
+		found = append(found, fmt.Errorf("the log has lost exported records in %s, first %s: the table keeps their "+
+			"rows, and also gets the new records with those offsets", cli.Counted(len(r.Diverged), "partition"), r.Diverged[0]))
 	}
 	if len(r.Waiting) > 0 {
-		found = append(found, fmt.Errorf("%s were deleted before the export, and the table waits for them: `firn undo records "+
-			"%s` brings them back, and after `firn undo drop %[2]s` it continues without them", r.Waiting[0], r.Topic))
+		found = append(found, fmt.Errorf("%s were deleted before the export, and the table waits for them: "+
+			"`firn undo records %s` brings them back, and after `firn undo drop %[2]s` it continues without them",
+			r.Waiting[0], r.Topic))
 	}
 	if len(r.Gaps) > 0 {
 		var offsets int64

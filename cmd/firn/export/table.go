@@ -151,7 +151,8 @@ func (t *printedTable) writeQueries(w io.Writer) {
 	dot := strings.LastIndexByte(t.to.table, '.')
 	fmt.Fprintf(w, "in DuckDB:    attach %s as lake (type iceberg, %s); select * from lake.%s.%s;\n",
 		sql(warehouse, "'"), duckDB, sql(t.to.table[:dot], `"`), sql(t.to.table[dot+1:], `"`))
-	fmt.Fprintf(w, "in PyIceberg: pyiceberg.catalog.load_catalog(%s).load_table(%q).scan().to_arrow()\n", python, t.to.table)
+	fmt.Fprintf(w, "in PyIceberg: pyiceberg.catalog.load_catalog(%s).load_table(%q).scan().to_arrow()\n", python,
+		t.to.table)
 	fmt.Fprintf(w, "in Spark:     spark.table(%q)  # spark.sql.catalog.lake=org.apache.iceberg.spark.SparkCatalog, "+
 		"lake.type=rest, %s\n", "lake."+t.to.table, spark)
 }
