@@ -94,7 +94,7 @@ def connect_types():
     sh("firn topic create orders -p 1")
     produce("orders", [event("r", False, id) for id in range(10)])
     export = "firn export orders --to lake --iceberg --schema connect --mode debezium"
-    check(sh(export), names, map(row, range(10)))
+    check(sh(export), names, [row(id) for id in range(10)])
     produce("orders", [event("u", True, 1, body=UNAVAILABLE, price=cents(10**19)), event("d", True, 2), (None, {"op": "m"})])
     want = [row(1, "1e17")] + [row(id) for id in range(10) if id not in (1, 2)]
     check(sh(export, status=3), names, want)
@@ -110,15 +110,17 @@ def connect_types():
 
 
 def late_run():
+    """The export avoids the bucket, whose segments may still have the tombstone."""
     for topic, policy, status, want in ("compacted", "compact", 0, [2, 3]), ("both", "compact,delete", 3, [1, 2, 3]):
         sh(f"firn topic create {topic} -p 1 -c cleanup.policy={policy} -c delete.retention.ms=0")
         produce(topic, [(1, {"id": 1}), (2, {"id": 2})])
-        export = f"firn export {topic} --to {topic} --iceberg --schema infer --mode upsert"
+        export = f"firn export {topic} --to {topic} --iceberg --schema infer --mode upsert --from-brokers"
         sh(export)
         produce(topic, [(1, None), (3, {"id": 3})])
         for _ in range(100):
             sh(f"firn topic compact {topic}")
-            if len(sh(f"firn consume {topic} -o :end -f json").splitlines()) == 2:
+            keys = [json.loads(line)["key"] for line in sh(f"firn consume {topic} -o :end -f json").splitlines()]
+            if keys == ["2", "3"]:
                 break
             time.sleep(0.1)
         else:
