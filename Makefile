@@ -64,6 +64,10 @@ export FIRN_GOPEERS ?= $(BIN)/tools/gopeers
 export FIRN_HELM ?= $(BIN)/tools/helm
 export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
+export FIRN_ICEBERG ?= $(CACHE)/iceberg
+export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
+export FIRN_DEBEZIUM ?= $(CACHE)/debezium
+export FIRN_ICEBERG_SERVLET ?= $(CACHE)/iceberg-servlet
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -92,8 +96,8 @@ FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/fa
 faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
-LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-packaging long-configs \
-	long-console long-breakages long-seeds long-race long-fuzz
+LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
+	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -115,8 +119,16 @@ long-faults: build python ## inject every fault of `make faults` and three more,
 long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
 	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
-long-tables: build versitygw python kafka-lib spark ## kill export and import fifty times each; test Spark with HDFS
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong
+long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark iceberg-servlet ## kill export and import fifty times each; test Spark with HDFS and Iceberg
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong \
+		-skip '$(LONG_UPSERTS)'
+
+LONG_UPSERTS := ^TestLong(Upserts|Debezium)
+long-iceberg-go: build ## read each kind of exported table with apache/iceberg-go
+	CGO_ENABLED=0 $(GO) -C integration/tools/iceberg test -count=1 ./...
+
+long-upserts: build iceberg kafka-lib debezium ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m ./integration/tables -run '$(LONG_UPSERTS)' -v
 
 long-packaging: ## run test-chart and test-packages
 	$(MAKE) test-chart test-packages
@@ -312,7 +324,7 @@ ci: ## run everything that CI runs after `make test`
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
 	$(MAKE) simulate FOR=5m
-	$(MAKE) python node java
+	$(MAKE) python iceberg node java
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults
 	FIRN_CI=1 $(MAKE) console
@@ -365,13 +377,47 @@ $(CACHE)/python/.installed: integration/clients/requirements.txt
 	$(CACHE)/python/bin/python -m pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
+.PHONY: iceberg
+iceberg: $(CACHE)/iceberg/.installed ## install PyIceberg, and DuckDB with its Iceberg extension
+
+$(CACHE)/iceberg/.installed: integration/tables/iceberg/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile -r $<
+	@touch $@
+
+define SPARK_INSTALL
+$(PYTHON) -m venv --clear $(@D)
+$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -r $<
+$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(@D)/jars
+@touch $@
+endef
+
 .PHONY: spark
 spark: $(CACHE)/spark/.installed ## install PySpark, its Kafka source and HDFS
 
 $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
-	$(PYTHON) -m venv --clear $(CACHE)/spark
-	$(CACHE)/spark/bin/python -m pip install --quiet --disable-pip-version-check -r $<
-	$(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CACHE)/spark/jars
+	$(SPARK_INSTALL)
+
+.PHONY: iceberg-servlet
+iceberg-servlet: $(CACHE)/iceberg-servlet/.installed ## install Apache's REST catalog for Iceberg
+
+$(CACHE)/iceberg-servlet/.installed: integration/tables/iceberg/servlet/pom.xml
+	rm -rf $(@D)
+	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DoutputDirectory=$(@D)
+	@touch $@
+
+.PHONY: iceberg-spark
+iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg's runtime
+
+$(CACHE)/iceberg-spark/.installed: integration/tables/iceberg/spark/requirements.txt integration/tables/iceberg/spark/pom.xml
+	$(SPARK_INSTALL)
+
+.PHONY: debezium
+debezium: $(CACHE)/debezium/.installed ## install Debezium's connector for PostgreSQL
+
+$(CACHE)/debezium/.installed: integration/tables/debezium/pom.xml
+	rm -rf $(@D)
+	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(@D)
 	@touch $@
 
 define NPM_INSTALL

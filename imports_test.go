@@ -145,7 +145,17 @@ var imports = []importRow{
 	{packages: "tiering/objectstore/objectstoretest", may: "tiering/objectstore"},
 	{packages: "table/columns", never: "github.com/parquet-go net os"},
 	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
+	{
+		packages: "table/catalog/...", may: "table/catalog/... table/iceberg tiering/objectstore",
+		never: pebbleAndRaft + " github.com/parquet-go github.com/spf13",
+	},
 	{packages: "table/parquetfile", may: "table/columns", never: "net os"},
+	{packages: "table/connect", may: "table/columns", never: "github.com/parquet-go net os"},
+	{packages: "table/spill", never: "github.com/parquet-go net os"},
+	{
+		packages: "table/rewrite", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "table/columns table/datafile table/iceberg table/parquetfile table/spill tiering/objectstore",
+	},
 	{
 		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
 		testsMay: "integration/bench/bare",
@@ -264,7 +274,10 @@ var imports = []importRow{
 			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},
-	{packages: "cmd/firn/demo", may: "cmd/firn/httpapi admin/view"}, // a client, whatever node it is shown
+	{ // a client, whatever node it is shown
+		packages: "cmd/firn/demo",
+		may:      "cmd/firn/httpapi admin/view table/catalog table/export table/source tiering/objectstore",
+	},
 	{
 		packages: "cmd/firn/bench",
 		may:      "cmd/firn/cli cmd/firn/bench/load cmd/firn/demo cmd/firn/produce cmd/firn/consume cmd/firn/topic",

@@ -28,18 +28,26 @@ type Plan struct {
 	Gaps []Range `json:"gaps"`
 	// Next is where the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
+	// Table is nil unless the plan is for an Iceberg table.
+	Table *TablePlan `json:"table,omitempty"`
+	// Waiting are deleted records before which the plan ends, because an undo can still bring them back.
+	Waiting []Range `json:"-"`
 	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
 	Unseen []string `json:"-"`
 }
 
 // Layout is how a table is written. In a request, an empty field means: as before.
 type Layout struct {
-	Schema      string       `json:"schema"`          // SchemaRaw or SchemaInfer
+	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer or SchemaConnect
 	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
 	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
 	Compression string       `json:"compression"`
 	// Types are the types that the user has declared, by field. A request adds to those of the table.
 	Types map[string]columns.Type `json:"types,omitempty"`
+	// Maintain is "false" if an Iceberg table is left to others to maintain.
+	Maintain string `json:"maintain,omitempty"`
+	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
+	Deletes  string `json:"deletes,omitempty"` // in a table, empty means DeletesPosition
 }
 
 // The values of a Layout.
@@ -48,6 +56,13 @@ const (
 	SchemaInfer = "infer"
 	ByNothing   = "none"
 	ByDay       = "day"
+
+	SchemaConnect   = "connect"
+	ModeAppend      = "append"
+	ModeUpsert      = "upsert"
+	ModeDebezium    = "debezium"
+	DeletesPosition = "position"
+	DeletesRewrite  = "rewrite"
 )
 
 // Split is the work of one task: one large range, or small ones of several partitions.
@@ -101,6 +116,38 @@ func (p *Plan) name(r Range) string {
 	return fmt.Sprintf("%s-%d-%020d-%020d", p.TopicID, r.Partition, r.From, r.To)
 }
 
+// baseColumns returns the columns that every table of a layout has.
+func (l Layout) baseColumns(key, value columns.Type) columns.Schema {
+	if l.Schema == SchemaRaw {
+		return columns.Raw(key, value)
+	}
+	return columns.Typed(key)
+}
+
+// workFolder holds the pin and the receipts. A table reuses the number of a plan that was dropped or rolled back.
+func (p *Plan) workFolder() string {
+	if p.Table != nil {
+		return workPrefix + p.ID + "/"
+	}
+	return workFolder(p.Number)
+}
+
+// deadKey is that of a range's dead letters. After a divergence, a table exports other records with the same offsets.
+func (p *Plan) deadKey(r Range) string {
+	if p.Table != nil {
+		return DeadFolder + p.name(r) + "-" + p.ID + ".jsonl"
+	}
+	return DeadFolder + p.name(r) + ".jsonl"
+}
+
+// elsewhere is the advice for a request that does not fit the plan's destination.
+func (p *Plan) elsewhere() string {
+	if p.Table != nil {
+		return "another table"
+	}
+	return "another directory"
+}
+
 func (p *Plan) fileKey(r Range, d day) string {
 	name := p.name(r) + ".parquet"
 	if p.Layout.PartitionBy != ByDay {
@@ -116,6 +163,8 @@ type Totals struct {
 	Bytes int64   `json:"bytes"` // of the files
 	Dead  int64   `json:"dead"`  // records that lie beside the table
 	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
+	// Removed are the rows of a table that upserts have replaced or deleted.
+	Removed int64 `json:"removed,omitempty"`
 	// Misfits are the values that are only in the column "other".
 	Misfits []columns.Misfit `json:"misfits,omitzero"`
 }
@@ -123,7 +172,7 @@ type Totals struct {
 // Add adds other totals.
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
-	t.Gaps = append(t.Gaps, more.Gaps...)
+	t.Gaps, t.Removed = append(t.Gaps, more.Gaps...), t.Removed+more.Removed
 	for _, misfit := range more.Misfits {
 		t.Misfits = columns.AddMisfit(t.Misfits, misfit)
 	}

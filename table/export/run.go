@@ -13,7 +13,22 @@ import (
 // Export joins a topic and a destination.
 type Export struct {
 	Source Source
+	// The destination is Table, or else Ledger.
 	Ledger Ledger
+	Table  *Table
+	// Lineage and Hidden serve only a table, and may be nil. Hidden returns the deleted records that an undo can still
+	// bring back.
+	Lineage Lineage
+	Hidden  func(context.Context) []Range
+	// Compaction reads the topic's current settings. Only upserts require it.
+	Compaction func(context.Context) (Compaction, error)
+	// Runner is this process. IsDead reports whether another one is known to have ended.
+	Runner Runner
+	IsDead func(Runner) bool
+	// Note reports what the user should know, and Watch is called for the time in which files are written. Both may be
+	// nil.
+	Note  func(format string, args ...any)
+	Watch func() (stop func())
 	// Scratch is a folder of FS for files that are not complete. It needs room for about two splits a job.
 	FS      vfs.FS
 	Scratch string
@@ -27,9 +42,21 @@ type Progress struct {
 	Rows, Files   atomic.Int64
 }
 
+// RunSplit writes the files of one split, and fails if they must not be committed.
+func (e *Export) RunSplit(ctx context.Context, plan *Plan, n, jobs int) (Totals, error) {
+	totals, err := e.Run(ctx, plan, plan.Splits[n].Ranges, jobs)
+	return totals, e.checkRead(ctx, plan, totals, err)
+}
+
 // Run writes the files of some ranges of a plan, with so many jobs at a time. It passes over ranges that are finished.
 // The totals include those.
 func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {
+	if plan.Layout.Upserts() && len(ranges) > 0 {
+		return Totals{}, errUpsertInSteps
+	}
+	if e.Watch != nil {
+		defer e.Watch()()
+	}
 	e.Progress.Planned.Add(sumBytes(ranges))
 	results := make([]Totals, len(ranges))
 	var taken atomic.Int64

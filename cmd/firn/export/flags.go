@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,6 +37,11 @@ type flags struct {
 	cluster               string
 
 	to           string
+	iceberg      bool
+	maintain     bool
+	catalog      string
+	table        string
+	every        time.Duration
 	offset       string
 	offsets      records.OffsetRange
 	partitions   []int32
@@ -85,15 +91,24 @@ func (f *flags) addSourceFlags() {
 func (f *flags) addPlanFlags() {
 	set := f.cmd.Flags()
 	set.StringVar(&f.to, "to", "", "destination `DIR`, or a URL as in firn.object.store: s3://BUCKET/PREFIX")
+	set.BoolVar(&f.iceberg, "iceberg", false, "write an Iceberg table (default as in the last run, initially plain files)")
+	set.StringVar(&f.catalog, "catalog", "",
+		"`URL` of an Iceberg REST catalog, or a file with its properties; implies --iceberg, and makes --to optional")
+	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
+	set.BoolVar(&f.maintain, "maintain", true,
+		"iceberg: merge small files and expire old snapshots after a commit; the table remembers --maintain=false")
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.addChoice(&f.layout.Schema, "schema",
-		"infer creates typed columns from JSON values (default as in the last run, initially raw)",
-		export.SchemaRaw, export.SchemaInfer)
+		"infer creates typed columns from JSON values, and connect from the schemas in Kafka Connect's JSON (default as in "+
+			"the last run, initially raw)",
+		export.SchemaRaw, export.SchemaInfer, export.SchemaConnect)
+	f.addUpsertFlags()
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
 	f.addChoice(&f.layout.PartitionBy, "partition-by",
-		"day creates a directory for each UTC day of the timestamps (default as in the last run, initially none)",
+		"day creates a directory or partition for each UTC day of the timestamps (default as in the last run, "+
+			"initially none)",
 		export.ByNothing, export.ByDay)
 	f.addChoice(&f.layout.Compression, "compression",
 		"compression codec of the files (default as in the last run, initially zstd)",
@@ -146,7 +161,15 @@ func (f *flags) check() error {
 
 func (f *flags) checkPlan() (err error) {
 	switch {
-	case f.to == "":
+	case f.changed("catalog") && f.catalog == "":
+		return errors.New("--catalog is empty: specify the catalog's URL or a properties file")
+	case (f.catalog == "") != (f.table == ""):
+		return errors.New("--catalog and --table NAMESPACE.TABLE must be used together")
+	case f.catalog != "" && f.changed("iceberg") && !f.iceberg:
+		return errors.New("--catalog cannot be combined with --iceberg=false")
+	case f.changed("every") && f.every < time.Second:
+		return errors.New("--every must be at least 1s")
+	case f.to == "" && f.catalog == "":
 		return errors.New("--to is missing: specify a directory, or s3://BUCKET/PREFIX")
 	case f.lease <= 0:
 		return errors.New("--lease must be positive")
@@ -158,6 +181,9 @@ func (f *flags) checkPlan() (err error) {
 		f.layout.Bytes = columns.String
 	case f.binary:
 		f.layout.Bytes = columns.Binary
+	}
+	if f.changed("maintain") {
+		f.layout.Maintain = strconv.FormatBool(f.maintain)
 	}
 	if f.layout.Types, err = columns.ParseTypes(f.types); err != nil {
 		return fmt.Errorf("--types: %w", err)
