@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/firnlog/firn/table/columns"
@@ -114,6 +115,11 @@ func (t *Table) committed() (*Plan, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the table's property %s or %s is %w: %w", keyLayout, keyColumns, errDamaged, err)
+	}
+	if key := last.Columns.Of(columns.Key); last.Layout.Upserts() && key != nil && key.ID != 0 &&
+		!slices.ContainsFunc(t.fields(), func(f iceberg.Field) bool { return f.ID == key.ID }) {
+		return nil, fmt.Errorf("the table's column %s was dropped, so upserts cannot find the existing rows: export to "+
+			"another table", key.Name)
 	}
 	last.Columns = adopt(matchColumns(last.Columns, t.fields(), false), t.fields())
 	last.Layout.PartitionBy, err = t.partitionBy()

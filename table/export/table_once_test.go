@@ -242,7 +242,7 @@ func TestTheFilesOfADroppedPlanAreDeletedAfterADay(t *testing.T) {
 		step()
 		// A note may also be about a plan that was committed, if its snapshot had expired.
 		kept := snapshots[0].Summary[keyPlan]
-		must(t, e.Work().write(t.Context(), fmt.Sprint(droppedPrefix, time.Now().UnixMilli(), "-", kept), kept))
+		must(t, e.Work().write(t.Context(), fmt.Sprint(droppedPrefix, time.Now().UnixMilli(), "-", kept), w.table().UUID))
 		w.expire(snapshots...)
 		time.Sleep(droppedGrace - time.Second)
 		step()

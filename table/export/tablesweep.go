@@ -17,6 +17,7 @@ const (
 	// openPlanPrefix sorts after the plans' directories, so a listing that has a plan's receipts also has the plan.
 	openPlanPrefix = workPrefix + "plan-"
 	// droppedPrefix is followed by the time in Unix milliseconds and the id of a plan that will never be committed.
+	// The note holds the UUID of the plan's table: a catalog may give several tables the same location.
 	droppedPrefix = workPrefix + "unused-"
 	// droppedGrace is how long the files of a dropped plan stay: a commit that was already sent must have ended.
 	droppedGrace = 24 * time.Hour
@@ -29,7 +30,7 @@ func dataPrefix(plan string) string { return "data/" + plan + "-" }
 func (t *Table) drop(ctx context.Context, plan *Plan) error {
 	if !wasCommitted(t.loaded, plan.ID) {
 		note := fmt.Sprintf("%s%d-%s", droppedPrefix, time.Now().UnixMilli(), plan.ID)
-		if err := t.ledger().write(ctx, note, plan.ID); err != nil {
+		if err := t.ledger().write(ctx, note, plan.Table.UUID); err != nil {
 			return err
 		}
 	}
@@ -74,7 +75,7 @@ func (t *Table) sweep(ctx context.Context, plan *Plan) {
 	_ = t.ledger().Bucket.Delete(ctx, keys...)
 }
 
-// dropStale drops the plans that do not start at the table's position, and returns the rest.
+// dropStale drops the table's plans that do not start at its position, and returns the rest.
 func (t *Table) dropStale(ctx context.Context, plans []*Plan) (open []*Plan, err error) {
 	if len(plans) == 0 {
 		return nil, nil
@@ -86,7 +87,7 @@ func (t *Table) dropStale(ctx context.Context, plans []*Plan) (open []*Plan, err
 	t.loaded = table
 	p, _, err := positionOf(table)
 	for _, plan := range plans {
-		if plan.Table.Previous == p.plan {
+		if plan.Table.Previous == p.plan || plan.Table.UUID != table.UUID {
 			open = append(open, plan)
 		} else if err == nil {
 			err = t.drop(ctx, plan)
@@ -100,6 +101,10 @@ func (t *Table) purge(ctx context.Context, note string) bool {
 	digits, plan, _ := strings.Cut(note, "-")
 	droppedMs, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || plan == "" || time.Since(time.UnixMilli(droppedMs)) < droppedGrace {
+		return false
+	}
+	var owner string
+	if _, err := t.ledger().read(ctx, droppedPrefix+note, &owner); err != nil || owner != t.loaded.UUID {
 		return false
 	}
 	if wasCommitted(t.loaded, plan) {

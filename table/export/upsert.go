@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/rewrite"
@@ -126,6 +127,9 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 		if err != nil {
 			return fmt.Errorf("export %s: %w", r, err)
 		}
+		if u.again && len(u.made.Gaps) > 0 { // their rows would be removed
+			return fmt.Errorf("%s were deleted while the topic was read again: repeat the export", u.made.Gaps[0])
+		}
 		if u.again {
 			continue
 		}
@@ -165,15 +169,19 @@ func (u *upsertJob) checkTombstones(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the topic's cleanup policy, to check for missed tombstones: %w", err)
 	}
+	if !policy.Compacts || time.Since(time.UnixMilli(before.plannedMs)) < policy.DeleteRetention {
+		return nil
+	}
+	var all []Range
+	if !policy.Deletes {
+		if all, err = u.wholeTopic(ctx); err != nil {
+			return err
+		}
+	}
 	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
 	switch {
-	case !policy.Compacts || time.Since(time.UnixMilli(before.plannedMs)) < policy.DeleteRetention:
-	case !policy.Deletes:
+	case all != nil:
 		u.note("%s: reading the whole topic again", late)
-		var all []Range
-		for partition, next := range u.plan.Next[u.plan.TopicID] {
-			all = append(all, Range{Partition: partition, To: next})
-		}
 		u.again = true
 		u.changes.Close()
 		return u.readAll(ctx, all)
@@ -182,6 +190,20 @@ func (u *upsertJob) checkTombstones(ctx context.Context) error {
 		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
 	}
 	return nil
+}
+
+// wholeTopic returns all offsets up to the plan's end. It returns nil if a partition's first records were deleted, as
+// under an earlier cleanup policy: the table may have their only copy.
+func (u *upsertJob) wholeTopic(ctx context.Context) (all []Range, err error) {
+	for partition, next := range u.plan.Next[u.plan.TopicID] {
+		first := Reading{Range: Range{Partition: partition, To: min(next, 1)}, Glance: true}
+		gaps, err := readPastGaps(ctx, u.Source, first, func(record.Batch, Range) error { return nil })
+		if err != nil || len(gaps) > 0 {
+			return nil, err
+		}
+		all = append(all, Range{Partition: partition, To: next})
+	}
+	return all, nil
 }
 
 // deleteUnused deletes the files of a committed plan's other attempts, which can never be committed. If it fails, they
