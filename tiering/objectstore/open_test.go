@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -112,7 +113,7 @@ func TestAddressingSuitsTheStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		want.IdleTimeout, want.Scheme = 15*time.Second, location.Scheme
-		if got, err := parseS3URL(location); got != want || err != nil {
+		if got, err := parseS3URL(location); !reflect.DeepEqual(got, want) || err != nil {
 			t.Errorf("%s: %+v, %v", query, got, err)
 		}
 	}
