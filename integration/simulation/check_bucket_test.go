@@ -55,6 +55,7 @@ func (a *actor) verifyBucket() verify.Progress {
 type currentMetadata struct{ product.Inspector }
 
 func (currentMetadata) WaitReady(context.Context) error { return nil }
+func (currentMetadata) ConfirmLeader() error            { return nil }
 
 type noStore struct{}
 

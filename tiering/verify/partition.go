@@ -79,8 +79,9 @@ const windowItems = 1000
 // partition is one while it is verified.
 type partition struct {
 	*Verifier
-	tp    kafka.TopicIDPartition
-	topic *image.Topic
+	tp         kafka.TopicIDPartition
+	topic      *image.Topic
+	controller bool // this node considered itself the controller when the current window began
 }
 
 // verifyPartition verifies a partition from an offset on. One that has gone meanwhile has nothing to verify.
@@ -91,6 +92,7 @@ func (v *Verifier) verifyPartition(ctx context.Context, tp kafka.TopicIDPartitio
 	}
 	p := &partition{Verifier: v, tp: tp, topic: topic}
 	for more := true; more; {
+		p.controller = v.options.Metadata.Image().Controller == v.options.BrokerID
 		tree, err := v.options.Manifests.Get(ctx, tp)
 		if errors.Is(err, kafka.NotLeaderOrFollower) {
 			return nil
@@ -127,7 +129,9 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 			return 0, false, err
 		}
 		if err != nil {
-			p.find(Manifest, item, tree.Key(item).String(), err.Error())
+			if err := p.confirmUnreadable(ctx, tree.Key(item), item, err); err != nil {
+				return 0, false, err
+			}
 			continue
 		}
 		summary := item.Summary()
@@ -222,21 +226,54 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 		return err
 	}
 	key, err := segment.ParseKey(name)
-	if err == nil {
-		err = p.options.Metadata.WaitReady(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	if now, found := p.options.Metadata.Image().PartitionByID(p.tp); found && now.Tier != nil &&
-		key.EndOffset <= now.Tier.Start {
-		return nil
-	}
-	still, err := p.options.Manifests.Has(ctx, key)
+	still, err := p.stillListed(ctx, key)
 	if still && err == nil {
 		p.find(Missing, item, name, "it is listed in the manifest but missing from the bucket")
 	}
 	return err
+}
+
+// confirmUnreadable reports a manifest object that cannot be read. If it has been replaced and deleted since the window
+// began, it returns an error, so that the window is repeated with the new manifest.
+func (p *partition) confirmUnreadable(ctx context.Context, key segment.Key, item command.Item, cause error) error {
+	if errors.Is(cause, objectstore.ErrNotFound) {
+		still, err := p.stillListed(ctx, key)
+		if err != nil {
+			return err
+		}
+		if !still {
+			return fmt.Errorf("the manifest has changed: %w", cause)
+		}
+	}
+	p.find(Manifest, item, key.String(), cause.Error())
+	return nil
+}
+
+// stillListed reports whether the newest manifest lists an object that holds records of the log.
+func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, error) {
+	if err := p.options.Metadata.WaitReady(ctx); err != nil {
+		return false, err
+	}
+	if now, found := p.options.Metadata.Image().PartitionByID(p.tp); found && now.Tier != nil &&
+		key.EndOffset <= now.Tier.Start {
+		return false, nil
+	}
+	if still, err := p.options.Manifests.Has(ctx, key); !still || err != nil {
+		return false, err
+	}
+	return true, p.confirmController()
+}
+
+// confirmController fails if this node may have been replaced as the controller. WaitReady returns at once on a node
+// that has not noticed that yet, as after a pause, although its metadata is stale.
+func (p *partition) confirmController() error {
+	if !p.controller {
+		return nil
+	}
+	return p.options.Metadata.ConfirmLeader()
 }
 
 // confirmUnknown asks who may know an object that a listing has and the manifest had not. Reservations are read before
@@ -272,6 +309,9 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 		_, err = p.options.Bucket.Stat(ctx, text)
 		if errors.Is(err, objectstore.ErrNotFound) {
 			continue // it was garbage, and has just gone
+		}
+		if err == nil {
+			err = p.confirmController()
 		}
 		if err != nil {
 			return err
