@@ -109,3 +109,26 @@ func TestAFollowerReportsOnlyLocalRecordsAsLost(t *testing.T) {
 		}
 	}
 }
+
+// A fetcher may get to a response only after the follower has been elected, and has committed its whole log.
+func TestALateResponseOfAFormerLeaderIsNotReportedAsALoss(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	for range 3 {
+		appendAs(t, m, 1)
+	}
+	m.follow(t, replicated(4, 2, 1))
+	p := m.follow(t, replicated(5, 1, 2))
+	var logged strings.Builder
+	p.manager.options.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	if err := p.log.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	p.log.SetHighWatermark(3)
+	err := p.TakeFetched(4, Fetched{Diverging: &storage.EpochEndOffset{Epoch: 1, EndOffset: 2}})
+	if !errors.Is(err, kafka.FencedLeaderEpoch) || p.log.EndOffset() != 3 {
+		t.Errorf("the log ends at %d, and the error is %v", p.log.EndOffset(), err)
+	}
+	if logged.Len() > 0 {
+		t.Errorf("the new leader logs %s", &logged)
+	}
+}
