@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // ledger has the records of one partition that were sent, and those that are known to be committed.
@@ -301,8 +303,9 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 // replacedAbove reports whether a read has stopped at an outdated high watermark, above which a key may have a newer
 // record. As in Kafka, a new or restarted leader responds to fetches before its high watermark has caught up, and
 // compaction may have run further than that. Only ListOffsets must not go back then, which judgeEnd checks.
+// Uploads wait for the last stable offset, so one below the remote end is outdated too.
 func (h *history) replacedAbove(c contents, key string) bool {
-	outdated := false
+	outdated := c.committedOnly && h.spec.Tier != nil && c.end < h.spec.Tier.End
 	for offset := max(c.end, c.highWatermark); offset < int64(len(h.facts)) && !outdated; offset++ {
 		f := h.facts[offset]
 		outdated = f != nil && f.noted.Before(c.asked) && !h.lost(offset, f.at)
@@ -356,7 +359,10 @@ func (t *transaction) decide(a *actor, committed bool, evidence string) {
 
 func TestOnlyAnOutdatedHighWatermarkExplainsAMissingKey(t *testing.T) {
 	noted := time.Unix(100, 0)
-	h := &history{ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}}}
+	h := &history{
+		spec:   &image.Partition{Tier: &image.TierState{End: 2}},
+		ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+	}
 	for offset, key := range []string{"replaced", "single", "replaced"} {
 		w := h.add(content{key: key, timestamp: int64(offset)}, origin{})
 		w.highest, h.facts = int64(offset), append(h.facts, &fact{write: w, noted: noted})
@@ -371,6 +377,8 @@ func TestOnlyAnOutdatedHighWatermarkExplainsAMissingKey(t *testing.T) {
 		{"the key has no newer record", "single", contents{end: 2, highWatermark: 2, asked: after}, false},
 		{"the newer record was committed later", "replaced", contents{end: 2, highWatermark: 2, asked: before}, false},
 		{"an open transaction ended the read", "replaced", contents{end: 2, highWatermark: 3, asked: after}, false},
+		{"the read ended at the remote end", "replaced", contents{end: 2, highWatermark: 3, committedOnly: true}, false},
+		{"the read ended below the remote end", "replaced", contents{end: 1, highWatermark: 3, committedOnly: true}, true},
 	} {
 		if got := h.replacedAbove(c.read, c.key); got != c.explained {
 			t.Errorf("%s: got %t", c.name, got)
