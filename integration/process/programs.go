@@ -21,6 +21,9 @@ import (
 // patience ends what hangs; nothing here takes as long.
 const patience = 2 * time.Minute
 
+// runTimeout ends a program that hangs. One JVM runs all of Kafka's tools, which takes two minutes on a busy machine.
+const runTimeout = 5 * time.Minute
+
 // Missing skips a test that needs what the machine does not have. Where everything has been installed (FIRN_CI=1) it
 // fails instead.
 func Missing(t testing.TB, what string, err error) {
@@ -68,7 +71,7 @@ type Command struct {
 // Run runs a program to its end, whatever its exit status.
 func (c Command) Run(t testing.TB) Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin = c.Dir, append(os.Environ(), c.Env...), strings.NewReader(c.Stdin)
