@@ -62,7 +62,7 @@ func (c *Coordinator) swept() {
 // topicsTimeout bounds the wait for the metadata. Offsets of deleted topics do no harm until it can be asked again.
 const topicsTimeout = 30 * time.Second
 
-// maxSweepBackoff is the longest pause after a sweep that failed. It is short because groups may wait for their offsets.
+// maxSweepBackoff is the longest pause after a failed sweep. It is short because groups may wait for their offsets.
 const maxSweepBackoff = 4 * time.Second
 
 // sweepTopics removes the offsets of deleted topics from the journals that are due. A topic that is missing here may

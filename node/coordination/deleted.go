@@ -27,7 +27,7 @@ func awaitsLastUpload(img *image.Image, tp kafka.TopicPartition) bool {
 }
 
 // Commits asks the coordinators which of the open transactions in a deleted partition are committed. open has their
-// epochs by producer id, and the result has the epochs of the commit markers. unsure says that the log may lack its end.
+// epochs by producer id, and the result has the epochs of the commit markers. With unsure, the log may lack its end.
 func (c *Coordinators) Commits(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
 	map[int64]int16, error,
 ) {

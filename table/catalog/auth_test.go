@@ -25,7 +25,7 @@ func TestTokenAndHeadersAreSent(t *testing.T) {
 		if failed.Swap(true) {
 			return false
 		}
-		w.WriteHeader(503) // a read is repeated
+		w.WriteHeader(http.StatusServiceUnavailable) // a read is repeated
 		return true
 	})
 	must(appendOnce(t.Context(), s.open("token=${env:LAKE_TOKEN}", "header.X-Realm=eu", "config.providers=env",
@@ -48,7 +48,7 @@ func TestOAuth2TokensAreRenewed(t *testing.T) {
 			return false
 		}
 		rejected.Add(1)
-		w.WriteHeader(401)
+		w.WriteHeader(http.StatusUnauthorized)
 		return true
 	})
 	handle := s.open("credential=firn:a:b", "scope=all", "oauth2-server-uri="+server, "header.X-Key=k")

@@ -169,16 +169,19 @@ func TestACommitTakesEffectOnceWhateverHappensToIt(t *testing.T) {
 		fault func(*site, http.ResponseWriter, *http.Request)
 		files string
 	}{
-		"request lost":   {func(*site, http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "a b"},
-		"response lost":  {func(s *site, _ http.ResponseWriter, r *http.Request) { apply(s, r); panic(http.ErrAbortHandler) }, "a b"},
-		"503 before":     {func(_ *site, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }, "a b"},
-		"500 after":      {func(s *site, w http.ResponseWriter, r *http.Request) { apply(s, r); w.WriteHeader(500) }, "a b"},
-		"409 of a proxy": {func(s *site, w http.ResponseWriter, r *http.Request) { apply(s, r); w.WriteHeader(409) }, "a b"},
+		"request lost":  {func(*site, http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "a b"},
+		"response lost": {func(s *site, _ http.ResponseWriter, r *http.Request) { apply(s, r); panic(http.ErrAbortHandler) }, "a b"},
+		"503 before":    {func(_ *site, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, "a b"},
+		"500 after": {func(s *site, w http.ResponseWriter, r *http.Request) {
+			apply(s, r)
+			w.WriteHeader(http.StatusInternalServerError)
+		}, "a b"},
+		"409 of a proxy": {func(s *site, w http.ResponseWriter, r *http.Request) { apply(s, r); w.WriteHeader(http.StatusConflict) }, "a b"},
 		"garbled":        {func(s *site, w http.ResponseWriter, r *http.Request) { apply(s, r); io.WriteString(w, "{") }, "a b"},
 		"504 after, and another commit": {func(s *site, w http.ResponseWriter, r *http.Request) {
 			apply(s, r)
 			must(appendOnce(s.Context(), s.open(), "other"))
-			w.WriteHeader(504)
+			w.WriteHeader(http.StatusGatewayTimeout)
 		}, "a b other"},
 		"conflict": {func(s *site, w http.ResponseWriter, r *http.Request) {
 			must(appendOnce(s.Context(), s.open(), "other"))
@@ -186,7 +189,7 @@ func TestACommitTakesEffectOnceWhateverHappensToIt(t *testing.T) {
 		}, "a b other"},
 		"conflict as 400": {func(s *site, w http.ResponseWriter, _ *http.Request) {
 			must(appendOnce(s.Context(), s.open(), "other"))
-			w.WriteHeader(400)
+			w.WriteHeader(http.StatusBadRequest)
 		}, "a b other"},
 		"applied after the next load": {func(s *site, w http.ResponseWriter, r *http.Request) {
 			late := r.Clone(s.Context())
@@ -197,7 +200,7 @@ func TestACommitTakesEffectOnceWhateverHappensToIt(t *testing.T) {
 				}
 				return false
 			})
-			w.WriteHeader(504)
+			w.WriteHeader(http.StatusGatewayTimeout)
 		}, "a b"},
 	} {
 		t.Run(name, func(t *testing.T) {

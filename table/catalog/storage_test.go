@@ -51,15 +51,15 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		io.WriteString(w, "<DeleteResult/>")
 	case r.Method == http.MethodPost:
-		w.WriteHeader(400)
+		w.WriteHeader(http.StatusBadRequest)
 	case r.Method == http.MethodPut && exists && r.Header.Get("If-None-Match") != "" && !f.ignoresConditions:
-		w.WriteHeader(412)
+		w.WriteHeader(http.StatusPreconditionFailed)
 	case r.Method == http.MethodPut:
 		f.objects[key] = body
 	case exists:
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(data))
 	case r.URL.Path != "/lake":
-		w.WriteHeader(404)
+		w.WriteHeader(http.StatusNotFound)
 	}
 }
 

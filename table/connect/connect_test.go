@@ -201,7 +201,7 @@ func TestDebeziumEvents(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", value, got, want)
 		}
 	}
-	numbers := strings.ReplaceAll(fmt.Sprint([]byte(strings.Trim(placeholder, `"`))), " ", ", ")
+	numbers := strings.ReplaceAll(fmt.Sprintf("%d", []byte(strings.Trim(placeholder, `"`))), " ", ", ")
 	e := decode(t, d, "k", `{"op":"u","after":{"text":`+placeholder+`,"bytes":`+base64Placeholder+`,"texts":[`+placeholder+
 		`],"numbers":`+numbers+`,"some":[`+placeholder+`,"x"],"more":"__debezium_unavailable_value!"}}`)
 	if !slices.Equal(e.Unavailable, []string{"text", "bytes", "texts", "numbers"}) {

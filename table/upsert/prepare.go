@@ -78,11 +78,11 @@ func (a *attempt) chooseFiles(ctx context.Context) error {
 	}
 	deletes := iceberg.DeletesOf(all)
 	for _, file := range all {
-		switch {
-		case file.Content == iceberg.EqualityDeletes:
+		switch file.Content {
+		case iceberg.EqualityDeletes:
 			return fmt.Errorf("another writer has added equality deletes, which firn cannot apply: compact the table with "+
 				"that engine until %s is gone", file.Path)
-		case file.Content == iceberg.Data:
+		case iceberg.Data:
 			a.files = append(a.files, oldFile{DataFile: file, deletes: deletes[file.Path]})
 		}
 	}
