@@ -43,35 +43,17 @@ func At(cmd Command, elapsedMs int64) Command {
 	case CheckpointWritten:
 		c.ElapsedMs = elapsedMs
 		return c
-	}
-	return hiddenAt(cmd, elapsedMs)
-}
-
-// maxAheadMs is how far the time of a command about hidden records may be ahead of the leader's.
-const maxAheadMs = 60_000
-
-// hiddenAt is At for the commands about hidden records, which keep the proposer's time unless it is far ahead. A
-// broker's clock runs on while the quorum has no leader. In the log, its time would make hidden records and deleted
-// topics due early, and put the deadlines of all new reservations in the past.
-func hiddenAt(cmd Command, elapsedMs int64) Command {
-	limited := func(proposed int64) int64 {
-		if proposed > elapsedMs+maxAheadMs {
-			return elapsedMs
-		}
-		return proposed
-	}
-	switch c := cmd.(type) {
 	case HideRecords:
-		c.ElapsedMs = limited(c.ElapsedMs)
+		c.ElapsedMs = elapsedMs
 		return c
 	case ExpireHidden:
-		c.ElapsedMs = limited(c.ElapsedMs)
+		c.ElapsedMs = elapsedMs
 		return c
 	case ShowRecords:
-		c.ElapsedMs = limited(c.ElapsedMs)
+		c.ElapsedMs = elapsedMs
 		return c
 	case DropRecords:
-		c.ElapsedMs = limited(c.ElapsedMs)
+		c.ElapsedMs = elapsedMs
 		return c
 	}
 	return cmd

@@ -9,7 +9,7 @@ import (
 func TestCommandsGetTheLeadersTime(t *testing.T) {
 	const leaders = 5_000_000
 	timed := 0
-	for _, cmd := range samples() {
+	for _, cmd := range append(samples(), HideRecords{}, ExpireHidden{}, ShowRecords{}, DropRecords{}) {
 		before, after := reflect.ValueOf(cmd), reflect.ValueOf(At(cmd, leaders))
 		elapsed := before.FieldByName("ElapsedMs")
 		if !elapsed.IsValid() {
@@ -41,21 +41,5 @@ func TestCommandsGetTheLeadersTime(t *testing.T) {
 	}
 	if timed == 0 {
 		t.Error("no command has a time")
-	}
-}
-
-// A broker's clock is ahead by the length of a quorum outage until it hears from the new leader.
-func TestCommandsAboutHiddenRecordsCannotMoveTheTimeFarAhead(t *testing.T) {
-	const leaders = 5_000_000
-	for proposed, want := range map[int64]int64{leaders + 60_000: leaders + 60_000, leaders + 60_001: leaders} {
-		for _, cmd := range []Command{
-			HideRecords{ElapsedMs: proposed}, ExpireHidden{ElapsedMs: proposed},
-			ShowRecords{ElapsedMs: proposed}, DropRecords{ElapsedMs: proposed},
-		} {
-			got := At(cmd, leaders)
-			if ms := reflect.ValueOf(got).FieldByName("ElapsedMs").Int(); ms != want || got.Type() != cmd.Type() {
-				t.Errorf("%s at %d ms became %s at %d ms, want %d ms", cmd.Type(), proposed, got.Type(), ms, want)
-			}
-		}
 	}
 }
