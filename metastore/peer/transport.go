@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -99,6 +100,7 @@ type lane struct {
 	conn   net.Conn
 	reader *bufio.Reader
 	buffer []byte
+	reused bool // it has been in the pool, where nothing notices that it closes
 }
 
 func (t *Transport) lane(target raft.ServerAddress) (*lane, error) {
@@ -107,6 +109,7 @@ func (t *Transport) lane(target raft.ServerAddress) (*lane, error) {
 		last := pooled[len(pooled)-1]
 		t.pool[target] = pooled[:len(pooled)-1]
 		t.mu.Unlock()
+		last.reused = true
 		return last, nil
 	}
 	t.mu.Unlock()
@@ -140,10 +143,15 @@ func (t *Transport) call(target raft.ServerAddress, kind byte, request, response
 	}
 	_ = l.conn.SetDeadline(time.Now().Add(t.timeout))
 	answered, err := l.exchange(kind, request, nil, response)
-	if !answered {
-		return errors.Join(err, l.conn.Close())
+	if answered {
+		return errors.Join(unreachableIfSuspended(err), t.put(target, l))
 	}
-	return errors.Join(unreachableIfSuspended(err), t.put(target, l))
+	closeErr := l.conn.Close()
+	// Raft asks for a vote only once in an election. A duplicate request is harmless.
+	if l.reused && (kind == raftVote || kind == raftPreVote) && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return t.call(target, kind, request, response)
+	}
+	return errors.Join(err, closeErr)
 }
 
 // exchange sends a message with what follows it, and reads the answer. It tells whether there was one: it may be an

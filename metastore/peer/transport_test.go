@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -221,4 +222,40 @@ func TestSnapshotsAndErrorsCross(t *testing.T) {
 			t.Errorf("a refusal arrives as %v", err)
 		}
 	})
+}
+
+// A follower does not use its pooled connections between elections, so it does not notice that they have closed.
+func TestAVoteRequestIsRetriedIfPooledConnectionsHaveClosed(t *testing.T) {
+	for _, preVote := range []bool{false, true} {
+		inTransit(t, func(candidate, voter *Transport, target raft.ServerAddress) {
+			for range maxPooled {
+				conn, other := net.Pipe()
+				if err := errors.Join(other.Close(), candidate.put(target, &lane{conn: conn})); err != nil {
+					t.Fatal(err)
+				}
+			}
+			go func() {
+				select {
+				case rpc := <-voter.Consumer():
+					if preVote {
+						rpc.Respond(&raft.RequestPreVoteResponse{Granted: true}, nil)
+					} else {
+						rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
+					}
+				case <-voter.closed:
+				}
+			}()
+			var vote raft.RequestVoteResponse
+			var pre raft.RequestPreVoteResponse
+			var err error
+			if preVote {
+				err = candidate.RequestPreVote("2", target, &raft.RequestPreVoteRequest{Term: 3}, &pre)
+			} else {
+				err = candidate.RequestVote("2", target, &raft.RequestVoteRequest{Term: 3}, &vote)
+			}
+			if granted := vote.Granted || pre.Granted; err != nil || !granted {
+				t.Errorf("pre-vote %t: granted is %t, and the error is %v", preVote, granted, err)
+			}
+		})
+	}
 }
