@@ -76,11 +76,13 @@ func (e *Export) note(format string, args ...any) {
 }
 
 // All finishes the plan that an earlier run has left, if there is one, and then one of its own. The request needs no
-// offsets. If it has committed to a table, it then maintains that.
+// offsets. It then maintains a table: after each commit, and otherwise once an hour.
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
 	if e.Table != nil { // its claim starts with a plan: until then it may have no location
 		if err = e.all(ctx, topic, request, &result); err == nil && result.Commits > 0 {
 			err = e.Maintain(ctx, result.Layout)
+		} else if err == nil {
+			err = e.maintainIdle(ctx, result.Layout)
 		}
 		return result, err
 	}

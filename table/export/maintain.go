@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/maintain"
@@ -13,15 +14,44 @@ import (
 // ErrMaintenance says that a run has committed its rows, but has failed to maintain the table afterwards.
 var ErrMaintenance = errors.New("the rows are committed, but the table's maintenance failed")
 
-// Maintain merges a table's small files and manifests and expires its snapshots, unless that is left to others.
-func (e *Export) Maintain(ctx context.Context, layout Layout) error {
-	if e.Table == nil || e.Table.SelfMaintained || layout.Maintain == "false" {
+// idleInterval is how often runs without new records look for maintenance, such as snapshots that have become old.
+const idleInterval = time.Hour
+
+// maintainIdle is the maintenance after a run that has committed nothing.
+func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
+	if t := e.Table; t.loaded == nil || !IsOwn(t.loaded) || time.Since(t.maintained) < idleInterval {
 		return nil
 	}
-	rewriter := rewrite.Rewriter{FS: e.FS, Scratch: e.Scratch, Compression: layout.Compression, Prefix: "merged-"}
+	e.Table.sweep(ctx, &Plan{})
+	return e.Maintain(ctx, layout)
+}
+
+// startsDay reports whether the current snapshot is the first of its day. Orphans are then looked for.
+func startsDay(table *iceberg.Table) bool {
+	const dayMs = 24 * 60 * 60 * 1000
+	s := table.Current()
+	return s != nil && table.Parent(s) != nil && table.Parent(s).TimestampMs/dayMs != s.TimestampMs/dayMs
+}
+
+// Maintain merges a table's small files and manifests and expires its snapshots, unless that is left to others.
+func (e *Export) Maintain(ctx context.Context, layout Layout) error {
+	if e.Table == nil {
+		return nil
+	}
+	if e.Table.maintained = time.Now(); e.Table.SelfMaintained || layout.Maintain == "false" {
+		return nil
+	}
+	merge := func(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
+		deletes map[string][]iceberg.DataFile,
+	) ([]iceberg.DataFile, error) {
+		return rewrite.Rewriter{
+			FS: e.FS, Scratch: e.Scratch, Compression: layout.Compression, Prefix: table.NamePrefix() + "merged-",
+		}.Rewrite(ctx, table, data, deletes)
+	}
 	report, err := maintain.Run(ctx, e.Table.Catalog, maintain.Options{
-		Rewrite: rewriter.Rewrite, Summary: carriedPosition, Needed: oldestNeeded,
+		Rewrite: merge, Summary: carriedPosition, Needed: oldestNeeded, Orphans: e.Table.newDay,
 	})
+	e.Table.newDay = false
 	if report != (maintain.Report{}) {
 		if table, err := e.Table.Catalog.Load(ctx); err == nil { // the last version may refer to deleted files
 			e.Table.loaded = table

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
@@ -30,6 +31,9 @@ type Table struct {
 
 	loaded  *iceberg.Table // nil while it does not exist
 	guessed bool           // no snapshot has its position
+
+	maintained time.Time // when maintenance last started
+	newDay     bool      // a commit since then was the first of its day
 }
 
 // TablePlan is the part of a plan that only an Iceberg table needs.
@@ -61,6 +65,9 @@ func (t *Table) Last(ctx context.Context) (_ *Plan, committed bool, err error) {
 	if t.loaded, err = t.Catalog.Load(ctx); errors.Is(err, iceberg.ErrNoTable) {
 		return nil, false, nil
 	} else if err != nil {
+		return nil, false, err
+	}
+	if err := t.loaded.CheckNotRegistered(ctx); err != nil {
 		return nil, false, err
 	}
 	last, err := t.committed()
@@ -185,7 +192,22 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	if !hasIDs(plan.Columns) {
 		return fmt.Errorf("%w: its columns have changed", errStale)
 	}
+	if err := t.dropForeign(ctx, plan); err != nil {
+		return err
+	}
 	return t.ledger().begin(ctx, plan, pin, openPlanKey(plan.Table.Previous))
+}
+
+// dropForeign makes way for a first plan, whose key may have the plan of an earlier table in the same location.
+func (t *Table) dropForeign(ctx context.Context, plan *Plan) error {
+	if plan.Table.Previous != "" {
+		return nil
+	}
+	open, err := t.openPlan(ctx, openPlanKey(""))
+	if open == nil || open.Table.UUID == plan.Table.UUID {
+		return err
+	}
+	return t.drop(ctx, open)
 }
 
 // remember stores the options of a plan that has nothing to commit.

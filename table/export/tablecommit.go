@@ -73,7 +73,8 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 	if err != nil {
 		return Totals{}, err
 	}
-	t.loaded = table
+	t.loaded, t.newDay = table, t.newDay || startsDay(table)
+	t.deleteUnused(ctx, plan, totalsOf(commitOf(table, plan.ID)).Files)
 	t.sweep(ctx, plan)
 	if totals == nil {
 		return totalsOf(commitOf(table, plan.ID)), nil

@@ -28,7 +28,9 @@ func dataPrefix(plan string) string { return "data/" + plan + "-" }
 
 // drop makes way for another plan, and leaves a note to delete this one's files.
 func (t *Table) drop(ctx context.Context, plan *Plan) error {
-	if !wasCommitted(t.loaded, plan.ID) {
+	if wasCommitted(t.loaded, plan.ID) { // its run may have been killed after the commit
+		t.deleteUnused(ctx, plan, 0)
+	} else {
 		note := fmt.Sprintf("%s%d-%s", droppedPrefix, time.Now().UnixMilli(), plan.ID)
 		if err := t.ledger().write(ctx, note, plan.Table.UUID); err != nil {
 			return err

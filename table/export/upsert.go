@@ -84,14 +84,13 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 		return Totals{}, err
 	}
 	u.totals.Gaps = slices.Concat(plan.Gaps, u.totals.Gaps)
-	added := 0
 	totals, err := e.Table.commit(ctx, plan, func(table *iceberg.Table) (*iceberg.Change, Totals, error) {
 		result, err := u.changes.Prepare(ctx, table)
 		if err != nil {
 			return nil, Totals{}, err
 		}
 		totals := u.totals
-		totals.Rows, totals.Removed, totals.Files, added = result.Rows, result.Removed, len(result.Add), len(result.Add)
+		totals.Rows, totals.Removed, totals.Files = result.Rows, result.Removed, len(result.Add)
 		for _, file := range result.Add {
 			totals.Bytes += file.Size
 		}
@@ -99,7 +98,6 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	})
 	if err == nil {
 		e.Progress.Files.Add(int64(totals.Files))
-		e.Table.deleteUnused(ctx, plan, added)
 	}
 	return totals, err
 }

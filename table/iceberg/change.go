@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 )
 
 // maxManifestEntries keeps a manifest within a few MiB, so that removing one file from it is cheap.
@@ -35,7 +34,7 @@ type group struct {
 type draft struct {
 	table    *Table
 	snapshot *Snapshot
-	name     string // makes the names of its files unique
+	name     string // starts the names of its files
 	groups   map[group][]entry
 	list     []Manifest
 	removed  []DataFile
@@ -43,7 +42,7 @@ type draft struct {
 }
 
 func (t *Table) newDraft() *draft {
-	d := &draft{table: t, name: NewUUID(), groups: map[group][]entry{}, snapshot: &Snapshot{
+	d := &draft{table: t, name: t.NamePrefix(), groups: map[group][]entry{}, snapshot: &Snapshot{
 		ID: newSnapshotID(), SequenceNumber: t.LastSequenceNumber + 1, TimestampMs: t.now(),
 		SchemaID: new(t.CurrentSchemaID),
 	}}
@@ -101,6 +100,9 @@ func (d *draft) add(files []DataFile) error {
 	for _, f := range files {
 		if f.Path == "" || f.Size <= 0 || seen[f.Path] {
 			return fmt.Errorf("the file %q has no path or size, or is added twice", f.Path)
+		}
+		if d.table.namedBefore(f.Path, d.snapshot.TimestampMs-maxCommitDelay.Milliseconds()) {
+			return fmt.Errorf("the file %s is too old to be committed: orphan removal may delete it", f.Path)
 		}
 		seen[f.Path], f.Format = true, cmp.Or(f.Format, Parquet)
 		if dayColumn == 0 {
@@ -173,7 +175,7 @@ func (d *draft) writeManifest(ctx context.Context, spec *Spec, deletes bool, ent
 		return fmt.Errorf("encode a manifest: %w", err)
 	}
 	m := describe(d.snapshot, spec, deletes, entries)
-	if m.Path, err = d.put(ctx, d.name+"-m"+strconv.Itoa(len(d.list))+".avro", data); err != nil {
+	if m.Path, err = d.put(ctx, fmt.Sprintf("%d-m%d.avro", d.snapshot.ID, len(d.list)), data); err != nil {
 		return err
 	}
 	m.Length = int64(len(data))
@@ -182,9 +184,10 @@ func (d *draft) writeManifest(ctx context.Context, spec *Spec, deletes bool, ent
 }
 
 func (d *draft) put(ctx context.Context, name string, data []byte) (path string, err error) {
-	path = d.table.Storage.Path(metadataPrefix + name)
+	key := metadataPrefix + d.name + name
+	path = d.table.Storage.Path(key)
 	d.written = append(d.written, path)
-	return path, d.table.Storage.Write(ctx, metadataPrefix+name, data)
+	return path, d.table.Storage.Write(ctx, key, data)
 }
 
 // lost reports whether a table proves that the draft was never committed and never will be: sequence numbers are

@@ -22,6 +22,8 @@ const (
 	// keptVersions is the number of metadata files that stay beside the newest. It is part of the format: a writer
 	// relies on it to detect that it has reused the number of a deleted file.
 	keptVersions = 10
+	// headBytes of a metadata file have the current snapshot's id and the time of the update, which identify it.
+	headBytes = 1024
 )
 
 // Directory is the catalog that needs no service. A commit creates metadata/vN.metadata.json with PutIfAbsent, which
@@ -31,6 +33,7 @@ type Directory struct {
 
 	mu     sync.Mutex // guards the fields below
 	data   []byte     // the last metadata file that was read or written
+	key    string     // of data
 	parsed *Metadata
 }
 
@@ -75,11 +78,11 @@ func (d *Directory) load(ctx context.Context) (*Table, error) {
 	if version == 0 {
 		return nil, ErrNoTable
 	}
-	data, err := d.storage.readSized(ctx, versionKey(version), sizes[version])
+	data, err := d.read(ctx, versionKey(version), sizes[version])
 	if err != nil {
 		return nil, err
 	}
-	metadata, err := d.parse(data)
+	metadata, err := d.parse(versionKey(version), data)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", d.storage.Path(versionKey(version)), err)
 	}
@@ -97,7 +100,21 @@ func (d *Directory) load(ctx context.Context) (*Table, error) {
 	return d.table(version, metadata), nil
 }
 
-func (d *Directory) parse(data []byte) (*Metadata, error) {
+// read returns a metadata file. It reads only the head of the one that it has last seen.
+func (d *Directory) read(ctx context.Context, key string, size int64) ([]byte, error) {
+	d.mu.Lock()
+	known, knownKey := d.data, d.key
+	d.mu.Unlock()
+	if size > headBytes && int64(len(known)) == size && bytes.Contains(known[:headBytes/2], []byte(`"last-updated-ms"`)) &&
+		knownKey == key {
+		if head, err := d.storage.readSized(ctx, key, headBytes); err != nil || bytes.HasPrefix(known, head) {
+			return known, err
+		}
+	}
+	return d.storage.readSized(ctx, key, size)
+}
+
+func (d *Directory) parse(key string, data []byte) (*Metadata, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.parsed == nil || !bytes.Equal(data, d.data) {
@@ -107,11 +124,30 @@ func (d *Directory) parse(data []byte) (*Metadata, error) {
 		}
 		d.data, d.parsed = data, metadata
 	}
+	d.key = key
 	return d.parsed, nil
 }
 
 func (d *Directory) table(version int, metadata *Metadata) *Table {
-	return &Table{Metadata: metadata, MetadataLocation: d.storage.Path(versionKey(version)), Storage: d.storage}
+	return &Table{
+		Metadata: metadata, MetadataLocation: d.storage.Path(versionKey(version)), Storage: d.storage, InDirectory: true,
+	}
+}
+
+// CheckNotRegistered rejects the table of a Directory once a catalog has committed in its location, as after the table
+// was registered there. The two share their files, so the expiry of one would delete files of the other.
+func (t *Table) CheckNotRegistered(ctx context.Context) error {
+	if !t.InDirectory {
+		return nil
+	}
+	// Catalogs number their metadata files with five digits.
+	return t.Storage.Bucket.List(ctx, metadataPrefix+"0", "", func(info objectstore.ObjectInfo) error {
+		if !strings.Contains(info.Key, versionSuffix) {
+			return nil
+		}
+		return fmt.Errorf("a catalog has written %s: if the table is registered there, export with --catalog and "+
+			"--table; otherwise delete that catalog's metadata files", t.Storage.Path(info.Key))
+	})
 }
 
 func (d *Directory) writeHint(ctx context.Context, version int) error {
@@ -176,7 +212,7 @@ func (d *Directory) publish(ctx context.Context, version int, metadata *Metadata
 		return nil, fmt.Errorf("%w: it is at version %d, and this writer at %d", ErrConflict, newest, version)
 	}
 	d.mu.Lock()
-	d.data, d.parsed = data, metadata
+	d.key, d.data, d.parsed = versionKey(version), data, metadata
 	d.mu.Unlock()
 	if err := d.writeHint(ctx, newest); err != nil {
 		return nil, err

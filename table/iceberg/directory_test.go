@@ -124,3 +124,27 @@ func TestManifestsAreReadByFieldID(t *testing.T) {
 		t.Error("a manifest was taken for a manifest list")
 	}
 }
+
+func TestALoadReadsLittleOfAVersionThatItKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bucket, catalog := create(t, "")
+		for i := range 20 {
+			must(appendFile(t.Context(), catalog, fmt.Sprint(i)))
+		}
+		var read int64
+		reader := open(objectstore.NewFaulty(bucket, func(c objectstore.Call, _ objectstore.Fault) { read += c.Bytes }))
+		table := must(reader.Load(t.Context()))
+		first := read
+		if must(reader.Load(t.Context())); read-first > first/4 {
+			t.Errorf("the first load read %d bytes, and the second %d", first, read-first)
+		}
+		// Another table takes its place, with a version of the same number and size.
+		key := must(table.Storage.Key(table.MetadataLocation))
+		uuid, updated := NewUUID(), fmt.Sprint(`"last-updated-ms":`, table.LastUpdatedMs)
+		other := strings.NewReplacer(table.UUID, uuid, updated, fmt.Sprint(`"last-updated-ms":`, table.LastUpdatedMs+1)).
+			Replace(string(must(table.Storage.Read(t.Context(), key))))
+		if err := table.Storage.Write(t.Context(), key, []byte(other)); err != nil || must(reader.Load(t.Context())).UUID != uuid {
+			t.Errorf("the load returned the earlier table: %v", err)
+		}
+	})
+}

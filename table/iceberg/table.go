@@ -44,6 +44,7 @@ type Table struct {
 	*Metadata
 	MetadataLocation string
 	Storage          *Storage
+	InDirectory      bool // its catalog is a Directory
 }
 
 // Files returns the live data and delete files of a snapshot, which may be nil. Their maps must not be modified.

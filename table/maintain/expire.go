@@ -39,11 +39,12 @@ func (r *run) planExpiry(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
 }
 
 func (r *run) expire(ctx context.Context) error {
-	if due, err := r.planExpiry(r.table); len(due) == 0 {
+	due, err := r.planExpiry(r.table)
+	if err != nil || sharesFiles(r.table.Metadata) {
 		return err
 	}
 	pending, err := readNote(ctx, r.table)
-	if err != nil {
+	if err != nil || len(due)+len(pending.gone(r.table)) == 0 {
 		return err
 	}
 	table, err := iceberg.Transact(ctx, r.catalog, func(t *iceberg.Table) (*iceberg.Commit, error) {

@@ -13,7 +13,7 @@ import (
 type RewriteFunc func(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile) ([]iceberg.DataFile, error)
 
-// Options connect maintenance with the table's writer. Each may be nil.
+// Options connect maintenance with the table's writer. Each function may be nil.
 type Options struct {
 	// Rewrite merges data files. Without it, they stay as they are.
 	Rewrite RewriteFunc
@@ -21,6 +21,8 @@ type Options struct {
 	Summary func(*iceberg.Table) (map[string]string, error)
 	// Needed returns the id of the oldest snapshot of main that must not expire, or 0.
 	Needed func(*iceberg.Table) int64
+	// Orphans also deletes the files of crashed runs, which takes reading all manifests.
+	Orphans bool
 }
 
 // Report counts what a run has done.
@@ -50,7 +52,10 @@ func Run(ctx context.Context, catalog iceberg.Catalog, options Options) (Report,
 	for _, step := range []struct {
 		name string
 		do   func(context.Context) error
-	}{{"rewrite files", r.compact}, {"merge manifests", r.mergeManifests}, {"expire snapshots", r.expire}} {
+	}{
+		{"rewrite files", r.compact}, {"merge manifests", r.mergeManifests}, {"expire snapshots", r.expire},
+		{"delete orphan files", r.deleteOrphans},
+	} {
 		if stepErr := step.do(ctx); stepErr != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", step.name, stepErr))
 		}

@@ -1,0 +1,240 @@
+package export
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// unreferenced returns the objects that no listed snapshot has, and fails if a snapshot lacks one.
+func (w *tableWorld) unreferenced() []string {
+	w.t.Helper()
+	table, stored, used := w.table(), w.keys(""), map[string]bool{}
+	use := func(path string) {
+		key, _ := table.Storage.Key(path)
+		if used[key] = true; !slices.Contains(stored, key) {
+			w.t.Fatalf("the table has lost %s", key)
+		}
+	}
+	for _, s := range table.Snapshots {
+		use(s.ManifestList)
+		list, err := table.Storage.Manifests(w.t.Context(), s)
+		must(w.t, err)
+		for _, m := range list {
+			use(m.Path)
+		}
+		files, err := table.Files(w.t.Context(), s)
+		must(w.t, err)
+		for _, f := range files {
+			use(f.Path)
+		}
+	}
+	return slices.DeleteFunc(stored, func(key string) bool { return used[key] || strings.HasPrefix(key, "metadata/v") })
+}
+
+// dyingAt returns a bucket that performs a request, and fails it and all later ones. reached reports whether it has.
+func dyingAt(bucket objectstore.Bucket, request int) (_ objectstore.Bucket, reached func() bool) {
+	var calls atomic.Int64
+	return objectstore.NewFaulty(bucket, func(objectstore.Call, objectstore.Fault) { calls.Add(1) },
+		objectstore.Rule{When: objectstore.Times(request, request, objectstore.Always()), Then: objectstore.LoseAnswer()},
+		objectstore.Rule{When: objectstore.Times(request, math.MaxInt, objectstore.Always()), Then: objectstore.Refuse()},
+	), func() bool { return calls.Load() >= int64(request) }
+}
+
+func TestATableWithoutNewRecordsExpiresItsSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKeyedWorld(t, 1)
+		for _, value := range []string{"secret", ""} {
+			w.put(0, "k", value)
+			w.export()
+		}
+		var requests atomic.Int64
+		e := w.process(objectstore.NewFaulty(w.bucket, func(objectstore.Call, objectstore.Fault) { requests.Add(1) }))
+		versions, cheapest, dearer := map[string]bool{}, int64(math.MaxInt64), 0
+		for range 28 * 6 {
+			requests.Store(0)
+			_, err := e.All(t.Context(), cluster{w.tableWorld}, w.wanted())
+			must(t, err)
+			if cheapest = min(cheapest, requests.Load()); requests.Load() > cheapest {
+				dearer++
+			}
+			versions[w.table().MetadataLocation] = true
+			time.Sleep(10 * time.Minute)
+		}
+		same(t, []int{len(w.table().Snapshots), len(versions), len(w.keys("data/"))}, []int{1, 2, 0})
+		if dearer > 28 {
+			t.Errorf("%d runs in 28 hours have looked for maintenance", dearer)
+		}
+	})
+}
+
+func TestARunWithoutNewRecordsFinishesAnInterruptedExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKeyedWorld(t, 1)
+		for _, value := range []string{"1", "2"} {
+			w.put(0, "k", value)
+			w.export()
+		}
+		time.Sleep(48 * time.Hour)
+		_, err := w.try(objectstore.NewFaulty(w.bucket, nil, objectstore.Rule{
+			When: objectstore.And(objectstore.On(objectstore.OpDelete), objectstore.KeyContains("data/")), Then: objectstore.Refuse(),
+		}))
+		refused(t, err, "expire snapshots")
+		w.export()
+		same(t, len(w.unreferenced()), 0)
+	})
+}
+
+func TestTheFilesOfAKilledRunAreDeleted(t *testing.T) {
+	for _, mode := range []string{ModeAppend, ModeUpsert} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newKeyedWorld(t, 1)
+				w.request.Layout.Mode = mode
+				for i := range 7 { // the next file starts a merge
+					w.put(0, fmt.Sprint(i), "v")
+					w.export()
+				}
+				w.put(0, "7", "v")
+				// An earlier attempt has left a file of the same plan.
+				plan, _, err := w.process(w.bucket).Open(t.Context(), cluster{w.tableWorld}, w.wanted())
+				must(t, err)
+				must(t, w.table().Storage.Write(t.Context(), dataPrefix(plan.ID)+"attempt.parquet", []byte("rows")))
+				before, log := w.bucket, w.logs[0]
+				for request, killed := 1, true; killed; request++ {
+					w.bucket, w.logs[0] = before.Clone(), log
+					dying, reached := dyingAt(w.bucket, request)
+					_, _ = w.try(dying)
+					killed = reached()
+					time.Sleep(49 * time.Hour)
+					w.put(0, "8", "v")
+					w.export()
+					if left := w.unreferenced(); len(left) > 0 || len(w.rows()) != 9 {
+						t.Fatalf("a kill at request %d has left %v, and the rows %v", request, left, w.rows())
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestOrphanRemovalKeepsWhatIsNotItsOwnOrMayBeCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 8)
+		for partition := range 8 {
+			w.add(partition, "a")
+		}
+		commits := 0
+		w.wrap = func(c iceberg.Catalog) iceberg.Catalog {
+			return hooked{c, func(commit func() error) error {
+				if commits++; commits != 2 {
+					return commit()
+				}
+				// The merge is paused before its commit, while other runs leave the files as they are.
+				w.wrap = nil
+				w.alter(iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: map[string]string{"history.expire.max-snapshot-age-ms": "9000000000"}})
+				merged := w.unreferenced()
+				time.Sleep(47 * time.Hour)
+				w.add(0, "b")
+				e := w.process(objectstore.NewFaulty(w.bucket, nil, objectstore.Rule{
+					When: objectstore.And(objectstore.On(objectstore.OpPut), objectstore.KeyContains("merged-")), Then: objectstore.Refuse(),
+				}))
+				_, err := e.All(t.Context(), cluster{w}, w.wanted())
+				refused(t, err, "rewrite files")
+				same(t, w.unreferenced(), merged)
+				return commit()
+			}}
+		}
+		_, err := w.try(w.bucket)
+		refused(t, err, "too old to be committed")
+
+		neighbor := newTableWorld(t, 8)
+		for partition := range 8 {
+			neighbor.add(partition, "a")
+		}
+		neighbor.export()
+		foreign := []string{"data/00000-0-spark.parquet", "metadata/snap-1-1-spark.avro"}
+		foreign = append(foreign, slices.DeleteFunc(neighbor.keys(""), func(key string) bool { return strings.HasPrefix(key, "metadata/v") })...)
+		for _, key := range foreign {
+			must(t, w.table().Storage.Write(t.Context(), key, []byte("x")))
+		}
+		time.Sleep(100 * time.Hour)
+		w.add(0, "c")
+		w.export()
+		same(t, w.unreferenced(), slices.Sorted(slices.Values(foreign)))
+		w.checkEachOnce()
+	})
+}
+
+func TestAFirstRunReplacesTheOpenPlanOfAnEarlierTable(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.add(0, "a")
+	w.write()
+	must(t, w.bucket.Delete(t.Context(), slices.Concat(w.keys("metadata/"), w.keys("data/"))...))
+	w.export()
+	w.checkEachOnce()
+}
+
+func TestADirectoryTableStopsOnceACatalogHasCommittedToIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKeyedWorld(t, 1)
+		w.put(0, "k", "1")
+		w.export()
+		// The catalog starts with the directory's metadata, and writes its own versions beside it.
+		registered := &registeredTable{table: w.table()}
+		through := func() {
+			w.wrap = func(iceberg.Catalog) iceberg.Catalog { return registered }
+			w.export()
+			w.wrap = nil
+		}
+		w.put(0, "other", "1")
+		through()
+		for range 2 {
+			w.put(0, "k", "2")
+			_, err := w.try(w.bucket)
+			files, filesErr := registered.table.Files(t.Context(), registered.table.Current())
+			must(t, filesErr)
+			for _, f := range files {
+				if key, _ := registered.table.Storage.Key(f.Path); len(w.keys(key)) == 0 {
+					t.Fatalf("the catalog's table has lost %s", key)
+				}
+			}
+			if time.Sleep(48 * time.Hour); err == nil || !strings.Contains(err.Error(), "--catalog") {
+				t.Errorf("got %v, want the advice to use the catalog", err)
+			}
+		}
+		through()
+		same(t, registered.table.Properties[keyNext], "0:4:0:0")
+	})
+}
+
+// registeredTable is a catalog that has taken over the metadata of a directory.
+type registeredTable struct {
+	iceberg.Catalog
+	table   *iceberg.Table
+	version int
+}
+
+func (r *registeredTable) Load(context.Context) (*iceberg.Table, error) {
+	return &iceberg.Table{Metadata: r.table.Metadata, MetadataLocation: r.table.MetadataLocation, Storage: r.table.Storage}, nil
+}
+
+func (r *registeredTable) Commit(ctx context.Context, _ *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
+	next, err := r.table.Apply(commit)
+	if err != nil {
+		return nil, err
+	}
+	key := fmt.Sprintf("metadata/%05d-%s.metadata.json", r.version, iceberg.NewUUID())
+	r.table, r.version = &iceberg.Table{Metadata: next, MetadataLocation: r.table.Storage.Path(key), Storage: r.table.Storage}, r.version+1
+	return r.table, r.table.Storage.Write(ctx, key, []byte("{}"))
+}

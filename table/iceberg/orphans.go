@@ -1,0 +1,59 @@
+package iceberg
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	// maxCommitDelay is the age after which a file with a NamePrefix is never added to the table.
+	maxCommitDelay = 24 * time.Hour
+	// orphanAge is how much older than the current snapshot such a file must be. Any commit of it that is still under way
+	// was then prepared before that snapshot, and fails.
+	orphanAge = 2 * maxCommitDelay
+)
+
+// ownPrefix differs between tables that share a location.
+func (m *Metadata) ownPrefix() string {
+	sum := sha256.Sum256([]byte(m.UUID))
+	return fmt.Sprintf("firn-%x-", sum[:6])
+}
+
+// NamePrefix starts the name of a new file that is deleted if it is never committed. It has the table and the time.
+func (m *Metadata) NamePrefix() string { return m.ownPrefix() + strconv.FormatInt(m.now(), 10) + "-" }
+
+// namedBefore reports whether a file has a NamePrefix of this table with an earlier time.
+func (m *Metadata) namedBefore(file string, ms int64) bool {
+	rest, own := strings.CutPrefix(path.Base(file), m.ownPrefix())
+	digits, _, _ := strings.Cut(rest, "-")
+	named, err := strconv.ParseInt(digits, 10, 64)
+	return own && err == nil && named < ms
+}
+
+// Settled returns the paths of the files with a NamePrefix that no commit can add any more. Those that no snapshot of
+// this version has are orphans.
+func (t *Table) Settled(ctx context.Context) (paths []string, err error) {
+	current := t.Current()
+	if current == nil {
+		return nil, nil
+	}
+	for _, directory := range []string{"data/", metadataPrefix} {
+		err := t.Storage.Bucket.List(ctx, directory+t.ownPrefix(), "", func(info objectstore.ObjectInfo) error {
+			if t.namedBefore(info.Key, current.TimestampMs-orphanAge.Milliseconds()) {
+				paths = append(paths, t.Storage.Path(info.Key))
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return paths, nil
+}
