@@ -20,6 +20,9 @@ type node struct {
 	clock      clock
 
 	precision, scale int // of a decimal
+
+	barred bool // by the type that the record's own schema declares
+	exact  bool // a float must not be rounded
 }
 
 // newNode adds the leaves of a column whose parent has the given levels.
@@ -182,6 +185,8 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	switch c := r.scanner.peek(); {
 	case c == 'n' && r.scanner.take("null"):
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition - 1})
+	case n.barred:
+		return false
 	case c == '{' && n.kind == Struct:
 		r.object(n, repetition)
 	case c == '[' && n.kind == List:

@@ -18,6 +18,10 @@ type Record struct {
 	TimestampType int8  // 0 CreateTime, 1 LogAppendTime
 	Key, Value    []byte
 	Headers       []Header
+
+	// Declared is the struct that a JSON value's own schema describes; records of one schema share the pointer. It also
+	// makes the strings "NaN", "Infinity" and "-Infinity" fit a Float or Double, as Kafka Connect writes them.
+	Declared *Column
 }
 
 // Header is a header of a record.
@@ -43,8 +47,6 @@ type Leaf struct {
 type Rows struct {
 	Leaves []Leaf // depth first, in the order of the schema
 	Count  int
-	// NamedFloats makes the strings "NaN", "Infinity" and "-Infinity" fit a Float or Double, as Kafka Connect writes them.
-	NamedFloats bool
 
 	topicBytes         int
 	bytes              []byte // the topic's name, then what cells refer to
@@ -62,6 +64,8 @@ type Rows struct {
 	partial bool   // the column has only a part of the value just read, so "other" needs all of it
 	misses  []miss // of the present record
 	misfits map[misfitPlace]*Misfit
+
+	declared *Column // of the last JSON value
 }
 
 // The leaves that follow the topic's.
@@ -87,7 +91,7 @@ func NewRows(schema Schema, topic string) *Rows {
 		bytes: []byte(topic), topicBytes: len(topic), misfits: map[misfitPlace]*Misfit{},
 		keyText: schema.TypeOf(Key) == String, valueText: schema.TypeOf(Value) == String,
 	}
-	root := &node{}
+	root := &node{kind: Struct}
 	for i := range schema {
 		switch n := r.newNode(&schema[i], schema[i].Field, 0, 0); schema[i].Holds {
 		case "":
@@ -113,6 +117,10 @@ func (r *Rows) Add(record *Record) error {
 	if r.fields == nil {
 		r.put(r.value, r.optional(record.Value, Cell{}))
 	} else {
+		if record.Declared != r.declared && record.Value != nil {
+			r.declared = record.Declared
+			r.fields.declare(r.declared)
+		}
 		if err := r.addFields(record.Value); err != nil {
 			return err
 		}

@@ -31,7 +31,11 @@ func (r *Rows) schemaScalar(column *node, c byte) (bits uint64, fits bool) {
 		n, fits := s.long()
 		return uint64(n), fits && n == int64(int32(n))
 	case kind == Float:
-		text, _ := s.number()
+		text, whole := s.number()
+		if column.exact {
+			f, fits := parseDouble(text, whole)
+			return uint64(math.Float32bits(float32(f))), fits && float64(float32(f)) == f
+		}
 		f, err := strconv.ParseFloat(string(text), 32)
 		return uint64(math.Float32bits(float32(f))), err == nil
 	case kind == Decimal:
@@ -55,7 +59,7 @@ func (r *Rows) parseText(column *node, text []byte) (bits uint64, fits bool) {
 			return r.decimal(column, text)
 		}
 	case Float, Double:
-		if name := string(text); r.NamedFloats && (name == "NaN" || name == "Infinity" || name == "-Infinity") {
+		if name := string(text); r.declared != nil && (name == "NaN" || name == "Infinity" || name == "-Infinity") {
 			f, _ := strconv.ParseFloat(name, 64)
 			if column.kind == Float {
 				return uint64(math.Float32bits(float32(f))), true

@@ -113,7 +113,6 @@ func TestEachTypeGetsItsColumnAndFitsIt(t *testing.T) {
 		schema := merge(t, nil, false, fields)
 		event := decode(t, &Decoder{Schemas: true}, "", wrap(fields, `{"f":`+c.value+`}`))
 		rows := columns.NewRows(schema, "t")
-		rows.NamedFloats = true
 		if err := rows.Add(&event.Record); err != nil {
 			t.Fatal(err)
 		}
@@ -150,6 +149,37 @@ func TestEvolution(t *testing.T) {
 	} {
 		if got := describe(c.got); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestAChangedTypeGivesNoWrongValue(t *testing.T) {
+	const text, data, money = `"type":"string"`, `"type":"bytes"`, decimal + `{"scale":"0"}`
+	list := func(items string) string { return `"type":"array","items":{` + items + `}` }
+	for _, c := range []struct {
+		column, record, value string
+		fits                  bool
+	}{
+		{text, data, `"AP8="`, false},
+		{data, text, `"abcd"`, false},
+		{money, data, `"1234"`, false},
+		{data, money, `"BNI="`, false},
+		{list(text), list(data), `["AP8="]`, false},
+		{`"type":"map","keys":{` + text + `},"values":{` + text + `}`, `"type":"struct","fields":[{"field":"a",` + data + `}]`, `{"a":"AP8="}`, false},
+		{`"type":"float"`, `"type":"double"`, `0.123456789012`, false},
+		{`"type":"float"`, `"type":"int32"`, `16777217`, false},
+		{`"type":"float"`, `"type":"double"`, `0.5`, true},
+		{`"type":"float"`, `"type":"float"`, `0.1`, true},
+		{list(data), list(data), `["AP8="]`, true},
+	} {
+		d, rows := &Decoder{Schemas: true}, columns.NewRows(merge(t, nil, false, `{"field":"f",`+c.column+`}`), "t")
+		for _, event := range []string{wrap(`{"field":"f",`+c.column+`}`, `{}`), wrap(`{"field":"f",`+c.record+`}`, `{"f":`+c.value+`}`)} {
+			if err := rows.Add(&decode(t, d, "", event).Record); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if misfits := rows.TakeMisfits(); c.fits != (len(misfits) == 0) {
+			t.Errorf("%s of %s in a column of %s: misfits %v", c.value, c.record, c.column, misfits)
 		}
 	}
 }

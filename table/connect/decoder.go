@@ -44,6 +44,7 @@ type Decoder struct {
 	key          bytes.Buffer
 	plain        []byte
 	event        Event
+	undeclared   columns.Column // for a null schema
 }
 
 // Decode returns the event of a record, or the reason why it has none. The event refers to the record's bytes, and is
@@ -64,6 +65,12 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	case err != nil:
 		return nil, err
 	}
+	return d.decodePayload(s, payload)
+}
+
+// decodePayload completes the event with a valid JSON value and its schema, which may be nil.
+func (d *Decoder) decodePayload(s *schema, payload []byte) (_ *Event, err error) {
+	e := &d.event
 	switch e.row = s; {
 	case isNull(payload): // some converters write a tombstone in this way
 		e.Record.Value, e.row = nil, nil
@@ -81,6 +88,11 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	if e.Record.Value = payload; payload != nil && e.row != nil && e.row.form != formPlain {
 		d.plain = e.row.appendPlain(d.plain[:0], payload)
 		e.Record.Value = d.plain
+	}
+	if e.row != nil {
+		e.Record.Declared = e.row.declared()
+	} else if d.Schemas {
+		e.Record.Declared = &d.undeclared
 	}
 	return e, nil
 }

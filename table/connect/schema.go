@@ -27,6 +27,7 @@ type schema struct {
 	unit    time.Duration // of a count
 	scale   int           // of a decimal
 	byField map[string]*schema
+	whole   *columns.Column // see declared
 }
 
 // form is how a payload writes a value.
@@ -182,6 +183,14 @@ func (s *schema) field(name string) *schema {
 		return nil
 	}
 	return s.byField[name]
+}
+
+// declared is toColumn with the same result for each call.
+func (s *schema) declared() *columns.Column {
+	if s.whole == nil {
+		s.whole = new(s.toColumn())
+	}
+	return s.whole
 }
 
 // toColumn returns a column without a name.

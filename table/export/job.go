@@ -61,7 +61,7 @@ func newJob(e *Export, plan *Plan) (*job, error) {
 		later: laterDays{spool: empty, memoryBytes: sortBytes, exact: plan.Table != nil},
 	}
 	if plan.Layout.Schema == SchemaConnect {
-		j.decoder, j.rows.NamedFloats = plan.Layout.decoder(), true
+		j.decoder = plan.Layout.decoder()
 	}
 	return j, err
 }

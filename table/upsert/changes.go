@@ -57,7 +57,7 @@ func New(options Options) *Changes {
 		Options: options, layout: newLayout(options.Columns), rows: columns.NewRows(options.Columns, options.Topic),
 		truncations: truncations{},
 	}
-	c.sorted, c.rows.NamedFloats = c.newSorter(1), options.Decoder.Schemas
+	c.sorted = c.newSorter(1)
 	return c
 }
 
