@@ -143,7 +143,7 @@ func (c *Collector) Run(ctx context.Context) {
 		case err != nil:
 			c.metrics.errors.Inc()
 			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
-			wait, wake = backoff.Next(), nil
+			wait, wake = c.dropDuring(ctx, backoff.Next()), nil
 		default:
 			wait = min(max(due, minWait), wait)
 			backoff.Reset()

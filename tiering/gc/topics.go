@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -31,6 +33,24 @@ func (c *Collector) dropDue(ctx context.Context, r rule) (nextMs int64, err erro
 		}
 	}
 	return nextMs, nil
+}
+
+// dropInterval is the time between two checks for due topics during a backoff.
+const dropInterval = 30 * time.Second
+
+// dropDuring waits for a backoff until at most dropInterval is left, and returns the rest. Meanwhile it drops the
+// deleted topics that become due: that does not need the bucket, and frees the disks that have their last records.
+func (c *Collector) dropDuring(ctx context.Context, backoff time.Duration) (rest time.Duration) {
+	end := time.Now().Add(backoff)
+	for time.Until(end) > dropInterval && retry.Sleep(ctx, dropInterval) == nil {
+		if c.options.Metadata.Image().Controller != c.options.BrokerID {
+			continue
+		}
+		if _, err := c.dropDue(ctx, rule{nowMs: c.options.Metadata.ElapsedMs()}); err != nil && ctx.Err() == nil {
+			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
+		}
+	}
+	return time.Until(end)
 }
 
 // collectTopics deletes everything of the deleted topics whose grace is over, and tells when the next one's is.
