@@ -23,11 +23,14 @@ const (
 // disks. noLeakedObjects follows the objects from there.
 func hiddenRecords(a *actor) {
 	var wait settings.Undo // of topics without a limit of their own
-	a.on(preparing, func(a *actor) {
+	loaded := false
+	load := func(a *actor) {
 		config, err := a.nodes()[0].config()
 		a.must("load the configuration", err)
 		wait = settings.Undo{MinMs: min(config.Tier.Grace, a.undoLimit).Milliseconds(), MaxMs: a.undoLimit.Milliseconds()}
-	})
+		loaded = true
+	}
+	a.on(preparing, load)
 	last := remember[change](a)
 	a.eachChange(func(a *actor, c change) {
 		before := last.of(c.placed)
@@ -35,6 +38,9 @@ func hiddenRecords(a *actor) {
 			return
 		}
 		if before.Partition != nil && before.Tier != nil && c.Tier != nil && c.Tier.Version == before.Tier.Version+1 {
+			if !loaded && c.Tier.ShownStart() > 0 { // retention also runs during the hooks of earlier parts
+				load(a)
+			}
 			judgeRemoval(a, before.Tier, c, wait)
 			judgeDueTimes(a, before.Tier, c, wait)
 		}
