@@ -56,26 +56,31 @@ func checkGolden(t *testing.T, file string, names []string, values [][]byte) [][
 	return decoded
 }
 
-func TestEveryCommandKeepsItsEncoding(t *testing.T) {
-	var names []string
-	var values [][]byte
+func TestEveryCommandHasASample(t *testing.T) {
 	seen := map[Type]bool{}
 	for _, cmd := range samples() {
 		seen[cmd.Type()] = true
-		names = append(names, cmd.Type().String())
-		values = append(values, Encode(cmd))
 	}
-	for kind := Type(1); !strings.HasPrefix(kind.String(), "type "); kind++ {
-		if !seen[kind] {
+	for number := range 256 { // the numbers in use have gaps
+		if kind := Type(number); !seen[kind] && !strings.HasPrefix(kind.String(), "type ") {
 			t.Errorf("command %s has no sample", kind)
 		}
+	}
+}
+
+func TestEveryCommandKeepsItsEncoding(t *testing.T) {
+	var names []string
+	var values [][]byte
+	for _, cmd := range baseSamples() {
+		names = append(names, cmd.Type().String())
+		values = append(values, Encode(cmd))
 	}
 	for i, data := range checkGolden(t, "commands.golden", names, values) {
 		decoded, err := Decode(data)
 		if err != nil {
 			t.Fatalf("%s: %v", names[i], err)
 		}
-		if diff := cmp.Diff(samples()[i], decoded); diff != "" {
+		if diff := cmp.Diff(baseSamples()[i], decoded); diff != "" {
 			t.Errorf("%s reads back differently (-want +got):\n%s", names[i], diff)
 		}
 	}

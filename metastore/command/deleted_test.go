@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-func TestTheCommandsOfDeletedTopicsKeepTheirEncoding(t *testing.T) {
+func deletedSamples() []Command {
 	topic := kafka.TopicID{1, 2, 3}
-	commands := []Command{
+	return []Command{
 		DeleteTopic{ID: topic, ElapsedMs: 5, Keep: true, DeletedAt: 1_700_000_000_000, MinWaitMs: 900, MaxWaitMs: 9000},
 		CommitLastUpload{
 			Partition: kafka.TopicIDPartition{ID: topic, Partition: 4}, Start: 3, EndEpoch: 8, ElapsedMs: 6, Done: true, Aborted: 2,
@@ -28,6 +28,10 @@ func TestTheCommandsOfDeletedTopicsKeepTheirEncoding(t *testing.T) {
 			{Name: "done"}, {Name: "g", Offsets: []SavedOffset{{Partition: 1, Offset: 2, LeaderEpoch: 3, Metadata: "m", ExpiresAt: 4}}},
 		}},
 	}
+}
+
+func TestTheCommandsOfDeletedTopicsKeepTheirEncoding(t *testing.T) {
+	commands := deletedSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {

@@ -15,9 +15,9 @@ func sampleRestoreWithUndo() RestoreTopics {
 	return RestoreTopics{Topics: []RestoredTopic{{ID: kafka.TopicID{1}, Name: "a", Partitions: []RestoredPartition{partition}}}}
 }
 
-func TestCommandsAboutHiddenRecordsKeepTheirEncodingAndNeedLevel3(t *testing.T) {
+func hiddenSamples() []Command {
 	tp := kafka.TopicIDPartition{ID: kafka.TopicID{1}, Partition: 2}
-	commands := []Command{
+	return []Command{
 		HideRecords{Partition: tp, LeaderEpoch: 3, From: 4, To: 500, ElapsedMs: 6000, WaitMs: 70000},
 		ExpireHidden{Partition: tp, LeaderEpoch: 3, Start: 500, ElapsedMs: 6000,
 			Below: Below{Reference: kafka.UUID{7}, Segments: 8, Bytes: 900}},
@@ -26,6 +26,10 @@ func TestCommandsAboutHiddenRecordsKeepTheirEncodingAndNeedLevel3(t *testing.T) 
 		DelayCleaner{Partition: tp, LeaderEpoch: 3, CleanAfterMs: -1},
 		sampleRestoreWithUndo(),
 	}
+}
+
+func TestCommandsAboutHiddenRecordsKeepTheirEncodingAndNeedLevel3(t *testing.T) {
+	commands := hiddenSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {

@@ -13,7 +13,7 @@ func TestAtLevel0CommandsAreWrittenAsEver(t *testing.T) {
 	newest := map[Type]byte{
 		TypeDeleteTopic: 2, TypeReserveUploads: 2, TypeAdvanceStart: 2, TypeCollected: 2,
 	}
-	for i, cmd := range samples() {
+	for i, cmd := range baseSamples() {
 		if cmd.Type() > TypeEmptyTier {
 			continue // the first release does not know it
 		}
@@ -24,7 +24,7 @@ func TestAtLevel0CommandsAreWrittenAsEver(t *testing.T) {
 		if _, err := Decode(data); err != nil {
 			t.Errorf("%s: %v", cmd.Type(), err)
 		}
-		if diff := cmp.Diff(samples()[i], cmd); diff != "" {
+		if diff := cmp.Diff(baseSamples()[i], cmd); diff != "" {
 			t.Errorf("%s has changed under its proposer (-before +after):\n%s", cmd.Type(), diff)
 		}
 		if !bytes.Equal(Encode(AtLevel(cmd, 1)), Encode(cmd)) {

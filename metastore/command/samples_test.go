@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"slices"
 
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
@@ -79,8 +80,13 @@ func sampleDetailedChanges() []PartitionChange {
 	}
 }
 
-// samples has each command at least once, with every field set.
+// samples has each command at least once.
 func samples() []Command {
+	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples())
+}
+
+// baseSamples are the commands of commands.golden, with every field set.
+func baseSamples() []Command {
 	tp := kafka.TopicIDPartition{ID: id(0x10), Partition: 3}
 	partitions := []NewPartition{
 		{Replicas: []kafka.BrokerID{1, 2}, Directories: []kafka.UUID{id(0x20), id(0x40)}},

@@ -6,8 +6,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+func sampleSickness() SetSickness {
+	return SetSickness{ID: 3, Epoch: 78, Sickness: 2, Changes: sampleDetailedChanges()}
+}
+
 func TestSetSicknessKeepsItsEncoding(t *testing.T) {
-	want := SetSickness{ID: 3, Epoch: 78, Sickness: 2, Changes: sampleDetailedChanges()}
+	want := sampleSickness()
 	stored := checkGolden(t, "sickness.golden", []string{want.Type().String()}, [][]byte{Encode(want)})
 	got, err := Decode(stored[0])
 	if diff := cmp.Diff(Command(want), got); err != nil || diff != "" {

@@ -9,7 +9,7 @@ import (
 func TestCommandsGetTheLeadersTime(t *testing.T) {
 	const leaders = 5_000_000
 	timed := 0
-	for _, cmd := range append(samples(), HideRecords{}, ExpireHidden{}, ShowRecords{}, DropRecords{}) {
+	for _, cmd := range samples() {
 		before, after := reflect.ValueOf(cmd), reflect.ValueOf(At(cmd, leaders))
 		elapsed := before.FieldByName("ElapsedMs")
 		if !elapsed.IsValid() {
