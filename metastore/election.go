@@ -153,9 +153,12 @@ func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 	var agreed time.Time
 	for time.Since(heard) < raftNotices {
 		turn, majority := candidacyTurn(s.options.NodeID, w.leader, w.poll())
-		switch {
-		case majority && cause == controller.Dead && w.stillLeads(): // a proxy in front of all voters has restarted
+		if majority && cause == controller.Dead && w.stillLeads() { // a proxy in front of all voters has restarted
 			return
+		}
+		// A vote counts as contact only once it is flushed, so this is read first. Standing after it deposes the winner.
+		busy := w.transport.Busy()
+		switch {
 		case !heard.Equal(s.LeaderHeard()) || w.raft.State() == raft.Leader:
 			return
 		case !majority:
@@ -165,7 +168,7 @@ func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 			w.deposed = &deposedLeader{id: w.leader, epoch: w.brokerEpoch(w.leader), at: agreed}
 		}
 		if majority && time.Since(agreed) >= time.Duration(turn)*candidacyStagger && w.raft.State() == raft.Follower &&
-			!s.sick.Load() {
+			!busy && !s.sick.Load() {
 			s.options.Logger.Warn("starting an early election: a majority of the voters have lost the leader of the "+
 				"metadata quorum", "leader", w.leader, "cause", string(cause))
 			s.metrics.earlyElections.Inc()

@@ -73,6 +73,8 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	if t.suspended.Load() {
 		return nil, errSuspended
 	}
+	t.handling.Add(1)
+	defer t.handling.Add(-1)
 	answers := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
 	requests, beating := t.requests, t.beating
@@ -102,6 +104,10 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 		return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
 	}
 }
+
+// Busy reports whether raft has received a message that it has not responded to yet. Its role, term and last contact
+// may then show only a part of that message's effect.
+func (t *Transport) Busy() bool { return t.handling.Load() > 0 }
 
 // changesNothing reports whether a heartbeat leaves raft's term and role as they are. Only such a one may be handled
 // beside raft's main loop, which does not expect them to change: a replaced leader would append its next entry with the

@@ -38,6 +38,7 @@ type Transport struct {
 	acks     Acks
 
 	suspended atomic.Bool
+	handling  atomic.Int32 // messages that raft has not responded to yet
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	local     atomic.Pointer[Local]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
