@@ -51,29 +51,35 @@ func (isolatedMetadata) WaitReady(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// pausedController is the metadata of a controller that has not yet noticed its successor.
+type pausedController struct{ *metastore.Store }
+
+func (pausedController) CatchUp(context.Context) error { return metastore.ErrNotLeader }
+
 func TestAMissingObjectIsDamageOnlyIfTheLogStillNeedsIt(t *testing.T) {
+	current := func(s *metastore.Store) rewrite.Metadata { return s }
+	isolated := func(s *metastore.Store) rewrite.Metadata { return isolatedMetadata{s} }
+	paused := func(s *metastore.Store) rewrite.Metadata { return pausedController{s} }
 	for _, c := range []struct {
 		name      string
 		meanwhile func(b *broker)
-		isolated  bool
+		metadata  func(*metastore.Store) rewrite.Metadata
 		want      error // nil: damage
 	}{
-		{"nothing has changed", func(*broker) {}, false, nil},
-		{"a new leader epoch", func(b *broker) { b.propose(bump) }, false, storage.ErrSegmentsChanged},
+		{"nothing has changed", func(*broker) {}, current, nil},
+		{"a new leader epoch", func(b *broker) { b.propose(bump) }, current, storage.ErrSegmentsChanged},
 		{"retention", func(b *broker) {
 			must(b.t, b.tier.AdvanceStart(b.t.Context(), eventsID, 5))
-		}, false, storage.ErrSegmentsChanged},
-		{"the controller is unreachable", func(*broker) {}, true, context.DeadlineExceeded},
+		}, current, storage.ErrSegmentsChanged},
+		{"the controller is unreachable", func(*broker) {}, isolated, context.DeadlineExceeded},
+		{"this node was replaced as the controller", func(*broker) {}, paused, metastore.ErrNotLeader},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				b, _ := sunk(t, 1)
 				options := rewrite.Options{
-					BrokerID: testBroker, ClusterID: testCluster, Bucket: b.bucket, Metadata: b.meta,
+					BrokerID: testBroker, ClusterID: testCluster, Bucket: b.bucket, Metadata: c.metadata(b.meta),
 					Manifests: b.tier.Manifests(),
-				}
-				if c.isolated {
-					options.Metadata = isolatedMetadata{b.meta}
 				}
 				log := get[*rewrite.Log](t)(rewrite.New(options).Log(eventsID))
 				source := get[*rewrite.Source](t)(log.Open(0))

@@ -37,7 +37,11 @@ func (l *Log) confirmMissing(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
 	defer cancel()
-	if stale := l.options.Metadata.WaitReady(ctx); stale != nil {
+	stale := l.options.Metadata.WaitReady(ctx)
+	if stale == nil {
+		stale = l.options.Metadata.CatchUp(ctx)
+	}
+	if stale != nil {
 		return fmt.Errorf("%s; check whether the log still needs the object: %w", err.Error(), stale)
 	}
 	now, found := l.options.Metadata.Image().PartitionByID(l.tp)
