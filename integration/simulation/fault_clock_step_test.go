@@ -17,6 +17,8 @@ func clockStep(e *episode) {
 	e.past.mu.Unlock()
 	step = oneOf(e.random, step, -step)
 	e.tracef("the clock of %v is off by %v", n, step)
+	n.mostAhead.Store(max(n.mostAhead.Load(), int64(step))) // the step may end before the model's next sample
+	n.mostBehind.Store(max(n.mostBehind.Load(), int64(-step)))
 	n.ahead.Store(int64(step))
 	time.Sleep(upTo(e.random, 8*e.session))
 	e.pause()

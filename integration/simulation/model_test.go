@@ -165,8 +165,8 @@ func (a *actor) sampleReplicas() {
 	samples := map[*history]map[kafka.BrokerID]broker.Replica{}
 	stopping := map[*history][]kafka.LeaderEpoch{}
 	for _, n := range nodes {
-		offset := time.Duration(n.ahead.Load())
-		m.ahead, m.behind = max(m.ahead, offset), max(m.behind, -offset)
+		m.ahead = max(m.ahead, time.Duration(n.mostAhead.Load()))
+		m.behind = max(m.behind, time.Duration(n.mostBehind.Load()))
 		if replicas, ok := fresh[n]; ok {
 			observed[n].replicas = replicas
 		}

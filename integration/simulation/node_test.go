@@ -31,6 +31,8 @@ type node struct {
 	syncTime   atomic.Int64 // of its log disk, in nanoseconds
 	impairment atomic.Pointer[impairment]
 	oldRelease atomic.Bool // its next start is of a release that does not know the newest feature level
+	// mostAhead and mostBehind are the largest errors of its wall clock so far, in nanoseconds.
+	mostAhead, mostBehind atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	disks   *machine.Disks
