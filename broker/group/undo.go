@@ -24,6 +24,8 @@ type Undo interface {
 	Save(ctx context.Context, offsets []Committed) error
 	// Returned gives the offsets that must be committed again. The result must not be changed.
 	Returned() *Returned
+	// Returning gives the names of the topics that have come back, but that Returned may not cover yet.
+	Returning() []string
 	// Forget says that groups have committed those again, with the offsets that Returned had for them.
 	Forget(ctx context.Context, offsets []Committed) error
 }
@@ -132,12 +134,15 @@ func (c *Coordinator) awaitsOffsets(asked *kmsg.OffsetFetchRequestGroup) bool {
 	if c.options.Undo == nil {
 		return false
 	}
+	returning := c.options.Undo.Returning() // first, since a topic moves from there to Returned
 	returned := c.options.Undo.Returned()
 	if len(returned.ByGroup[asked.Group]) > 0 {
 		return true
 	}
-	return len(returned.Unread) > 0 && (asked.Topics == nil || slices.ContainsFunc(asked.Topics,
-		func(topic kmsg.OffsetFetchRequestGroupTopic) bool { return returned.Unread[topic.Topic] != nil }))
+	unknown := func(topic kmsg.OffsetFetchRequestGroupTopic) bool {
+		return returned.Unread[topic.Topic] != nil || slices.Contains(returning, topic.Topic)
+	}
+	return len(returning)+len(returned.Unread) > 0 && (asked.Topics == nil || slices.ContainsFunc(asked.Topics, unknown))
 }
 
 // hasReturned reports whether any offsets must be committed again.

@@ -9,17 +9,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // memoryUndo keeps the offsets of every deleted topic.
 type memoryUndo struct {
-	mu       sync.Mutex // guards the fields below
-	saveErr  error
-	saves    int
-	saved    []Committed
-	returned *Returned
+	mu        sync.Mutex // guards the fields below
+	saveErr   error
+	saves     int
+	saved     []Committed
+	returned  *Returned
+	returning []string
 }
 
 func (u *memoryUndo) with(do func()) {
@@ -42,6 +45,11 @@ func (u *memoryUndo) Save(_ context.Context, offsets []Committed) (err error) {
 func (u *memoryUndo) Returned() (returned *Returned) {
 	u.with(func() { returned = u.returned })
 	return returned
+}
+
+func (u *memoryUndo) Returning() (names []string) {
+	u.with(func() { names = u.returning })
+	return names
 }
 
 func (u *memoryUndo) Forget(context.Context, []Committed) error {
@@ -101,6 +109,21 @@ func TestOffsetsThatCannotBeReadAfterAnUndoAreAwaited(t *testing.T) {
 		time.Sleep(maxSweepBackoff)
 		synctest.Wait()
 		h.expect("g", a(0, 0), at(5))
+	})
+}
+
+func TestOffsetsAreAwaitedBeforeTheCoordinatorHasAppliedAnUndo(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo, b := h.withUndo(), offset{topic: "b", id: topicB, offset: 7}
+		h.mustCommit("g", b)
+		undo.with(func() { undo.returning = []string{"a"} })
+		h.expect("g", a(0, 0), fetched{code: kafka.CoordinatorLoadInProgress})
+		h.expect("g", b, at(7))
+		if !h.coordinator.awaitsOffsets(&kmsg.OffsetFetchRequestGroup{Group: "g"}) {
+			t.Error("a fetch of all offsets would omit the topic")
+		}
+		undo.with(func() { undo.returning = nil })
+		h.expect("g", a(0, 0), none)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 // SavedOffsets stores the offsets of deleted topics; metastore.Store does.
 type SavedOffsets interface {
 	Image() *image.Image
+	Latest() *image.Image
 	SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error)
 	UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err error)
 	Propose(ctx context.Context, cmd command.Command) (any, error)
@@ -26,6 +27,7 @@ type undo struct {
 	store       SavedOffsets
 	recommitted func()
 	returned    atomic.Pointer[group.Returned]
+	applied     atomic.Pointer[image.Image] // returned is at least as new
 
 	mu sync.Mutex // guards the fields below
 	// byTopic has the saved offsets of the topics that have come back, and unread those whose read has failed.
@@ -45,6 +47,7 @@ func newUndo(store SavedOffsets, recommitted func()) *undo {
 		unread: map[kafka.TopicID]unreadTopic{}, ends: map[kafka.TopicID]group.Ends{},
 	}
 	u.publish()
+	u.applied.Store(image.Empty())
 	return u
 }
 
@@ -52,6 +55,7 @@ func newUndo(store SavedOffsets, recommitted func()) *undo {
 func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	defer u.applied.Store(img)
 	changed := delta.DeletedChanged
 	if delta.Reset {
 		clear(u.byTopic)
@@ -161,6 +165,20 @@ func (u *undo) Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool) {
 
 // Returned implements group.Undo.
 func (u *undo) Returned() *group.Returned { return u.returned.Load() }
+
+// Returning implements group.Undo. Clients see a topic before apply does, which runs after its logs are created.
+func (u *undo) Returning() (names []string) {
+	applied, latest := u.applied.Load(), u.store.Latest()
+	if applied.Index >= latest.Index {
+		return nil
+	}
+	for deleted := range applied.DeletedTopics() {
+		if topic, exists := latest.HeadingByID(deleted.Topic.ID); exists {
+			names = append(names, topic.Name)
+		}
+	}
+	return names
+}
 
 // Save implements group.Undo.
 func (u *undo) Save(ctx context.Context, offsets []group.Committed) error {

@@ -3,6 +3,7 @@ package coordination
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -11,9 +12,14 @@ import (
 )
 
 // flakyStore has one saved offset, which it reads unless err is set.
-type flakyStore struct{ err error }
+type flakyStore struct {
+	err    error
+	latest *image.Image
+}
 
 func (*flakyStore) Image() *image.Image { return image.Empty() }
+
+func (s *flakyStore) Latest() *image.Image { return s.latest }
 
 func (*flakyStore) Propose(context.Context, command.Command) (any, error) {
 	return nil, errors.ErrUnsupported
@@ -49,5 +55,25 @@ func TestAFailedReadOfSavedOffsetsIsRepeated(t *testing.T) {
 	u.apply(img, image.Delta{Reset: true})
 	if u.apply(image.Empty(), image.Delta{TopicsDeleted: []*image.Topic{topic}}); len(u.Returned().Unread) > 0 {
 		t.Errorf("after another deletion: %+v", u.Returned())
+	}
+}
+
+func TestATopicIsReturningUntilItsUndoIsApplied(t *testing.T) {
+	topic := &image.Topic{ID: kafka.TopicID{1}, Name: "t", Partitions: image.NewPartitions(1)}
+	delta := image.Delta{DeletedChanged: []kafka.TopicID{topic.ID}}
+	deleted := image.Empty().WithDeleted(&image.DeletedTopic{Topic: topic})
+	store := &flakyStore{latest: deleted.With(func(next *image.Image) { next.Index++ })}
+	u := newUndo(store, nil)
+	if u.apply(deleted, delta); len(u.Returning()) > 0 {
+		t.Errorf("before the undo: %v", u.Returning())
+	}
+	store.latest = store.latest.WithoutDeleted(topic.ID).WithTopic(&image.Topic{
+		ID: topic.ID, Name: "other", FirstEpoch: 4, Partitions: image.NewPartitions(1),
+	})
+	if !slices.Equal(u.Returning(), []string{"other"}) {
+		t.Errorf("before the undo is applied: %v", u.Returning())
+	}
+	if u.apply(store.latest, delta); len(u.Returning()) > 0 || len(u.Returned().ByGroup["g"]) != 1 {
+		t.Errorf("after it is applied: %v and %+v", u.Returning(), u.Returned())
 	}
 }
