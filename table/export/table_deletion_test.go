@@ -1,0 +1,45 @@
+package export
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// pausing is a cluster at which a run pauses after it has read the end offsets.
+type pausing struct {
+	cluster
+	meanwhile func()
+}
+
+func (p pausing) Complete(ctx context.Context, last *Plan, request *Request) error {
+	defer p.meanwhile()
+	return p.cluster.Complete(ctx, last, request)
+}
+
+func TestAPausedIdleRunKeepsTheFilesOfALaterCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 1)
+		w.add(0, "a")
+		w.export()
+		_, err := w.process(w.bucket).All(t.Context(), pausing{cluster{w}, func() {
+			w.add(0, "b")
+			w.onFirstCommit(func(commit func() error) error { // another run drops the plan while its commit is under way
+				other := &Table{Catalog: catalogOf(w.bucket)}
+				plan, _, err := other.Last(t.Context())
+				must(t, err)
+				must(t, other.drop(t.Context(), plan))
+				return commit()
+			})
+			w.export()
+			w.checkEachOnce()
+			time.Sleep(25 * time.Hour)
+		}}, w.wanted())
+		w.unreferenced()
+		must(t, err)
+		w.checkEachOnce()
+	})
+}
