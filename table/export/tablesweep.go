@@ -109,7 +109,11 @@ func (t *Table) purge(ctx context.Context, note string) bool {
 	if _, err := t.ledger().read(ctx, droppedPrefix+note, &owner); err != nil || owner != t.loaded.UUID {
 		return false
 	}
-	if wasCommitted(t.loaded, plan) {
+	table, err := t.Catalog.Load(ctx) // the loaded table may be older than the plan's commit
+	if err != nil || table.UUID != owner {
+		return false
+	}
+	if t.loaded = table; wasCommitted(table, plan) {
 		return true
 	}
 	// It may have been committed by a snapshot that has expired. Its files are then in the oldest one of a branch.
