@@ -43,3 +43,26 @@ func TestAPausedIdleRunKeepsTheFilesOfALaterCommit(t *testing.T) {
 		w.checkEachOnce()
 	})
 }
+
+func TestAnIdleRunKeepsTheSnapshotsThatRecordARollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 1)
+		w.add(0, "a")
+		w.export()
+		first, others := w.table().Current(), w.commitAsOther()
+		w.expire(first)
+		for _, value := range []string{"b", "c"} {
+			w.add(0, value)
+			w.export()
+		}
+		time.Sleep(30 * time.Hour)
+		w.rollBack(others)
+		// The records are deleted, so the next run waits for an undo.
+		w.logs[0].start, w.hidden = 3, []Range{{From: 0, To: 3}}
+		result := w.export()
+		same(t, []int{result.Commits, len(result.Waiting)}, []int{0, 1})
+		w.logs[0].start, w.hidden = 0, nil
+		w.export()
+		w.checkEachOnce()
+	})
+}
