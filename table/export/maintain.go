@@ -23,6 +23,10 @@ func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
 		return nil
 	}
 	e.Table.sweep(ctx, &Plan{})
+	if oldestNeeded(e.Table.loaded) == 0 { // the position may depend on snapshots that a rollback has left behind
+		e.Table.maintained = time.Now()
+		return nil
+	}
 	return e.Maintain(ctx, layout)
 }
 
