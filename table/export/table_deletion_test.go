@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,6 +64,52 @@ func TestAnIdleRunKeepsTheSnapshotsThatRecordARollback(t *testing.T) {
 		same(t, []int{result.Commits, len(result.Waiting)}, []int{0, 1})
 		w.logs[0].start, w.hidden = 0, nil
 		w.export()
+		w.checkEachOnce()
+	})
+}
+
+// stamping is a catalog that sets last-updated-ms from its own clock, and whose writer's clock may be ahead.
+type stamping struct {
+	iceberg.Catalog
+	ahead  time.Duration
+	loaded func()
+}
+
+func (s stamping) Load(ctx context.Context) (*iceberg.Table, error) {
+	table, err := s.Catalog.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	metadata := *table.Metadata
+	if table.Metadata, metadata.LastUpdatedMs = &metadata, time.Now().UnixMilli(); s.loaded != nil {
+		s.loaded()
+	}
+	return table, nil
+}
+
+func (s stamping) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
+	if snapshot := commit.Updates[0].Snapshot; snapshot != nil {
+		snapshot.TimestampMs += s.ahead.Milliseconds()
+	}
+	return s.Catalog.Commit(ctx, base, commit)
+}
+
+func TestASnapshotFromTheFutureDoesNotMakeNewFilesOrphans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTableWorld(t, 1)
+		w.add(0, "a")
+		w.export()
+		_, err := iceberg.Update(t.Context(), stamping{Catalog: catalogOf(w.bucket), ahead: 72 * time.Hour},
+			func(*iceberg.Table) (*iceberg.Change, error) { return &iceberg.Change{Rewrite: true}, nil })
+		must(t, err)
+		w.wrap = func(c iceberg.Catalog) iceberg.Catalog { return stamping{Catalog: c} }
+		e := w.process(w.bucket)
+		e.Table.newDay, e.Table.Catalog = true, stamping{Catalog: catalogOf(w.bucket), loaded: sync.OnceFunc(func() {
+			w.add(0, "b")
+			w.export()
+		})}
+		must(t, e.Maintain(t.Context(), Layout{}))
+		w.unreferenced()
 		w.checkEachOnce()
 	})
 }
