@@ -44,9 +44,11 @@ func (t *Table) Settled(ctx context.Context) (paths []string, err error) {
 	if current == nil {
 		return nil, nil
 	}
+	// The snapshot's writer may have had a clock that was ahead, and a catalog may set the time of the update itself.
+	settledMs := min(current.TimestampMs, t.LastUpdatedMs, time.Now().UnixMilli()) - orphanAge.Milliseconds()
 	for _, directory := range []string{"data/", metadataPrefix} {
 		err := t.Storage.Bucket.List(ctx, directory+t.ownPrefix(), "", func(info objectstore.ObjectInfo) error {
-			if t.namedBefore(info.Key, current.TimestampMs-orphanAge.Milliseconds()) {
+			if t.namedBefore(info.Key, settledMs) {
 				paths = append(paths, t.Storage.Path(info.Key))
 			}
 			return nil
