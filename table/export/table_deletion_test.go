@@ -113,3 +113,41 @@ func TestASnapshotFromTheFutureDoesNotMakeNewFilesOrphans(t *testing.T) {
 		w.checkEachOnce()
 	})
 }
+
+func (w *tableWorld) checkHasFilesOf(table *iceberg.Table) {
+	w.t.Helper()
+	files, err := table.Files(w.t.Context(), table.Current())
+	must(w.t, err)
+	for _, f := range append(files, iceberg.DataFile{Path: table.Current().ManifestList}) {
+		if key, _ := table.Storage.Key(f.Path); len(w.keys(key)) == 0 {
+			w.t.Errorf("the registered table has lost %s", key)
+		}
+	}
+}
+
+func TestARunThatStartedBeforeACatalogsCommitDeletesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKeyedWorld(t, 1)
+		w.alterAfterExport("history.expire.max-snapshot-age-ms", "1")
+		registered := &registeredTable{table: w.table()}
+		w.put(0, "k", "2")
+		w.onFirstCommit(func(commit func() error) error {
+			_, err := iceberg.Update(t.Context(), registered, func(*iceberg.Table) (*iceberg.Change, error) {
+				return &iceberg.Change{Rewrite: true}, nil
+			})
+			must(t, err)
+			time.Sleep(time.Second)
+			return commit()
+		})
+		_, err := w.try(w.bucket)
+		w.checkHasFilesOf(registered.table)
+		refused(t, err, "--catalog")
+	})
+}
+
+// alterAfterExport creates the table with one row, and sets a property.
+func (w *keyedWorld) alterAfterExport(name, value string) {
+	w.put(0, "k", "1")
+	w.export()
+	w.alter(iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: map[string]string{name: value}})
+}
