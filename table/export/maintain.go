@@ -45,6 +45,11 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if e.Table.maintained = time.Now(); e.Table.SelfMaintained || layout.Maintain == "false" {
 		return nil
 	}
+	if t := e.Table.loaded; t != nil { // a catalog may have committed during the run
+		if err := t.CheckNotRegistered(ctx); err != nil {
+			return fmt.Errorf("%w: %w", ErrMaintenance, err)
+		}
+	}
 	merge := func(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 		deletes map[string][]iceberg.DataFile,
 	) ([]iceberg.DataFile, error) {
