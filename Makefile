@@ -323,7 +323,7 @@ ci: ## run everything that CI runs after `make test`
 	$(MAKE) lint
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
-	$(MAKE) simulate FOR=5m
+	FIRN_CI=1 $(MAKE) simulate FOR=5m
 	$(MAKE) python iceberg node java
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults

@@ -127,8 +127,12 @@ func (b batch) reportFailure(j job, found outcome) {
 	if err := os.WriteFile(file, found.output, 0o644); err != nil {
 		file = err.Error()
 	}
+	command := b.command(j)
+	if found.Failure.Check == diverged {
+		command += " REPLAY=1"
+	}
 	fmt.Fprintf(b.out, "seed %d fails in %s: %s\n  output: %s\n  replay: %s\n",
-		j.seed, found.Failure.Check, found.Failure.Message, file, b.command(j))
+		j.seed, found.Failure.Check, found.Failure.Message, file, command)
 }
 
 // command is what runs a job again.

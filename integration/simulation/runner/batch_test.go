@@ -83,7 +83,8 @@ func TestEveryTenthSeedIsReplayed(t *testing.T) {
 		}
 		return found
 	})
-	expect(t, output, "24 of 25 seeds pass, and 2 were replayed", "the traces differ in line 2", "failing seeds: 19 (replay)")
+	expect(t, output, "24 of 25 seeds pass, and 2 were replayed", "the traces differ in line 2", "failing seeds: 19 (replay)",
+		"19.trace REPLAY=1")
 }
 
 func TestAReplayThatDiffersAfterTheLastLineOfTheTraceFails(t *testing.T) {
@@ -212,6 +213,9 @@ func TestAnotherGoReleaseRunsWithoutTheOverlay(t *testing.T) {
 	}
 	var out strings.Builder
 	arguments := []string{"-directory", directory, "-go", filepath.Join(directory, "go")}
+	t.Setenv("FIRN_CI", "1")
+	expect(t, fmt.Sprint("in CI: ", run(arguments, io.Discard)), "this is go1.99.0")
+	t.Setenv("FIRN_CI", "")
 	if err := run(slices.Concat(arguments, []string{"-replay", "1"}), &out); err != nil {
 		t.Fatal(err)
 	}

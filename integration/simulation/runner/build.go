@@ -20,7 +20,7 @@ func build(o options, out io.Writer) (options, error) {
 	if o.overlay {
 		index, err := writeOverlay(o)
 		switch {
-		case errors.Is(err, overlay.ErrUnfit):
+		case errors.Is(err, overlay.ErrUnfit) && os.Getenv("FIRN_CI") == "": // CI must not skip its replays
 			fmt.Fprintln(out, err)
 			o.overlay = false
 		case err != nil:
