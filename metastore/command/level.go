@@ -19,6 +19,10 @@ const (
 	Level2 = 2
 	// Level3 has the formats and settings of undo, legal hold and packed objects.
 	Level3 = 3
+	// Level4 has the settings and RPCs of tables that the cluster maintains.
+	Level4 = 4
+	// Level5 has the records and RPCs of the schema registry.
+	Level5 = 5
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
