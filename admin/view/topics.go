@@ -53,6 +53,7 @@ type Topic struct {
 	Partitions []TopicPartition `json:"partitions"`
 	Silent     []int32          `json:"silent"` // brokers that did not respond
 	Actions    TopicActions     `json:"actions"`
+	Table      *TopicTable      `json:"table,omitempty"` // only with `firn.export.table`
 }
 
 // TopicActions lists the operations that the caller can perform on a topic.

@@ -95,7 +95,10 @@ type UndoneRecords struct {
 	HiddenAgain []HiddenRecords `json:"hidden_again"` // the parts that the topic's retention hides again
 	Skipped     []SkippedRange  `json:"skipped"`
 	// A group coordinator did not respond, so `skipped` may be incomplete.
-	GroupsUnknown bool `json:"groups_unknown"`
+	GroupsUnknown bool       `json:"groups_unknown"`
+	TableGaps     []TableGap `json:"table_gaps"`
+	// The topic has a table whose first offsets are not known now, so `table_gaps` may be incomplete.
+	TableUnknown bool `json:"table_unknown"`
 }
 
 // SkippedRange is a range of such records below a group's committed offset. The group does not read it unless it is

@@ -21,6 +21,8 @@ const (
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
+	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
+	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
@@ -79,6 +81,8 @@ func Table() []Spec {
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, ""},
 		{Pack, "Pack", ToBroker, JSON, ""},
+		{TableStatus, "TableStatus", ToBroker, JSON, ""},
+		{TableRead, "TableRead", ToBroker, Binary, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
 		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
 		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},

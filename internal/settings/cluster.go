@@ -64,7 +64,8 @@ func readByController(name string) bool {
 func readByBrokers(name string) bool {
 	switch name {
 	case "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found", "producer.id.expiration.ms",
-		"replica.lag.time.max.ms", "replica.selector.class", "firn.record.validation", "firn.tier.roll.ms":
+		"replica.lag.time.max.ms", "replica.selector.class", "firn.record.validation", "firn.tier.roll.ms",
+		ExportWarehouse, ExportCatalog:
 		return true
 	}
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }

@@ -69,7 +69,7 @@ func brokerSynonyms(topicSetting string) []string {
 }
 
 func topicRows() []row {
-	return slices.Concat(topicRetentionRows(), topicSegmentRows(), topicMessageRows(), topicOtherRows())
+	return slices.Concat(topicRetentionRows(), topicSegmentRows(), topicMessageRows(), topicExportRows(), topicOtherRows())
 }
 
 func topicRetentionRows() []row {

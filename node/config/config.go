@@ -49,6 +49,8 @@ type Config struct {
 
 	// Listeners are where clients connect (listeners, PLAINTEXT on 127.0.0.1:9092).
 	Listeners []Listener
+	// Export says where the tables of topics are (firn.export.*).
+	Export Export
 	// SASL says who may log in at them, and as whom this node does at others (sasl.*).
 	SASL SASL
 	// Messages is how the JSON API reads records (firn.console.schema.*, firn.console.search.*).

@@ -25,6 +25,8 @@ func nodeRows(c *Config) []row {
 		{"broker.rack", into(&c.Rack, text)},
 		{"firn.data.dir", into(&c.DataDir, text)},
 		{settings.CordonedLogDirs, into(&c.CordonedLogDirs, list)},
+		{settings.ExportWarehouse, into(&c.Export.Warehouse, settings.ParseWarehouse)},
+		{settings.ExportCatalog, into(&c.Export.Catalog, settings.ParseCatalog)},
 		{"firn.initial.version", into(&c.InitialLevel, integer)},
 		{"firn.http.listener", into(&c.HTTPListener, text)},
 		{"firn.http.advertised.listener", into(&c.HTTPAdvertised, text)},

@@ -1,0 +1,26 @@
+package view
+
+// TopicTable describes the Iceberg table that the cluster maintains for a topic. The counts start when a broker takes
+// the table over.
+type TopicTable struct {
+	Table    string `json:"table"`    // NAMESPACE.TABLE
+	Location string `json:"location"` // empty until the first export has ended
+	Broker   int32  `json:"broker"`   // that exports it: the leader of partition 0; -1 if there is none
+	// `starting` until the first export has ended, `current`, `waiting` at hidden records, `failing`, or `unknown` if
+	// the broker did not respond.
+	State  string `json:"state"`
+	Reason string `json:"reason,omitempty"` // why it is waiting, failing or unknown
+	// The time since the table last had all committed records, at most since the broker took it over; -1 if unknown.
+	LagMs       int64 `json:"lag_ms"`
+	Rows        int64 `json:"rows"`         // written
+	DeadLetters int64 `json:"dead_letters"` // records that could not be converted to rows
+	Missed      int64 `json:"missed"`       // offsets that were deleted before they were exported
+}
+
+// TableGap is a range of records that a topic's table lacks, because they were hidden when it was created.
+type TableGap struct {
+	Table     string `json:"table"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"` // exclusive
+}

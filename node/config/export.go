@@ -1,0 +1,31 @@
+package config
+
+import (
+	"net/url"
+	"path/filepath"
+)
+
+// Export says where the tables of topics are.
+type Export struct {
+	// Warehouse is the URL of their location (firn.export.warehouse, empty).
+	Warehouse string
+	// Catalog is the URL of a REST catalog, or a file with its properties (firn.export.catalog, none).
+	Catalog string
+}
+
+// WarehouseIn returns the warehouse of a node with an object store. It is empty if the catalog chooses the locations.
+func (e Export) WarehouseIn(store string) string {
+	location, err := url.Parse(store)
+	if e != (Export{}) || err != nil {
+		return e.Warehouse
+	}
+	if location.Scheme == "file" { // tables refer to their files by absolute paths
+		if location.Host == "localhost" {
+			location.Host = ""
+		}
+		if absolute, err := filepath.Abs(location.Opaque + location.Host + location.Path); err == nil {
+			location = &url.URL{Scheme: "file", Path: absolute}
+		}
+	}
+	return location.JoinPath("lake").String()
+}
