@@ -13,8 +13,13 @@ import (
 
 // messageRoutes are the calls of the JSON API that read and write records.
 func messageRoutes(b *base.Base, via network.Network) []call.Route {
+	var decoder *schema.Registry
+	if named := b.Config.Messages.Registry; len(named.URLs) > 0 {
+		access := schema.Access{LoginAdvice: "check firn.console.schema.registry.user.info"}
+		decoder = schema.New(schema.NewClient(via, named, access))
+	}
 	return messages.Routes(messages.Options{
-		Image: b.Meta.Image, Heavy: b.Heavy, Registry: schema.New(via, b.Config.Messages.Registry),
+		Image: b.Meta.Image, Heavy: b.Heavy, Registry: decoder,
 		BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
 	})
 }

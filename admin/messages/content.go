@@ -49,7 +49,8 @@ func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.M
 		message.Marker = strings.ToLower(record.ControlType(binary.BigEndian.Uint16(from.Key[2:])).String())
 		v.schemas = false
 	}
-	message.Key, message.Value = v.content(ctx, from.Key), v.content(ctx, from.Value)
+	message.Key = v.framed(ctx, from.Key, schema.Header(from, schema.KeyHeader))
+	message.Value = v.framed(ctx, from.Value, schema.Header(from, schema.ValueHeader))
 	if message.Key.Format == view.FormatText && v.format == view.FormatJSON {
 		message.Key.Note = "" // few keys are JSON
 	}
@@ -66,15 +67,23 @@ func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.M
 }
 
 func (v viewer) content(ctx context.Context, data []byte) view.Content {
+	return v.framed(ctx, data, nil)
+}
+
+// framed is content for a key or value whose schema may be named in a record header.
+func (v viewer) framed(ctx context.Context, data, header []byte) view.Content {
 	content := view.Content{Format: view.FormatNull, Bytes: len(data)}
 	if data == nil {
 		return content
 	}
 	structured := v.format == "" || v.format == view.FormatJSON
-	if id, framed := schema.ID(data); framed && structured && v.schemas {
-		decoded, note := v.decode(ctx, id, data)
+	if frame, framed := schema.Unframe(data, header); framed && structured && v.schemas {
+		decoded, note := v.decode(ctx, frame)
 		if content.Note = note; note == "" {
-			content.Format, content.SchemaID = string(decoded.Kind), id
+			content.Format, content.SchemaID = string(decoded.Kind), frame.ID.Number
+			if frame.ID.Number == 0 {
+				content.SchemaGUID = frame.ID.String()
+			}
 			content.Text, content.Cut = v.json(decoded.JSON)
 			return content
 		}
@@ -101,12 +110,12 @@ func (v viewer) content(ctx context.Context, data []byte) view.Content {
 }
 
 // decode says in a sentence why it cannot.
-func (v viewer) decode(ctx context.Context, id int32, data []byte) (decoded schema.Decoded, note string) {
+func (v viewer) decode(ctx context.Context, frame schema.Frame) (decoded schema.Decoded, note string) {
 	if v.registry == nil {
-		return decoded, fmt.Sprintf("If this was written with schema %d of a schema registry, set "+
-			"firn.console.schema.registry.url on the node to decode it.", id)
+		return decoded, fmt.Sprintf("If this was written with schema %s of a schema registry, set "+
+			"firn.console.schema.registry.url on the node to decode it.", frame.ID)
 	}
-	decoded, err := v.decodePermitted(ctx, id, data)
+	decoded, err := v.decodePermitted(ctx, frame)
 	if err != nil {
 		return decoded, fmt.Sprintf("Failed to decode: %v.", err)
 	}

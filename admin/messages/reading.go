@@ -96,12 +96,12 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 		return r.filter.Matches
 	}
 	noted := false
-	readable := func(data []byte, filtered bool) []byte {
-		id, framed := schema.ID(data)
+	readable := func(data, header []byte, filtered bool) []byte {
+		frame, framed := schema.Unframe(data, header)
 		if !framed || !filtered {
 			return data
 		}
-		decoded, err := r.viewer.decodePermitted(ctx, id, data)
+		decoded, err := r.viewer.decodePermitted(ctx, frame)
 		if err == nil {
 			return decoded.JSON
 		}
@@ -114,7 +114,8 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 	}
 	var seen kgo.Record
 	return func(record *kgo.Record) bool {
-		seen.Key, seen.Value = readable(record.Key, r.filter.Key != nil), readable(record.Value, r.filter.Value != nil)
+		seen.Key = readable(record.Key, schema.Header(record, schema.KeyHeader), r.filter.Key != nil)
+		seen.Value = readable(record.Value, schema.Header(record, schema.ValueHeader), r.filter.Value != nil)
 		seen.Headers = record.Headers
 		return r.filter.Matches(&seen)
 	}

@@ -18,7 +18,8 @@ import (
 func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/schemas/ids/1" {
-			w.WriteHeader(http.StatusNotFound)
+			http.Error(w, `{"error_code":40403,"message":"no such schema"}`, http.StatusNotFound)
+			return
 		}
 		fmt.Fprintf(w, `{"schema":%q}`, `{"type":"record","name":"F","fields":[{"name":"delay","type":"int"}]}`)
 	}))
@@ -28,7 +29,7 @@ func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &reading{query: q, search: &search.Search{}, viewer: viewer{
-		registry: schema.New(network.TCP(), schema.Config{URLs: []string{registry.URL}}), schemas: true, limit: rowBytes,
+		registry: schema.New(schema.NewClient(network.TCP(), schema.Config{URLs: []string{registry.URL}}, schema.Access{})), schemas: true, limit: rowBytes,
 	}}
 	matches := r.matcher(t.Context())
 	late, early, unknown := []byte{0, 0, 0, 0, 1, 42}, []byte{0, 0, 0, 0, 1, 1}, []byte{0, 0, 0, 0, 2, 42}

@@ -39,7 +39,7 @@ func TestF189ASchemaNeedsReadOnATopicOfItsSubjects(t *testing.T) {
 	}
 	policy := acl.Policy{Enabled: true, SuperUsers: []string{"User:root"}}
 	rules := call.Rules{Authorizer: acl.NewAuthorizer(policy, func() *image.Image { return img }, nil)}
-	s := &service{Options: Options{Registry: schema.New(network.TCP(), schema.Config{URLs: []string{registry.URL}})}}
+	s := &service{Options: Options{Registry: schema.New(schema.NewClient(network.TCP(), schema.Config{URLs: []string{registry.URL}}, schema.Access{}))}}
 	q, err := parseQuery("value=salary", 1, time.Now())
 	if err != nil {
 		t.Fatal(err)

@@ -73,6 +73,8 @@ type Content struct {
 	Cut      bool   `json:"cut"`                 // `text` is truncated
 	SchemaID int32  `json:"schema_id,omitempty"` // the id in the schema registry
 	Note     string `json:"note,omitempty"`      // why it is not in the requested or apparent format
+
+	SchemaGUID string `json:"schema_guid,omitempty"` // in place of `schema_id`, if a record header names the schema
 }
 
 // The formats of a Content. The last three have JSON as their Text.

@@ -76,6 +76,8 @@ type Options struct {
 	Quorum         Quorum
 	// HTTP is the HTTP listener of this node; nil: no client is told of it.
 	HTTP func() httpaddr.Listener
+	// RegistryListener returns the listener of this node's schema registry, if it is open; nil: there is none.
+	RegistryListener func() (httpaddr.Listener, bool)
 	// MetadataAge is for how long this node has been without a controller; nil: never.
 	MetadataAge func() time.Duration
 	// Features are those of ours that this program knows, beside Kafka's.

@@ -66,6 +66,12 @@ func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Re
 		host, _ := h.address(own, req.Conn)
 		h.options.HTTP().For(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).Tell(resp)
 	}
+	if own, known := img.Broker(h.options.BrokerID); known && h.options.RegistryListener != nil {
+		if listener, open := h.options.RegistryListener(); open && httpaddr.AsksForRegistry(request) {
+			host, _ := h.address(own, req.Conn)
+			listener.RegistryFor(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).TellRegistry(resp)
+		}
+	}
 	if brokerinfo.Asked(&request.UnknownTags) {
 		status := brokerinfo.Status{Broker: h.options.BrokerID}
 		if h.options.MetadataAge != nil {

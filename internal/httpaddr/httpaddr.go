@@ -59,6 +59,10 @@ func Parse(advertised string) (scheme, host, port string, err error) {
 
 // For is the place for a client that knows the broker by a host, and has a connection from remote to local.
 func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
+	return l.place("HTTP listener", "firn.http.listener", brokerHost, local, remote)
+}
+
+func (l Listener) place(name, setting, brokerHost string, local, remote netip.Addr) Place {
 	if scheme, host, port, err := Parse(l.Advertised); err == nil {
 		secured := scheme == "https" || scheme == "" && l.TLS
 		return Place{Address: net.JoinHostPort(cmp.Or(host, brokerHost), port), TLS: secured}
@@ -71,8 +75,8 @@ func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
 	case l.Host == "" || bound.Unmap().IsUnspecified():
 		place.Address = net.JoinHostPort(brokerHost, port)
 	case loopback && !remote.IsLoopback() && remote != local:
-		return Place{Problem: fmt.Sprintf("its HTTP listener %s accepts only local connections: run the command on that "+
-			"machine, or set firn.http.listener=0.0.0.0:%s on the node", place.Address, port)}
+		return Place{Problem: fmt.Sprintf("its %s %s accepts only local connections: run the command on that "+
+			"machine, or set %s=0.0.0.0:%s on the node", name, place.Address, setting, port)}
 	case l.TLS && (loopback || notAnAddress == nil):
 		place.ServerName = brokerHost
 	}
@@ -83,28 +87,36 @@ func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
 const tag = 10_000
 
 // Request asks a broker to describe its cluster, and for the place.
-func Request() *kmsg.DescribeClusterRequest {
+func Request() *kmsg.DescribeClusterRequest { return requestWith(tag) }
+
+func requestWith(tag uint32) *kmsg.DescribeClusterRequest {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.UnknownTags.Set(tag, []byte{1})
 	return request
 }
 
 // Asks tells whether a request is that of Request.
-func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags) != nil }
+func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags, tag) != nil }
 
 // Tell puts a place into an answer.
-func (p Place) Tell(response *kmsg.DescribeClusterResponse) {
+func (p Place) Tell(response *kmsg.DescribeClusterResponse) { p.addTo(response, tag) }
+
+func (p Place) addTo(response *kmsg.DescribeClusterResponse, tag uint32) {
 	text, _ := json.Marshal(p) // strings and a boolean can always be encoded
 	response.UnknownTags.Set(tag, text)
 }
 
 // Told finds the place in an answer.
 func Told(response *kmsg.DescribeClusterResponse) (place Place, found bool) {
-	err := json.Unmarshal(field(&response.UnknownTags), &place)
+	return placeIn(response, tag)
+}
+
+func placeIn(response *kmsg.DescribeClusterResponse, tag uint32) (place Place, found bool) {
+	err := json.Unmarshal(field(&response.UnknownTags, tag), &place)
 	return place, err == nil && place.Address+place.Problem != ""
 }
 
-func field(tags *kmsg.Tags) (found []byte) {
+func field(tags *kmsg.Tags, tag uint32) (found []byte) {
 	tags.Each(func(number uint32, value []byte) {
 		if number == tag {
 			found = value

@@ -27,7 +27,8 @@ func newAvro(text string, referred []source) (*decoder, error) {
 		return nil, fmt.Errorf("parse the schema: %w", err)
 	}
 	all := newAvroTypes(parsed.Root())
-	return &decoder{kind: Avro, decode: func(data []byte) ([]byte, error) {
+	return &decoder{kind: Avro, decode: func(frame Frame) ([]byte, error) {
+		data := frame.Payload
 		if all.root.Type == "bytes" { // which serializers write without a length
 			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/big"
@@ -251,8 +250,7 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 			c.decimal(unscaled, scale)
 		}
 	case logical == "uuid" && len(data) == uuidBytes:
-		text := hex.EncodeToString(data)
-		c.json = fmt.Appendf(c.json, `"%s-%s-%s-%s-%s"`, text[:8], text[8:12], text[12:16], text[16:20], text[20:])
+		c.write("string", formatUUID(data))
 	case logical == "duration" && len(data) == durationBytes:
 		number := binary.LittleEndian.Uint32
 		c.json = fmt.Appendf(c.json, `{"months":%d,"days":%d,"milliseconds":%d}`, number(data), number(data[4:]),

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/sr"
-
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
@@ -24,32 +22,32 @@ func jsonLimit(data []byte) int64 {
 // decoder reads what follows the id of one schema.
 type decoder struct {
 	kind   Kind
-	decode func(data []byte) ([]byte, error)
+	decode func(Frame) ([]byte, error)
 }
 
 // source is the text of a schema, under the name by which others refer to it.
 type source struct{ name, text string }
 
-func (r *Registry) lookUp(ctx context.Context, id int32) (*decoder, error) {
-	found, err := r.client.SchemaByID(ctx, int(id))
+func (r *Registry) lookUp(ctx context.Context, id ID) (*decoder, error) {
+	found, err := r.source.Schema(ctx, id)
 	if err != nil {
 		return nil, explain(err)
 	}
-	if found.Type == sr.TypeJSON {
+	if found.Type == "JSON" {
 		return &decoder{kind: JSONSchema, decode: decodeJSON}, nil
 	}
-	referred, err := r.appendReferred(ctx, nil, found, map[sr.SchemaReference]bool{})
+	referred, err := r.appendReferred(ctx, nil, found, map[Reference]bool{})
 	if err != nil {
 		return nil, err
 	}
-	if found.Type == sr.TypeProtobuf {
-		return newProtobuf(ctx, found.Schema, referred)
+	if found.Type == "PROTOBUF" {
+		return newProtobuf(ctx, found.Text, referred)
 	}
-	return newAvro(found.Schema, referred)
+	return newAvro(found.Text, referred)
 }
 
 // appendReferred appends all that a schema refers to, each behind those that it refers to itself.
-func (r *Registry) appendReferred(ctx context.Context, dst []source, from sr.Schema, seen map[sr.SchemaReference]bool,
+func (r *Registry) appendReferred(ctx context.Context, dst []source, from Stored, seen map[Reference]bool,
 ) ([]source, error) {
 	for _, reference := range from.References {
 		if seen[reference] {
@@ -59,19 +57,20 @@ func (r *Registry) appendReferred(ctx context.Context, dst []source, from sr.Sch
 			return nil, fmt.Errorf("it has more than %d references", maxReferences)
 		}
 		// Records stay when the schemas that they were written with are deleted.
-		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), reference.Subject, reference.Version)
+		found, err := r.source.Version(ctx, reference.Subject, reference.Version)
 		if err != nil {
 			return nil, fmt.Errorf("version %d of %s: %w", reference.Version, reference.Subject, explain(err))
 		}
-		if dst, err = r.appendReferred(ctx, dst, found.Schema, seen); err != nil {
+		if dst, err = r.appendReferred(ctx, dst, found, seen); err != nil {
 			return nil, err
 		}
-		dst = append(dst, source{name: reference.Name, text: found.Schema.Schema})
+		dst = append(dst, source{name: reference.Name, text: found.Text})
 	}
 	return dst, nil
 }
 
-func decodeJSON(data []byte) ([]byte, error) {
+func decodeJSON(frame Frame) ([]byte, error) {
+	data := frame.Payload
 	if !jsonscan.Valid(data) {
 		return nil, jsonscan.Fault(data)
 	}

@@ -13,7 +13,7 @@ func (c decoding) check(t *testing.T, d *decoder, err error) {
 	t.Helper()
 	var got []byte
 	if err == nil {
-		got, err = d.decode([]byte(c.data))
+		got, err = d.decode(Frame{Payload: []byte(c.data)})
 	}
 	if string(got) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
 		t.Errorf("%s: %.500s, %v; want %s", c.name, got, err, c.want)

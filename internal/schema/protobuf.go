@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/ast"
-	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
@@ -46,8 +44,8 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 	types := files.AsResolver()
 	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
 	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
-	return &decoder{kind: Protobuf, decode: func(data []byte) ([]byte, error) {
-		named, data, err := messageOf(declared, data)
+	return &decoder{kind: Protobuf, decode: func(frame Frame) ([]byte, error) {
+		named, data, err := messageOf(declared, frame)
 		if err != nil {
 			return nil, err
 		}
@@ -150,10 +148,10 @@ func declaredIn[Element ast.Node](elements []Element, compiled protoreflect.Mess
 }
 
 // messageOf reads which of the messages of a file the data is.
-func messageOf(choice []declaration, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
-	path, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
+func messageOf(choice []declaration, frame Frame) (protoreflect.MessageDescriptor, []byte, error) {
+	path, data, err := frame.Message(nil)
 	if err != nil {
-		return nil, nil, errors.New("it has no valid message index")
+		return nil, nil, err
 	}
 	var named protoreflect.MessageDescriptor
 	for _, at := range path {

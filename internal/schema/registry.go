@@ -2,23 +2,13 @@ package schema
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/sr"
-
-	"github.com/firnlog/firn/internal/invariant"
-	"github.com/firnlog/firn/internal/network"
 )
 
 const (
-	frameBytes = 5
 	// MaxBytes bounds what is decoded: in memory a value takes many times its size.
 	MaxBytes = 4 << 20
 	// maxSchemas is more than the topics have that people look at in a day.
@@ -29,15 +19,7 @@ const (
 	rest = 30 * time.Second
 	// maxMisses in one rest end the asking: binary data that begins with a zero may look like a million ids.
 	maxMisses = 100
-	// maxAnswerBytes is several times the largest schema that a registry stores.
-	maxAnswerBytes = 8 << 20
 )
-
-// Config says where the registry is.
-type Config struct {
-	URLs     []string // of one registry, tried in turn; none: there is no registry
-	UserInfo string   // NAME:PASSWORD; empty: no login
-}
 
 // Kind is a language of schemas.
 type Kind string
@@ -57,82 +39,40 @@ type Decoded struct {
 
 // Registry decodes by the schemas of a registry. Its methods may be called from any goroutine.
 type Registry struct {
-	client *sr.Client
+	source Source
 	turn   chan struct{} // holds one during a look-up, so that many readers cause one
 
 	mu       sync.Mutex // guards the fields below; a leaf
-	known    map[int32]*decoder
-	missed   map[int32]error // since restEnds - rest
-	away     error           // likewise: why no id is asked for
+	known    map[ID]*decoder
+	missed   map[ID]error // since restEnds - rest
+	away     error        // likewise: why no id is asked for
 	restEnds time.Time
-	subjects map[int32]knownSubjects
+	subjects map[ID]knownSubjects
 }
 
-// New makes the client of a registry, and connects to nothing. Without URLs it gives nil.
-func New(via network.Network, config Config) *Registry {
-	if len(config.URLs) == 0 {
-		return nil
-	}
-	options := []sr.ClientOpt{sr.URLs(config.URLs...), sr.UserAgent("firn"), sr.HTTPClient(&http.Client{
-		Transport: bounded{&http.Transport{
-			Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return via.Dial(ctx, to) },
-		}},
-		// The operator has named the one address that is asked.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	})}
-	if name, password, found := strings.Cut(config.UserInfo, ":"); found {
-		options = append(options, sr.BasicAuth(name, password))
-	}
-	client, err := sr.NewClient(options...)
-	invariant.Check(err == nil, "a client of a registry with URLs and an HTTP client: %v", err)
-	return &Registry{
-		client: client, turn: make(chan struct{}, 1), known: map[int32]*decoder{}, missed: map[int32]error{},
-	}
+// New returns a decoder that caches the schemas of a source.
+func New(source Source) *Registry {
+	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]*decoder{}, missed: map[ID]error{}}
 }
 
-// bounded limits the size of answers.
-type bounded struct{ http.RoundTripper }
-
-// RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := b.RoundTripper.RoundTrip(request)
-	if err == nil {
-		response.Body = http.MaxBytesReader(nil, response.Body, maxAnswerBytes)
+// Decode converts a key or value to JSON, which may alias it.
+func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
+	if len(frame.Payload) >= MaxBytes {
+		return Decoded{}, fmt.Errorf("it has %d MiB or more, too large to decode", MaxBytes>>20)
 	}
-	return response, err
-}
-
-// ID is the id of the schema that data seems to have. Other binary data may begin in the same way.
-func ID(data []byte) (id int32, framed bool) {
-	if len(data) < frameBytes || data[0] != 0 {
-		return 0, false
-	}
-	id = int32(binary.BigEndian.Uint32(data[1:]))
-	return id, id > 0
-}
-
-// Decode reads data for which ID has found an id. The JSON may alias it.
-func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
-	id, framed := ID(data)
-	switch {
-	case !framed:
-		return Decoded{}, errors.New("it does not start with a schema id")
-	case len(data) > MaxBytes:
-		return Decoded{}, fmt.Errorf("it is larger than %d MiB, too large to decode", MaxBytes>>20)
-	}
+	id := frame.ID
 	found, err := r.decoder(ctx, id)
 	if err != nil {
-		return Decoded{}, fmt.Errorf("schema %d: %w", id, err)
+		return Decoded{}, fmt.Errorf("schema %s: %w", id, err)
 	}
-	text, err := found.decode(data[frameBytes:])
+	text, err := found.decode(frame)
 	if err != nil {
-		return Decoded{}, fmt.Errorf("it does not match schema %d: %w", id, err)
+		return Decoded{}, fmt.Errorf("it does not match schema %s: %w", id, err)
 	}
 	return Decoded{Kind: found.kind, JSON: text}, nil
 }
 
-func (r *Registry) decoder(ctx context.Context, id int32) (*decoder, error) {
+func (r *Registry) decoder(ctx context.Context, id ID) (*decoder, error) {
 	if found, err := r.recall(id); found != nil || err != nil {
 		return found, err
 	}
@@ -156,7 +96,7 @@ func (r *Registry) decoder(ctx context.Context, id int32) (*decoder, error) {
 }
 
 // recall gives neither a decoder nor an error if the registry has to be asked.
-func (r *Registry) recall(id int32) (*decoder, error) {
+func (r *Registry) recall(id ID) (*decoder, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if found := r.known[id]; found != nil || time.Now().After(r.restEnds) {
@@ -168,7 +108,7 @@ func (r *Registry) recall(id int32) (*decoder, error) {
 	return nil, r.away
 }
 
-func (r *Registry) remember(id int32, found *decoder, err error) {
+func (r *Registry) remember(id ID, found *decoder, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
@@ -184,28 +124,28 @@ func (r *Registry) remember(id int32, found *decoder, err error) {
 	}
 	r.missed[id] = err
 	switch {
-	case errors.Is(err, errAway):
+	case isOutage(err):
 		r.away = err
 	case len(r.missed) == maxMisses:
 		r.away = errors.New("registry lookups are paused after too many unknown schema ids")
 	}
 }
 
-// errAway is a failure that any other id would meet, too.
-var errAway = errors.New("the registry is unavailable to this node")
+// isOutage reports whether the lookup of any other id would fail, too.
+func isOutage(err error) bool {
+	return errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrForbidden) && !errors.Is(err, errNoRoute)
+}
 
-// explain tells what an error of the registry's client means for a reader of messages.
+// explain replaces a registry's own message, which may name subjects that the reader of a record must not see.
 func explain(err error) error {
-	answer, answered := errors.AsType[*sr.ResponseError](err)
+	response, responded := errors.AsType[*ResponseError](err)
 	switch {
-	case !answered:
-		return fmt.Errorf("%w: %w", errAway, err)
-	case answer.StatusCode == http.StatusNotFound:
-		return errors.New("it was not found in the registry")
-	case answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("%w: authentication failed: check firn.console.schema.registry.user.info", errAway)
-	case answer.StatusCode == http.StatusForbidden:
-		return errors.New("the registry does not allow this node to read it")
+	case !responded:
+		return err
+	case errors.Is(err, ErrNotFound):
+		return ErrNotFound
+	case errors.Is(err, ErrForbidden):
+		return &ResponseError{Status: response.Status, Message: ErrForbidden.Error()}
 	}
-	return fmt.Errorf("%w: it responded with status %d", errAway, answer.StatusCode)
+	return fmt.Errorf("%w: it responded with status %d", ErrUnavailable, response.Status)
 }

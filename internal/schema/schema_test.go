@@ -53,7 +53,7 @@ func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case name != "firn" || password != "of:a-test":
 		w.WriteHeader(http.StatusUnauthorized)
 	case !known:
-		w.WriteHeader(http.StatusNotFound)
+		http.Error(w, `{"error_code":40403,"message":"no such schema"}`, http.StatusNotFound)
 	default:
 		json.NewEncoder(w).Encode(found)
 	}
@@ -69,19 +69,20 @@ func withRegistry(t *testing.T, userInfo string, body func(*testing.T, *Registry
 		server := &http.Server{Handler: fake}
 		go server.Serve(listener)
 		defer server.Close()
-		body(t, New(memory.Host("node"), Config{URLs: []string{"http://127.0.0.2:8081"}, UserInfo: userInfo}), fake)
+		body(t, New(NewClient(memory.Host("node"), Config{URLs: []string{"http://127.0.0.2:8081"}, UserInfo: userInfo}, Access{LoginAdvice: "check registry.user.info"})), fake)
 	})
 }
 
-func framed(id uint32, data string) []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{0}, id), data...)
+func framed(id uint32, data string) Frame {
+	frame, _ := Unframe(append(binary.BigEndian.AppendUint32([]byte{0}, id), data...), nil)
+	return frame
 }
 
 func TestDecode(t *testing.T) {
 	const largestLong = "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"
 	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, _ *fakeRegistry) {
 		for _, c := range []struct {
-			data []byte
+			data Frame
 			want string
 		}{
 			{framed(1, largestLong+"\x02\x04hi\x06JFK"), `avro {"z":9223372036854775807,"note":"hi","to":{"code":"JFK"}}`},
@@ -101,11 +102,10 @@ func TestDecode(t *testing.T) {
 			{framed(3, strings.Repeat(" ", MaxBytes)), "too large to decode"},
 			{framed(5, "\x00"), "schema 5: parse the schema"},
 			{framed(99, ""), "schema 99: it was not found in the registry"},
-			{framed(0, "x"), "does not start with a schema id"},
 		} {
 			decoded, err := r.Decode(t.Context(), c.data)
 			if got := string(decoded.Kind) + " " + string(decoded.JSON); got != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("%.40q: %s, %v; want %s", c.data, got, err, c.want)
+				t.Errorf("%.40q: %s, %v; want %s", c.data.Payload, got, err, c.want)
 			}
 		}
 	})
@@ -134,7 +134,7 @@ func TestAnysMayBeManyButNotDeep(t *testing.T) {
 
 func TestARegistryThatHangsCostsOneWaitAndKnownSchemasGoOn(t *testing.T) {
 	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, fake *fakeRegistry) {
-		decodes := func(data []byte) bool { _, err := r.Decode(t.Context(), data); return err == nil }
+		decodes := func(data Frame) bool { _, err := r.Decode(t.Context(), data); return err == nil }
 		decodes(framed(3, "{}"))
 		fake.down.Store(true)
 		began := time.Now()

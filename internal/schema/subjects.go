@@ -2,10 +2,7 @@ package schema
 
 import (
 	"context"
-	"errors"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/sr"
 )
 
 // knownSubjects is the last response about a schema. It expires, because a schema can gain subjects.
@@ -17,9 +14,9 @@ type knownSubjects struct {
 
 // Subjects returns the subjects under which a schema is registered, and none for a schema that cannot be used. Its
 // errors reveal nothing about the schema.
-func (r *Registry) Subjects(ctx context.Context, id int32) ([]string, error) {
+func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 	if _, err := r.decoder(ctx, id); err != nil { // which limits the requests for unknown ids
-		if errors.Is(err, errAway) {
+		if isOutage(err) {
 			return nil, err
 		}
 		return nil, ctx.Err()
@@ -32,15 +29,12 @@ func (r *Registry) Subjects(ctx context.Context, id int32) ([]string, error) {
 	}
 	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	versions, err := r.client.SchemaVersionsByID(sr.WithParams(lookup, sr.ShowDeleted), int(id))
+	names, err := r.source.Subjects(lookup, id)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err == nil:
-		known = knownSubjects{}
-		for _, version := range versions {
-			known.names = append(known.names, version.Subject)
-		}
+		known = knownSubjects{names: names}
 	case known.names == nil: // known subjects stay valid while the registry is down
 		known.err = explain(err)
 	}
@@ -48,7 +42,7 @@ func (r *Registry) Subjects(ctx context.Context, id int32) ([]string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.subjects == nil || len(r.subjects) >= maxSchemas {
-		r.subjects = map[int32]knownSubjects{}
+		r.subjects = map[ID]knownSubjects{}
 	}
 	r.subjects[id] = known
 	return known.names, known.err

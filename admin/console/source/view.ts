@@ -348,6 +348,7 @@ export type Content = {
   cut: boolean;
   schema_id?: number;
   note?: string;
+  schema_guid?: string;
 };
 export const FormatNull = "null";
 export const FormatText = "text";
@@ -534,6 +535,42 @@ export type RestoreGroup = {
   committed: string;
   restored: string;
   moved_back: boolean;
+};
+export const PathSchemas = "/api/v1/schemas";
+
+export type Subjects = {
+  subjects: SchemaVersion[];
+  page: Page;
+};
+
+export type SchemaVersion = {
+  subject: string;
+  version: number;
+  id: number;
+  type: string;
+  deleted: boolean;
+};
+
+export type Subject = {
+  topic?: string;
+  compatibility: string;
+  mode: string;
+  versions: SchemaVersion[];
+  schema: SchemaText;
+  compared?: (SchemaText | null);
+};
+
+export type SchemaText = {
+  version: number;
+  guid: string;
+  text: string;
+  references: SchemaReference[];
+};
+
+export type SchemaReference = {
+  name: string;
+  subject: string;
+  version: number;
 };
 export const PathSession = "/api/v1/session";
 export const HeaderConsole = "X-Requested-With";

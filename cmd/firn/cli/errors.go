@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
 )
 
 // The exit statuses. Anything but success is non-zero; scripts may tell the kinds apart.
@@ -83,7 +84,8 @@ func ExitStatus(err error) int {
 func isDenied(err error) bool {
 	var code *kerr.Error
 	if !errors.As(err, &code) {
-		return errors.As(err, new(deniedError)) || errors.As(err, new(httpapi.DeniedError))
+		return errors.As(err, new(deniedError)) || errors.As(err, new(httpapi.DeniedError)) ||
+			errors.Is(err, schema.ErrLogin) || errors.Is(err, schema.ErrForbidden)
 	}
 	switch code.Code {
 	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code,

@@ -20,11 +20,18 @@ type Config struct {
 	TLS      *tls.Config // nil: none
 	Login    *Login      // nil: none
 	Warnings []string    // about properties that are ignored
+
+	written clientProperties
+	environ []string
 }
 
 // Load reads a properties file, or none for "", and the variables FIRN_CLIENT_… of an environment, which win.
 func Load(file string, environ []string) (*Config, error) {
-	p, err := readProperties(file, environ)
+	written, err := readProperties(file, environ)
+	if err != nil {
+		return nil, err
+	}
+	p, err := written.resolve(environ, used)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +39,7 @@ func Load(file string, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := &Config{Brokers: p.brokers(), HTTP: p["http.url"], ClientID: p["client.id"]}
+	cfg := &Config{Brokers: p.brokers(), HTTP: p["http.url"], ClientID: p["client.id"], written: written, environ: environ}
 	if strings.HasSuffix(protocol, "SSL") {
 		store, err := p.tls()
 		if err != nil {

@@ -42,9 +42,14 @@ func readProperties(file string, environ []string) (clientProperties, error) {
 			written.set(properties.NameOfVariable(name), value)
 		}
 	}
-	providers, resolved := properties.NewProviders(written, environ), clientProperties{}
-	for name, value := range written {
-		if !used(name) {
+	return written, nil
+}
+
+// resolve returns the wanted properties, with the values of their config providers.
+func (p clientProperties) resolve(environ []string, wanted func(name string) bool) (clientProperties, error) {
+	providers, resolved := properties.NewProviders(p, environ), clientProperties{}
+	for name, value := range p {
+		if !wanted(name) {
 			continue
 		}
 		text, _, err := providers.Resolve(value)

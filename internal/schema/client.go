@@ -1,0 +1,285 @@
+package schema
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/network"
+)
+
+const (
+	// requestTimeout leaves a registry time to elect a leader for a write.
+	requestTimeout = 30 * time.Second
+	// dialTimeout leaves time for another URL within lookupTimeout.
+	dialTimeout = 4 * time.Second
+	// maxResponseBytes has room for the largest schema, and for the names of 100 000 subjects.
+	maxResponseBytes = 16 << 20
+
+	mediaType = "application/vnd.schemaregistry.v1+json"
+)
+
+// errNoRoute is a 404 from a wrong URL, a proxy, or a registry that does not know GUIDs.
+var errNoRoute = errors.New("it responded with status 404 but no error code of a registry; check the URL")
+
+// Config says where a registry is.
+type Config struct {
+	URLs     []string // of one registry, without credentials, tried in turn; none: there is no registry
+	UserInfo string   // NAME:PASSWORD; empty: no login
+}
+
+// Access has the optional parts of a connection to a registry.
+type Access struct {
+	TLS *tls.Config // nil: the system's CAs
+	// Authorization returns the header of that name, in place of Config.UserInfo.
+	Authorization func(ctx context.Context) (string, error)
+	// Cluster is the id of the cluster that advertised the URLs. They are then reached without a proxy, like its brokers.
+	Cluster string
+	// LoginAdvice says what to do if authentication fails.
+	LoginAdvice string
+	// Advise returns what to do about a failed connection, or "".
+	Advise func(error) string
+}
+
+// Client is a Source for any registry with Confluent's REST API. It follows no redirects and keeps no connections.
+type Client struct {
+	via    network.Network
+	config Config
+	access Access
+	first  atomic.Int32 // the index of the URL that responded last
+}
+
+// NewClient returns a client without connecting.
+func NewClient(via network.Network, config Config, access Access) *Client {
+	return &Client{via: via, config: config, access: access}
+}
+
+// ResponseError is an error response of a registry.
+type ResponseError struct {
+	Status  int    `json:"-"`
+	Code    int    `json:"error_code"`
+	Message string `json:"message"`
+}
+
+func (e *ResponseError) Error() string { return e.Message }
+
+// Is maps the status to the errors of a Source.
+func (e *ResponseError) Is(target error) bool {
+	switch e.Status {
+	case http.StatusNotFound:
+		return target == ErrNotFound
+	case http.StatusForbidden:
+		return target == ErrForbidden || target == ErrUnavailable
+	case http.StatusConflict, http.StatusUnprocessableEntity:
+		return false
+	}
+	return target == ErrUnavailable
+}
+
+// Do sends a document, or none for nil, to a path with its query, and decodes the response.
+func (c *Client) Do(ctx context.Context, method, path string, document, into any) (err error) {
+	var body []byte
+	if document != nil {
+		if body, err = json.Marshal(document); err != nil {
+			return err
+		}
+	}
+	err = ErrUnavailable
+	first := int(c.first.Load())
+	for i := range c.config.URLs {
+		at := (first + i) % len(c.config.URLs)
+		var status int
+		status, err = c.exchange(ctx, method, strings.TrimSuffix(c.config.URLs[at], "/")+path, body, into)
+		if status != 0 && status < http.StatusInternalServerError {
+			c.first.Store(int32(at))
+			break
+		}
+		failed, _ := errors.AsType[*net.OpError](err)
+		if method == http.MethodDelete && (failed == nil || failed.Op != "dial") {
+			break // it may have taken effect
+		}
+	}
+	return err
+}
+
+// exchange makes one request. The status is zero if there was no complete response.
+func (c *Client) exchange(ctx context.Context, method, target string, body []byte, into any) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := c.request(ctx, method, target, body)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	host := request.URL.Host
+	response, err := c.transport(request.URL.Hostname()).RoundTrip(request)
+	if err == nil {
+		defer response.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	}
+	switch {
+	case err != nil && c.access.Advise != nil && c.access.Advise(err) != "":
+		return 0, fmt.Errorf("%w at %s: %w; %s", ErrUnavailable, host, err, c.access.Advise(err))
+	case err != nil:
+		return 0, fmt.Errorf("%w at %s: %w", ErrUnavailable, host, err)
+	case len(body) > maxResponseBytes:
+		err = fmt.Errorf("%w: the response of %s exceeds %d MiB", ErrUnavailable, host, maxResponseBytes>>20)
+	case response.StatusCode != http.StatusOK:
+		err = c.rejection(host, response.StatusCode, body)
+	case json.Unmarshal(body, into) != nil:
+		err = fmt.Errorf("%w: unexpected response from %s; check that it is a schema registry", ErrUnavailable, host)
+	}
+	return response.StatusCode, err
+}
+
+func (c *Client) request(ctx context.Context, method, target string, body []byte) (*http.Request, error) {
+	request, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header = http.Header{"Accept": {mediaType}, "Content-Type": {mediaType}, "User-Agent": {"firn"}}
+	if c.access.Cluster != "" {
+		request.Header.Set(httpaddr.ClusterHeader, c.access.Cluster)
+	}
+	if c.access.Authorization != nil {
+		header, err := c.access.Authorization(ctx)
+		request.Header.Set("Authorization", header)
+		return request, err
+	}
+	if name, password, found := strings.Cut(c.config.UserInfo, ":"); found {
+		request.SetBasicAuth(name, password)
+	}
+	return request, nil
+}
+
+func (c *Client) transport(host string) *http.Transport {
+	transport := &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: keystore.ForHost(c.access.TLS, host),
+		TLSHandshakeTimeout: requestTimeout,
+		DialContext: func(ctx context.Context, _, to string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			return c.via.Dial(ctx, to)
+		},
+	}
+	if c.access.Cluster == "" {
+		transport.Proxy = http.ProxyFromEnvironment
+	}
+	return transport
+}
+
+// rejection converts an error response. A 404 counts as ErrNotFound only with one of the registry's own codes, which
+// have five digits: a wrong URL must not make every schema look unknown.
+func (c *Client) rejection(host string, status int, body []byte) error {
+	said := &ResponseError{Status: status}
+	understood := json.Unmarshal(body, said) == nil && said.Code != 0 && said.Message != ""
+	var problem string
+	switch {
+	case status == http.StatusUnauthorized:
+		advice := cmp.Or(c.access.LoginAdvice, "check the credentials")
+		return fmt.Errorf("%w at %s: %w: %s", ErrUnavailable, host, ErrLogin, advice)
+	case status == http.StatusMisdirectedRequest && c.access.Cluster != "":
+		problem = "it belongs to another cluster; use --registry URL, or set firn.registry.advertised.listener"
+	case understood && (status != http.StatusNotFound || said.Code/100 == status):
+		return said
+	case status == http.StatusForbidden:
+		return &ResponseError{Status: status, Message: ErrForbidden.Error()}
+	case status == http.StatusNotFound:
+		return fmt.Errorf("%w at %s: %w", ErrUnavailable, host, errNoRoute)
+	case bytes.Contains(body, []byte("HTTPS server")): // net/http's words
+		problem = "it requires TLS; use https://"
+	default:
+		problem = fmt.Sprintf("it responded with status %d; check that the URL is a schema registry's", status)
+	}
+	return fmt.Errorf("%w at %s: %s", ErrUnavailable, host, problem)
+}
+
+// SubjectPath returns the path of a subject.
+func SubjectPath(subject string) string {
+	if strings.Trim(subject, ".") == "" {
+		return "/subjects/" + strings.Repeat("%2E", len(subject))
+	}
+	return "/subjects/" + url.PathEscape(subject)
+}
+
+// VersionPath returns the path of a subject's version, or of the Latest.
+func VersionPath(subject string, version int) string {
+	if version == Latest {
+		return SubjectPath(subject) + "/versions/latest"
+	}
+	return SubjectPath(subject) + "/versions/" + strconv.Itoa(version)
+}
+
+// Get decodes the document at a path.
+func (c *Client) Get(ctx context.Context, path string, into any) error {
+	return c.Do(ctx, http.MethodGet, path, nil, into)
+}
+
+// Schema implements Source.
+func (c *Client) Schema(ctx context.Context, id ID) (Stored, error) {
+	found, path := Stored{ID: id.Number}, "/schemas/ids/"
+	if id.Number == 0 {
+		found.GUID, path = id.String(), "/schemas/guids/"
+	}
+	err := c.Get(ctx, path+id.String(), &found)
+	return found, err
+}
+
+// Subjects implements Source.
+func (c *Client) Subjects(ctx context.Context, id ID) (subjects []string, err error) {
+	if id.Number == 0 {
+		var numbers []struct {
+			Context string
+			ID      int32
+		}
+		err := c.Get(ctx, "/schemas/guids/"+id.String()+"/ids", &numbers)
+		for _, number := range numbers {
+			if number.Context == "." || number.Context == "" {
+				id = ID{Number: number.ID}
+			}
+		}
+		if err != nil || id.Number == 0 {
+			return nil, err
+		}
+	}
+	var versions []Reference
+	if err := c.Get(ctx, "/schemas/ids/"+id.String()+"/versions?deleted=true", &versions); err != nil {
+		return nil, err
+	}
+	for _, version := range versions {
+		subjects = append(subjects, version.Subject)
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects), nil
+}
+
+// Versions implements Source.
+func (c *Client) Versions(ctx context.Context, subject string) (versions []int, err error) {
+	err = c.Get(ctx, SubjectPath(subject)+"/versions?deleted=true", &versions)
+	slices.Sort(versions)
+	return versions, err
+}
+
+// Version implements Source.
+func (c *Client) Version(ctx context.Context, subject string, version int) (found Stored, err error) {
+	path := VersionPath(subject, version)
+	if version != Latest {
+		path += "?deleted=true"
+	}
+	err = c.Get(ctx, path, &found)
+	return found, err
+}

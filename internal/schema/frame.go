@@ -1,0 +1,124 @@
+package schema
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// The record headers that name a schema in place of a prefix of the key or value.
+const (
+	KeyHeader   = "__key_schema_id"
+	ValueHeader = "__value_schema_id"
+)
+
+// A schema is named by a magic byte, followed by its number or its GUID.
+const (
+	numberMagic, numberBytes = 0, 5
+	guidMagic, guidBytes     = 1, 17
+)
+
+var errMessageIndex = errors.New("it has no valid message index")
+
+// ID identifies a schema by its number or, if that is zero, by its GUID.
+type ID struct {
+	Number int32
+	GUID   [uuidBytes]byte
+}
+
+// String returns the number or the GUID as the REST API writes it.
+func (id ID) String() string {
+	if id.Number != 0 {
+		return strconv.Itoa(int(id.Number))
+	}
+	return formatUUID(id.GUID[:])
+}
+
+// ParseID is the inverse of String.
+func ParseID(text string) (ID, error) {
+	if number, err := strconv.ParseInt(text, 10, 32); err == nil && number > 0 {
+		return ID{Number: int32(number)}, nil
+	}
+	if guid, ok := parseUUID(text); ok {
+		return ID{GUID: [uuidBytes]byte(guid)}, nil
+	}
+	return ID{}, fmt.Errorf("%q is not a schema id: use a positive number or a GUID", text)
+}
+
+func formatUUID(u []byte) string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+func parseUUID(text string) ([]byte, bool) {
+	u, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	return u, err == nil && len(u) == uuidBytes && strings.EqualFold(formatUUID(u), text)
+}
+
+// Frame is a key or value with the id of its schema.
+type Frame struct {
+	ID      ID
+	Payload []byte // for Protobuf, use Message
+
+	inHeader bool
+	indexes  []byte // the rest of the header
+}
+
+// Unframe finds the schema id of a key or value: in the value of the record's last KeyHeader or ValueHeader, which may
+// be nil, or else in a prefix. Other binary data may start like a prefix. A null key or value has no schema.
+func Unframe(data, header []byte) (Frame, bool) {
+	if data == nil {
+		return Frame{}, false
+	}
+	if len(header) >= guidBytes && header[0] == guidMagic {
+		id := ID{GUID: [uuidBytes]byte(header[1:])}
+		return Frame{ID: id, Payload: data, inHeader: true, indexes: header[guidBytes:]}, true
+	}
+	if id, found := leadingNumber(header); found {
+		return Frame{ID: id, Payload: data, inHeader: true, indexes: header[numberBytes:]}, true
+	}
+	if id, found := leadingNumber(data); found {
+		return Frame{ID: id, Payload: data[numberBytes:]}, true
+	}
+	return Frame{}, false
+}
+
+func leadingNumber(data []byte) (ID, bool) {
+	if len(data) < numberBytes || data[0] != numberMagic {
+		return ID{}, false
+	}
+	number := int32(binary.BigEndian.Uint32(data[1:]))
+	return ID{Number: number}, number > 0
+}
+
+// Message appends the indexes that select a message type of a Protobuf schema to dst, and returns the encoded message.
+func (f Frame) Message(dst []int) (indexes []int, message []byte, err error) {
+	switch {
+	case !f.inHeader:
+		return readIndexes(dst, f.Payload)
+	case len(f.indexes) == 0:
+		return append(dst, 0), f.Payload, nil
+	}
+	indexes, _, err = readIndexes(dst, f.indexes)
+	return indexes, f.Payload, err
+}
+
+func readIndexes(dst []int, data []byte) (indexes []int, rest []byte, err error) {
+	count, size := binary.Varint(data)
+	if size <= 0 || count < 0 || count > maxNesting {
+		return nil, nil, errMessageIndex
+	}
+	if data = data[size:]; count == 0 { // short for the first message
+		return append(dst, 0), data, nil
+	}
+	for range count {
+		index, size := binary.Varint(data)
+		if size <= 0 || index < 0 {
+			return nil, nil, errMessageIndex
+		}
+		dst, data = append(dst, int(index)), data[size:]
+	}
+	return dst, data, nil
+}

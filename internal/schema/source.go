@@ -1,0 +1,51 @@
+package schema
+
+import (
+	"context"
+	"errors"
+)
+
+// Latest stands for the highest version of a subject that is not deleted.
+const Latest = -1
+
+// The errors of a Source, for errors.Is.
+var (
+	// ErrNotFound means that the registry has no such id, subject or version.
+	ErrNotFound = errors.New("it was not found in the registry")
+	// ErrUnavailable means that the registry is down or rejects the caller. The schema may well exist.
+	ErrUnavailable = errors.New("the registry is unavailable")
+	// ErrForbidden is an ErrUnavailable that need not apply to other schemas.
+	ErrForbidden = errors.New("the registry denies access")
+	// ErrLogin is an ErrUnavailable for missing or wrong credentials.
+	ErrLogin = errors.New("authentication failed")
+)
+
+// Source reads schemas. Its results include soft-deleted versions, because records outlive them.
+type Source interface {
+	// Schema returns at least the type, text and references of a schema.
+	Schema(ctx context.Context, id ID) (Stored, error)
+	// Subjects returns the subjects under which a schema is registered.
+	Subjects(ctx context.Context, id ID) ([]string, error)
+	// Versions returns the versions of a subject in ascending order.
+	Versions(ctx context.Context, subject string) ([]int, error)
+	// Version returns one version of a subject, or the Latest.
+	Version(ctx context.Context, subject string, version int) (Stored, error)
+}
+
+// Stored is a schema in a registry, with the JSON names of the REST API.
+type Stored struct {
+	Subject    string      `json:"subject,omitempty"`
+	Version    int         `json:"version,omitempty"`
+	ID         int32       `json:"id,omitempty"`
+	GUID       string      `json:"guid,omitempty"`
+	Type       string      `json:"schemaType,omitempty"` // AVRO or empty, PROTOBUF, JSON
+	Text       string      `json:"schema"`
+	References []Reference `json:"references,omitempty"`
+}
+
+// Reference is a version that a schema uses under a name: an Avro type, a Protobuf import or the URL in a $ref.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
