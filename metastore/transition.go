@@ -24,6 +24,9 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 	if err := t.checkHold(cmd); err != nil {
 		return nil, err
 	}
+	if err := t.checkRegistry(cmd); err != nil {
+		return nil, err
+	}
 	switch cmd := cmd.(type) {
 	case command.InitCluster:
 		return t.initCluster(cmd)

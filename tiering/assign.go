@@ -98,6 +98,7 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
 	return &upload.Settings{
 		Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen, Compacted: cfg.CleanupCompact,
+		Urgent: cfg.RegistryManaged,
 	}
 }
 

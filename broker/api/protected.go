@@ -14,7 +14,8 @@ import (
 // staysIfOmitted reports whether AlterConfigs leaves a setting that the request does not list. Tools that do not know
 // these settings would else switch off the protection against their own mistakes.
 func staysIfOmitted(name string) bool {
-	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs
+	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs ||
+		settings.IsRegistryState(name)
 }
 
 // checkProtection checks a change of the settings that protect records. Weakening them requires Alter on the cluster.
@@ -55,6 +56,8 @@ func (h *Handlers) weakensTopic(img *image.Image, topic *image.Topic, after map[
 	switch {
 	case settings.IsHeld(topic.Configs) && !settings.IsHeld(after):
 		return "ending a legal hold"
+	case settings.IsRegistryManaged(topic.Configs) && !settings.IsRegistryManaged(after):
+		return "releasing the topic of the schema registry"
 	case limit(after) < limit(topic.Configs):
 		return "lowering " + settings.UndoMs
 	}

@@ -53,6 +53,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 		return Appended{}, record.Summary{}, p.errAppendHidden()
 	}
 	cfg := p.config.Load()
+	if cfg.RegistryManaged {
+		return Appended{}, record.Summary{}, settings.RegistryError("write to", kafka.InvalidTopic)
+	}
 	if request.AwaitCommit {
 		if err := p.checkInsyncReplicas(state); err != nil {
 			return Appended{}, record.Summary{}, err

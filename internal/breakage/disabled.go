@@ -24,6 +24,10 @@ const (
 	NoLastUpload = false
 	// PackForgetsAborted has `firn tier pack` drop the aborted transactions of an object.
 	PackForgetsAborted = false
+	// RegistryStaleDecision has the leader of _schemas decide a write without applying its log first.
+	RegistryStaleDecision = false
+	// RegistryNoIDGap has a restored cluster continue directly after the last schema id that the bucket knows.
+	RegistryNoIDGap = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

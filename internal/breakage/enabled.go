@@ -21,6 +21,8 @@ var (
 	ExpireEarly               = chosen == "expire-early"
 	NoLastUpload              = chosen == "no-last-upload"
 	PackForgetsAborted        = chosen == "pack-forgets-aborted"
+	RegistryStaleDecision     = chosen == "registry-stale-decision"
+	RegistryNoIDGap           = chosen == "registry-no-id-gap"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

@@ -33,6 +33,8 @@ const (
 	SurveyQuotas     Kind = 'e' // the use of client quotas
 	SurveyDenials    Kind = 'f' // the latest authorization failures
 	SealSegments     Kind = 'g' // rolls the active segments of a topic
+	ReadSchemas      Kind = 'r' // committed records of _schemas, from its leader
+	ChangeSchemas    Kind = 'w' // a write to the schema registry; needs feature level 5
 )
 
 // Transport is a set of the ways in which a request reaches its handler.
@@ -93,5 +95,7 @@ func Table() []Spec {
 		{SurveyQuotas, "SurveyQuotas", ToBroker, Gob, "49a8531e"},
 		{SurveyDenials, "SurveyDenials", ToBroker, Gob, "49a8531e"},
 		{SealSegments, "SealSegments", ToBroker, Gob, "49a8531e"},
+		{ReadSchemas, "ReadSchemas", ToBroker, JSON, ""},
+		{ChangeSchemas, "ChangeSchemas", ToBroker, Gob, ""},
 	}
 }

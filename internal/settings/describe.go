@@ -93,7 +93,8 @@ func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 	var entries []Entry
 	for _, setting := range topicIndex.rows {
 		override, overridden := overrides[setting.Name]
-		if setting.Internal && !overridden {
+		// A tool that mirrors topics must not copy the registry's state.
+		if setting.Internal && !overridden || IsRegistryState(setting.Name) {
 			continue
 		}
 		value := topicValue(setting.Name, overrides, layers.Lookup)

@@ -21,6 +21,10 @@ func httpRows() []row {
 			"Whether /metrics requires authentication and, with ACLs, Describe on the cluster."},
 		{"firn.http.pprof", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether the HTTP listener also serves Go's profiles under /debug/pprof."},
+		{"firn.registry.listener", String, "", ReadOnly, nil, Acts,
+			"HOST:PORT of the schema registry, usually with port 8081; empty disables it. It requires authentication if a " +
+				"Kafka listener does, with the TLS settings and users of firn.http.security.listener or else of that " +
+				"listener. Writes require feature level 5."},
 		{"firn.console.schema.registry.url", List, "", ReadOnly, nil, Acts,
 			"URLs of the schema registry that the console uses to show Avro, Protobuf and JSON Schema as JSON."},
 		{"firn.console.schema.registry.user.info", Password, "", ReadOnly, nil, Acts,

@@ -49,6 +49,8 @@ type TopicConfig struct {
 	UndoMs     int64
 	// Hold stops everything that would remove records.
 	Hold bool
+	// RegistryManaged lets only the schema registry write.
+	RegistryManaged bool
 	// RemoteCopyLagMs and RemoteCopyLagBytes hold a sealed segment back; 0 is at once, −1 as local retention.
 	RemoteCopyLagMs, RemoteCopyLagBytes int64
 	// UncleanLeaderElection lets a replica lead that lacks acknowledged records.
@@ -132,6 +134,7 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		RemotePack:                  r.boolean(RemotePack),
 		UndoMs:                      r.long(UndoMs),
 		Hold:                        r.boolean(Hold),
+		RegistryManaged:             r.boolean(RegistryManaged),
 		RemoteCopyLagMs:             r.long("remote.copy.lag.ms"),
 		RemoteCopyLagBytes:          r.long("remote.copy.lag.bytes"),
 		UncleanLeaderElection:       r.boolean("unclean.leader.election.enable"),

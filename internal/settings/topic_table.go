@@ -117,6 +117,13 @@ func topicRetentionRows() []row {
 		{Hold, Boolean, "false", ClusterWide, nil, Acts,
 			"Whether the topic is under a legal hold, which stops everything that would remove its records. Requires " +
 				"feature level 3."},
+		{RegistryManaged, Boolean, "false", ClusterWide, nil, Acts,
+			"Set on _schemas by a write through the schema registry. While it is true, clients cannot write to the topic " +
+				"or delete it. Setting it to false requires Alter on the cluster. Requires feature level 5."},
+		{RegistryLastID, Long, "0", ClusterWide, atLeast(0), Acts,
+			"The highest id that the schema registry has assigned. Only the registry sets it."},
+		{RegistryCheckpointedID, Long, "0", ClusterWide, atLeast(0), Acts,
+			"A value of firn.registry.last.id that is known to be in the bucket. Only the registry sets it."},
 		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
 			"Whether uploads compress the chunks of a segment with zstd where that saves space. Requires feature level 3."},
 	}

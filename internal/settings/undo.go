@@ -18,6 +18,8 @@ func LevelOf(name string) int16 {
 	switch name {
 	case UndoMs, DefaultUndoMs, Hold, RemotePack:
 		return undoLevel
+	case RegistryManaged, RegistryLastID, RegistryCheckpointedID:
+		return registryLevel
 	case ExportTable, ExportSchema, ExportMode, ExportPartitionBy, ExportIntervalMs:
 		return exportLevel
 	}

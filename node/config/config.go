@@ -55,6 +55,8 @@ type Config struct {
 	SASL SASL
 	// Messages is how the JSON API reads records (firn.console.schema.*, firn.console.search.*).
 	Messages Messages
+	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
+	RegistryListener string
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
 	// HTTPAdvertised is where commands find it: HOST:PORT, :PORT or a URL (firn.http.advertised.listener, none).
@@ -339,6 +341,8 @@ func (c Config) Validate() error {
 	check(noLender == nil, "%v", noLender)
 	check(splits(c.HTTPListener), "firn.http.listener: %q is not HOST:PORT%s", c.HTTPListener,
 		settings.WithoutQuotes(c.HTTPListener))
+	check(c.RegistryListener == "" || splits(c.RegistryListener), "firn.registry.listener: %q is not HOST:PORT%s",
+		c.RegistryListener, settings.WithoutQuotes(c.RegistryListener))
 	_, _, _, unreachable := httpaddr.Parse(c.HTTPAdvertised)
 	check(c.HTTPAdvertised == "" || unreachable == nil, "firn.http.advertised.listener: %v", unreachable)
 	switch c.Log.FlushPolicy {

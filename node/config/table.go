@@ -35,6 +35,7 @@ func nodeRows(c *Config) []row {
 		{"firn.http.write", into(&c.HTTPAccess.Write, settings.ParseBool)},
 		{"firn.http.metrics.auth", into(&c.HTTPAccess.MetricsLogin, settings.ParseBool)},
 		{"firn.http.pprof", into(&c.PProf, settings.ParseBool)},
+		{"firn.registry.listener", into(&c.RegistryListener, text)},
 		{"firn.console.schema.registry.url", into(&c.Messages.Registry.URLs, registryURLs)},
 		{"firn.console.schema.registry.user.info", into(&c.Messages.Registry.UserInfo, userInfo)},
 		{"firn.console.search.bytes.per.second", into(&c.Messages.BytesPerSecond, settings.ParseLong)},

@@ -11,7 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -214,6 +216,9 @@ const maxRestored = 256
 // restoreTopic makes the logs of a topic and then the topic: logs without a topic are put aside by the next start,
 // while a topic without its logs would get new ones that know nothing of what came before.
 func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
+	if !breakage.RegistryNoIDGap {
+		topic.Configs = settings.SkipRegistryIDs(topic.Configs)
+	}
 	if !topic.Tiered {
 		return r.createTopic(ctx, b, topic)
 	}

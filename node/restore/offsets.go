@@ -34,6 +34,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 	deps.Registry, deps.Bucket, deps.Network = prometheus.NewRegistry(), r.bucket, hidden
 	cfg.Listeners = []config.Listener{{Name: config.Plaintext, Address: "localhost:9092"}}
 	cfg.HTTPListener, cfg.HTTPAccess = "localhost:9644", config.HTTPAccess{}
+	cfg.RegistryListener = ""
 	cfg.Authorization.Enabled = false // nobody else reaches this network
 	n, flush, err := node.StartRestored(ctx, cfg, deps)
 	if err != nil {

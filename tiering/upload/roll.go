@@ -6,6 +6,9 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
+// urgentRollAfter leaves time for a checkpoint and the upload, so that a schema is in the bucket within 10 seconds.
+const urgentRollAfter = 5 * time.Second
+
 // untilRoll tells how long the active segment may stay open if none of its records is to wait longer than after before
 // it is on its way into the bucket; false if it has no records. A segment of which nobody knows when it
 // began, since the node was restarted or its clock was set back, began long ago.
@@ -30,6 +33,9 @@ func (s Settings) rolls() bool { return !s.Paused && !s.Hold.holds() }
 // empty segment wake nobody, so that looks are no further apart than records may wait.
 func (t *Task) roll(log *storage.Log) (next time.Duration, err error) {
 	after := time.Duration(t.uploader.rollAfter.Load())
+	if t.settings.Load().Urgent && (after <= 0 || after > urgentRollAfter) {
+		after = urgentRollAfter
+	}
 	if after <= 0 || !t.settings.Load().rolls() {
 		return t.options.Interval, nil
 	}

@@ -29,6 +29,7 @@ type Settings struct {
 	Paused    bool // remote.log.copy.disable: nothing more is copied, and local data stays
 	Off       bool // remote.storage.enable is false: nothing is copied, and what is remote goes unless Paused
 	Compacted bool // cleanup.policy includes compact
+	Urgent    bool // segments are sealed after urgentRollAfter at the latest
 }
 
 // Task copies one partition's sealed segments, oldest first, for as long as this broker leads it in one epoch.

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ReadCommitted reads a partition that this broker leads like a consumer of committed records, from disk or from the
+// bucket. An offset of −1 is the log start offset. The records are copied to Data, so the result needs no Release. It
+// fails while an earlier leader may have acknowledged more than the high watermark shows.
+func (p *Partition) ReadCommitted(ctx context.Context, offset int64, lastEpoch kafka.LeaderEpoch, maxBytes int) (
+	FetchResult, error,
+) {
+	epoch := p.LeaderEpoch()
+	if _, err := p.FindOffset(ctx, OffsetQuery{Timestamp: TimestampLatest, CurrentLeaderEpoch: epoch}); err != nil {
+		return FetchResult{}, err
+	}
+	if offset < 0 {
+		offset = p.log.ShownStartOffset()
+	}
+	fetch := p.manager.Fetch(ctx, FetchParams{MaxBytes: maxBytes, Isolation: ReadCommitted}, []FetchPartition{{
+		Partition: p, Offset: offset, MaxBytes: maxBytes, CurrentLeaderEpoch: epoch, LastFetchedEpoch: lastEpoch,
+	}}, nil)
+	if done := fetch.Done(); done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			fetch.Cancel()
+			return FetchResult{}, ctx.Err()
+		}
+	}
+	read := &fetch.Results()[0]
+	defer read.Release()
+	result := FetchResult{
+		HighWatermark: read.HighWatermark, LastStableOffset: read.LastStableOffset, LogStartOffset: read.LogStartOffset,
+		Diverging: read.Diverging, Aborted: read.Aborted, Data: make([]byte, read.Size()),
+	}
+	if copied := copy(result.Data, read.Data); copied < len(result.Data) {
+		if _, err := read.Region.ReadAt(result.Data[copied:], 0); err != nil {
+			return FetchResult{}, fmt.Errorf("read %s from %d: %w", p.topicPartition, offset, err)
+		}
+	}
+	return result, read.Err
+}
+
+// Await returns the wait for the records below an offset, within the journal's leader epoch.
+func (j Journal) Await(offset int64) CommitItem {
+	return CommitItem{Partition: j.Partition, Offset: offset, LeaderEpoch: j.epoch}
+}

@@ -1,0 +1,82 @@
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// RegistryTopic stores the schemas of the schema registry.
+const RegistryTopic = "_schemas"
+
+// The settings that the schema registry keeps on its topic. They require feature level 5.
+const (
+	RegistryManaged        = Prefix + "registry.managed"
+	RegistryLastID         = Prefix + "registry.last.id"
+	RegistryCheckpointedID = Prefix + "registry.checkpointed.id"
+)
+
+// registryLevel is command.Level5, which this package cannot import.
+const registryLevel = 5
+
+// RegistryIDGap is how many schema ids a restore skips, and so how far the registry may be ahead of a checkpoint.
+const RegistryIDGap = 10_000
+
+// IsRegistryState reports whether the schema registry maintains a topic setting.
+func IsRegistryState(name string) bool {
+	return name == RegistryManaged || name == RegistryLastID || name == RegistryCheckpointedID
+}
+
+// IsRegistryManaged reports whether only the schema registry may write to a topic with these overrides.
+func IsRegistryManaged(overrides map[string]string) bool {
+	value, set := overrides[RegistryManaged]
+	return set && isTrue(value)
+}
+
+// RegistryID returns RegistryLastID or RegistryCheckpointedID, or 0 if it is not set.
+func RegistryID(overrides map[string]string, name string) int64 {
+	id, _ := strconv.ParseInt(overrides[name], 10, 64)
+	return id
+}
+
+// SkipRegistryIDs returns the overrides of a restored topic: past every id that the lost cluster may have assigned.
+func SkipRegistryIDs(overrides map[string]string) map[string]string {
+	last := RegistryID(overrides, RegistryLastID)
+	if last == 0 {
+		return overrides
+	}
+	overrides = maps.Clone(overrides)
+	overrides[RegistryLastID] = strconv.FormatInt(last+RegistryIDGap, 10)
+	return overrides
+}
+
+// RegistryError rejects an action on the topic that the schema registry manages.
+func RegistryError(action string, code kafka.Errno) error {
+	return fmt.Errorf("cannot %s %s, because the cluster's schema registry manages it: use the registry's API, or "+
+		"release the topic by setting %s=false on it: %w", action, RegistryTopic, RegistryManaged, code)
+}
+
+// CheckRegistryChange rejects a change of a topic's overrides that could lose schemas.
+func CheckRegistryChange(before, after map[string]string) error {
+	switch {
+	case !IsRegistryManaged(after):
+	case !slices.Equal(ParseList(after["cleanup.policy"]), []string{"compact"}):
+		return RegistryError("change the cleanup.policy of", kafka.PolicyViolation)
+	case IsTiered(before) && !IsTiered(after):
+		return RegistryError("disable tiered storage for", kafka.PolicyViolation)
+	}
+	return nil
+}
+
+// CheckRegistryClient is CheckRegistryChange for a client, which may only release the topic.
+func CheckRegistryClient(before, after map[string]string) error {
+	for _, name := range []string{RegistryManaged, RegistryLastID, RegistryCheckpointedID} {
+		if before[name] != after[name] && (name != RegistryManaged || IsRegistryManaged(after)) {
+			return invalid("%s is set by the schema registry; clients can only set %s=false", name, RegistryManaged)
+		}
+	}
+	return CheckRegistryChange(before, after)
+}
