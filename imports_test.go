@@ -41,6 +41,11 @@ var imports = []importRow{
 		packages: "internal/records", // for commands and for services: files, flags and terminals are the caller's
 		never:    pebbleAndRaft + " " + buckets + " net net/http os github.com/spf13 github.com/mattn/go-isatty",
 	},
+	{
+		packages: "internal/schema/format internal/schema/avroschema internal/schema/protoschema " +
+			"internal/schema/jsonschema internal/schema/compat internal/schema/jsontree",
+		never: pebbleAndRaft + " " + buckets + " net/http os time " + modulePath + "/internal/network",
+	},
 	{packages: "internal/...", never: pebbleAndRaft + " " + buckets},
 
 	{packages: "metastore/command", never: pebbleAndRaft + " time"},
