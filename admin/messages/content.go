@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -145,44 +144,9 @@ func cut(text []byte, limit int) (shown string, isCut bool) {
 
 func (v viewer) json(valid []byte) (shown string, isCut bool) {
 	if v.limit == wholeBytes {
-		if laidOut := indent(valid, v.limit); len(laidOut) <= v.limit || len(valid) > v.limit {
+		if laidOut := jsonscan.Indent(valid, v.limit); len(laidOut) <= v.limit || len(valid) > v.limit {
 			valid = laidOut // else the whole is better than a part with spaces
 		}
 	}
 	return cut(valid, v.limit)
-}
-
-// indent lays out JSON that is valid, and touches neither numbers nor strings. It stops behind a limit, which
-// json.Indent cannot: lists in lists grow with the square of their depth.
-func indent(text []byte, limit int) []byte {
-	var out []byte
-	depth := 0
-	newLine := func() { out = append(append(out, '\n'), bytes.Repeat([]byte("  "), depth)...) }
-	for at := jsonscan.SkipSpace(text, 0); at < len(text) && len(out) <= limit; at = jsonscan.SkipSpace(text, at) {
-		c := text[at]
-		switch at++; c {
-		case '{', '[':
-			out = append(out, c)
-			if at = jsonscan.SkipSpace(text, at); text[at] == '}' || text[at] == ']' {
-				out = append(out, text[at])
-				at++
-				continue
-			}
-			depth++
-			newLine()
-		case '}', ']':
-			depth--
-			newLine()
-			out = append(out, c)
-		case ',':
-			out = append(out, c)
-			newLine()
-		case ':':
-			out = append(out, ": "...)
-		default:
-			end := jsonscan.SkipValue(text, at-1)
-			out, at = append(out, text[at-1:end]...), end
-		}
-	}
-	return out
 }

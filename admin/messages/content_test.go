@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 func TestCN01EveryKindOfBytesIsToldApart(t *testing.T) {
@@ -51,12 +53,12 @@ func TestJSONIsLaidOutAsTheLibraryDoesButWithinALimit(t *testing.T) {
 	for _, text := range []string{`1e400`, ` [ ] `, `{"a":{},"b\"":[1.10,-0,"],\\",{"c":null}],"n":12345678901234567890}`} {
 		var want bytes.Buffer
 		json.Indent(&want, []byte(strings.TrimSpace(text)), "", "  ")
-		if got := indent([]byte(text), wholeBytes); string(got) != want.String() {
+		if got := jsonscan.Indent([]byte(text), wholeBytes); string(got) != want.String() {
 			t.Errorf("%s, want %s", got, &want)
 		}
 	}
 	deep := []byte(strings.Repeat("[", 5000) + strings.Repeat("]", 5000))
-	if shown, isCut := (viewer{limit: wholeBytes}).json(deep); isCut || shown != string(deep) || len(indent(deep, 100)) > 200 {
+	if shown, isCut := (viewer{limit: wholeBytes}).json(deep); isCut || shown != string(deep) || len(jsonscan.Indent(deep, 100)) > 200 {
 		t.Errorf("%d bytes are shown of %d", len(shown), len(deep))
 	}
 }

@@ -14,6 +14,10 @@ import (
 )
 
 const (
+	maxPrecision  = 1 << 16 // the library's limit
+	uuidBytes     = 16
+	durationBytes = 12
+
 	// maxSortedFactor times jsonLimit bounds the bytes that are moved to sort maps in maps.
 	maxSortedFactor = 16
 	// maxAvroDepth allows a recursive type a thousand levels.
@@ -235,7 +239,7 @@ func (c *avroConversion) entries(values *avro.SchemaNode, namespace string, dept
 	c.json = append(c.json, '}')
 }
 
-// bytes writes the content of a bytes or fixed type. simplifyAvro has left only valid logical types.
+// bytes writes the content of a bytes or fixed type. Parsing has left only valid logical types.
 func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 	switch logical := node.LogicalType; {
 	case c.err != nil:

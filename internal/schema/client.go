@@ -34,8 +34,8 @@ const (
 	mediaType = "application/vnd.schemaregistry.v1+json"
 )
 
-// errNoRoute is a 404 from a wrong URL, a proxy, or a registry that does not know GUIDs.
-var errNoRoute = errors.New("it responded with status 404 but no error code of a registry; check the URL")
+// ErrNoRoute is an ErrUnavailable for a wrong URL, or a registry that lacks a part of the API.
+var ErrNoRoute = errors.New("it responded with status 404 but no error code of a registry; check the URL")
 
 // Config says where a registry is.
 type Config struct {
@@ -199,7 +199,7 @@ func (c *Client) rejection(host string, status int, body []byte) error {
 	case status == http.StatusForbidden:
 		return &ResponseError{Status: status, Message: ErrForbidden.Error()}
 	case status == http.StatusNotFound:
-		return fmt.Errorf("%w at %s: %w", ErrUnavailable, host, errNoRoute)
+		return fmt.Errorf("%w at %s: %w", ErrUnavailable, host, ErrNoRoute)
 	case bytes.Contains(body, []byte("HTTPS server")): // net/http's words
 		problem = "it requires TLS; use https://"
 	default:
@@ -236,6 +236,9 @@ func (c *Client) Schema(ctx context.Context, id ID) (Stored, error) {
 		found.GUID, path = id.String(), "/schemas/guids/"
 	}
 	err := c.Get(ctx, path+id.String(), &found)
+	if err == nil && found.Text == "" && found.Type == "" {
+		err = fmt.Errorf("%w: its response has no schema; check the URL", ErrUnavailable)
+	}
 	return found, err
 }
 

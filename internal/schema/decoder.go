@@ -2,14 +2,12 @@ package schema
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema/format"
 )
-
-// maxReferences bounds the schemas that one refers to, also by way of others.
-const maxReferences = 200
 
 var errTooLarge = errors.New("it is too large as JSON")
 
@@ -19,60 +17,42 @@ func jsonLimit(data []byte) int64 {
 	return min(base+perByte*int64(len(data)), most)
 }
 
-// decoder reads what follows the id of one schema.
-type decoder struct {
-	kind   Kind
-	decode func(Frame) ([]byte, error)
-}
+// decoder converts the data of one schema.
+type decoder func(Frame) (Decoded, error)
 
-// source is the text of a schema, under the name by which others refer to it.
-type source struct{ name, text string }
-
-func (r *Registry) lookUp(ctx context.Context, id ID) (*decoder, error) {
+func (r *Registry) lookUp(ctx context.Context, id ID) (decoder, error) {
 	found, err := r.source.Schema(ctx, id)
 	if err != nil {
 		return nil, explain(err)
 	}
-	if found.Type == "JSON" {
-		return &decoder{kind: JSONSchema, decode: decodeJSON}, nil
+	if found.Type == format.JSON {
+		return decodeJSON, nil
 	}
-	referred, err := r.appendReferred(ctx, nil, found, map[Reference]bool{})
+	parsed, err := Load(ctx, r.source, found)
 	if err != nil {
 		return nil, err
 	}
-	if found.Type == "PROTOBUF" {
-		return newProtobuf(ctx, found.Text, referred)
-	}
-	return newAvro(found.Text, referred)
+	return binaryDecoder(parsed), nil
 }
 
-// appendReferred appends all that a schema refers to, each behind those that it refers to itself.
-func (r *Registry) appendReferred(ctx context.Context, dst []source, from Stored, seen map[Reference]bool,
-) ([]source, error) {
-	for _, reference := range from.References {
-		if seen[reference] {
-			continue
-		}
-		if seen[reference] = true; len(seen) > maxReferences {
-			return nil, fmt.Errorf("it has more than %d references", maxReferences)
-		}
-		// Records stay when the schemas that they were written with are deleted.
-		found, err := r.source.Version(ctx, reference.Subject, reference.Version)
-		if err != nil {
-			return nil, fmt.Errorf("version %d of %s: %w", reference.Version, reference.Subject, explain(err))
-		}
-		if dst, err = r.appendReferred(ctx, dst, found, seen); err != nil {
-			return nil, err
-		}
-		dst = append(dst, source{name: reference.Name, text: found.Text})
+func binaryDecoder(parsed *format.Schema) decoder {
+	if parsed.Kind() == format.Protobuf {
+		return protobufDecoder(parsed.Protobuf())
 	}
-	return dst, nil
+	types := newAvroTypes(parsed.Avro().Root())
+	return func(frame Frame) (Decoded, error) {
+		data := frame.Payload
+		if types.root.Type == "bytes" { // which serializers write without a length
+			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
+		}
+		text, err := types.toJSON(data)
+		return Decoded{Kind: Avro, JSON: text}, err
+	}
 }
 
-func decodeJSON(frame Frame) ([]byte, error) {
-	data := frame.Payload
-	if !jsonscan.Valid(data) {
-		return nil, jsonscan.Fault(data)
+func decodeJSON(frame Frame) (Decoded, error) {
+	if !jsonscan.Valid(frame.Payload) {
+		return Decoded{}, jsonscan.Fault(frame.Payload)
 	}
-	return data, nil
+	return Decoded{Kind: JSONSchema, JSON: frame.Payload}, nil
 }

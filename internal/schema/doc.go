@@ -1,6 +1,6 @@
-// Package schema converts keys and values that were written with a schema registry to JSON: Avro, Protobuf and JSON
-// Schema in Confluent's wire format, which is a zero byte, the schema id, and the data.
+// Package schema is the client side of a schema registry. It reads schemas from a Source, and converts keys and values
+// between JSON and Confluent's wire format for Avro, Protobuf and JSON Schema.
 //
-// The console's message browser uses it. It queries only the configured registry, caches schemas, and registers
-// nothing. It does not validate JSON against its schema.
+// The console, the commands and exports use it. It contacts only the registry that it is given, and leaves parsing
+// schemas to package format. Encoding validates a value against its JSON Schema; decoding does not.
 package schema

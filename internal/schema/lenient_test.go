@@ -4,19 +4,22 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/firnlog/firn/internal/schema/format"
 )
 
 // decoding is a schema, data, and the JSON or a part of the error.
 type decoding struct{ name, schema, data, want string }
 
-func (c decoding) check(t *testing.T, d *decoder, err error) {
+func (c decoding) check(t *testing.T, kind string, references []format.Reference) {
 	t.Helper()
-	var got []byte
+	var got Decoded
+	parsed, err := format.ParseStored(kind, c.schema, references)
 	if err == nil {
-		got, err = d.decode(Frame{Payload: []byte(c.data)})
+		got, err = binaryDecoder(parsed)(Frame{Payload: []byte(c.data)})
 	}
-	if string(got) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
-		t.Errorf("%s: %.500s, %v; want %s", c.name, got, err, c.want)
+	if string(got.JSON) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		t.Errorf("%s: %.500s, %v; want %s", c.name, got.JSON, err, c.want)
 	}
 }
 
@@ -61,13 +64,12 @@ func TestF174ProtobufAsTheRegistryStoresIt(t *testing.T) {
 		{"a type of an unknown import", proto3 + `import "other.proto"; message M { Other o = 1; }`, "\x00", "unknown type Other"},
 		{"another error", entry("string key = 1; int32 value = 1;"), tag, "same tag"},
 	} {
-		d, err := newProtobuf(t.Context(), c.schema, nil)
-		c.check(t, d, err)
+		c.check(t, format.Protobuf, nil)
 	}
 }
 
 func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
-	referred := []source{{"a", `{"type":"enum","name":"E","namespace":"my-shop","symbols":["in-stock"],"default":"none"}`}}
+	referred := []format.Reference{{Name: "a", Text: `{"type":"enum","name":"E","namespace":"my-shop","symbols":["in-stock"],"default":"none"}`}}
 	for _, c := range []decoding{
 		{
 			"a hyphen in a namespace", `{"type":"record","name":"R","namespace":"my-shop","fields":[{"name":"unit-price","type":"int"},
@@ -88,8 +90,7 @@ func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
 		},
 		{"an unknown type", avroRecord(`{"name":"a","type":"Missing"}`), "", "Missing"},
 	} {
-		d, err := newAvro(c.schema, referred)
-		c.check(t, d, err)
+		c.check(t, format.Avro, referred)
 	}
 }
 
@@ -108,14 +109,13 @@ func TestF175MessageIndexesCountDeclaredMessages(t *testing.T) {
 				message Inner { optional string name = 1; } }`, "\x04\x00\x00\x0a\x01x", `{"name":"x"}`,
 		},
 	} {
-		d, err := newProtobuf(t.Context(), c.schema, nil)
-		c.check(t, d, err)
+		c.check(t, format.Protobuf, nil)
 	}
 }
 
 func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 	const decimal = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`
-	referred := []source{{"a", `{"type":"fixed","name":"Price","namespace":"shop","size":2,"logicalType":"decimal","precision":4,"scale":3}`}}
+	referred := []format.Reference{{Name: "a", Text: `{"type":"fixed","name":"Price","namespace":"shop","size":2,"logicalType":"decimal","precision":4,"scale":3}`}}
 	for _, c := range []decoding{
 		{"a decimal", avroRecord(`{"name":"a","type":` + decimal + `}`), "\x0409", `{"a":123.45}`},
 		{"one that is the whole value", decimal, "09", `123.45`},
@@ -153,8 +153,7 @@ func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 			"\x02\x00\x00\xc0\x7f\x01\x02\x02\x02\x00\x02", `{"t":1,"f":"NaN","b":true,"x":[1],"e":{},"u":{}}`,
 		},
 	} {
-		d, err := newAvro(c.schema, referred)
-		c.check(t, d, err)
+		c.check(t, format.Avro, referred)
 	}
 }
 
@@ -174,28 +173,32 @@ func TestF175AvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
 		{"arrays of nulls", array(array(`"null"`)), "\xc8\x01" + strings.Repeat("\x80\x40\x00", 100), tooLarge},
 		{"empty records in each other", avroRecord(`{"name":"a","type":` + nested + `},{"name":"b","type":"int"}`), "", tooLarge},
 	} {
-		d, err := newAvro(c.schema, nil)
-		c.check(t, d, err)
+		c.check(t, format.Avro, nil)
 	}
 }
 
 func TestF175ProtobufDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
-	long := strings.Repeat("n", 10_000)
+	long := strings.Repeat("n", 900)
+	fields := func(kind, name string) (text string) {
+		for i := range 12 {
+			text += fmt.Sprintf("%s %s%d = %d; ", kind, name, i, i+2)
+		}
+		return text
+	}
 	for _, c := range []decoding{
 		{
-			"empty messages", proto3 + `message M { repeated E e = 1; message E { int32 ` + long + ` = 1; } }`,
+			"empty messages", proto3 + `message M { repeated E e = 1; message E { ` + fields("int32", long) + `} }`,
 			"\x00" + strings.Repeat("\x0a\x00", 200), "too large as JSON",
 		},
 		{
-			"defaults of enums", proto3 + `message M { repeated M m = 1; E e = 2; enum E { ` + long + ` = 0; } }`,
+			"defaults of enums", proto3 + `message M { repeated M m = 1; ` + fields("E", "e") + `enum E { ` + long + ` = 0; } }`,
 			"\x00" + strings.Repeat("\x0a\x00", 200), "too large as JSON",
 		},
 		{
 			"names of enum values", proto3 + `message M { repeated E e = 1; enum E { ` + long + ` = 0; } }`,
-			"\x00" + strings.Repeat("\x08\x00", 200), "too large as JSON",
+			"\x00" + strings.Repeat("\x08\x00", 80_000), "too large as JSON",
 		},
 	} {
-		d, err := newProtobuf(t.Context(), c.schema, nil)
-		c.check(t, d, err)
+		c.check(t, format.Protobuf, nil)
 	}
 }

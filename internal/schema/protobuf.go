@@ -2,56 +2,42 @@ package schema
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 
-	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/firnlog/firn/internal/schema/protoschema"
 )
 
 const (
-	// rootFile is the name under which a schema is compiled; the registry has none for it.
-	rootFile = "<schema>"
 	// maxNesting bounds messages in messages, as Protobuf's Java library does.
 	maxNesting = 100
 	// maxAnys bounds Anys in Anys, each of which is read from a copy of all that is in it.
 	maxAnys = 8
 )
 
-func newProtobuf(ctx context.Context, text string, referred []source) (*decoder, error) {
-	texts := builtIn()
-	for _, other := range referred {
-		texts[other.name] = other.text
-	}
-	texts[rootFile] = text
-	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: texts}
-	files, err := compiler.Compile(ctx, rootFile)
-	if err != nil {
-		return nil, fmt.Errorf("parse the schema: %w", err)
-	}
-	parsed, err := parseProto(rootFile, text)
-	if err != nil {
-		return nil, fmt.Errorf("parse the schema: %w", err)
-	}
-	declared := declaredIn(parsed.AST().Decls, files[0].Messages())
-	types := files.AsResolver()
+func protobufDecoder(file *protoschema.Schema) decoder {
+	types := file.Types()
 	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
 	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
-	return &decoder{kind: Protobuf, decode: func(frame Frame) ([]byte, error) {
-		named, data, err := messageOf(declared, frame)
+	return func(frame Frame) (Decoded, error) {
+		indexes, data, err := frame.Message(nil)
 		if err != nil {
-			return nil, err
+			return Decoded{}, err
+		}
+		named, err := file.Message(indexes)
+		if err != nil {
+			return Decoded{}, err
 		}
 		message := dynamicpb.NewMessage(named)
 		if err := read.Unmarshal(data, message); err != nil {
-			return nil, err
+			return Decoded{}, err
 		}
 		left := jsonLimit(data)
 		err = protorange.Options{Resolver: types}.Range(message, func(at protopath.Values) error {
@@ -61,16 +47,16 @@ func newProtobuf(ctx context.Context, text string, referred []source) (*decoder,
 			return check(at)
 		}, nil)
 		if err != nil {
-			return nil, err
+			return Decoded{}, err
 		}
 		loose, err := write.Marshal(message)
 		if err != nil {
-			return nil, err
+			return Decoded{}, err
 		}
 		var compact bytes.Buffer // protojson puts spaces where it likes, and filters read this text
 		err = json.Compact(&compact, loose)
-		return compact.Bytes(), err
-	}}, nil
+		return Decoded{Kind: Protobuf, JSON: compact.Bytes(), Message: string(named.FullName())}, err
+	}
 }
 
 // namesIn is the size of the names of fields and enum values that a part of a message adds to its JSON. A field that
@@ -128,37 +114,4 @@ func check(at protopath.Values) error {
 		return fmt.Errorf("it has more than %d nested google.protobuf.Any values", maxAnys)
 	}
 	return nil
-}
-
-// declaration is a message that the text of a schema declares. Message indexes count only these, and not the types
-// that maps and groups imply.
-type declaration struct {
-	message protoreflect.MessageDescriptor
-	nested  []declaration
-}
-
-func declaredIn[Element ast.Node](elements []Element, compiled protoreflect.MessageDescriptors) (all []declaration) {
-	for _, element := range elements {
-		if node, ok := ast.Node(element).(*ast.MessageNode); ok {
-			message := compiled.ByName(protoreflect.Name(node.Name.Val))
-			all = append(all, declaration{message, declaredIn(node.Decls, message.Messages())})
-		}
-	}
-	return all
-}
-
-// messageOf reads which of the messages of a file the data is.
-func messageOf(choice []declaration, frame Frame) (protoreflect.MessageDescriptor, []byte, error) {
-	path, data, err := frame.Message(nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	var named protoreflect.MessageDescriptor
-	for _, at := range path {
-		if at < 0 || at >= len(choice) {
-			return nil, nil, fmt.Errorf("message %v does not exist", path)
-		}
-		named, choice = choice[at].message, choice[at].nested
-	}
-	return named, data, nil
 }

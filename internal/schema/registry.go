@@ -33,8 +33,9 @@ const (
 
 // Decoded is a key or a value as JSON.
 type Decoded struct {
-	Kind Kind
-	JSON []byte
+	Kind    Kind
+	JSON    []byte
+	Message string // the full name of a Protobuf message
 }
 
 // Registry decodes by the schemas of a registry. Its methods may be called from any goroutine.
@@ -43,7 +44,7 @@ type Registry struct {
 	turn   chan struct{} // holds one during a look-up, so that many readers cause one
 
 	mu       sync.Mutex // guards the fields below; a leaf
-	known    map[ID]*decoder
+	known    map[ID]decoder
 	missed   map[ID]error // since restEnds - rest
 	away     error        // likewise: why no id is asked for
 	restEnds time.Time
@@ -52,7 +53,7 @@ type Registry struct {
 
 // New returns a decoder that caches the schemas of a source.
 func New(source Source) *Registry {
-	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]*decoder{}, missed: map[ID]error{}}
+	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]decoder{}, missed: map[ID]error{}}
 }
 
 // Decode converts a key or value to JSON, which may alias it.
@@ -65,14 +66,14 @@ func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %s: %w", id, err)
 	}
-	text, err := found.decode(frame)
+	decoded, err := found(frame)
 	if err != nil {
 		return Decoded{}, fmt.Errorf("it does not match schema %s: %w", id, err)
 	}
-	return Decoded{Kind: found.kind, JSON: text}, nil
+	return decoded, nil
 }
 
-func (r *Registry) decoder(ctx context.Context, id ID) (*decoder, error) {
+func (r *Registry) decoder(ctx context.Context, id ID) (decoder, error) {
 	if found, err := r.recall(id); found != nil || err != nil {
 		return found, err
 	}
@@ -96,7 +97,7 @@ func (r *Registry) decoder(ctx context.Context, id ID) (*decoder, error) {
 }
 
 // recall gives neither a decoder nor an error if the registry has to be asked.
-func (r *Registry) recall(id ID) (*decoder, error) {
+func (r *Registry) recall(id ID) (decoder, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if found := r.known[id]; found != nil || time.Now().After(r.restEnds) {
@@ -108,7 +109,7 @@ func (r *Registry) recall(id ID) (*decoder, error) {
 	return nil, r.away
 }
 
-func (r *Registry) remember(id ID, found *decoder, err error) {
+func (r *Registry) remember(id ID, found decoder, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
@@ -133,7 +134,7 @@ func (r *Registry) remember(id ID, found *decoder, err error) {
 
 // isOutage reports whether the lookup of any other id would fail, too.
 func isOutage(err error) bool {
-	return errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrForbidden) && !errors.Is(err, errNoRoute)
+	return errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrForbidden) && !errors.Is(err, ErrNoRoute)
 }
 
 // explain replaces a registry's own message, which may name subjects that the reader of a record must not see.

@@ -1,0 +1,127 @@
+package schema
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/protoschema"
+)
+
+// Encoder converts JSON, in the form that Registry.Decode returns, to the wire format of one schema.
+type Encoder struct {
+	prefix, header []byte // one of them is set
+	appendPayload  func(dst, text []byte) ([]byte, error)
+}
+
+// NewEncoder returns an encoder that writes a number as a prefix, and a GUID as a record header. The message names a
+// type of a Protobuf schema; empty is the first.
+func NewEncoder(id ID, parsed *format.Schema, message string) (*Encoder, error) {
+	e, indexes := &Encoder{}, []byte(nil)
+	switch {
+	case parsed.Kind() == format.Protobuf:
+		named, err := findMessage(parsed.Protobuf(), message)
+		if err != nil {
+			return nil, err
+		}
+		e.appendPayload = protobufEncoder(parsed.Protobuf(), named)
+		indexes = encodeIndexes(parsed.Protobuf().Indexes(named))
+	case message != "":
+		return nil, fmt.Errorf("it has no message %s: it is not a Protobuf schema", message)
+	case parsed.Kind() == format.JSON:
+		e.appendPayload = func(dst, text []byte) ([]byte, error) { return append(dst, text...), parsed.ValidateJSON(text) }
+	default:
+		e.appendPayload = newAvroTypes(parsed.Avro().Root()).appendFromJSON
+	}
+	if id.Number == 0 {
+		e.header = slices.Concat([]byte{guidMagic}, id.GUID[:], indexes)
+	} else {
+		e.prefix = append(binary.BigEndian.AppendUint32([]byte{numberMagic}, uint32(id.Number)), indexes...)
+	}
+	return e, nil
+}
+
+// Header returns the value for the record's KeyHeader or ValueHeader, or nil if the id is a prefix.
+func (e *Encoder) Header() []byte { return e.header }
+
+// Encode returns the key or value for a JSON text. A text that is a string by the schema needs no quotes.
+func (e *Encoder) Encode(text []byte) ([]byte, error) {
+	if id, framed := leadingNumber(text); framed {
+		return nil, fmt.Errorf("it is not JSON, and appears to be encoded with schema %s already", id)
+	}
+	if !utf8.Valid(text) {
+		return nil, errors.New("it is not UTF-8, which JSON requires")
+	}
+	data, err := e.encodeJSON(text)
+	if trimmed := bytes.TrimSpace(text); err != nil && !bytes.ContainsAny(trimmed[:min(len(trimmed), 1)], `"{[`) {
+		quoted, _ := json.Marshal(string(text)) // a string can always be encoded
+		if data, err := e.encodeJSON(quoted); err == nil {
+			return data, nil
+		}
+	}
+	return data, err
+}
+
+func (e *Encoder) encodeJSON(text []byte) ([]byte, error) {
+	if !jsonscan.Valid(text) {
+		return nil, jsonscan.Fault(text)
+	}
+	return e.appendPayload(append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...), text)
+}
+
+func encodeIndexes(indexes []int) []byte {
+	if slices.Equal(indexes, []int{0}) {
+		return []byte{0}
+	}
+	encoded := binary.AppendVarint(nil, int64(len(indexes)))
+	for _, index := range indexes {
+		encoded = binary.AppendVarint(encoded, int64(index))
+	}
+	return encoded
+}
+
+// findMessage returns a message type by its name, with or without the package.
+func findMessage(file *protoschema.Schema, name string) (protoreflect.MessageDescriptor, error) {
+	if name == "" {
+		return file.Message([]int{0})
+	}
+	var names []string
+	for lists := []protoreflect.MessageDescriptors{file.File().Messages()}; len(lists) > 0; lists = lists[1:] {
+		for i := range lists[0].Len() {
+			message := lists[0].Get(i)
+			if message.IsMapEntry() {
+				continue
+			}
+			full := string(message.FullName())
+			if full == name || full == string(file.File().Package())+"."+name {
+				return message, nil
+			}
+			names, lists = append(names, full), append(lists, message.Messages())
+		}
+	}
+	return nil, fmt.Errorf("it has no message %s: use one of %.500s", name, strings.Join(names, ", "))
+}
+
+func protobufEncoder(file *protoschema.Schema, named protoreflect.MessageDescriptor,
+) func(dst, text []byte) ([]byte, error) {
+	read := protojson.UnmarshalOptions{Resolver: file.Types(), RecursionLimit: maxNesting}
+	return func(dst, text []byte) ([]byte, error) {
+		message := dynamicpb.NewMessage(named)
+		if err := read.Unmarshal(text, message); err != nil {
+			return nil, fmt.Errorf("message %s: %w", named.FullName(), err)
+		}
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, message) // equal keys must have equal bytes
+	}
+}

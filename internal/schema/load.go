@@ -1,0 +1,43 @@
+package schema
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/schema/format"
+)
+
+// Load parses a schema with all that it references, as leniently as its registry may have.
+func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, error) {
+	references, err := appendReferences(ctx, nil, source, stored, map[Reference]bool{})
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := format.ParseStored(stored.Type, stored.Text, references)
+	if err != nil {
+		return nil, fmt.Errorf("parse the schema: %w", err)
+	}
+	return parsed, nil
+}
+
+// appendReferences appends all that a schema references, each after its own references.
+func appendReferences(ctx context.Context, dst []format.Reference, source Source, from Stored, seen map[Reference]bool,
+) ([]format.Reference, error) {
+	for _, reference := range from.References {
+		if seen[reference] {
+			continue
+		}
+		if seen[reference] = true; len(seen) > format.MaxReferences {
+			return nil, fmt.Errorf("it has more than %d references", format.MaxReferences)
+		}
+		found, err := source.Version(ctx, reference.Subject, reference.Version)
+		if err != nil {
+			return nil, fmt.Errorf("version %d of %s: %w", reference.Version, reference.Subject, explain(err))
+		}
+		if dst, err = appendReferences(ctx, dst, source, found, seen); err != nil {
+			return nil, err
+		}
+		dst = append(dst, format.Reference{Name: reference.Name, Text: found.Text})
+	}
+	return dst, nil
+}
