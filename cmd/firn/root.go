@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/quota"
 	"github.com/firnlog/firn/cmd/firn/reassign"
+	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/security"
 	"github.com/firnlog/firn/cmd/firn/tier"
 	"github.com/firnlog/firn/cmd/firn/topic"
@@ -52,6 +53,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(),
 		produce.Command(),
 		consume.Command(),
+		schemas.Command(),
 		export.Command(),
 		importer.Command(),
 		group.Command(),

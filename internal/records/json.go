@@ -25,6 +25,7 @@ type JSON struct {
 	Value         *string      `json:"value"`
 	ValueEncoding string       `json:"value_encoding,omitempty"`
 	Headers       []headerJSON `json:"headers"`
+	Schemas
 }
 
 type headerJSON struct {
@@ -68,6 +69,9 @@ func newJSON(record *kgo.Record) JSON {
 
 // AppendJSON is the Output of JSON lines.
 func AppendJSON(dst []byte, _ *kgo.FetchPartition, record *kgo.Record) ([]byte, error) {
+	if schemas := SchemasOf(record); schemas != (Schemas{}) {
+		return appendJSONLine(dst, record, newDecodedJSON(record, schemas))
+	}
 	return appendJSONLine(dst, record, newJSON(record))
 }
 

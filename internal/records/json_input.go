@@ -176,6 +176,8 @@ type inputJSON struct {
 	ValueEncoding string            `json:"value_encoding"`
 	Headers       []inputHeaderJSON `json:"headers"`
 	Reason        json.RawMessage   `json:"reason"` // of a dead letter of `firn export`
+	KeySchema     *Schema           `json:"key_schema"`
+	ValueSchema   *Schema           `json:"value_schema"`
 }
 
 type inputHeaderJSON struct {
@@ -209,12 +211,13 @@ func (i *inputJSON) record() (*kgo.Record, error) {
 	if record.Timestamp, err = timestampOf(i.Timestamp); err != nil {
 		return nil, err
 	}
-	if record.Key, err = bytesOf(i.Key, i.KeyEncoding); err != nil {
+	if record.Key, err = contentOf(i.Key, i.KeyEncoding, i.KeySchema); err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	if record.Value, err = bytesOf(i.Value, i.ValueEncoding); err != nil {
+	if record.Value, err = contentOf(i.Value, i.ValueEncoding, i.ValueSchema); err != nil {
 		return nil, fmt.Errorf("value: %w", err)
 	}
+	Schemas{KeySchema: i.KeySchema, ValueSchema: i.ValueSchema}.Attach(record)
 	for _, header := range i.Headers {
 		key, err := bytesOf(header.Key, header.KeyEncoding)
 		if err != nil {

@@ -129,7 +129,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	if !c.NoProgress && !cli.IsTerminal(cmd.OutOrStdout()) {
 		reading.progress = cli.NewProgress(notes, time.Now())
 	}
-	reading.Isolation = c.Isolation
+	reading.Isolation, reading.decoder = c.Isolation, c.decoder
 	load := newBucketLoad(source, reading, marks, cmd.OutOrStdout())
 	load.notes = notes
 	err = errors.Join(load.run(ctx), marks.save(cmd.OutOrStdout()))

@@ -133,6 +133,9 @@ func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error
 		return nil
 	}
 	if err := l.reading.take(l.out, fetched, l.topic()); err != nil {
+		if l.out.Flush() == nil { // the output works, so resume at the record that failed
+			l.marks.note(partition, l.reading.left[l.topic()][partition].Start)
+		}
 		return err
 	}
 	after, unread := l.reading.left[l.topic()][partition]

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -39,10 +40,12 @@ type Request struct {
 
 	membershipFlags
 	bucket bucketFlags
+	decode decodeFlags
 
 	Choice  topicChoice
 	Offsets records.OffsetRange
 	filter  records.Filter
+	decoder *decoder
 }
 
 // Command is `firn consume`.
@@ -61,6 +64,7 @@ func Command() *cobra.Command {
 			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
 			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
 			"--no-broker, no broker is contacted.\n\n" +
+			decodeHelp +
 			"Times before 1970 work, as in -o @1960-01-01, also with --from-bucket and in `firn group seek`. The\n" +
 			"Kafka protocol has no negative timestamps, so the command scans all records before the first one of\n" +
 			"1970 or later.\n\n" +
@@ -74,6 +78,7 @@ func Command() *cobra.Command {
 			"  firn consume flights -o -10 --follow\n" +
 			"  firn consume flights -o @2013-01-13:24h -f '%d{go#DateTime#} %k %v\\n'\n" +
 			"  firn consume flights -f json --filter-key ^N14\n" +
+			"  firn consume orders --decode | jq .total\n" +
 			"  firn consume flights weather --group billing --follow\n" +
 			"  firn consume flights --from-bucket s3://bucket/prefix --resume flights.json -f json >>flights.jsonl",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
@@ -83,6 +88,7 @@ func Command() *cobra.Command {
 	request.addPrintingFlags(cmd.Flags())
 	request.membershipFlags.addFlags(cmd)
 	request.bucket.addFlags(cmd)
+	request.decode.addFlags(cmd)
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if request.format == cli.FormatHelp {
@@ -96,9 +102,9 @@ func Command() *cobra.Command {
 			brokers.Patience = 0 // who follows waits for the cluster to come back
 		}
 		if request.bucket.wanted() {
-			return request.runFromBucket(cmd, output)
+			return cmp.Or(request.runFromBucket(cmd, output), request.decoder.result())
 		}
-		return request.run(cmd, brokers, output)
+		return cmp.Or(request.run(cmd, brokers, output), request.decoder.result())
 	}
 	cli.CompleteFlag(cmd, "offset", "start", "end", "-10", "@-1h", "@-1d")
 	return cli.FinishStreaming(cmd, &request.format)
@@ -164,6 +170,9 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 		return nil, err
 	}
 	if c.filter, err = newFilter(c.filterKey, c.filterValue, c.filterHeaders); err != nil {
+		return nil, err
+	}
+	if c.decoder, err = c.newDecoder(cmd, cli.IsTerminal(cmd.OutOrStdout())); err != nil {
 		return nil, err
 	}
 	return c.output(cli.HasColours(cmd.OutOrStdout()), cmd.Flags().Changed("null"))

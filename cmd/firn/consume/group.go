@@ -104,7 +104,7 @@ func (c *Request) runAsMember(cmd *cobra.Command, brokers *cli.BrokerFlag, outpu
 		ends: make(map[kafka.TopicPartition]int64), wake: func() {}, connected: make(chan struct{}),
 		note: func(text string) { fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", text) }}
 	m.reading.Output, m.reading.filter, m.reading.control = output, c.filter, c.control
-	m.reading.Isolation = c.Isolation
+	m.reading.Isolation, m.reading.decoder = c.Isolation, c.decoder
 	m.reading.printed = make(map[string]map[int32]kgo.EpochOffset)
 	err := m.noteEnds(cmd.Context(), brokers)
 	if err != nil {

@@ -44,7 +44,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 		return nil
 	}
 	reading.Output, reading.filter, reading.control = output, c.filter, c.control
-	reading.Isolation = c.Isolation
+	reading.Isolation, reading.decoder = c.Isolation, c.decoder
 	// Progress would be torn apart by records on the same terminal.
 	if !c.Follow && !c.NoProgress && !cli.IsTerminal(cmd.OutOrStdout()) {
 		reading.progress = cli.NewProgress(cmd.ErrOrStderr(), time.Now())
@@ -87,6 +87,7 @@ type Reading struct {
 	limit     int64      // records still wanted; negative: no limit
 	Isolation cli.IsolationFlag
 	filter    records.Filter
+	decoder   *decoder
 	control   bool // print control records, too
 	Output    records.Output
 	progress  *cli.Progress
@@ -207,6 +208,7 @@ func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err 
 		}
 	})
 	if err != nil {
+		_ = out.Flush() // so that the output ends with a whole record
 		return idle, err
 	}
 	if err := out.Flush(); err != nil {
@@ -243,10 +245,14 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 			continue
 		}
 		r.met++
+		record, err := r.decoder.apply(record)
+		if err != nil {
+			r.advance(topic, fetched.Partition, next-1)
+			return err
+		}
 		if !r.filter.Matches(record) {
 			continue
 		}
-		var err error
 		if r.line, err = r.Output(r.line[:0], fetched, record); err != nil {
 			return err
 		}

@@ -39,6 +39,7 @@ type produceRequest struct {
 	reportFormat string
 	noProgress   bool
 	transaction  transactionFlags
+	encoder      encoder
 }
 
 // Command is `firn produce`.
@@ -60,6 +61,7 @@ func Command() *cobra.Command {
 			"JSON: a sequence of objects, or one array. timestamp is Unix milliseconds or text such as\n" +
 			"2013-01-31T10:00:00Z. A key, value or header value that is neither a string nor null is sent as\n" +
 			"JSON, exactly as written. Unknown fields are rejected.\n\n" +
+			encodeHelp +
 			"A layout for -f is text with percent verbs: %k key, %v value, %p partition, %t topic, %d timestamp\n" +
 			"in ms, %H number of headers and then %h{%k=%v;} each header, %K %V %T size of the next field, %% a\n" +
 			"percent sign, and \\t \\n \\r \\\\ \\xNN. Sizes and numbers are ascii, or %V{big32}, {big64}, {little16},\n" +
@@ -69,6 +71,7 @@ func Command() *cobra.Command {
 		Example: "  echo hello | firn produce greetings\n" +
 			"  printf 'a:1\\nb:2\\n' | firn produce pairs -K :\n" +
 			"  echo | firn produce pairs -k a -Z             # a tombstone\n" +
+			"  firn produce orders --schema orders-value -i orders.jsonl\n" +
 			"  firn produce blobs -f raw -i photo.jpg --sync\n" +
 			"  firn produce framed -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
 			"  firn consume from -f json | firn produce to -f json\n" +
@@ -78,6 +81,7 @@ func Command() *cobra.Command {
 	brokers := cli.AddBrokerFlag(cmd)
 	request.addInputFlags(cmd.Flags())
 	request.addSendingFlags(cmd.Flags())
+	request.encoder.addFlags(cmd)
 	completeProduce(cmd, brokers)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if request.format == cli.FormatHelp {

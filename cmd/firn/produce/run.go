@@ -24,6 +24,9 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	if err := p.transaction.check(&p.SendingFlags, cmd.Flags().Changed); err != nil {
 		return cli.UsageError(cmd, err)
 	}
+	if err := p.encoder.check(cmd.Flags().Changed, p.format); err != nil {
+		return cli.UsageError(cmd, err)
+	}
 	options = append(options, p.transaction.options()...)
 	defaults, err := p.defaults()
 	if err != nil {
@@ -52,6 +55,9 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 		if _, err := limits.Of(client.Ctx, client.Admin, p.topic); err != nil {
 			return err
 		}
+	}
+	if err := p.encoder.start(client); err != nil {
+		return err
 	}
 	release()
 
@@ -198,6 +204,9 @@ func (d *delivery) read(ctx context.Context, input records.Input, defaults *reco
 
 func (d *delivery) prepare(record *kgo.Record, defaults *recordDefaults) error {
 	if err := defaults.apply(record); err != nil {
+		return err
+	}
+	if err := d.request.encoder.apply(record); err != nil {
 		return err
 	}
 	if ms := record.Timestamp.UnixMilli(); !d.early && records.LooksLikeSeconds(ms) {

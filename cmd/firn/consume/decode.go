@@ -1,0 +1,194 @@
+package consume
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
+)
+
+// The values of --decode.
+const (
+	decodeAuto  = "auto"
+	decodeAll   = "all"
+	decodeKey   = "key"
+	decodeValue = "value"
+	decodeNone  = "none"
+)
+
+const decodeHelp = "Keys and values with a schema id are decoded to JSON when text goes to a terminal, using the\n" +
+	"cluster's own schema registry unless another is named. Pipes, files and other formats get the stored\n" +
+	"bytes unless you add --decode or --registry. Filters see what is printed. With --decode, an\n" +
+	"unavailable registry stops the command, and data that cannot be decoded is printed as stored and\n" +
+	"makes the exit status 1.\n\n"
+
+type decodeFlags struct {
+	mode     string
+	registry *cli.RegistryFlag
+}
+
+func (f *decodeFlags) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.mode, "decode", decodeAuto,
+		"decode Avro, Protobuf and JSON Schema to JSON: all, key, value, none, or auto (text on a terminal)")
+	cmd.Flags().Lookup("decode").NoOptDefVal = decodeAll
+	f.registry = cli.AddRegistryFlag(cmd)
+}
+
+// decoder converts keys and values with a schema to JSON. A nil one converts nothing.
+type decoder struct {
+	ctx          context.Context
+	open         func() (schema.Source, error) // nil once it was called
+	notes        io.Writer
+	keys, values decodedField
+	required     bool // the command line asks for decoding, so a failure is an error
+	suggestOnly  bool // the output must stay as stored
+
+	failures int64
+	record   kgo.Record // reused
+}
+
+// decodedField has a cache of its own, so that binary keys which look like ids cannot pause the lookups for values.
+type decodedField struct {
+	name, header string
+	wanted       bool
+	registry     *schema.Registry
+}
+
+// newDecoder checks the flags. It contacts nothing.
+func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error) {
+	mode, registry, isText := c.decode.mode, c.decode.registry, c.format == records.FormatText
+	if registry.URL != "" && !cmd.Flags().Changed("decode") {
+		mode = decodeAll
+	}
+	noRegistry := c.bucket.noBroker && !registry.Named()
+	switch modes := []string{decodeAll, decodeKey, decodeValue, decodeNone, decodeAuto}; {
+	case !slices.Contains(modes, mode):
+		return nil, fmt.Errorf("unknown --decode=%s: use one of %s", mode, strings.Join(modes, ", "))
+	case mode == decodeNone, mode == decodeAuto && (!isText || c.bucket.wanted()):
+		return nil, nil
+	case c.metaOnly:
+		return nil, errors.New("--meta-only cannot be combined with --decode or --registry")
+	case noRegistry:
+		return nil, errors.New("--decode with --no-broker requires --registry URL")
+	}
+	usesKeys := !isText || c.keys || c.separator != "" || c.filterKey != ""
+	return &decoder{
+		ctx: cmd.Context(), notes: cmd.ErrOrStderr(),
+		open:     func() (schema.Source, error) { return registry.Open(cmd.Context(), nil) },
+		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && usesKeys},
+		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: mode != decodeKey},
+		required: mode != decodeAuto, suggestOnly: mode == decodeAuto && !terminal,
+	}, nil
+}
+
+// apply returns the record to print, which is valid until the next call.
+func (d *decoder) apply(record *kgo.Record) (_ *kgo.Record, err error) {
+	if d == nil || record.Attrs.IsControl() {
+		return record, nil
+	}
+	var schemas records.Schemas
+	var key, value []byte
+	if key, schemas.KeySchema, err = d.field(&d.keys, record, record.Key); err != nil {
+		return nil, err
+	}
+	if value, schemas.ValueSchema, err = d.field(&d.values, record, record.Value); err != nil {
+		return nil, err
+	}
+	if schemas == (records.Schemas{}) {
+		return record, nil
+	}
+	d.record = *record
+	d.record.Key, d.record.Value = key, value
+	schemas.Attach(&d.record)
+	return &d.record, nil
+}
+
+func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byte, *records.Schema, error) {
+	if !f.wanted {
+		return data, nil, nil
+	}
+	frame, framed := schema.Unframe(data, schema.Header(record, f.header))
+	if !framed || record.Topic == "__consumer_offsets" || record.Topic == "__transaction_state" {
+		return data, nil, nil
+	}
+	if err := d.connect(); err != nil || !f.wanted {
+		return data, nil, err
+	}
+	decoded, err := f.registry.Decode(d.ctx, frame)
+	if err == nil && decoded.Kind == schema.JSONSchema {
+		decoded.JSON, err = oneLine(decoded.JSON)
+	}
+	if err != nil {
+		return data, nil, d.failed(fmt.Errorf("failed to decode the %s of %s partition %d offset %d: %w", f.name,
+			record.Topic, record.Partition, record.Offset, err))
+	}
+	named := &records.Schema{ID: frame.ID.Number, Message: decoded.Message}
+	if named.ID == 0 {
+		named.GUID = frame.ID.String()
+	}
+	return decoded.JSON, named, nil
+}
+
+// oneLine removes the line breaks that a producer may have put into JSON.
+func oneLine(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, errors.New("it is not UTF-8, which JSON requires")
+	}
+	var compact bytes.Buffer
+	err := json.Compact(&compact, text)
+	return compact.Bytes(), err
+}
+
+// connect finds the registry when the first record needs it, or else turns decoding off.
+func (d *decoder) connect() error {
+	if d.open == nil {
+		return nil
+	}
+	source, err := d.open()
+	switch d.open = nil; {
+	case err != nil && d.required:
+		return err
+	case err == nil && !d.suggestOnly:
+		d.keys.registry, d.values.registry = schema.New(source), schema.New(source)
+		return nil
+	case err == nil:
+		fmt.Fprintln(d.notes, "firn: records appear to have a schema, and are printed as stored: add --decode for JSON, "+
+			"or --decode=none to hide this note")
+	case !d.suggestOnly && !errors.Is(err, cli.ErrNoRegistry):
+		cli.PrintError(d.ctx, d.notes, fmt.Errorf("records are printed as stored: %w", err))
+	}
+	d.keys.wanted, d.values.wanted = false, false
+	return nil
+}
+
+// failed returns an error that must stop the command, and reports the first of the others.
+func (d *decoder) failed(err error) error {
+	if d.ctx.Err() != nil || d.required && errors.Is(err, schema.ErrUnavailable) {
+		return err
+	}
+	if d.failures++; d.failures == 1 {
+		cli.PrintError(d.ctx, d.notes, fmt.Errorf("%w; such data is printed as stored", err))
+	}
+	return nil
+}
+
+// result returns an error if data that had to be decoded was not.
+func (d *decoder) result() error {
+	if d == nil || !d.required || d.failures == 0 {
+		return nil
+	}
+	return fmt.Errorf("failed to decode %d of the keys and values; if only one of the two has a schema, use "+
+		"--decode=key or --decode=value", d.failures)
+}

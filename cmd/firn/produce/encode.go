@@ -1,0 +1,186 @@
+package produce
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
+)
+
+const encodeHelp = "Schemas: --schema and --key-schema encode JSON as Avro, Protobuf or JSON Schema, with a schema from\n" +
+	"the registry. Null stays null, and a record that does not match stops the command. Without these\n" +
+	"flags, the output of `firn consume --decode -f json` is encoded with the schema ids that it names.\n\n"
+
+// maxEncoders bounds the parsed schemas in memory; few inputs name more.
+const maxEncoders = 1000
+
+// encoder converts keys and values from JSON to the wire format of their schemas.
+type encoder struct {
+	keys, values encodedField
+	inHeader     bool
+	registry     *cli.RegistryFlag
+
+	session *cli.Session
+	source  *schema.Client // nil until it is needed
+	named   map[records.Schema]*schema.Encoder
+}
+
+// encodedField is what the command line says about keys or about values.
+type encodedField struct {
+	name, header     string
+	version, message string
+	encoder          *schema.Encoder // nil: only the input names schemas
+}
+
+func (e *encoder) addFlags(cmd *cobra.Command) {
+	e.keys = encodedField{name: "key", header: schema.KeyHeader}
+	e.values = encodedField{name: "value", header: schema.ValueHeader}
+	flags := cmd.Flags()
+	flags.StringVar(&e.values.version, "schema", "", "encode JSON values with the schema `SUBJECT[:VERSION]`")
+	flags.StringVar(&e.keys.version, "key-schema", "", "encode JSON keys with the schema `SUBJECT[:VERSION]`")
+	flags.StringVar(&e.values.message, "message", "", "Protobuf message `NAME` for --schema (default the first)")
+	flags.StringVar(&e.keys.message, "key-message", "", "Protobuf message `NAME` for --key-schema (default the first)")
+	flags.BoolVar(&e.inHeader, "schema-in-header", false,
+		"put the schema's GUID into a record header, instead of its id before the data")
+	e.registry = cli.AddRegistryFlag(cmd)
+}
+
+// check rejects flags that would leave records unencoded without notice.
+func (e *encoder) check(given func(flag string) bool, format string) error {
+	for _, field := range []struct{ prefix, version string }{{"", e.values.version}, {"key-", e.keys.version}} {
+		flag := field.prefix + "schema"
+		if _, _, err := schema.ParseVersion(field.version); err != nil && given(flag) {
+			return fmt.Errorf("--%s: %w", flag, err)
+		}
+		if given(field.prefix+"message") && !given(flag) {
+			return fmt.Errorf("--%smessage requires --%s", field.prefix, flag)
+		}
+	}
+	switch {
+	case given("schema") || given("key-schema"):
+	case e.inHeader:
+		return errors.New("--schema-in-header requires --schema or --key-schema")
+	case given("registry") && format != records.FormatJSON && format != records.FormatJSONLines:
+		return errors.New("--registry requires --schema, --key-schema or --format json")
+	}
+	return nil
+}
+
+// start loads the schemas of the command line, so that a wrong one fails before any input is read.
+func (e *encoder) start(session *cli.Session) (err error) {
+	e.session, e.named = session, map[records.Schema]*schema.Encoder{}
+	for _, field := range []*encodedField{&e.keys, &e.values} {
+		if field.version == "" {
+			continue
+		}
+		if field.encoder, err = e.forVersion(field); err != nil {
+			return fmt.Errorf("schema %s: %w", field.version, err)
+		}
+	}
+	return nil
+}
+
+func (e *encoder) connect() (err error) {
+	if e.source == nil {
+		e.source, err = e.registry.Open(e.session.Ctx, e.session)
+	}
+	return err
+}
+
+func (e *encoder) forVersion(field *encodedField) (*schema.Encoder, error) {
+	if err := e.connect(); err != nil {
+		return nil, err
+	}
+	subject, version, _ := schema.ParseVersion(field.version) // check has accepted it
+	stored, err := e.source.Version(e.session.Ctx, subject, version)
+	if errors.Is(err, schema.ErrNotFound) {
+		return nil, fmt.Errorf("%w: see `firn schema list`, or register it with `firn schema add`", schema.ErrNotFound)
+	}
+	if err != nil {
+		return nil, err
+	}
+	id := schema.ID{Number: stored.ID}
+	if e.inHeader {
+		if id, err = schema.ParseID(stored.GUID); err != nil {
+			return nil, errors.New("the registry returns no GUID: remove --schema-in-header")
+		}
+	}
+	return e.load(id, stored, field.message)
+}
+
+func (e *encoder) load(id schema.ID, stored schema.Stored, message string) (*schema.Encoder, error) {
+	parsed, err := schema.Load(e.session.Ctx, e.source, stored)
+	if err != nil {
+		return nil, err
+	}
+	return schema.NewEncoder(id, parsed, message)
+}
+
+// forInput returns the encoder for a schema that a line of the input names.
+func (e *encoder) forInput(named records.Schema) (found *schema.Encoder, err error) {
+	if found = e.named[named]; found != nil {
+		return found, nil
+	}
+	id := schema.ID{Number: named.ID}
+	if named.ID <= 0 {
+		if id, err = schema.ParseID(named.GUID); err != nil {
+			return nil, errors.New(`its schema needs a positive "id" or a "guid"`)
+		}
+	}
+	if err := e.connect(); err != nil {
+		return nil, err
+	}
+	stored, err := e.source.Schema(e.session.Ctx, id)
+	if err == nil {
+		found, err = e.load(id, stored, named.Message)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("schema %s: %w", id, err)
+	}
+	if len(e.named) == maxEncoders {
+		clear(e.named)
+	}
+	e.named[named] = found
+	return found, nil
+}
+
+// apply encodes a record's key and value in place.
+func (e *encoder) apply(record *kgo.Record) (err error) {
+	named := records.SchemasOf(record)
+	record.Context = nil // the client sets its own
+	if record.Key, err = e.field(&e.keys, named.KeySchema, record, record.Key); err != nil {
+		return err
+	}
+	record.Value, err = e.field(&e.values, named.ValueSchema, record, record.Value)
+	return err
+}
+
+func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Record, text []byte,
+) (data []byte, err error) {
+	chosen := f.encoder
+	if text == nil || chosen == nil && named == nil {
+		return text, nil
+	}
+	if chosen == nil {
+		if chosen, err = e.forInput(*named); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.name, err)
+		}
+	}
+	if data, err = chosen.Encode(text); err != nil {
+		return nil, fmt.Errorf("the %s does not match its schema: %w", f.name, err)
+	}
+	// A header from the input would override the new id.
+	if header := chosen.Header(); !slices.Equal(header, schema.Header(record, f.header)) {
+		record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool { return h.Key == f.header })
+		if header != nil {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: f.header, Value: header})
+		}
+	}
+	return data, nil
+}

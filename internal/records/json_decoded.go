@@ -1,0 +1,65 @@
+package records
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Schema names the registry's schema of a key or value that is given as JSON.
+type Schema struct {
+	ID      int32  `json:"id,omitempty"`
+	GUID    string `json:"guid,omitempty"`    // in place of the id, if a record header names the schema
+	Message string `json:"message,omitempty"` // of a Protobuf schema
+}
+
+// Schemas are those of a decoded record. Nil means that the key or value is as stored.
+type Schemas struct {
+	KeySchema   *Schema `json:"key_schema,omitempty"`
+	ValueSchema *Schema `json:"value_schema,omitempty"`
+}
+
+type schemasKey struct{}
+
+// Attach marks a record as decoded.
+func (s Schemas) Attach(record *kgo.Record) {
+	if s != (Schemas{}) {
+		record.Context = context.WithValue(context.Background(), schemasKey{}, s)
+	}
+}
+
+// SchemasOf returns what was attached to a record.
+func SchemasOf(record *kgo.Record) (s Schemas) {
+	if record.Context != nil {
+		s, _ = record.Context.Value(schemasKey{}).(Schemas)
+	}
+	return s
+}
+
+// decodedJSON is a line in which a decoded key or value is JSON instead of a string.
+type decodedJSON struct {
+	JSON
+	Key   any `json:"key"`
+	Value any `json:"value"`
+}
+
+func newDecodedJSON(record *kgo.Record, schemas Schemas) decodedJSON {
+	line := decodedJSON{JSON: newJSON(record)}
+	line.Schemas, line.Key, line.Value = schemas, line.JSON.Key, line.JSON.Value
+	if schemas.KeySchema != nil {
+		line.Key = json.RawMessage(record.Key)
+	}
+	if schemas.ValueSchema != nil {
+		line.Value = json.RawMessage(record.Value)
+	}
+	return line
+}
+
+// contentOf is bytesOf, except that content with a schema stays JSON even if it is a string or null.
+func contentOf(raw json.RawMessage, encoding string, schema *Schema) ([]byte, error) {
+	if schema != nil && encoding == "" {
+		return raw, nil
+	}
+	return bytesOf(raw, encoding)
+}
