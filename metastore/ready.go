@@ -9,11 +9,11 @@ import (
 )
 
 // WaitReady returns once this node has applied, and told its watchers of, everything that had been acknowledged when it
-// was asked: the leader once it leads, the others once they have caught up with it.
+// was asked. A leader asks the other voters first: after a pause, it may not have noticed its successor yet.
 func (s *Store) WaitReady(ctx context.Context) error {
 	for {
 		changed := s.changed.wait()
-		if s.isReady() && s.AwaitWatchers(ctx) == nil {
+		if s.isReady() && (s.options.Cluster == nil || s.ConfirmLeader() == nil) && s.AwaitWatchers(ctx) == nil {
 			return nil
 		}
 		var retry <-chan time.Time

@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -26,6 +27,24 @@ func TestBrokersWithoutAVoteConfirmNoReign(t *testing.T) {
 		synctest.Wait() // answers that had arrived before the cut still confirm it
 		if term, err := first.store.Reign(); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("a leader that reaches no other voter is confirmed in term %d: %v", term, err)
+		}
+	})
+}
+
+func TestALeaderThatMayHaveBeenReplacedIsNotReady(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		c.startVoters(1, 2, 3)
+		first := c.leader()
+		for _, id := range c.runningIDs() {
+			if id != first.id {
+				c.cut(first.id, id)
+			}
+		}
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := first.store.WaitReady(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("WaitReady on a leader that reaches no other voter returns %v", err)
 		}
 	})
 }

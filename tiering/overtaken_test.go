@@ -51,15 +51,9 @@ func (isolatedMetadata) WaitReady(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// pausedController is the metadata of a controller that has not yet noticed its successor.
-type pausedController struct{ *metastore.Store }
-
-func (pausedController) CatchUp(context.Context) error { return metastore.ErrNotLeader }
-
 func TestAMissingObjectIsDamageOnlyIfTheLogStillNeedsIt(t *testing.T) {
 	current := func(s *metastore.Store) rewrite.Metadata { return s }
 	isolated := func(s *metastore.Store) rewrite.Metadata { return isolatedMetadata{s} }
-	paused := func(s *metastore.Store) rewrite.Metadata { return pausedController{s} }
 	for _, c := range []struct {
 		name      string
 		meanwhile func(b *broker)
@@ -72,7 +66,6 @@ func TestAMissingObjectIsDamageOnlyIfTheLogStillNeedsIt(t *testing.T) {
 			must(b.t, b.tier.AdvanceStart(b.t.Context(), eventsID, 5))
 		}, current, storage.ErrSegmentsChanged},
 		{"the controller is unreachable", func(*broker) {}, isolated, context.DeadlineExceeded},
-		{"this node was replaced as the controller", func(*broker) {}, paused, metastore.ErrNotLeader},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

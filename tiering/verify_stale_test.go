@@ -2,6 +2,7 @@ package tiering_test
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 // replacedController is the metadata of a controller that has not yet noticed its successor.
 type replacedController struct{ *metastore.Store }
 
-func (replacedController) ConfirmLeader() error { return metastore.ErrNotLeader }
+func (replacedController) WaitReady(context.Context) error { return metastore.ErrNotLeader }
 
 // frozenManifest returns an old top level for the first request, as a verification has when its walk takes long.
 type frozenManifest struct {

@@ -55,7 +55,6 @@ func (a *actor) verifyBucket() verify.Progress {
 type currentMetadata struct{ product.Inspector }
 
 func (currentMetadata) WaitReady(context.Context) error { return nil }
-func (currentMetadata) ConfirmLeader() error            { return nil }
 
 type noStore struct{}
 

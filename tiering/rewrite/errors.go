@@ -37,11 +37,7 @@ func (l *Log) confirmMissing(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
 	defer cancel()
-	stale := l.options.Metadata.WaitReady(ctx)
-	if stale == nil {
-		stale = l.options.Metadata.CatchUp(ctx)
-	}
-	if stale != nil {
+	if stale := l.options.Metadata.WaitReady(ctx); stale != nil {
 		return fmt.Errorf("%s; check whether the log still needs the object: %w", err.Error(), stale)
 	}
 	now, found := l.options.Metadata.Image().PartitionByID(l.tp)

@@ -27,8 +27,6 @@ type Metadata interface {
 	ElapsedMs() int64
 	// WaitReady returns once Image has all that the controller had acknowledged before the call.
 	WaitReady(ctx context.Context) error
-	// CatchUp fails on a controller that has not yet noticed its successor, where WaitReady returns at once.
-	CatchUp(ctx context.Context) error
 }
 
 // Options are what a Rewriter is made of.

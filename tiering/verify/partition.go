@@ -79,9 +79,8 @@ const windowItems = 1000
 // partition is one while it is verified.
 type partition struct {
 	*Verifier
-	tp         kafka.TopicIDPartition
-	topic      *image.Topic
-	controller bool // this node considered itself the controller when the current window began
+	tp    kafka.TopicIDPartition
+	topic *image.Topic
 }
 
 // verifyPartition verifies a partition from an offset on. One that has gone meanwhile has nothing to verify.
@@ -92,7 +91,6 @@ func (v *Verifier) verifyPartition(ctx context.Context, tp kafka.TopicIDPartitio
 	}
 	p := &partition{Verifier: v, tp: tp, topic: topic}
 	for more := true; more; {
-		p.controller = v.options.Metadata.Image().Controller == v.options.BrokerID
 		tree, err := v.options.Manifests.Get(ctx, tp)
 		if errors.Is(err, kafka.NotLeaderOrFollower) {
 			return nil
@@ -261,19 +259,7 @@ func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, err
 		key.EndOffset <= now.Tier.Start {
 		return false, nil
 	}
-	if still, err := p.options.Manifests.Has(ctx, key); !still || err != nil {
-		return false, err
-	}
-	return true, p.confirmController()
-}
-
-// confirmController fails if this node may have been replaced as the controller. WaitReady returns at once on a node
-// that has not noticed that yet, as after a pause, although its metadata is stale.
-func (p *partition) confirmController() error {
-	if !p.controller {
-		return nil
-	}
-	return p.options.Metadata.ConfirmLeader()
+	return p.options.Manifests.Has(ctx, key)
 }
 
 // confirmUnknown asks who may know an object that a listing has and the manifest had not. Reservations are read before
@@ -309,9 +295,6 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 		_, err = p.options.Bucket.Stat(ctx, text)
 		if errors.Is(err, objectstore.ErrNotFound) {
 			continue // it was garbage, and has just gone
-		}
-		if err == nil {
-			err = p.confirmController()
 		}
 		if err != nil {
 			return err

@@ -27,8 +27,6 @@ type Metadata interface {
 	Image() *image.Image
 	// WaitReady returns once all that had been acknowledged is known here: the controller may be another node.
 	WaitReady(ctx context.Context) error
-	// ConfirmLeader asks the other voters whether this node is still the controller.
-	ConfirmLeader() error
 	Garbage() ([]command.Garbage, error)
 	// Reserved lists the upload ids of a partition under which there may be an object that is not committed yet.
 	Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
