@@ -139,8 +139,6 @@ func (n *named) lookForGroups(request kmsg.Request) {
 				n.partition(r.Topics[i].Topic, kafka.TopicID{}, r.Topics[i].Partitions[j].Partition)
 			}
 		}
-	case *kmsg.OffsetFetchRequest:
-		n.fetched(r)
 	case *kmsg.AddPartitionsToTxnRequest:
 		for i := range r.Topics {
 			for _, partition := range r.Topics[i].Partitions {
@@ -152,25 +150,6 @@ func (n *named) lookForGroups(request kmsg.Request) {
 				for _, partition := range r.Transactions[i].Topics[j].Partitions {
 					n.partition(r.Transactions[i].Topics[j].Topic, kafka.TopicID{}, partition)
 				}
-			}
-		}
-	}
-}
-
-// fetched looks up the topics of an OffsetFetch. An unknown name is no error, and matters only if a deleted topic may
-// have come back under it: a consumer that gets no offset applies auto.offset.reset.
-func (n *named) fetched(request *kmsg.OffsetFetchRequest) {
-	undoable := false
-	for range n.image.DeletedTopics() {
-		undoable = true
-		break
-	}
-	for _, asked := range fetchedGroups(request) {
-		for i := range asked.Topics {
-			if topic := &asked.Topics[i]; !kafka.TopicID(topic.TopicID).IsZero() {
-				n.topic(nil, topic.TopicID)
-			} else if undoable {
-				n.topic(&topic.Topic, kafka.TopicID{})
 			}
 		}
 	}

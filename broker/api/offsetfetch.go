@@ -24,13 +24,17 @@ const (
 // nothing, and a group that nobody knows, are answered with −1 and no error. v7 can ask for stable offsets (KIP-447),
 // v8 for many groups (KIP-709), v9 as a member of KIP-848, v10 by topic ids.
 func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrOffsetFetchRequest())
+	request, err := decode(req, kmsg.NewPtrOffsetFetchRequest())
 	if err != nil {
 		return malformed(err)
 	}
 	c := h.caller(req)
-	img := h.options.Metadata.Image()
-	asked := fetchedGroups(request)
+	img, asked, stale := h.options.Metadata.Image(), fetchedGroups(request), false
+	if slices.ContainsFunc(asked, func(one kmsg.OffsetFetchRequestGroup) bool { return mayLackTopics(img, &one) }) {
+		req.Conn.BeforeWait()
+		stale = h.options.Metadata.CatchUp(req.Conn.Context) != nil
+		img = h.options.Metadata.Image()
+	}
 	if len(asked) == 0 {
 		return now(req, kmsg.NewPtrOffsetFetchResponse())
 	}
@@ -44,6 +48,10 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 			continue
 		}
 		unknown[i] = resolveFetched(c, img, &asked[i], request.Version >= offsetTopicIDsFrom)
+		if stale && asked[i].Topics != nil && mayLackTopics(img, &asked[i]) {
+			promised[i] = kept(group.FetchRefused(name, kafka.CoordinatorLoadInProgress))
+			continue
+		}
 		wanted := asked[i]
 		wanted.Group = name
 		promised[i] = h.options.Groups.Fetch(&wanted, request.RequireStable)
@@ -71,6 +79,26 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 		}
 		return resp
 	})
+}
+
+// mayLackTopics reports whether newer metadata could change the response. An unknown name is no error, and matters only
+// if a deleted topic may have come back under it: a consumer that gets no offset applies auto.offset.reset.
+func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
+	unknownName := asked.Topics == nil
+	for i := range asked.Topics {
+		if id := kafka.TopicID(asked.Topics[i].TopicID); id.IsZero() {
+			_, found := img.Heading(asked.Topics[i].Topic)
+			unknownName = unknownName || !found
+		} else if _, found := img.HeadingByID(id); !found {
+			return true
+		}
+	}
+	if unknownName {
+		for range img.DeletedTopics() {
+			return true
+		}
+	}
+	return false
 }
 
 // fetchedGroups are the groups of a request, which names one in versions below 8.

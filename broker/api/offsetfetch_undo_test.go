@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,8 @@ func TestOffsetFetchCatchesUpIfADeletedTopicMayHaveComeBack(t *testing.T) {
 		want  bool
 	}{
 		{plain, "other", false},
+		{plain, "", false},
+		{undoable, "", true},
 		{undoable, "here", false},
 		{undoable, "deleted", true},
 		{undoable, "other", true},
@@ -29,11 +32,33 @@ func TestOffsetFetchCatchesUpIfADeletedTopicMayHaveComeBack(t *testing.T) {
 			many.Groups[0].Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: c.topic}}
 		}
 		for _, request := range []*kmsg.OffsetFetchRequest{one, many} {
-			asked := named{image: c.image}
-			if asked.look(request); asked.missing != c.want {
+			if got := mayLackTopics(c.image, &fetchedGroups(request)[0]); got != c.want {
 				t.Errorf("v%d, topic %q, with a deleted topic %t: catches up %t, want %t", request.Version, c.topic,
-					c.image == undoable, asked.missing, c.want)
+					c.image == undoable, got, c.want)
 			}
 		}
+	}
+}
+
+// cutOffWithDeletedTopic is the metadata of a broker that cannot learn whether a deletion was undone.
+type cutOffWithDeletedTopic struct{ Metadata }
+
+func (cutOffWithDeletedTopic) CatchUp(context.Context) error { return context.DeadlineExceeded }
+
+func (m cutOffWithDeletedTopic) Image() *image.Image {
+	return m.Metadata.Image().WithDeleted(&image.DeletedTopic{Topic: &image.Topic{ID: kafka.TopicID{2}, Name: "deleted"}})
+}
+
+func TestOffsetFetchIsRetriedIfTheBrokerMayHaveMissedAnUndo(t *testing.T) {
+	n := newTestNode(t, nil)
+	options := n.handlers.options
+	options.Metadata = cutOffWithDeletedTopic{options.Metadata}
+	n.handlers = New(options)
+	request := &kmsg.OffsetFetchRequest{
+		Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "deleted", Partitions: []int32{0}}},
+	}
+	response := ask[*kmsg.OffsetFetchResponse](n, request, fetchGroupsFrom-1)
+	if got := kafka.Errno(response.ErrorCode); got != kafka.CoordinatorLoadInProgress {
+		t.Errorf("got %v, want COORDINATOR_LOAD_IN_PROGRESS", got)
 	}
 }
