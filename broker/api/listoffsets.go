@@ -118,6 +118,13 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
 	if brokerinfo.Asked(&request.UnknownTags) {
 		brokerinfo.AddFollowers(&answer, followersOf(p))
+		if asked.Timestamp == replica.TimestampEarliest && request.ReplicaID != debuggingReplica {
+			start, err := p.KeptStart(h.options.Metadata.ElapsedMs())
+			if err != nil {
+				return notListed(asked.Partition, kafka.CodeOf(err))
+			}
+			brokerinfo.AddKeptStart(&answer, start)
+		}
 	}
 	return answer
 }

@@ -20,6 +20,18 @@ func (s *leadership) hiddenEnd() int64 {
 // HiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
 func (p *Partition) HiddenEnd() int64 { return p.state.Load().hiddenEnd() }
 
+// KeptStart returns the offset below which a leader's records are removed, or hidden and due at an elapsed time.
+func (p *Partition) KeptStart(elapsedMs int64) (int64, error) {
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	if err != nil {
+		return 0, err
+	}
+	if state.tier == nil {
+		return log.LogStartOffset(), nil
+	}
+	return max(log.LogStartOffset(), state.tier.Undo.DueEnd(elapsedMs)), nil
+}
+
 // showsRemote reports whether clients see records that only the object store has.
 func showsRemote(log *storage.Log) bool { return log.ShownStartOffset() < log.LocalLogStartOffset() }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,6 +90,31 @@ func TestUndoCommands(t *testing.T) {
 	if got := s.ok(t, "", "consume earlier -o start:end"); got != records {
 		t.Errorf("the topic has %q", got)
 	}
+}
+
+func TestAnExportWaitsAtHiddenRecordsUntilAnUndoOrADrop(t *testing.T) {
+	t.Parallel()
+	s := startNodeAtLevel(t, command.Level3)
+	export := "export orders --iceberg --from-brokers --to " + t.TempDir()
+	s.ok(t, "", "topic create orders -c remote.storage.enable=true")
+	s.ok(t, "one\n", "produce orders")
+	s.ok(t, "", export)
+	hide := func(end int64) {
+		s.ok(t, "two\nthree\n", "produce orders")
+		s.ok(t, "", "topic alter orders -c retention.ms=1")
+		for !slices.ContainsFunc(s.undoList(t).Records, func(r view.HiddenRecords) bool { return r.To == end }) &&
+			t.Context().Err() == nil {
+			s.ok(t, "", "topic describe orders") // until retention has run
+		}
+		s.expectWords(t, export, cli.ExitPartial, "the table waits")
+	}
+	hide(3)
+	s.ok(t, "", "undo records orders -c retention.ms=-1")
+	s.expectWords(t, export+" -f json", 0, `"rows": 2`)
+	hide(5)
+	s.ok(t, "", "undo drop orders")
+	s.expectWords(t, export, cli.ExitPartial, "offsets 3 to 4")
+	s.expectWords(t, export, 0, "no new rows")
 }
 
 func TestUndoSaysWhichLevelItRequires(t *testing.T) {

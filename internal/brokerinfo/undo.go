@@ -22,3 +22,22 @@ func UndoIn(topic *kmsg.DeleteTopicsResponseTopic) (ms int64, found bool) {
 	}
 	return int64(binary.BigEndian.Uint64(value)), true
 }
+
+// keptTag differs from tag, which has the followers in the same place.
+const keptTag = 10_002
+
+// AddKeptStart puts into a ListOffsets response the first offset that clients see or an undo can bring back.
+func AddKeptStart(partition *kmsg.ListOffsetsResponseTopicPartition, offset int64) {
+	partition.UnknownTags.Set(keptTag, binary.BigEndian.AppendUint64(nil, uint64(offset)))
+}
+
+// KeptStartIn returns what AddKeptStart was given, or else the listed offset: other brokers have no undo.
+func KeptStartIn(partition *kmsg.ListOffsetsResponseTopicPartition) int64 {
+	offset := partition.Offset
+	partition.UnknownTags.Each(func(number uint32, value []byte) {
+		if number == keptTag && len(value) >= 8 {
+			offset = int64(binary.BigEndian.Uint64(value))
+		}
+	})
+	return offset
+}

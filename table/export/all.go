@@ -164,10 +164,11 @@ func (e *Export) checkRead(ctx context.Context, plan *Plan, read Totals, failure
 	if failure != nil || plan.Table == nil {
 		return failure
 	}
-	if hidden := e.hiddenIn(ctx, read.Gaps); len(hidden) > 0 {
+	hidden, err := e.hiddenIn(ctx, read.Gaps)
+	if len(hidden) > 0 {
 		return fmt.Errorf("%w: %s were deleted meanwhile", errStale, hidden[0])
 	}
-	return nil
+	return err
 }
 
 // Open returns the plan that is not committed, or else begins the next one. If there is nothing to do, the plan has the

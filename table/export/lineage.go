@@ -10,12 +10,14 @@ import (
 	"time"
 )
 
-// Lineage is the history of a topic's leader epochs, by which a table detects that a log has lost records (KIP-320).
+// Lineage is what a table needs to tell whether a log has lost records: its leader epochs (KIP-320), and its start.
 type Lineage interface {
 	// LeaderEpochs returns the current epoch of each partition that has one.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
 	// EpochEnds returns where an epoch ends in some partitions. It omits those whose leaders do not know.
 	EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error)
+	// KeptStart returns the first offset that is readable, or that an undo can still bring back.
+	KeptStart(ctx context.Context, partition int32) (int64, error)
 }
 
 // EpochEnd is the newest epoch of a log that is not above a requested one, and the offset at which it ends.
@@ -56,7 +58,10 @@ func (e *Export) planTable(ctx context.Context, topic Topic, last *Plan, request
 			request.Wanted[i].LogEnd = -1
 		}
 	}
-	waiting := e.waitAtHidden(ctx, from, request)
+	waiting, err := e.waitAtHidden(ctx, from, request)
+	if err != nil {
+		return nil, err
+	}
 	plan, err := e.Plan(ctx, from, request)
 	if err != nil {
 		return nil, err
@@ -179,34 +184,35 @@ func (e *Export) Verify(ctx context.Context, plan *Plan) error {
 }
 
 // waitAtHidden ends each partition of a request before hidden records that the table lacks, and returns those.
-func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) (waiting []Range) {
+func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) ([]Range, error) {
 	var gaps []Range
 	for _, wanted := range request.Wanted {
 		if start := request.Start(last, wanted); start < wanted.LogStart {
 			gaps = append(gaps, Range{Partition: wanted.Partition, From: start, To: wanted.LogStart})
 		}
 	}
-	waiting = e.hiddenIn(ctx, gaps)
+	waiting, err := e.hiddenIn(ctx, gaps)
 	for _, r := range waiting {
 		wanted := &request.Wanted[slices.IndexFunc(request.Wanted, func(w Wanted) bool { return w.Partition == r.Partition })]
 		wanted.LogStart = min(wanted.LogStart, r.From)
 		wanted.To = wanted.LogStart
 	}
-	return waiting
+	return waiting, err
 }
 
-// hiddenIn returns the parts of some gaps that an undo can still bring back.
-func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range) {
-	if len(gaps) == 0 || e.Hidden == nil {
-		return nil
+// hiddenIn returns the parts of some gaps that an undo can still bring back, or has brought back since they were found.
+func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range, _ error) {
+	if e.Lineage == nil {
+		return nil, nil
 	}
-	for _, hidden := range e.Hidden(ctx) {
-		for _, gap := range gaps {
-			part := Range{Partition: gap.Partition, From: max(gap.From, hidden.From), To: min(gap.To, hidden.To)}
-			if hidden.Partition == gap.Partition && part.From < part.To {
-				parts = append(parts, part)
-			}
+	for _, gap := range gaps {
+		start, err := e.Lineage.KeptStart(ctx, gap.Partition)
+		if err != nil {
+			return nil, err
+		}
+		if start < gap.To {
+			parts = append(parts, Range{Partition: gap.Partition, From: max(gap.From, start), To: gap.To})
 		}
 	}
-	return parts
+	return parts, nil
 }

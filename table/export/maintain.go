@@ -12,7 +12,7 @@ import (
 )
 
 // ErrMaintenance says that a run has committed its rows, but has failed to maintain the table afterwards.
-var ErrMaintenance = errors.New("the rows are committed, but the table's maintenance failed")
+var ErrMaintenance = errors.New("no rows are missing, but the table's maintenance failed")
 
 // idleInterval is how often runs without new records look for maintenance, such as snapshots that have become old.
 const idleInterval = time.Hour

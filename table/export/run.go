@@ -16,10 +16,8 @@ type Export struct {
 	// The destination is Table, or else Ledger.
 	Ledger Ledger
 	Table  *Table
-	// Lineage and Hidden serve only a table, and may be nil. Hidden returns the deleted records that an undo can still
-	// bring back.
+	// Lineage serves only a table, and may be nil.
 	Lineage Lineage
-	Hidden  func(context.Context) []Range
 	// Compaction reads the topic's current settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
 	// Runner is this process. IsDead reports whether another one is known to have ended.

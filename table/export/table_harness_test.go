@@ -21,6 +21,7 @@ type tableWorld struct {
 	hidden []Range
 	notes  []string
 	wrap   func(iceberg.Catalog) iceberg.Catalog
+	onKept func() error // runs before KeptStart
 }
 
 type epochStart struct {
@@ -59,6 +60,16 @@ func (c cluster) EpochEnds(_ context.Context, epochs map[int32]int32) (map[int32
 	}
 }
 
+func (c cluster) KeptStart(_ context.Context, partition int32) (start int64, err error) {
+	if c.onKept != nil {
+		err = c.onKept()
+	}
+	if at := slices.IndexFunc(c.hidden, func(r Range) bool { return r.Partition == partition }); at >= 0 {
+		return c.hidden[at].From, err
+	}
+	return c.logs[partition].start, err
+}
+
 // elect gives partition 0 a leader whose log ends at an offset, which must be the end of a batch.
 func (w *tableWorld) elect(epoch int32, end int64) {
 	log := &w.logs[0]
@@ -80,7 +91,7 @@ func (w *tableWorld) process(bucket objectstore.Bucket) *Export {
 	if w.wrap != nil {
 		e.Table.Catalog = w.wrap(e.Table.Catalog)
 	}
-	e.IsDead, e.Hidden = func(Runner) bool { return true }, func(context.Context) []Range { return w.hidden }
+	e.IsDead = func(Runner) bool { return true }
 	e.Note = func(format string, args ...any) { w.notes = append(w.notes, fmt.Sprintf(format, args...)) }
 	return e
 }

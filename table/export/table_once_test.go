@@ -357,6 +357,28 @@ func TestATableWaitsAtHiddenRecordsUntilTheyAreBackOrGone(t *testing.T) {
 	}
 }
 
+func TestATableSkipsNoHiddenRecordsIfTheirLookUpFailsOrRacesAnUndo(t *testing.T) {
+	for _, failure := range []error{nil, errors.New("timeout")} {
+		w := newTableWorld(t, 1)
+		w.add(0, "a")
+		w.export()
+		w.add(0, "b", "c", "d")
+		w.logs[0].start = 3
+		w.onKept = func() error {
+			if failure == nil {
+				w.logs[0].start = 0
+			}
+			return failure
+		}
+		if result, err := w.try(w.bucket); !errors.Is(err, failure) || len(result.Gaps) > 0 {
+			t.Errorf("got the gaps %v and %v, want none and %v", result.Gaps, err, failure)
+		}
+		w.logs[0].start = 0
+		w.export()
+		w.checkEachOnce()
+	}
+}
+
 func TestATrimmedLedgerRejectsTheNumberOfARemovedPlan(t *testing.T) {
 	w := newWorld(t, 1)
 	w.add(0, "a")

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/table/export"
@@ -67,6 +68,33 @@ func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (map[in
 		return nil, fmt.Errorf("get the end offsets of leader epochs: %w", err)
 	}
 	return ends, nil
+}
+
+// KeptStart implements export.Lineage. It addresses the leader itself, because the client would drop the tagged field.
+func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, err error) {
+	const earliest = -2
+	err = persist(ctx, func() error {
+		leader, err := b.leader(ctx, partition, fetchPause)
+		if err != nil {
+			return err
+		}
+		request := kmsg.NewPtrListOffsetsRequest()
+		request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: b.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{Partition: partition, CurrentLeaderEpoch: leader.LeaderEpoch, Timestamp: earliest},
+		}}}
+		brokerinfo.Ask(&request.UnknownTags)
+		response, err := request.RequestWith(ctx, b.Client.Broker(int(leader.Leader)))
+		if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+			return cmp.Or(err, records.ErrNoAnswer)
+		}
+		listed := &response.Topics[0].Partitions[0]
+		start = brokerinfo.KeptStartIn(listed)
+		return kerr.ErrorForCode(listed.ErrorCode)
+	})
+	if err != nil {
+		return 0, fmt.Errorf("check whether the deleted records of partition %d can be brought back: %w", partition, err)
+	}
+	return start, nil
 }
 
 // persist repeats a request for as long as a change of leader may take.

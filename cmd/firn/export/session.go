@@ -145,9 +145,7 @@ func (s *session) openTopic(topic string) (err error) {
 	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster) // a cluster with another kind of id is not firn
 	s.topicID, s.partitions = kafka.TopicID(found[topic].ID), len(found[topic].Partitions)
 	s.source.Brokers = &source.Brokers{Client: s.client.Client, Topic: topic, TopicID: s.topicID}
-	if s.Lineage = s.source.Brokers; s.clusterID != (kafka.UUID{}) {
-		s.Hidden = s.hidden
-	}
+	s.Lineage = s.source.Brokers
 	return nil
 }
 

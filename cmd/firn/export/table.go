@@ -106,20 +106,6 @@ func (s *session) checkOwner(ctx context.Context) error {
 	return nil
 }
 
-// hidden returns the topic's deleted records that an undo can still bring back.
-func (s *session) hidden(ctx context.Context) (ranges []export.Range) {
-	var undo view.Undo
-	if err := s.ask(ctx, view.PathUndo, &undo); err != nil {
-		s.note("failed to find out whether the deleted records can be brought back: %s", cli.ErrorLine(ctx, err))
-	}
-	for _, r := range undo.Records {
-		if r.Topic == s.topic && r.LeftMs > 0 {
-			ranges = append(ranges, export.Range{Partition: r.Partition, From: r.From, To: r.To})
-		}
-	}
-	return ranges
-}
-
 // printedTable says where an Iceberg table is.
 type printedTable struct {
 	Location string `json:"location"`

@@ -133,36 +133,16 @@ func TestATableFollowsARestoredCluster(t *testing.T) {
 	c.export("t --to lake -b "+first.Addr(), cli.ExitFailed, "has taken its place")
 }
 
-func TestATableAsksTheClusterForHiddenRecordsAndASuccessor(t *testing.T) {
+func TestATableAsksTheClusterForASuccessor(t *testing.T) {
 	c := start(t)
-	responses := make(chan map[string]any, 1)
-	respond := func(path string, document any) {
-		<-responses
-		responses <- map[string]any{path: document}
-	}
-	responses <- nil
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		documents := <-responses
-		responses <- documents
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(documents[r.URL.Path])
+		json.NewEncoder(w).Encode(view.Health{Findings: []view.HealthFinding{{Check: "bucket_taken_over"}}})
 	}))
 	defer server.Close()
 	c.http = server.Listener.Addr().String()
-	const line = "t --to lake --iceberg --from-brokers --http"
 	c.produce(c.client, 0, "a")
-	c.exportRows(line, 0, 1)
-	c.produce(c.client, 0, "b", "c")
-	c.deleteBefore(2)
-
-	respond(view.PathHealth, view.Health{Findings: []view.HealthFinding{{Check: "bucket_taken_over"}}})
-	c.export(line, cli.ExitFailed, "has taken its place")
-	respond(view.PathUndo, view.Undo{Records: []view.HiddenRecords{{Topic: "t", To: 2, LeftMs: 1}}})
-	c.export(line, cli.ExitPartial, "offsets 1 to 1 of partition 0 were deleted before the export, and the table waits")
-	respond(view.PathUndo, view.Undo{Records: []view.HiddenRecords{{Topic: "t", To: 2, Held: true}, {Topic: "u", To: 2, LeftMs: 1}}})
-	if done := c.exportRows(line, cli.ExitPartial, 2); len(done.Gaps) != 1 {
-		t.Errorf("%+v", done)
-	}
+	c.export("t --to lake --iceberg --from-brokers --http", cli.ExitFailed, "has taken its place")
 }
 
 func TestEveryRepeatsAnExportPastFailuresUntilItIsInterrupted(t *testing.T) {
