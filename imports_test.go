@@ -70,6 +70,13 @@ var imports = []importRow{
 		never: pebbleAndRaft + " net os",
 	},
 	{packages: "broker/txn", may: "broker/record broker/coordinator", never: pebbleAndRaft + " net os"},
+	{packages: "broker/registry", never: pebbleAndRaft + " net os time log/slog"},
+	{
+		packages: "cluster/schemas",
+		may:      "broker/record broker/registry broker/replica metastore/command metastore/controller metastore/image",
+		never:    pebbleAndRaft + " " + buckets + " os",
+	},
+	{packages: "admin/registry", may: "admin/call broker/auth/acl broker/registry", never: pebbleAndRaft + " os"},
 	{packages: "admin/metrics", may: "broker/group broker/replica metastore/image", never: pebbleAndRaft + " net os"},
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{

@@ -34,6 +34,8 @@ type Access struct {
 	Closed, ClosedMetrics bool
 	// ReadOnly refuses changes by callers that are not asked for a login.
 	ReadOnly bool
+	// Anonymous has the Authorizer judge all callers as User:ANONYMOUS, as a Kafka listener without authentication does.
+	Anonymous bool
 }
 
 // identity is the authenticated caller of a request.
@@ -79,7 +81,7 @@ func (s *Server) admit(route call.Route) http.HandlerFunc {
 }
 
 // NeedsLogin tells whether callers have to say who they are.
-func (a *Access) NeedsLogin() bool { return a.Closed || a.Authorizer != nil }
+func (a *Access) NeedsLogin() bool { return a.Closed || a.Authorizer != nil && !a.Anonymous }
 
 // readOnly tells why the listener changes nothing, if that is so.
 func (a *Access) readOnly() string {
@@ -99,7 +101,7 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 	a := &s.options.Access
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
 	who.Who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
-	if !a.NeedsLogin() && r.URL.Path != "/metrics" { // which comes here only if it is closed
+	if !a.NeedsLogin() && (!a.ClosedMetrics || r.URL.Path != "/metrics") {
 		return who, nil
 	}
 	name, password, basic := r.BasicAuth()

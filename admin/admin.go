@@ -47,6 +47,8 @@ type Options struct {
 	// Routes are calls that other packages serve, and Kafka serves the requests that these make for their callers.
 	Routes []call.Route
 	Kafka  call.Kafka
+	// Service, if it is not nil, is served in place of all routes.
+	Service Service
 }
 
 // Server serves the HTTP listener.
@@ -85,6 +87,9 @@ func New(options Options) *Server {
 
 // Run serves the listener until ctx ends, and returns when no request is left.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
+	if s.options.Service != nil { // its requests may wait for longer than a shutdown does
+		s.server.BaseContext = func(net.Listener) context.Context { return ctx }
+	}
 	stopped := make(chan error, 1)
 	stop := context.AfterFunc(ctx, func() {
 		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), headerTimeout)
@@ -135,5 +140,9 @@ func (s *Server) write(w http.ResponseWriter, status int, document any) {
 }
 
 func (s *Server) fail(w http.ResponseWriter, status int, err error) {
+	if s.options.Service != nil {
+		s.options.Service.Fail(w, status, err)
+		return
+	}
 	s.write(w, status, view.Error{Error: err.Error()})
 }

@@ -65,6 +65,9 @@ func (s *Server) Table() []call.Route {
 }
 
 func (s *Server) routes() http.Handler {
+	if s.options.Service != nil {
+		return http.HandlerFunc(s.serveService)
+	}
 	mux := http.NewServeMux()
 	for _, route := range s.Table() {
 		mux.Handle(route.Pattern, s.admit(route))

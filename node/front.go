@@ -42,6 +42,7 @@ type front struct {
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
 	survey     *survey.Broker
+	registry   registryListener
 
 	addresses   []string // of the listeners, once they are open
 	httpAddress string
@@ -55,7 +56,7 @@ type condition interface {
 
 // newFront makes the servers. Clients reach them once open has returned.
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
-	f := &front{base: b, membership: p.membership, network: deps.Network}
+	f := &front{base: b, membership: p.membership, network: deps.Network, registry: registryListener{schemas: p.schemas}}
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	handlers := api.New(options)
@@ -115,13 +116,17 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	}
 	httpListener = server.Patient(httpListener, "HTTP", f.base.Logger)
 	f.httpAddress = httpListener.Addr().String()
-	if err := f.membership.join(ctx, parts, addresses); err != nil {
+	if err := f.registry.listen(ctx, f.base, f.network); err != nil {
 		return errors.Join(err, f.server.Close(), httpListener.Close())
+	}
+	if err := f.membership.join(ctx, parts, addresses); err != nil {
+		return errors.Join(err, f.server.Close(), httpListener.Close(), f.registry.close())
 	}
 	f.base.PublishSettings(ctx, parts)
 	parts.Run("traffic", f.survey.Run)
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)
+	f.registry.run(parts, f.base)
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/cluster/peers"
 	"github.com/firnlog/firn/cluster/rebalance"
+	"github.com/firnlog/firn/cluster/schemas"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -48,6 +49,7 @@ type partitions struct {
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 	repacker     *repack.Repacker
+	schemas      *schemas.Service
 
 	membership  *membership
 	directories *directories

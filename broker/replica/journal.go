@@ -45,6 +45,20 @@ func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64,
 	return appended.RequiredOffset, err
 }
 
+// Await returns the wait for the records below an offset, within the journal's leader epoch.
+func (j Journal) Await(offset int64) CommitItem {
+	return CommitItem{Partition: j.Partition, Offset: offset, LeaderEpoch: j.epoch}
+}
+
+// CheckAppend returns the error that Append would return now for any batch.
+func (j Journal) CheckAppend() error {
+	_, state, err := j.leading(j.epoch)
+	if err != nil {
+		return err
+	}
+	return j.checkInsyncReplicas(state)
+}
+
 // Replicated reports whether the partition has a replica on another broker.
 func (j Journal) Replicated() bool { return j.state.Load().replicas > 1 }
 

@@ -44,8 +44,3 @@ func (p *Partition) ReadCommitted(ctx context.Context, offset int64, lastEpoch k
 	}
 	return result, read.Err
 }
-
-// Await returns the wait for the records below an offset, within the journal's leader epoch.
-func (j Journal) Await(offset int64) CommitItem {
-	return CommitItem{Partition: j.Partition, Offset: offset, LeaderEpoch: j.epoch}
-}

@@ -1,0 +1,150 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/schema/format"
+)
+
+const contentType = "application/vnd.schemaregistry.v1+json"
+
+// handler returns the document of a response.
+type handler func(*request) (any, error)
+
+// rawText is a response that is sent as it is.
+type rawText string
+
+type route struct {
+	method string
+	path   []string // a segment in braces matches any text
+	handle handler
+}
+
+// API is the REST API.
+type API struct {
+	store   Store
+	metrics *Metrics
+	routes  []route
+}
+
+// New returns the API of a store. metrics may be nil.
+func New(store Store, metrics *Metrics) *API {
+	a := &API{store: store, metrics: metrics}
+	add := func(methods, path string, handle handler) {
+		for method := range strings.FieldsSeq(methods) {
+			a.routes = append(a.routes, route{method, strings.Split(path[1:], "/"), handle})
+		}
+	}
+	constant := func(document any) handler { return func(*request) (any, error) { return document, nil } }
+	add("GET", "/schemas/ids/{id}", getByID)
+	add("GET", "/schemas/ids/{id}/schema", textOf(getByID))
+	add("GET", "/schemas/ids/{id}/subjects", listSubjectsOfID)
+	add("GET", "/schemas/ids/{id}/versions", listVersionsOfID)
+	add("GET", "/schemas/guids/{guid}", getByGUID)
+	add("GET", "/schemas/guids/{guid}/ids", listIDsOfGUID)
+	add("GET", "/schemas/types", constant([]string{format.JSON, format.Protobuf, format.Avro}))
+	add("GET", "/schemas", listSchemas)
+	add("GET", "/subjects", listSubjects)
+	add("POST", "/subjects/{subject}", aliased(findVersion))
+	add("DELETE", "/subjects/{subject}", aliased(deleteSubject))
+	add("GET", "/subjects/{subject}/metadata", aliased(findByMetadata))
+	add("GET", "/subjects/{subject}/versions", aliased(listVersions))
+	add("POST", "/subjects/{subject}/versions", aliased(register))
+	add("GET", "/subjects/{subject}/versions/{version}", aliased(getVersion))
+	add("DELETE", "/subjects/{subject}/versions/{version}", aliased(deleteVersion))
+	add("GET", "/subjects/{subject}/versions/{version}/schema", aliased(textOf(getVersion)))
+	add("GET", "/subjects/{subject}/versions/{version}/referencedby", aliased(listReferrers))
+	add("POST", "/compatibility/subjects/{subject}/versions", aliased(checkCompatibility))
+	add("POST", "/compatibility/subjects/{subject}/versions/{version}", aliased(checkCompatibility))
+	for _, scope := range []string{"", "/{subject}"} {
+		add("GET", "/config"+scope, getConfig)
+		add("PUT", "/config"+scope, setConfig)
+		add("DELETE", "/config"+scope, deleteConfig)
+		add("GET", "/mode"+scope, getMode)
+		add("PUT", "/mode"+scope, setMode)
+		add("DELETE", "/mode"+scope, deleteMode)
+	}
+	add("GET", "/contexts", constant([]string{"."}))
+	add("GET POST", "/", constant(struct{}{}))
+	return a
+}
+
+// Serve serves a request of an authenticated caller. A nil caller has all permissions.
+func (a *API) Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	document, err := a.dispatch(&request{
+		Reader: Reader{a.store, caller}, http: r, ctx: r.Context(), parameters: r.URL.Query(),
+	})
+	if err != nil {
+		a.Fail(w, http.StatusInternalServerError, err)
+		return
+	}
+	mediaType := contentType
+	if r.Header.Get("Accept") == "application/json" {
+		mediaType = "application/json"
+	}
+	a.respond(w, http.StatusOK, mediaType, document)
+}
+
+// Fail responds with an error. The status applies unless the error has a code of the registry.
+func (a *API) Fail(w http.ResponseWriter, status int, err error) {
+	failure, ok := errors.AsType[*registry.Error](err)
+	if !ok {
+		failure = &registry.Error{Code: status, Message: err.Error()}
+	}
+	a.respond(w, failure.Status(), contentType, failure)
+}
+
+// respond ignores errors, because a client that has disconnected needs no response.
+func (a *API) respond(w http.ResponseWriter, status int, mediaType string, document any) {
+	a.metrics.count(status)
+	w.Header().Set("Content-Type", mediaType)
+	w.WriteHeader(status)
+	if text, raw := document.(rawText); raw {
+		_, _ = io.WriteString(w, string(text))
+		return
+	}
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(document)
+}
+
+// dispatch does not use http.ServeMux, which redirects paths with "." or "//" and responds to errors without JSON.
+func (a *API) dispatch(r *request) (any, error) {
+	path := strings.Split(strings.Trim(r.http.URL.EscapedPath(), "/"), "/")
+	for i := range path {
+		path[i], _ = url.PathUnescape(path[i]) // EscapedPath is valid
+	}
+	if len(path) > 2 && path[0] == "contexts" {
+		if _, err := registry.ParseSubject(":." + strings.Trim(path[1], ":.") + ":"); err != nil {
+			return nil, err
+		}
+		path = path[2:]
+	}
+	matches := func(pattern, segment string) bool {
+		return pattern == segment || segment != "" && strings.HasPrefix(pattern, "{")
+	}
+	status := http.StatusNotFound
+	for _, route := range a.routes {
+		if !slices.EqualFunc(route.path, path, matches) {
+			continue
+		}
+		if route.method != r.http.Method && (route.method != http.MethodGet || r.http.Method != http.MethodHead) {
+			status = http.StatusMethodNotAllowed
+			continue
+		}
+		if err := r.bind(route.path, path); err != nil {
+			return nil, err
+		}
+		return route.handle(r)
+	}
+	return nil, registry.Errorf(status, "HTTP %d %s", status, http.StatusText(status))
+}

@@ -1,0 +1,74 @@
+package registry
+
+import (
+	"cmp"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+)
+
+func getConfig(r *request) (any, error) {
+	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (registry.Config, error) {
+		if r.flag("defaultToGlobal") {
+			return state.EffectiveConfig(r.subject), nil
+		}
+		return state.Config(r.subject)
+	})
+}
+
+func setConfig(r *request) (any, error) {
+	var body struct {
+		registry.Config
+		Compatibility string `json:"compatibility,omitempty"` // the name of the level in this request only
+	}
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	if body.Alias != nil && *body.Alias != "" { // it redirects the writes and deletions of other callers
+		target, err := registry.ParseSubject(*body.Alias)
+		if err == nil {
+			err = r.need(access.AlterConfigs, target)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	config := body.Config
+	config.Level = cmp.Or(body.Compatibility, body.Level)
+	_, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.SetConfig, Config: config})
+	return body, err
+}
+
+func deleteConfig(r *request) (any, error) {
+	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.DeleteConfig})
+	return result.Config, err
+}
+
+type modeDocument struct {
+	Mode string `json:"mode"`
+}
+
+func getMode(r *request) (any, error) {
+	mode, err := describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (string, error) {
+		if r.flag("defaultToGlobal") {
+			return state.EffectiveMode(r.subject), nil
+		}
+		return state.Mode(r.subject)
+	})
+	return modeDocument{mode}, err
+}
+
+func setMode(r *request) (any, error) {
+	var body modeDocument
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	change := registry.Change{Operation: registry.SetMode, Mode: body.Mode, Force: r.flag("force")}
+	result, err := r.write(access.AlterConfigs, change)
+	return modeDocument{result.Mode}, err
+}
+
+func deleteMode(r *request) (any, error) {
+	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.DeleteMode})
+	return modeDocument{result.Mode}, err
+}

@@ -1,0 +1,99 @@
+package registry
+
+import (
+	"encoding/json"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/schema/format"
+)
+
+// schemaDocument is a schema in a request or a response.
+type schemaDocument struct {
+	Subject    string               `json:"subject,omitempty"`
+	Version    int32                `json:"version,omitempty"`
+	ID         int32                `json:"id,omitempty"`
+	GUID       string               `json:"guid,omitempty"`
+	Type       string               `json:"schemaType,omitempty"`
+	References []registry.Reference `json:"references,omitempty"`
+	Metadata   json.RawMessage      `json:"metadata,omitempty"`
+	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
+	Text       string               `json:"schema"`
+	Deleted    bool                 `json:"deleted,omitempty"`
+	MaxID      int32                `json:"maxId,omitempty"`
+}
+
+// schemaResponse returns a schema in the format that the request specifies.
+func (r *request) schemaResponse(schema *registry.Schema, guid string) (*schemaDocument, error) {
+	document := &schemaDocument{
+		GUID: guid, Type: schema.Type, References: schema.References, Metadata: schema.Metadata, RuleSet: schema.RuleSet,
+		Text: schema.Text,
+	}
+	name := r.parameters.Get("format")
+	if name == "" {
+		return document, nil
+	}
+	reformat := func(state *registry.State) error {
+		parsed, invalid := state.Parse(schema)
+		if invalid != nil {
+			return nil // a stored schema that does not parse is served as it is
+		}
+		var err error
+		if document.Text, err = parsed.Formatted(name); err != nil {
+			return registry.Errorf(registry.InvalidSchema, "Failed to format the schema: %v", err)
+		}
+		return nil
+	}
+	if state := r.store.Cached(); state != nil {
+		return document, reformat(state)
+	}
+	return document, r.store.Read(r.ctx, reformat)
+}
+
+func (r *request) versionResponse(v *registry.Version) (*schemaDocument, error) {
+	document, err := r.schemaResponse(&v.Schema, v.GUID())
+	document.Subject, document.Version, document.ID, document.Deleted = v.Subject, v.Number, v.ID, v.Deleted
+	return document, err
+}
+
+// textOf reduces the schemaDocument of a handler to its text.
+func textOf(handle handler) handler {
+	return func(r *request) (any, error) {
+		document, err := handle(r)
+		if err != nil {
+			return nil, err
+		}
+		return rawText(document.(*schemaDocument).Text), nil
+	}
+}
+
+// registration checks a permission on the subject, and reads a schema from the body. The caller must be able to read
+// its references, since a reference makes a version readable.
+func (r *request) registration(permission access.Operation) (change registry.Change, err error) {
+	if err := r.need(permission, r.subject); err != nil {
+		return change, err
+	}
+	var body schemaDocument
+	if err := r.decode(&body); err != nil {
+		return change, err
+	}
+	if len(body.References) > format.MaxReferences {
+		return change, registry.Errorf(registry.InvalidSchema, "Invalid schema: it has more than %d references",
+			format.MaxReferences)
+	}
+	for i := range body.References {
+		ref := &body.References[i]
+		if ref.Subject, err = registry.ParseSubject(ref.Subject); err == nil && r.hides(ref.Subject) {
+			_, err = r.Version(r.ctx, ref.Subject, ref.Version, true)
+		}
+		if err != nil {
+			return change, err
+		}
+	}
+	return registry.Change{
+		Operation: registry.Register, ID: body.ID, Version: body.Version, Normalize: r.flag("normalize"),
+		Schema: registry.Schema{
+			Type: body.Type, Text: body.Text, References: body.References, Metadata: body.Metadata, RuleSet: body.RuleSet,
+		},
+	}, nil
+}

@@ -1,0 +1,167 @@
+package registry
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// Store is the registry of a cluster (schemas.Service).
+type Store interface {
+	Cached() *registry.State
+	Read(ctx context.Context, query func(*registry.State) error) error
+	Write(ctx context.Context, change registry.Change) (registry.Result, error)
+}
+
+// Reader reads schemas with the permissions of a caller. Its errors wrap a *registry.Error.
+type Reader struct {
+	store  Store
+	caller *call.Caller
+}
+
+// NewReader returns a Reader. A nil caller has all permissions.
+func NewReader(store Store, caller *call.Caller) *Reader { return &Reader{store, caller} }
+
+// topicOf returns the topic whose ACLs apply to a subject.
+func topicOf(subject string) access.Resource {
+	if topic, found := strings.CutSuffix(subject, "-key"); found {
+		return acl.Topic(topic)
+	}
+	return acl.Topic(strings.TrimSuffix(subject, "-value"))
+}
+
+// need checks a permission on a subject. Everybody can read the global settings, and changing them requires Alter on
+// the cluster.
+func (r *Reader) need(operation access.Operation, subject string) error {
+	resource := topicOf(subject)
+	switch {
+	case r.caller == nil || subject == "" && operation == access.Describe:
+		return nil
+	case subject == "":
+		operation, resource = access.Alter, acl.Cluster()
+	}
+	if err := r.caller.Need(operation, resource); err != nil {
+		return registry.Errorf(registry.Forbidden, "%v", err)
+	}
+	return nil
+}
+
+func (r *Reader) hides(subject string) bool {
+	return r.caller != nil && !r.caller.May(access.Describe, topicOf(subject))
+}
+
+// readable returns the first version that is in a readable subject, or that such a subject refers to, or nil.
+func (r *Reader) readable(state *registry.State, versions ...*registry.Version) *registry.Version {
+	if i := slices.IndexFunc(versions, func(v *registry.Version) bool { return !r.hides(v.Subject) }); i >= 0 {
+		return versions[i]
+	}
+	seen := map[*registry.Version]bool{}
+	for _, v := range versions {
+		for queue := state.Referrers(v); len(queue) > 0; queue = queue[1:] {
+			if next := queue[0]; !seen[next] {
+				if !r.hides(next.Subject) {
+					return v
+				}
+				seen[next], queue = true, append(queue, state.Referrers(next)...)
+			}
+		}
+	}
+	return nil
+}
+
+// query returns the result of a function of the current state.
+func query[T any](ctx context.Context, r *Reader, of func(*registry.State) (T, error)) (result T, err error) {
+	err = r.store.Read(ctx, func(state *registry.State) (err error) {
+		result, err = of(state)
+		return err
+	})
+	return result, err
+}
+
+// ByID returns a version that has an id. If the node knows the id, it does not need the leader.
+func (r *Reader) ByID(ctx context.Context, id int32) (*registry.Version, error) {
+	return r.first(ctx, id, func(state *registry.State) []*registry.Version { return state.ByID(id) })
+}
+
+// ByGUID is ByID for a GUID.
+func (r *Reader) ByGUID(ctx context.Context, guid string) (*registry.Version, error) {
+	return r.first(ctx, guid, func(state *registry.State) []*registry.Version { return state.ByGUID(guid) })
+}
+
+type finder func(*registry.State) []*registry.Version
+
+func (r *Reader) first(ctx context.Context, id any, find finder) (*registry.Version, error) {
+	if state := r.store.Cached(); state != nil {
+		if v := r.readable(state, find(state)...); v != nil {
+			return v, nil
+		}
+	}
+	return query(ctx, r, func(state *registry.State) (*registry.Version, error) { return r.pick(state, id, find(state)) })
+}
+
+// pick returns a readable one of the versions that have an id.
+func (r *Reader) pick(state *registry.State, id any, versions []*registry.Version) (*registry.Version, error) {
+	if len(versions) == 0 {
+		return nil, registry.Errorf(registry.SchemaNotFound, "Schema %v not found", id)
+	}
+	if v := r.readable(state, versions...); v != nil {
+		return v, nil
+	}
+	_ = r.need(access.Describe, versions[0].Subject) // for the audit log: the response must not name the subject
+	return nil, registry.Errorf(registry.Forbidden, "%s is not authorized to read schema %v: grant Describe on a topic "+
+		"that uses it with `firn acl add`", r.caller.Who.Principal, id)
+}
+
+// Version returns a version of a subject, or registry.Latest. With deleted, it may be soft-deleted.
+func (r *Reader) Version(ctx context.Context, subject string, number int32, deleted bool) (*registry.Version, error) {
+	return query(ctx, r, func(state *registry.State) (*registry.Version, error) {
+		return r.version(state, subject, number, deleted)
+	})
+}
+
+func (r *Reader) version(state *registry.State, subject string, number int32, deleted bool) (*registry.Version, error) {
+	v, err := state.Version(subject, number, deleted)
+	if err != nil || number == registry.Latest || r.readable(state, v) == nil {
+		if denied := r.need(access.Describe, subject); denied != nil {
+			return nil, denied
+		}
+	}
+	return v, err
+}
+
+// describe is query for a caller that needs Describe on a subject.
+func describe[T any](ctx context.Context, r *Reader, subject string, of func(*registry.State) (T, error)) (T, error) {
+	if err := r.need(access.Describe, subject); err != nil {
+		var none T
+		return none, err
+	}
+	return query(ctx, r, of)
+}
+
+// Versions returns the versions of a subject, oldest first.
+func (r *Reader) Versions(ctx context.Context, subject string, deleted bool) ([]*registry.Version, error) {
+	return describe(ctx, r, subject, func(state *registry.State) ([]*registry.Version, error) {
+		return state.Versions(subject, deleted)
+	})
+}
+
+// Subjects returns the sorted subjects with a prefix that the caller can read.
+func (r *Reader) Subjects(ctx context.Context, prefix string, deleted bool) ([]string, error) {
+	return query(ctx, r, func(state *registry.State) ([]string, error) {
+		return slices.DeleteFunc(state.Subjects(prefix, deleted), r.hides), nil
+	})
+}
+
+// Settings returns the compatibility level and the mode that apply to a subject, or to the registry for "".
+func (r *Reader) Settings(ctx context.Context, subject string) (level, mode string, err error) {
+	level, err = describe(ctx, r, subject, func(state *registry.State) (string, error) {
+		mode = state.EffectiveMode(subject)
+		return state.EffectiveConfig(subject).Level, nil
+	})
+	return level, mode, err
+}

@@ -1,0 +1,138 @@
+package registry
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// maxBodyBytes has room for a schema of 1 MiB as a JSON string, and fits into an RPC.
+const maxBodyBytes = 3 << 20
+
+// request is a request with the values in its path.
+type request struct {
+	Reader
+	http          *http.Request
+	ctx           context.Context
+	parameters    url.Values
+	subject, guid string
+	id, number    int32
+}
+
+func (r *request) bind(pattern, path []string) (err error) {
+	for i, segment := range path {
+		switch pattern[i] {
+		case "{subject}":
+			r.subject, err = registry.ParseSubject(segment)
+		case "{version}":
+			r.number, err = parseVersion(segment)
+		case "{guid}":
+			r.guid = segment
+		case "{id}":
+			id, invalid := strconv.ParseInt(segment, 10, 32)
+			if r.id = int32(id); invalid != nil {
+				err = registry.Errorf(http.StatusNotFound, "The schema id %.40q is not a 32-bit integer.", segment)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func parseVersion(text string) (int32, error) {
+	if strings.EqualFold(text, "latest") {
+		return registry.Latest, nil
+	}
+	number, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || number < 1 && number != registry.Latest {
+		return 0, registry.Errorf(registry.InvalidVersion, "The version %.40q is invalid: use a number from 1 to 2^31-1, "+
+			"or \"latest\".", text)
+	}
+	return int32(number), nil
+}
+
+func (r *request) flag(name string) bool { return strings.EqualFold(r.parameters.Get(name), "true") }
+
+// prefix returns the parameter subjectPrefix. The wildcard for all contexts selects the only one.
+func (r *request) prefix() (string, error) {
+	return registry.ParseSubject(strings.TrimPrefix(r.parameters.Get("subjectPrefix"), ":*:"))
+}
+
+// page applies the parameters offset and limit. It never returns nil, which would be encoded as null.
+func page[T any](r *request, list []T) []T {
+	if offset, err := strconv.Atoi(r.parameters.Get("offset")); err == nil && offset > 0 {
+		list = list[min(offset, len(list)):]
+	}
+	if limit, err := strconv.Atoi(r.parameters.Get("limit")); err == nil && limit > 0 {
+		list = list[:min(limit, len(list))]
+	}
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+// decode reads the body. It accepts unknown fields, which newer clients send.
+func (r *request) decode(into any) error {
+	body, err := io.ReadAll(r.http.Body)
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		return registry.Errorf(http.StatusRequestEntityTooLarge, "The request is larger than %d MiB.", maxBodyBytes>>20)
+	case err != nil:
+	case len(body) == 0:
+		return registry.Errorf(http.StatusUnprocessableEntity, "The request needs a JSON object as its body.")
+	case !utf8.Valid(body):
+		err = errors.New("it is not encoded in UTF-8")
+	default:
+		err = json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), into)
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "schema" {
+		err = errors.New(`"schema" must be a string that contains the schema`)
+	}
+	if err != nil {
+		return registry.Errorf(http.StatusBadRequest, "Invalid request body: %v", err)
+	}
+	return nil
+}
+
+// write authorizes, commits and audits a change of the request's subject.
+func (r *request) write(permission access.Operation, change registry.Change) (registry.Result, error) {
+	if err := r.need(permission, r.subject); err != nil {
+		return registry.Result{}, err
+	}
+	change.Subject = r.subject
+	result, err := r.store.Write(r.ctx, change)
+	if err == nil && result.Changed && r.caller != nil {
+		r.caller.Audit("schema registry changed", "operation", string(change.Operation), "subject", r.subject,
+			"versions", result.Versions, "permanent", change.Permanent)
+	}
+	return result, err
+}
+
+// aliased replaces the subject by its alias, if it has one. The permissions are those of the target.
+func aliased(handle handler) handler {
+	return func(r *request) (any, error) {
+		alias, err := query(r.ctx, &r.Reader, func(state *registry.State) (*string, error) {
+			return state.EffectiveConfig(r.subject).Alias, nil
+		})
+		if err == nil && alias != nil && *alias != "" {
+			r.subject, err = registry.ParseSubject(*alias)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return handle(r)
+	}
+}

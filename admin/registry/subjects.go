@@ -1,0 +1,147 @@
+package registry
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+)
+
+func listSubjects(r *request) (any, error) {
+	prefix, err := r.prefix()
+	if err != nil {
+		return nil, err
+	}
+	return query(r.ctx, &r.Reader, func(state *registry.State) ([]string, error) {
+		deletedOnly := r.flag("deletedOnly")
+		subjects := slices.DeleteFunc(state.Subjects(prefix, deletedOnly || r.flag("deleted")), r.hides)
+		if deletedOnly {
+			subjects = slices.DeleteFunc(subjects, func(subject string) bool {
+				_, err := state.Version(subject, registry.Latest, false)
+				return err == nil
+			})
+		}
+		return page(r, subjects), nil
+	})
+}
+
+func listVersions(r *request) (any, error) {
+	deletedOnly := r.flag("deletedOnly")
+	versions, err := r.Versions(r.ctx, r.subject, deletedOnly || r.flag("deleted"))
+	var numbers []int32
+	for _, v := range versions {
+		if v.Deleted || !deletedOnly {
+			numbers = append(numbers, v.Number)
+		}
+	}
+	return page(r, numbers), err
+}
+
+func getVersion(r *request) (any, error) {
+	v, err := r.Version(r.ctx, r.subject, r.number, r.flag("deleted"))
+	if err != nil {
+		return nil, err
+	}
+	return r.versionResponse(v)
+}
+
+func listReferrers(r *request) (any, error) {
+	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (ids []int32, _ error) {
+		v, err := state.Version(r.subject, r.number, r.number != registry.Latest)
+		if err != nil {
+			return nil, err
+		}
+		for _, referrer := range state.Referrers(v) {
+			if !referrer.Deleted {
+				ids = append(ids, referrer.ID)
+			}
+		}
+		slices.Sort(ids)
+		return page(r, slices.Compact(ids)), nil
+	})
+}
+
+func findVersion(r *request) (any, error) {
+	wanted, err := r.registration(access.Describe)
+	if err != nil {
+		return nil, err
+	}
+	return query(r.ctx, &r.Reader, func(state *registry.State) (*schemaDocument, error) {
+		v, err := state.Find(r.subject, wanted.Schema, wanted.Normalize, r.flag("deleted"))
+		if err != nil {
+			return nil, err
+		}
+		return r.versionResponse(v)
+	})
+}
+
+// findByMetadata returns the latest version that has all the given properties.
+func findByMetadata(r *request) (any, error) {
+	keys, values := r.parameters["key"], r.parameters["value"]
+	if len(keys) != len(values) {
+		return nil, registry.Errorf(http.StatusBadRequest, "Each parameter key needs a parameter value.")
+	}
+	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (*schemaDocument, error) {
+		versions, err := state.Versions(r.subject, r.flag("deleted"))
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range slices.Backward(versions) {
+			if slices.EqualFunc(keys, values, func(key, value string) bool { return v.Property(key) == value }) {
+				return r.versionResponse(v)
+			}
+		}
+		return nil, registry.Errorf(registry.SchemaNotFound, "Schema not found")
+	})
+}
+
+func register(r *request) (any, error) {
+	change, err := r.registration(access.Write)
+	if err != nil {
+		return nil, err
+	}
+	if change.ID > 0 { // ids are shared by all subjects, and a high one could use them up
+		if err := r.need(access.Alter, ""); err != nil {
+			return nil, err
+		}
+	}
+	result, err := r.write(access.Write, change)
+	if err != nil {
+		return nil, err
+	}
+	document, err := r.schemaResponse(&result.Schema, result.GUID)
+	document.ID, document.Version = result.ID, result.Versions[0]
+	return document, err
+}
+
+func checkCompatibility(r *request) (any, error) {
+	change, err := r.registration(access.Describe)
+	if err != nil {
+		return nil, err
+	}
+	reasons, err := query(r.ctx, &r.Reader, func(state *registry.State) ([]string, error) {
+		return state.Check(r.subject, r.number, change.Schema, change.Normalize)
+	})
+	document := map[string]any{"is_compatible": len(reasons) == 0}
+	if r.flag("verbose") {
+		document["messages"] = append([]string{}, reasons...)
+	}
+	return document, err
+}
+
+func deleteVersion(r *request) (any, error) {
+	result, err := r.write(access.Delete, registry.Change{
+		Operation: registry.DeleteVersion, Version: r.number, Permanent: r.flag("permanent"),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return result.Versions[0], nil
+}
+
+func deleteSubject(r *request) (any, error) {
+	change := registry.Change{Operation: registry.DeleteSubject, Permanent: r.flag("permanent")}
+	result, err := r.write(access.Delete, change)
+	return result.Versions, err
+}

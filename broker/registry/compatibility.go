@@ -1,0 +1,58 @@
+package registry
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/schema/format"
+)
+
+// Check returns the reasons why a schema is incompatible with a version of a subject. For number 0 it checks the
+// versions that a registration would.
+func (s *State) Check(subject string, number int32, schema Schema, normalize bool) ([]string, error) {
+	versions, _ := s.Versions(subject, false)
+	if number > 0 || number == Latest && len(versions) > 0 {
+		v, err := s.Version(subject, number, false)
+		if err != nil {
+			return nil, Errorf(VersionNotFound, "Version %d not found.", number)
+		}
+		versions = []*Version{v}
+	}
+	c, err := s.prepare(subject, schema, normalize, false)
+	if err != nil {
+		return nil, err
+	}
+	config := s.EffectiveConfig(subject)
+	c.inherit(config, versions)
+	return s.conflicts(c, config, versions), nil
+}
+
+// conflicts returns the reasons for the newest version that the candidate is incompatible with.
+func (s *State) conflicts(c *candidate, config Config, versions []*Version) []string {
+	direction, transitive := strings.CutSuffix(config.Level, "_TRANSITIVE")
+	if direction == "NONE" {
+		return nil
+	}
+	rules := format.Rules{
+		Backward: direction != "FORWARD", Forward: direction != "BACKWARD", Lenient: config.Policy == "LENIENT",
+	}
+	group := c.Property(config.Group)
+	for _, v := range slices.Backward(versions) {
+		if config.Group != "" && v.Property(config.Group) != group {
+			continue
+		}
+		old, err := s.Parse(&v.Schema)
+		if err != nil {
+			return []string{fmt.Sprintf("version %d cannot be compared; delete it, or set the level NONE: %v", v.Number, err)}
+		}
+		var reasons []string
+		for _, reason := range format.Check(c.parsed, old, rules) {
+			reasons = append(reasons, fmt.Sprintf("version %d: %s", v.Number, reason))
+		}
+		if len(reasons) > 0 || !transitive {
+			return reasons
+		}
+	}
+	return nil
+}

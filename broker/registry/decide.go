@@ -1,0 +1,72 @@
+package registry
+
+// Operation is the kind of a Change. Its values are sent between nodes.
+type Operation string
+
+// The operations.
+const (
+	Register      Operation = "register"
+	DeleteVersion Operation = "delete version"
+	DeleteSubject Operation = "delete subject"
+	SetConfig     Operation = "set config"
+	DeleteConfig  Operation = "delete config"
+	SetMode       Operation = "set mode"
+	DeleteMode    Operation = "delete mode"
+)
+
+// Change is a request to write. The names of its fields are part of the protocol between nodes.
+type Change struct {
+	Operation Operation
+	Subject   string // "" for the configuration or mode of the registry
+	Schema    Schema
+	// ID and Version are 0 unless the request specifies them.
+	ID, Version                 int32
+	Normalize, Permanent, Force bool
+	Config                      Config
+	Mode                        string
+}
+
+// Repeatable reports whether the change may be sent again after an unknown outcome. A repeated deletion would fail,
+// or delete the next version.
+func (c *Change) Repeatable() bool {
+	return c.Operation == Register || c.Operation == SetConfig || c.Operation == SetMode
+}
+
+// Result is the response to a Change. The names of its fields are part of the protocol between nodes.
+type Result struct {
+	Changed  bool  // whether any record was written
+	ID       int32 // of a registered schema, like GUID and Schema
+	GUID     string
+	Schema   Schema
+	Versions []int32 // the registered version, or those that were deleted
+	Config   Config  // the one that was deleted
+	Mode     string  // the one that was set or deleted
+}
+
+// Decision is a Result that holds once its records are committed.
+type Decision struct {
+	Records []Record
+	Result  Result
+}
+
+// Decide returns the records for a change without applying them. The state must have the whole log, and must not
+// change meanwhile. A new id is above lastID and above every id in the log.
+func (s *State) Decide(c Change, lastID int64) (Decision, error) {
+	switch c.Operation {
+	case Register:
+		return s.register(c, lastID)
+	case DeleteVersion:
+		return s.deleteVersion(c)
+	case DeleteSubject:
+		return s.deleteSubject(c)
+	case SetConfig:
+		return s.setConfig(c)
+	case DeleteConfig:
+		return s.deleteConfig(c)
+	case SetMode:
+		return s.setMode(c)
+	case DeleteMode:
+		return s.deleteMode(c)
+	}
+	return Decision{}, Errorf(NotPermitted, "The operation %q is not supported: upgrade all nodes.", c.Operation)
+}

@@ -1,0 +1,96 @@
+package registry
+
+import "slices"
+
+func (s *State) deleteVersion(c Change) (Decision, error) {
+	v, err := s.Version(c.Subject, c.Version, c.Permanent || c.Version != Latest)
+	switch {
+	case err != nil:
+		return Decision{}, err
+	case v.Deleted && !c.Permanent:
+		return Decision{}, Errorf(VersionSoftDeleted, "Version %d of subject '%s' is already soft-deleted: use "+
+			"permanent=true to delete it permanently.", v.Number, c.Subject)
+	}
+	if err := s.checkDeletable(c.Subject, []*Version{v}, false); err != nil {
+		return Decision{}, err
+	}
+	result := Result{Versions: []int32{v.Number}}
+	if c.Permanent && !v.Deleted {
+		return Decision{}, Errorf(VersionNotSoftDeleted, "Version %d of subject '%s' must be soft-deleted before it is "+
+			"deleted permanently.", v.Number, c.Subject)
+	}
+	if c.Permanent {
+		return Decision{s.purge([]*Version{v}), result}, nil
+	}
+	records := []Record{v.softDeleted().record()}
+	if live, _ := s.Versions(c.Subject, false); len(live) == 1 {
+		records = append(records, s.dropSettings(c.Subject)...)
+	}
+	return Decision{records, result}, nil
+}
+
+func (s *State) deleteSubject(c Change) (Decision, error) {
+	versions, err := s.Versions(c.Subject, true)
+	if err != nil {
+		return Decision{}, err
+	}
+	if err := s.checkDeletable(c.Subject, versions, true); err != nil {
+		return Decision{}, err
+	}
+	var result Result
+	for _, v := range versions {
+		if c.Permanent || !v.Deleted {
+			result.Versions = append(result.Versions, v.Number)
+		}
+	}
+	switch live := slices.ContainsFunc(versions, isLive); {
+	case c.Permanent && live:
+		return Decision{}, Errorf(SubjectNotSoftDeleted, "Subject '%s' must be soft-deleted before it is deleted "+
+			"permanently.", c.Subject)
+	case c.Permanent:
+		return Decision{s.purge(versions), result}, nil
+	case !live:
+		return Decision{}, Errorf(SubjectSoftDeleted, "Subject '%s' is already soft-deleted: use permanent=true to "+
+			"delete it permanently.", c.Subject)
+	}
+	// The record also covers the versions of an earlier deletion, whose record compaction will remove.
+	value := smallValue{Subject: c.Subject, Version: versions[len(versions)-1].Number}
+	records := []Record{key{Type: keyDeleteSubject, Subject: c.Subject}.record(value)}
+	return Decision{append(records, s.dropSettings(c.Subject)...), result}, nil
+}
+
+// checkDeletable rejects the deletion of versions that a remaining one refers to.
+func (s *State) checkDeletable(subject string, versions []*Version, wholeSubject bool) error {
+	if err := s.checkWritable(subject); err != nil {
+		return err
+	}
+	for _, v := range versions {
+		for _, referrer := range s.Referrers(v) {
+			if !referrer.Deleted && (!wholeSubject || referrer.Subject != subject) {
+				return Errorf(ReferenceExists, "The schema with id %d has a reference to version %d of subject '%s': delete "+
+					"that schema first.", referrer.ID, v.Number, subject)
+			}
+		}
+	}
+	return nil
+}
+
+// purge returns the records of a permanent deletion. The first keeps the highest id in the log through compaction.
+func (s *State) purge(versions []*Version) []Record {
+	records := []Record{key{Type: keyNoop}.record(smallValue{HighestID: s.Stats().HighestID})}
+	for _, v := range slices.Backward(versions) {
+		records = append(records, s.tombstones(v.key())...)
+	}
+	return records
+}
+
+// dropSettings returns the records that remove a subject's own mode and configuration.
+func (s *State) dropSettings(subject string) (records []Record) {
+	if _, err := s.Mode(subject); err == nil {
+		records = s.tombstones(key{Type: keyMode, Subject: subject})
+	}
+	if _, err := s.Config(subject); err == nil {
+		records = append(records, s.tombstones(key{Type: keyConfig, Subject: subject})...)
+	}
+	return records
+}

@@ -1,0 +1,90 @@
+package registry
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/internal/invariant"
+)
+
+// marshal encodes a value without escaping HTML, as other registries write their records.
+func marshal(value any) []byte {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(value)
+	invariant.Check(err == nil, "failed to encode a record of the schema registry: %v", err)
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}
+
+// merge combines metadata or rule sets, of which later ones win. The result has sorted keys and no null members, so
+// that equal objects have equal bytes. It is nil if it is empty.
+func merge(layers ...json.RawMessage) json.RawMessage {
+	var merged map[string]any
+	for _, layer := range layers {
+		if len(layer) == 0 {
+			continue
+		}
+		var object map[string]any
+		decoder := json.NewDecoder(bytes.NewReader(layer))
+		decoder.UseNumber()
+		if decoder.Decode(&object) == nil {
+			merged = mergeObjects(merged, object)
+		}
+	}
+	if len(merged) == 0 {
+		return nil
+	}
+	return marshal(merged)
+}
+
+func mergeObjects(into, from map[string]any) map[string]any {
+	if into == nil {
+		into = map[string]any{}
+	}
+	for name, value := range from {
+		switch value := value.(type) {
+		case nil:
+		case map[string]any:
+			if old, ok := into[name].(map[string]any); ok {
+				maps.Copy(old, value)
+			} else {
+				into[name] = value
+			}
+		case []any:
+			old, _ := into[name].([]any)
+			into[name] = mergeLists(old, value)
+		default:
+			into[name] = value
+		}
+	}
+	return into
+}
+
+// mergeLists appends strings or named rules, and removes the earlier ones of the same names.
+func mergeLists(old, added []any) []any {
+	nameOf := func(element any) string {
+		if rule, ok := element.(map[string]any); ok {
+			element = rule["name"]
+		}
+		name, _ := element.(string)
+		return name
+	}
+	names := map[string]bool{}
+	for _, element := range added {
+		names[nameOf(element)] = true
+	}
+	return slices.Insert(added, 0, slices.DeleteFunc(old, func(element any) bool { return names[nameOf(element)] })...)
+}
+
+// isObject reports whether valid JSON is an object, null or absent.
+func isObject(text json.RawMessage) bool { return len(text) == 0 || text[0] == '{' || text[0] == 'n' }
+
+// Property returns a property in the schema's metadata, or "".
+func (s *Schema) Property(name string) string {
+	var metadata struct{ Properties map[string]string }
+	_ = json.Unmarshal(s.Metadata, &metadata) // metadata of another shape has no properties
+	return metadata.Properties[name]
+}

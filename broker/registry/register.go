@@ -1,0 +1,146 @@
+package registry
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// Registered returns the result of a registration that needs no write, because the subject has the schema already.
+func (s *State) Registered(change Change) (Result, bool) {
+	live, err := s.Versions(change.Subject, false)
+	if err != nil {
+		return Result{}, false
+	}
+	c, err := s.prepare(change.Subject, change.Schema, change.Normalize, true)
+	if err != nil {
+		return Result{}, false
+	}
+	if v := s.existing(change, c, live); v != nil {
+		return v.result(), true
+	}
+	return Result{}, false
+}
+
+func (v *Version) result() Result {
+	return Result{ID: v.ID, GUID: v.guid, Schema: v.Schema, Versions: []int32{v.Number}}
+}
+
+// existing returns the version that satisfies a registration. If it returns nil, the candidate is complete.
+func (s *State) existing(change Change, c *candidate, live []*Version) *Version {
+	eligible := slices.DeleteFunc(slices.Clone(live), func(v *Version) bool {
+		return change.ID > 0 && v.ID != change.ID || change.Version > 0 && v.Number != change.Version
+	})
+	if v := s.find(eligible, c); v != nil || change.ID > 0 { // an import is stored as it is
+		return v
+	}
+	c.inherit(s.EffectiveConfig(change.Subject), live)
+	return s.find(eligible, c)
+}
+
+// inherit completes metadata and rules from the latest version and from the configuration.
+func (c *candidate) inherit(config Config, versions []*Version) {
+	if len(versions) > 0 && c.Metadata == nil {
+		c.Metadata = versions[len(versions)-1].Metadata
+	}
+	if len(versions) > 0 && c.RuleSet == nil {
+		c.RuleSet = versions[len(versions)-1].RuleSet
+	}
+	c.Metadata = merge(config.DefaultMetadata, c.Metadata, config.OverrideMetadata)
+	c.RuleSet = merge(config.DefaultRuleSet, c.RuleSet, config.OverrideRuleSet)
+}
+
+func (s *State) register(change Change, lastID int64) (Decision, error) {
+	live, _ := s.Versions(change.Subject, false)
+	if own := &change.Schema; own.Text == "" && len(live) > 0 && merge(own.Metadata, own.RuleSet) != nil {
+		latest := live[len(live)-1] // only metadata or rules change
+		own.Type, own.Text, own.References = latest.Type, latest.Text, latest.References
+	}
+	imports := change.ID > 0
+	c, err := s.prepare(change.Subject, change.Schema, change.Normalize, imports)
+	if err != nil {
+		return Decision{}, err
+	}
+	if v := s.existing(change, c, live); v != nil {
+		return Decision{Result: v.result()}, nil
+	}
+	if err := s.checkRegistration(change.Subject, imports, c, live); err != nil {
+		return Decision{}, err
+	}
+	all, _ := s.Versions(change.Subject, true)
+	v, err := s.identify(change, c, all, lastID)
+	if err != nil {
+		return Decision{}, err
+	}
+	if v.Number, err = nextNumber(change, all); err != nil {
+		return Decision{}, err
+	}
+	records := []Record{v.record()}
+	for _, old := range all {
+		if old.Deleted && old.ID == v.ID && old.Number < v.Number && len(s.Referrers(old)) == 0 {
+			records = append(records, s.tombstones(old.key())...) // the new version replaces it
+		}
+	}
+	return Decision{records, v.result()}, nil
+}
+
+func (s *State) checkRegistration(subject string, imports bool, c *candidate, live []*Version) error {
+	if subject == "" || subject == "__GLOBAL" || subject == "__EMPTY" {
+		return Errorf(InvalidSubject, "The subject %q is reserved: use another name.", subject)
+	}
+	if err := s.checkWritable(subject); err != nil {
+		return err
+	}
+	switch importing := s.EffectiveMode(subject) == Import; {
+	case imports && !importing:
+		return Errorf(NotPermitted, "Subject %s is not in import mode: omit the id, or set the mode IMPORT.", subject)
+	case importing && !imports:
+		return Errorf(NotPermitted, "Subject %s is in import mode: specify an id, or set the mode READWRITE.", subject)
+	case imports:
+		return nil
+	}
+	config := s.EffectiveConfig(subject)
+	if reasons := s.conflicts(c, config, live); len(reasons) > 0 {
+		return Errorf(Incompatible, "The schema is incompatible with an earlier schema of subject %q at level %s: %s",
+			subject, config.Level, strings.Join(reasons, "; "))
+	}
+	return nil
+}
+
+// identify returns a new version with the id of the same schema under any subject, the requested id, or the next one.
+func (s *State) identify(change Change, c *candidate, own []*Version, lastID int64) (*Version, error) {
+	id, known := int64(change.ID), s.ByID(change.ID)
+	if change.ID <= 0 {
+		id, known = max(lastID, int64(s.Stats().HighestID))+1, append(s.identical(&c.Schema), own...)
+	}
+	switch same := s.find(known, c); {
+	case same != nil:
+		return &Version{Schema: same.Schema, Subject: change.Subject, ID: same.ID, guid: same.guid}, nil
+	case change.ID > 0 && len(known) > 0:
+		return nil, Errorf(NotPermitted, "The id %d belongs to another schema, which cannot be overwritten.", id)
+	case id > math.MaxInt32:
+		return nil, Errorf(NotPermitted, "The highest possible id is taken: specify an unused one in the mode IMPORT.")
+	}
+	return &Version{Schema: c.Schema, Subject: change.Subject, ID: int32(id), guid: c.digest().guid()}, nil
+}
+
+// nextNumber returns the number of a new version. An import chooses it, but cannot replace another schema.
+func nextNumber(change Change, versions []*Version) (int32, error) {
+	var last int32
+	if len(versions) > 0 {
+		last = versions[len(versions)-1].Number
+	}
+	switch i, taken := search(versions, change.Version); {
+	case change.ID > 0 && taken && versions[i].ID != change.ID:
+		return 0, Errorf(NotPermitted, "Version %d of subject %s has another schema: delete it permanently first.",
+			change.Version, change.Subject)
+	case change.ID > 0 && change.Version > 0:
+		return change.Version, nil
+	case last == math.MaxInt32:
+		return 0, Errorf(InvalidVersion, "Subject %s has the highest possible version: use another one.", change.Subject)
+	case change.Version > 0 && change.Version != last+1:
+		return 0, Errorf(InvalidSchema, "The next version of subject %s is %d, not %d.", change.Subject, last+1,
+			change.Version)
+	}
+	return last + 1, nil
+}

@@ -1,0 +1,95 @@
+package registry
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Latest is the number that stands for a subject's newest version.
+const Latest = -1
+
+// Reference names a version that a schema imports.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+// Schema is everything that an id stands for.
+type Schema struct {
+	Type       string // format.Avro, format.Protobuf or format.JSON
+	Text       string
+	References []Reference
+	// Metadata and RuleSet are stored and returned, but not interpreted. Each is a JSON object or nil.
+	Metadata, RuleSet json.RawMessage
+}
+
+// Version is a schema under a subject. It never changes: a soft deletion replaces it.
+type Version struct {
+	Schema
+	Subject    string
+	Number, ID int32
+	Deleted    bool
+
+	guid    string
+	printed atomic.Pointer[printed] // set when the text is first compared
+}
+
+// GUID returns the id of the schema that is the same in every registry.
+func (v *Version) GUID() string { return v.guid }
+
+func (v *Version) softDeleted() *Version {
+	return &Version{Schema: v.Schema, Subject: v.Subject, Number: v.Number, ID: v.ID, Deleted: true, guid: v.guid}
+}
+
+// digest is the MD5 of a schema. Different schemas can have the same one.
+type digest [md5.Size]byte
+
+func (d digest) guid() string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", d[:4], d[4:6], d[6:8], d[8:10], d[10:])
+}
+
+func (s *Schema) digest() digest {
+	data := []byte(s.Text)
+	for _, ref := range s.References {
+		data = binary.BigEndian.AppendUint32(append(append(data, ref.Name...), ref.Subject...), uint32(ref.Version))
+	}
+	return md5.Sum(append(append(data, s.Metadata...), s.RuleSet...))
+}
+
+func (s *Schema) equal(other *Schema) bool {
+	return s.Type == other.Type && s.Text == other.Text && slices.Equal(s.References, other.References) &&
+		s.sameRules(other)
+}
+
+func (s *Schema) sameRules(other *Schema) bool {
+	return bytes.Equal(s.Metadata, other.Metadata) && bytes.Equal(s.RuleSet, other.RuleSet)
+}
+
+// maxSubjectBytes has room for a topic's name followed by the full name of a record.
+const maxSubjectBytes = 1024
+
+// ParseSubject validates a subject, and returns it without the prefix of the default context.
+func ParseSubject(subject string) (string, error) {
+	subject = strings.TrimPrefix(subject, ":.:")
+	switch {
+	case len(subject) > maxSubjectBytes:
+		return "", Errorf(InvalidSubject, "A subject can have at most %d bytes.", maxSubjectBytes)
+	case inContext(subject):
+		context, _, _ := strings.Cut(subject[1:], ":")
+		return "", Errorf(InvalidSubject, "The context '%s' is not supported: use the default context '.'.", context)
+	case !utf8.ValidString(subject) || strings.ContainsFunc(subject, unicode.IsControl):
+		return "", Errorf(InvalidSubject, "The subject %q is invalid: use UTF-8 without control characters.", subject)
+	}
+	return subject, nil
+}
+
+func inContext(subject string) bool { return strings.HasPrefix(subject, ":.") }

@@ -1,0 +1,200 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"sync"
+)
+
+// State is the result of applying the records of _schemas in order. It is safe for concurrent use. Its lock is never
+// held while a schema is parsed or compared, so a slow check delays no other request.
+type State struct {
+	mu        sync.RWMutex          // guards the fields below
+	subjects  map[string][]*Version // ordered by number
+	byID      index[int32]
+	byGUID    index[string]
+	byDigest  index[digest]
+	referrers index[key]
+	configs   map[string]Config
+	modes     map[string]string
+	spellings map[key][]string // keys in the log that differ from key.bytes
+	stats     Stats
+}
+
+// Stats are the counts for health and metrics. They include soft-deleted versions.
+type Stats struct {
+	Subjects, Versions int
+	Skipped            int // invalid records, and those of unknown types or other contexts
+	HighestID          int32
+}
+
+// index lists versions in the order in which they were applied.
+type index[K comparable] map[K][]*Version
+
+func (x index[K]) add(k K, v *Version) { x[k] = append(x[k], v) }
+
+func (x index[K]) remove(k K, v *Version) {
+	if i := slices.Index(x[k], v); i >= 0 {
+		x[k] = slices.Delete(x[k], i, i+1)
+	}
+	if len(x[k]) == 0 {
+		delete(x, k)
+	}
+}
+
+// NewState returns the state of an empty topic.
+func NewState() *State {
+	return &State{
+		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
+		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
+	}
+}
+
+// Apply applies the next record of the log. It keeps no reference to the record's bytes.
+func (s *State) Apply(record Record) {
+	var k key
+	err := json.Unmarshal(record.Key, &k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil || inContext(k.Subject) || !s.apply(k, record.Value) {
+		s.stats.Skipped++
+		return
+	}
+	if k.Type != keyNoop && !bytes.Equal(record.Key, k.bytes()) && !slices.Contains(s.spellings[k], string(record.Key)) {
+		s.spellings[k] = append(s.spellings[k], string(record.Key))
+	}
+}
+
+// apply reports whether it has understood the record.
+func (s *State) apply(k key, data []byte) bool {
+	if len(data) == 0 { // Karapace writes empty values as tombstones
+		s.applyTombstone(k)
+		return true
+	}
+	switch k.Type {
+	case keySchema:
+		version := decodeVersion(k, data)
+		if version != nil {
+			s.put(version)
+		}
+		return version != nil
+	case keyConfig:
+		var config Config
+		if json.Unmarshal(data, &config) != nil {
+			return false
+		}
+		s.configs[k.Subject] = config
+		return true
+	}
+	var value smallValue
+	return json.Unmarshal(data, &value) == nil && s.applySmall(k, value)
+}
+
+func (s *State) applyTombstone(k key) {
+	switch k.Type {
+	case keySchema:
+		s.remove(k.Subject, k.Version)
+	case keyConfig:
+		delete(s.configs, k.Subject)
+	case keyMode:
+		delete(s.modes, k.Subject)
+	}
+}
+
+func (s *State) applySmall(k key, value smallValue) bool {
+	switch k.Type {
+	case keyNoop:
+		s.stats.HighestID = max(s.stats.HighestID, value.HighestID)
+	case keyMode:
+		s.modes[k.Subject] = value.Mode
+	case keyDeleteSubject:
+		for _, v := range s.subjects[k.Subject] {
+			if v.Number <= value.Version && !v.Deleted {
+				s.put(v.softDeleted())
+			}
+		}
+	case keyClearSubject:
+		s.clear(k.Subject)
+		if k.Subject == "" {
+			for subject := range s.subjects {
+				s.clear(subject)
+			}
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// clear removes the soft-deleted versions of a subject.
+func (s *State) clear(subject string) {
+	for _, v := range slices.Backward(s.subjects[subject]) {
+		if v.Deleted {
+			s.remove(subject, v.Number)
+		}
+	}
+}
+
+func search(versions []*Version, number int32) (int, bool) {
+	return slices.BinarySearchFunc(versions, number, func(v *Version, n int32) int { return cmp.Compare(v.Number, n) })
+}
+
+func (s *State) put(v *Version) {
+	if same := s.byID[v.ID]; len(same) > 0 && same[0].equal(&v.Schema) {
+		v.Schema = same[0].Schema // keep one copy of the text
+	}
+	sum := v.digest()
+	if v.guid == "" {
+		v.guid = sum.guid()
+	}
+	versions := s.subjects[v.Subject]
+	if i, found := search(versions, v.Number); found {
+		s.unindex(versions[i])
+		versions[i] = v
+	} else {
+		s.subjects[v.Subject] = slices.Insert(versions, i, v)
+	}
+	s.byID.add(v.ID, v)
+	s.byGUID.add(v.guid, v)
+	s.byDigest.add(sum, v)
+	for _, ref := range v.References {
+		s.referrers.add(key{keySchema, ref.Subject, ref.Version}, v)
+	}
+	s.stats.Versions++
+	s.stats.HighestID = max(s.stats.HighestID, v.ID)
+}
+
+func (s *State) remove(subject string, number int32) {
+	versions := s.subjects[subject]
+	i, found := search(versions, number)
+	if !found {
+		return
+	}
+	s.unindex(versions[i])
+	if s.subjects[subject] = slices.Delete(versions, i, i+1); len(versions) == 1 {
+		delete(s.subjects, subject)
+	}
+}
+
+func (s *State) unindex(v *Version) {
+	s.byID.remove(v.ID, v)
+	s.byGUID.remove(v.guid, v)
+	s.byDigest.remove(v.digest(), v)
+	for _, ref := range v.References {
+		s.referrers.remove(key{keySchema, ref.Subject, ref.Version}, v)
+	}
+	s.stats.Versions--
+}
+
+// tombstones returns one for each spelling of a key, since compaction would otherwise bring the value back.
+func (s *State) tombstones(k key) []Record {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	records := []Record{{Key: k.bytes()}}
+	for _, spelling := range s.spellings[k] {
+		records = append(records, Record{Key: []byte(spelling)})
+	}
+	return records
+}

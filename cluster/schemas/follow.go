@@ -1,0 +1,185 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// readBytes bounds the records of one response, unless a single batch is larger.
+	readBytes = 1 << 20
+	// maxLoadPause is how long an interrupted load can be resumed. It is far below the day for which tombstones stay.
+	maxLoadPause = time.Minute
+)
+
+// readRPC is used in place of Fetch, which needs Read on the topic and does not tell whether a new leader's high
+// watermark is current.
+const readRPC = rpc.Method[readRequest, readResponse](rpc.ReadSchemas)
+
+type readRequest struct {
+	Topic  kafka.TopicID
+	Offset int64             // −1 for the start of the log
+	Epoch  kafka.LeaderEpoch // of the last batch that was read
+}
+
+type readResponse struct {
+	Diverged   bool // the log does not continue at the requested position
+	Start, End int64
+	Batches    []byte
+	Aborted    []record.AbortedTransaction
+}
+
+// position is a state, and how far it has read the log.
+type position struct {
+	state  *registry.State
+	topic  kafka.TopicID
+	offset int64
+	epoch  kafka.LeaderEpoch
+	// firstEnd is the end of the log when the load started. Compaction above it may have removed an unread tombstone.
+	firstEnd int64
+	readAt   time.Time
+}
+
+func startOf(topic kafka.TopicID) position {
+	return position{state: registry.NewState(), topic: topic, offset: -1, epoch: kafka.NoLeaderEpoch}
+}
+
+var errReload = errors.New("the log was truncated or compacted, and is being read again")
+
+// catchUp applies all records that were committed before the call. Concurrent callers share a request to the leader.
+func (s *Service) catchUp(ctx context.Context) (position, error) {
+	before := s.rounds.Load()
+	if err := s.reading.Enter(ctx); err != nil {
+		return position{}, fmt.Errorf("%s is still being read: %w", settings.RegistryTopic, err)
+	}
+	defer s.reading.Leave()
+	if s.succeeded > before {
+		return *s.loaded.Load(), nil
+	}
+	round := s.rounds.Add(1)
+	if topic := s.topic(); topic == nil {
+		s.position = startOf(kafka.TopicID{})
+	} else if err := s.readToEnd(ctx, topic); err != nil {
+		if errors.Is(err, errReload) {
+			s.position = startOf(topic.ID)
+		}
+		return position{}, fmt.Errorf("failed to read %s: %w", topic.Name, err)
+	}
+	reached := s.position
+	s.succeeded = round
+	s.loaded.Store(&reached)
+	return reached, nil
+}
+
+func (s *Service) readToEnd(ctx context.Context, topic *image.Topic) error {
+	if len(topic.Partitions) != 1 {
+		return registry.Errorf(registry.StoreError, "The topic %s has %d partitions, but must have one: recreate it.",
+			topic.Name, len(topic.Partitions))
+	}
+	p := &s.position
+	if p.topic != topic.ID || p.offset < p.firstEnd && time.Since(p.readAt) > maxLoadPause {
+		*p = startOf(topic.ID)
+	}
+	for end := int64(-1); end < 0 || p.offset < end; {
+		response, err := s.read(ctx, topic.Partitions[0].Leader, readRequest{p.topic, p.offset, p.epoch})
+		switch {
+		case err != nil:
+			return err
+		case response.Diverged:
+			return errReload
+		case p.offset < 0:
+			p.offset, p.firstEnd = response.Start, response.End
+		}
+		if end < 0 {
+			end = response.End
+		}
+		from := p.offset
+		if err := p.apply(response); err != nil {
+			return err
+		}
+		if p.offset == from && from < end {
+			return fmt.Errorf("the disk or the object store has not returned offset %d in time", from)
+		}
+		p.readAt = time.Now()
+	}
+	return nil
+}
+
+func (s *Service) read(ctx context.Context, leader kafka.BrokerID, request readRequest) (readResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
+	defer cancel()
+	switch leader {
+	case kafka.NoBroker:
+		return readResponse{}, errors.New("its partition has no leader")
+	case s.options.NodeID:
+		return s.serveRead(ctx, request) // without encoding
+	}
+	return readRPC.Call(ctx, s.options.Brokers, leader, request)
+}
+
+func (s *Service) serveRead(ctx context.Context, request readRequest) (readResponse, error) {
+	partition, err := s.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: request.Topic})
+	if err != nil {
+		return readResponse{}, err
+	}
+	if name := partition.TopicPartition().Topic; name != settings.RegistryTopic {
+		return readResponse{}, fmt.Errorf("%s is not the topic of the schema registry: %w", name, kafka.InvalidRequest)
+	}
+	read, err := partition.ReadCommitted(ctx, request.Offset, request.Epoch, readBytes)
+	if read.Diverging != nil || errors.Is(err, kafka.OffsetOutOfRange) {
+		return readResponse{Diverged: true}, nil
+	}
+	response := readResponse{Start: read.LogStartOffset, End: read.LastStableOffset, Batches: read.Data}
+	for _, aborted := range read.Aborted {
+		response.Aborted = append(response.Aborted,
+			record.AbortedTransaction{ProducerID: aborted.ProducerID, FirstOffset: aborted.FirstOffset})
+	}
+	return response, err
+}
+
+// apply applies the batches of a response.
+func (p *position) apply(response readResponse) error {
+	var committed record.ReadCommitted
+	var records record.Iterator
+	committed.Reset(response.Aborted)
+	for data := response.Batches; len(data) > 0; {
+		batch, rest, err := record.Next(data)
+		if err == nil {
+			err = batch.VerifyCRC()
+		}
+		if err != nil {
+			return fmt.Errorf("offset %d: %w", p.offset, err)
+		}
+		if batch.NextOffset()-max(p.offset, p.firstEnd) > int64(batch.Count()) {
+			return errReload
+		}
+		if committed.Visible(batch) {
+			if err := p.applyBatch(&records, batch); err != nil {
+				return fmt.Errorf("offset %d: %w", batch.BaseOffset(), err)
+			}
+		}
+		p.offset, p.epoch, data = batch.NextOffset(), batch.LeaderEpoch(), rest
+	}
+	return nil
+}
+
+func (p *position) applyBatch(records *record.Iterator, batch record.Batch) error {
+	if err := records.Reset(batch); err != nil {
+		return err
+	}
+	for records.Next() {
+		if records.Offset() >= p.offset {
+			p.state.Apply(registry.Record{Key: records.Record().Key, Value: records.Record().Value})
+		}
+	}
+	return records.Err()
+}

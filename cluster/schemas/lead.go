@@ -1,0 +1,113 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// maxBatchRecords keeps the tombstones of a large subject within maxMessageBytes. Any other change is one batch.
+const maxBatchRecords = 2000
+
+var errOtherWriter = errors.New("another client is writing to " + settings.RegistryTopic)
+
+// serveChange decides a change and appends its records, all within one leader epoch.
+func (s *Service) serveChange(ctx context.Context, change registry.Change) (changeResponse, error) {
+	if err := s.writing.Enter(ctx); err != nil {
+		return changeResponse{Retry: "earlier changes are still in progress"}, nil
+	}
+	defer s.writing.Leave()
+	partition, err := s.options.Replicas.Partition(kafka.TopicPartition{Topic: settings.RegistryTopic})
+	if err != nil {
+		return changeResponse{Retry: err.Error()}, nil
+	}
+	journal := partition.Journal()
+	decision, end, err := s.decide(ctx, journal, change)
+	if rejected, ok := errors.AsType[*registry.Error](err); ok {
+		// No commit proves that this broker still leads.
+		if err = errors.Join(s.confirm(ctx), s.awaitCommit(ctx, journal, end)); err == nil {
+			return changeResponse{Rejected: rejected}, nil
+		}
+	}
+	if err != nil {
+		return changeResponse{Retry: err.Error()}, nil
+	}
+	decision.Result.Changed = len(decision.Records) > 0
+	return changeResponse{Result: decision.Result}, s.append(ctx, journal, end, decision.Records)
+}
+
+// decide applies the whole log, decides a change, and records in the metadata what must precede its records.
+func (s *Service) decide(ctx context.Context, journal replica.Journal, change registry.Change) (
+	decision registry.Decision, end int64, err error,
+) {
+	end = journal.AwaitTarget()
+	if err := s.awaitCommit(ctx, journal, end); err != nil {
+		return decision, end, err
+	}
+	stale := s.loaded.Load()
+	var at position
+	if breakage.RegistryStaleDecision && stale != nil {
+		at = position{state: stale.state, topic: stale.topic, offset: end}
+	} else if at, err = s.catchUp(ctx); err != nil {
+		return decision, end, err
+	}
+	topic := s.topic()
+	if topic == nil || topic.ID != journal.ID().ID || at.topic != topic.ID || at.offset != end {
+		return decision, end, errOtherWriter
+	}
+	decision, err = at.state.Decide(change, settings.RegistryID(topic.Configs, settings.RegistryLastID))
+	if err != nil || len(decision.Records) == 0 {
+		return decision, end, err
+	}
+	if err := journal.CheckAppend(); err != nil { // a retry would waste an id
+		return decision, end, err
+	}
+	if err := s.claim(ctx, topic, int64(max(decision.Result.ID, at.state.Stats().HighestID))); err != nil {
+		return decision, end, err
+	}
+	if journal.AwaitTarget() != end {
+		return decision, end, errOtherWriter
+	}
+	return decision, end, ctx.Err()
+}
+
+// append appends records at an offset, and waits until they are committed.
+func (s *Service) append(ctx context.Context, journal replica.Journal, offset int64, records []registry.Record) error {
+	for chunk := range slices.Chunk(records, maxBatchRecords) {
+		builder, now := record.NewBuilder(record.PlainProducer()), s.options.Now().UnixMilli()
+		for _, r := range chunk {
+			builder.Append(now, r.Key, r.Value)
+		}
+		end, err := journal.Append(builder.Build(), replica.NoGuard)
+		if err != nil {
+			return err
+		}
+		if offset += int64(len(chunk)); end != offset {
+			return errOtherWriter
+		}
+	}
+	return s.awaitCommit(ctx, journal, offset)
+}
+
+// awaitCommit fails if the broker no longer leads in the journal's epoch.
+func (s *Service) awaitCommit(ctx context.Context, journal replica.Journal, end int64) (err error) {
+	commit := s.options.Replicas.AwaitCommit([]replica.CommitItem{journal.Await(end)}, requestTimeout)
+	select {
+	case <-commit.Done():
+		err = commit.Err(0)
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("failed to commit the records of %s: %w", settings.RegistryTopic, err)
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// requestTimeout outlasts a fail-over, and is below the 30 seconds after which most clients give up.
+	requestTimeout = 15 * time.Second
+	// followInterval is how often a node with a listener polls the leader while no request does.
+	followInterval = time.Second
+)
+
+// Metadata is the metastore.
+type Metadata interface {
+	Image() *image.Image
+	CatchUp(ctx context.Context) error
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// Options are the dependencies of a Service.
+type Options struct {
+	Logger   *slog.Logger
+	NodeID   kafka.BrokerID
+	Metadata Metadata
+	Brokers  rpc.Brokers
+	Replicas *replica.Manager
+	Layers   func(*image.Image) settings.BrokerLayers
+	Now      func() time.Time
+	// ReplicationFactor is the node's offsets.topic.replication.factor, which _schemas also gets.
+	ReplicationFactor int16
+	// Checkpointed returns once the bucket has a topic's current settings.
+	Checkpointed func(context.Context, kafka.TopicID) error
+}
+
+// Service is the schema registry of one node. Its methods return errors of type *registry.Error.
+type Service struct {
+	options Options
+	writing *limit.Gate // admits one change at a time, and is entered before reading
+	loaded  atomic.Pointer[position]
+	failure atomic.Pointer[error] // of the latest poll
+	rounds  atomic.Uint64         // attempts to catch up that have started
+
+	reading   *limit.Gate // guards the fields below
+	position  position
+	succeeded uint64 // the latest round that has reached the end of the log
+}
+
+// New returns a Service, and registers its RPC handlers.
+func New(options Options) *Service {
+	s := &Service{options: options, writing: limit.NewGate(1), reading: limit.NewGate(1)}
+	readRPC.Serve(options.Brokers, s.serveRead)
+	changeRPC.Serve(options.Brokers, s.serveChange)
+	return s
+}
+
+// Run follows the topic until ctx ends, so that ids can be served without a leader. It is optional.
+func (s *Service) Run(ctx context.Context) error {
+	for {
+		if _, err := s.current(ctx); err == nil {
+			s.failure.Store(nil)
+		} else if ctx.Err() == nil && s.failure.Swap(&err) == nil {
+			s.options.Logger.Warn("failed to read the topic of the schema registry", "err", err)
+		}
+		if retry.Sleep(ctx, followInterval) != nil {
+			return nil
+		}
+	}
+}
+
+// Status returns the counts of the loaded state, and the error of Run's latest poll.
+func (s *Service) Status() (stats registry.Stats, err error) {
+	if state := s.Cached(); state != nil {
+		stats = state.Stats()
+	}
+	if failure := s.failure.Load(); failure != nil {
+		err = *failure
+	}
+	return stats, err
+}
+
+// Exists reports whether the cluster has the topic _schemas.
+func (s *Service) Exists() bool { return s.topic() != nil }
+
+func (s *Service) topic() *image.Topic {
+	if topic, found := s.options.Metadata.Image().Topic(settings.RegistryTopic); found {
+		return topic
+	}
+	return nil
+}
+
+// Cached returns the state without asking the leader, or nil if none is loaded. It may lack the latest changes.
+func (s *Service) Cached() *registry.State {
+	loaded := s.loaded.Load()
+	if loaded == nil {
+		return nil
+	}
+	if _, exists := s.options.Metadata.Image().HeadingByID(loaded.topic); !exists {
+		return nil
+	}
+	return loaded.state
+}
+
+// Read calls query, possibly twice, with a state that has caught up with the leader. Clients treat "not found" as
+// final, so that error is returned only once the controller has confirmed who the leader is.
+func (s *Service) Read(ctx context.Context, query func(*registry.State) error) error {
+	if s.Exists() {
+		state, err := s.current(ctx)
+		if err != nil {
+			return err
+		}
+		err = query(state)
+		if e, ok := errors.AsType[*registry.Error](err); !ok || e.Status() != http.StatusNotFound {
+			return err
+		}
+	}
+	if err := persist(ctx, s.confirm); err != nil {
+		return err
+	}
+	state, err := s.current(ctx)
+	if err != nil {
+		return err
+	}
+	return query(state)
+}
+
+// confirm brings the node's metadata up to date.
+func (s *Service) confirm(ctx context.Context) error {
+	if err := s.options.Metadata.CatchUp(ctx); err != nil {
+		return fmt.Errorf("failed to reach the controller: %w", err)
+	}
+	return nil
+}
+
+func (s *Service) current(ctx context.Context) (*registry.State, error) {
+	var at position
+	err := persist(ctx, func(ctx context.Context) (err error) {
+		at, err = s.catchUp(ctx)
+		return err
+	})
+	return at.state, err
+}
+
+// persist repeats an attempt until it succeeds, returns a *registry.Error, or runs out of time.
+func persist(ctx context.Context, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+	var cause error
+	for {
+		err := attempt(ctx)
+		if err == nil || errors.As(err, new(*registry.Error)) {
+			return err
+		}
+		if cause == nil || ctx.Err() == nil { // an earlier error says more than the deadline does
+			cause = err
+		}
+		if retry.Sleep(ctx, backoff.Next()) != nil {
+			return registry.Errorf(registry.StoreError, "The schema registry is unavailable: %v", cause)
+		}
+	}
+}

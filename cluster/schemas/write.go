@@ -1,0 +1,87 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+const changeRPC = rpc.Method[registry.Change, changeResponse](rpc.ChangeSchemas)
+
+// changeResponse is a known outcome. After an error of the RPC itself, the change may or may not be in the log.
+type changeResponse struct {
+	Result   registry.Result
+	Rejected *registry.Error
+	Retry    string // why the leader has appended nothing this time
+}
+
+// Write has the leader of _schemas decide a change, and returns once it is committed.
+func (s *Service) Write(ctx context.Context, change registry.Change) (result registry.Result, err error) {
+	err = persist(ctx, func(ctx context.Context) error {
+		at, err := s.catchUp(ctx)
+		if err != nil {
+			return err
+		}
+		if change.Operation == registry.Register {
+			var done bool
+			if result, done = at.state.Registered(change); done {
+				return nil
+			}
+		}
+		result, err = s.forward(ctx, change)
+		return err
+	})
+	return result, err
+}
+
+func (s *Service) forward(ctx context.Context, change registry.Change) (result registry.Result, err error) {
+	if err := s.ensureTopic(ctx, change); err != nil {
+		return result, err
+	}
+	topic := s.topic()
+	if topic == nil || topic.Partitions[0].Leader == kafka.NoBroker {
+		return result, fmt.Errorf("%s has no leader", settings.RegistryTopic)
+	}
+	call := rpc.Result[[]byte]{Broker: topic.Partitions[0].Leader}
+	call.Response, call.Err = s.options.Brokers.CallOnce(ctx, call.Broker, rpc.ChangeSchemas, changeRPC.Encode(change))
+	outcome := changeRPC.Decode(call)
+	switch {
+	case outcome.Err != nil && change.Repeatable():
+		return result, outcome.Err
+	case outcome.Err != nil:
+		return result, registry.Errorf(registry.StoreError, "The deletion may or may not have taken effect: %v", outcome.Err)
+	case outcome.Response.Rejected != nil:
+		return result, outcome.Response.Rejected
+	case outcome.Response.Retry != "":
+		return result, errors.New(outcome.Response.Retry)
+	}
+	_, _ = s.catchUp(ctx) // only refreshes Cached: the change is committed
+	return outcome.Response.Result, nil
+}
+
+// ensureTopic checks the feature level, and creates the topic unless the change would be rejected.
+func (s *Service) ensureTopic(ctx context.Context, change registry.Change) error {
+	level := func() int16 { return s.options.Metadata.Image().FeatureLevel(command.Feature) }
+	if s.Exists() && level() >= command.Level5 {
+		return nil
+	}
+	if err := s.confirm(ctx); err != nil {
+		return err
+	}
+	if err := command.NeedLevel("Writing to the schema registry", command.Level5, level()); err != nil {
+		return registry.Errorf(registry.NotPermitted, "%v", err)
+	}
+	if s.Exists() {
+		return nil
+	}
+	if _, err := registry.NewState().Decide(change, 0); err != nil {
+		return err
+	}
+	return s.createTopic(ctx)
+}

@@ -1,0 +1,100 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/firnlog/firn/admin"
+	adminregistry "github.com/firnlog/firn/admin/registry"
+	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/cluster/schemas"
+	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/lifecycle"
+)
+
+func newSchemas(b *base.Base, h *history, p *partitions) *schemas.Service {
+	return schemas.New(schemas.Options{
+		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: b.Meta, Brokers: p.questions, Replicas: p.replicas,
+		Layers: b.Layers, Now: b.Now, ReplicationFactor: b.Config.OffsetsTopic.ReplicationFactor,
+		Checkpointed: h.checkpoints.Await,
+	})
+}
+
+// registryListener is the listener of the schema registry.
+type registryListener struct {
+	schemas  *schemas.Service
+	listener net.Listener // nil if the node has none
+	address  string
+	tls      bool
+}
+
+// RegistryAddr returns the HOST:PORT of the schema registry, or "" if the node has no firn.registry.listener.
+func (n *Node) RegistryAddr() string { return n.front.registry.address }
+
+func (r *registryListener) listen(ctx context.Context, b *base.Base, via network.Network) error {
+	if b.Config.RegistryListener == "" || !isBroker(&b.Config) { // a controller has no Kafka listener to take users from
+		return nil
+	}
+	listener, err := via.Listen(ctx, b.Config.RegistryListener)
+	if err != nil {
+		return fmt.Errorf("firn.registry.listener: %w", err)
+	}
+	r.listener, r.address = server.Patient(listener, "schema registry", b.Logger), listener.Addr().String()
+	r.tls = registryAccess(b).TLS != nil
+	return nil
+}
+
+// close closes a listener that will not be served.
+func (r *registryListener) close() error {
+	if r.listener == nil {
+		return nil
+	}
+	return r.listener.Close()
+}
+
+func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
+	if r.listener == nil {
+		return
+	}
+	access := registryAccess(b)
+	if access.Logins != nil && !r.tls {
+		b.Logger.Warn("schema registry accepts passwords and tokens without TLS: set firn.http.security.listener to a " +
+			"listener with TLS")
+	}
+	api := admin.New(admin.Options{
+		Logger: b.Logger, NodeID: b.Config.NodeID, Access: access,
+		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener), Sites: b.Config.HTTPHosts,
+		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)),
+	})
+	parts.Run("schemas", r.schemas.Run)
+	parts.Run("schema registry", func(ctx context.Context) error { return api.Run(ctx, r.listener) })
+	b.Logger.Info("schema registry is listening", "address", r.address, "tls", r.tls, "authentication", access.Closed)
+}
+
+// registryAccess requires authentication if any Kafka listener does. It uses firn.http.security.listener or, if that
+// authenticates nobody, the first listener that does.
+func registryAccess(b *base.Base) admin.Access {
+	authenticates := func(l config.Listener) bool {
+		keys := b.Channels.Store(l.Name)
+		return b.Logins.Listener(l.Name) != nil || keys != nil && keys.RequiresClientCertificate()
+	}
+	listeners := append([]config.Listener{{Name: b.Config.HTTPAccess.Listener}}, b.Config.Listeners...)
+	access := admin.Access{TLS: b.Channels.Store(listeners[0].Name), Authorizer: b.Authorizer, Audit: b.Audit}
+	i := slices.IndexFunc(listeners, authenticates)
+	if i < 0 {
+		access.Anonymous = true
+		return access
+	}
+	access.Closed = true
+	if keys := b.Channels.Store(listeners[i].Name); keys != nil {
+		access.TLS = keys
+	}
+	if logins := b.Logins.Listener(listeners[i].Name); logins != nil {
+		access.Logins = logins
+	}
+	return access
+}
