@@ -2,6 +2,7 @@
 #
 #   Kafka       127.0.0.1:9092 on this machine, firn:9092 in containers of this network (docker run --network firn)
 #   firn        http://127.0.0.1:9644/metrics
+#   registry    http://127.0.0.1:8081 on this machine, http://firn:8081 in containers
 #   store       http://127.0.0.1:9000, MinIO's console on http://127.0.0.1:9001
 #   Prometheus  http://127.0.0.1:9090
 #   Grafana     http://127.0.0.1:3000
@@ -13,7 +14,8 @@
 #   COMPOSE_PROFILES=seaweedfs docker compose up
 #
 # The cluster profile runs three brokers with MinIO instead. They are at 127.0.0.1:9092, 9093 and 9094 on this
-# machine and at firn-1:9092, firn-2:9092 and firn-3:9092 in containers, with HTTP on the ports 9644, 9645 and 9646:
+# machine and at firn-1:9092, firn-2:9092 and firn-3:9092 in containers, with HTTP on the ports 9644, 9645 and 9646
+# and the schema registry on 8081, 18082 and 18083:
 #
 #   COMPOSE_PROFILES=cluster docker compose up
 #
@@ -73,6 +75,7 @@ services:
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn:9092,HOST://127.0.0.1:9092
       FIRN_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT
       FIRN_HTTP_LISTENER: ":9644"
+      FIRN_REGISTRY_LISTENER: ":8081"
       # The port is published on loopback only, so unauthenticated callers may start compaction and verification.
       FIRN_HTTP_WRITE: "true"
       # With an object store, new topics are tiered by default (firn.remote.storage.default). firn creates the bucket.
@@ -85,6 +88,7 @@ services:
     ports:
       - "127.0.0.1:9092:19092"
       - "127.0.0.1:9644:9644"
+      - "127.0.0.1:8081:8081"
     volumes:
       - firn-data:/var/lib/firn
     healthcheck:
@@ -102,9 +106,11 @@ services:
       FIRN_NODE_ID: "1"
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn-1:9092,HOST://127.0.0.1:9092
       FIRN_HTTP_LISTENER: ":9644"
+      FIRN_REGISTRY_LISTENER: ":8081"
     ports:
       - "127.0.0.1:9092:19092"
       - "127.0.0.1:9644:9644"
+      - "127.0.0.1:8081:8081"
     volumes:
       - firn-1-data:/var/lib/firn
     healthcheck:
@@ -118,9 +124,11 @@ services:
       FIRN_NODE_ID: "2"
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn-2:9092,HOST://127.0.0.1:9093
       FIRN_HTTP_LISTENER: ":9645"
+      FIRN_REGISTRY_LISTENER: ":18082"
     ports:
       - "127.0.0.1:9093:19092"
       - "127.0.0.1:9645:9645"
+      - "127.0.0.1:18082:18082"
     volumes:
       - firn-2-data:/var/lib/firn
     healthcheck:
@@ -134,9 +142,11 @@ services:
       FIRN_NODE_ID: "3"
       FIRN_ADVERTISED_LISTENERS: INSIDE://firn-3:9092,HOST://127.0.0.1:9094
       FIRN_HTTP_LISTENER: ":9646"
+      FIRN_REGISTRY_LISTENER: ":18083"
     ports:
       - "127.0.0.1:9094:19092"
       - "127.0.0.1:9646:9646"
+      - "127.0.0.1:18083:18083"
     volumes:
       - firn-3-data:/var/lib/firn
     healthcheck:

@@ -12,8 +12,12 @@ func (s *Server) ownCluster(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		meant := r.Header.Get(httpaddr.ClusterHeader)
 		if meant != "" && s.options.Metadata != nil && meant != s.options.Metadata.Image().ClusterID.String() {
+			remedy := "pass --http HOST:PORT, or set firn.http.advertised.listener"
+			if s.options.Service != nil {
+				remedy = "pass --registry URL, or set firn.registry.advertised.listener"
+			}
 			s.fail(w, http.StatusMisdirectedRequest, fmt.Errorf("the HTTP listener at %s belongs to a different cluster than "+
-				"the brokers: pass --http HOST:PORT, or set firn.http.advertised.listener on the brokers", r.Host))
+				"the brokers: %s on the brokers", r.Host, remedy))
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -66,7 +66,7 @@ func (s *Server) Table() []call.Route {
 
 func (s *Server) routes() http.Handler {
 	if s.options.Service != nil {
-		return http.HandlerFunc(s.serveService)
+		return s.ownCluster(http.HandlerFunc(s.serveService))
 	}
 	mux := http.NewServeMux()
 	for _, route := range s.Table() {

@@ -7,9 +7,11 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/admin/health"
 	adminregistry "github.com/firnlog/firn/admin/registry"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/cluster/schemas"
+	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
@@ -36,7 +38,7 @@ type registryListener struct {
 func (n *Node) RegistryAddr() string { return n.front.registry.address }
 
 func (r *registryListener) listen(ctx context.Context, b *base.Base, via network.Network) error {
-	if b.Config.RegistryListener == "" || !isBroker(&b.Config) { // a controller has no Kafka listener to take users from
+	if !servesRegistry(&b.Config) {
 		return nil
 	}
 	listener, err := via.Listen(ctx, b.Config.RegistryListener)
@@ -65,9 +67,10 @@ func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
 		b.Logger.Warn("schema registry accepts passwords and tokens without TLS: set firn.http.security.listener to a " +
 			"listener with TLS")
 	}
+	_, advertised, _, _ := httpaddr.Parse(b.Config.RegistryAdvertised) // empty if it is not set
 	api := admin.New(admin.Options{
-		Logger: b.Logger, NodeID: b.Config.NodeID, Access: access,
-		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener), Sites: b.Config.HTTPHosts,
+		Logger: b.Logger, NodeID: b.Config.NodeID, Access: access, Metadata: b.Meta,
+		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener, advertised), Sites: b.Config.HTTPHosts,
 		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)),
 	})
 	parts.Run("schemas", r.schemas.Run)
@@ -98,3 +101,19 @@ func registryAccess(b *base.Base) admin.Access {
 	}
 	return access
 }
+
+// registryHealth returns the node's part of a health report, or nil if it has no registry listener.
+func registryHealth(b *base.Base, p *partitions) *health.Registry {
+	if !servesRegistry(&b.Config) {
+		return nil
+	}
+	stats, err := p.schemas.Status()
+	report := &health.Registry{Skipped: stats.Skipped}
+	if err != nil {
+		report.Error = err.Error()
+	}
+	return report
+}
+
+// servesRegistry is false for a node that is only a controller: it cannot tell whether clients must authenticate.
+func servesRegistry(cfg *config.Config) bool { return cfg.RegistryListener != "" && isBroker(cfg) }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/admin/hidden"
 	adminhistory "github.com/firnlog/firn/admin/history"
 	"github.com/firnlog/firn/admin/overview"
@@ -58,6 +59,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
 			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
 			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
+			Registry: func() *health.Registry { return registryHealth(b, p) },
 		},
 	}
 	// Before the other watchers, which may wait for a disk.

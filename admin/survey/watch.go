@@ -42,6 +42,7 @@ type Watch struct {
 	MetadataAge     func() time.Duration
 	CertificateEnds func() map[string]time.Time // by listener
 	IgnoredSettings func() []string
+	Registry        func() *health.Registry
 
 	MetadataDir        string
 	ReserveBytes       int64 // of each disk

@@ -210,7 +210,7 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		"message.timestamp.type": "LogAppendTime", "preallocate": "true", "remote.log.copy.disable": "true",
 		"remote.log.delete.on.disable": "true", "remote.storage.enable": "true", "min.cleanable.dirty.ratio": "0.7",
 		"unclean.leader.election.enable": "true", "segment.bytes": "2000000", "firn.remote.delete": "false",
-		RemotePack: "false", Hold: "true",
+		RemotePack: "false", Hold: "true", RegistryManaged: "true",
 		"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "0:1",
 		// Nothing reads this.
 		"errors.deadletterqueue.group.enable": "",
@@ -221,6 +221,9 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 	}
 	for _, setting := range Topic() {
 		value, listed := changed[setting.Name]
+		if !listed && IsRegistryState(setting.Name) { // read with RegistryID
+			continue
+		}
 		if !listed {
 			value = "5"
 		}

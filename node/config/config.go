@@ -57,6 +57,8 @@ type Config struct {
 	Messages Messages
 	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
 	RegistryListener string
+	// RegistryAdvertised is where commands find it, like HTTPAdvertised (firn.registry.advertised.listener, none).
+	RegistryAdvertised string
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
 	// HTTPAdvertised is where commands find it: HOST:PORT, :PORT or a URL (firn.http.advertised.listener, none).
@@ -345,6 +347,8 @@ func (c Config) Validate() error {
 		c.RegistryListener, settings.WithoutQuotes(c.RegistryListener))
 	_, _, _, unreachable := httpaddr.Parse(c.HTTPAdvertised)
 	check(c.HTTPAdvertised == "" || unreachable == nil, "firn.http.advertised.listener: %v", unreachable)
+	_, _, _, unreachable = httpaddr.Parse(c.RegistryAdvertised)
+	check(c.RegistryAdvertised == "" || unreachable == nil, "firn.registry.advertised.listener: %v", unreachable)
 	switch c.Log.FlushPolicy {
 	case FlushAuto, FlushOS, FlushGroup:
 	default:

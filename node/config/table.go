@@ -36,6 +36,7 @@ func nodeRows(c *Config) []row {
 		{"firn.http.metrics.auth", into(&c.HTTPAccess.MetricsLogin, settings.ParseBool)},
 		{"firn.http.pprof", into(&c.PProf, settings.ParseBool)},
 		{"firn.registry.listener", into(&c.RegistryListener, text)},
+		{"firn.registry.advertised.listener", into(&c.RegistryAdvertised, text)},
 		{"firn.console.schema.registry.url", into(&c.Messages.Registry.URLs, registryURLs)},
 		{"firn.console.schema.registry.user.info", into(&c.Messages.Registry.UserInfo, userInfo)},
 		{"firn.console.search.bytes.per.second", into(&c.Messages.BytesPerSecond, settings.ParseLong)},

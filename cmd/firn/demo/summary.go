@@ -75,12 +75,13 @@ Next steps (make build puts the binary in bin/):
 }
 
 // WriteServing prints where the broker is that goes on serving the flights.
-func WriteServing(w io.Writer, kafka, console string) error {
+func WriteServing(w io.Writer, kafka, registry, console string) error {
 	_, err := fmt.Fprintf(w, `
 A broker keeps serving the flights until Ctrl-C, for any Kafka client on %s. Its data is kept.
+Its schema registry is on http://%s.
 In its console, try the key N730MQ from the time "14 Jan" until "14 Jan":
   %s
-`, kafka, console+flightsPage)
+`, kafka, registry, console+flightsPage)
 	return err
 }
 

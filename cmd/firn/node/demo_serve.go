@@ -15,7 +15,8 @@ import (
 // serveDemo runs a broker on what the demo has left in dir, says where its console is, and stops it when ctx ends.
 func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, store string) error {
 	cfg, err := configForDemo(dir, store,
-		"listeners=PLAINTEXT://"+usualOrFree(ctx, demo.UsualKafka), "firn.http.listener="+usualOrFree(ctx, demo.UsualHTTP))
+		"listeners=PLAINTEXT://"+usualOrFree(ctx, demo.UsualKafka), "firn.http.listener="+usualOrFree(ctx, demo.UsualHTTP),
+		"firn.registry.listener="+usualOrFree(ctx, devAddress(usualRegistryPort)))
 	if err != nil {
 		return err
 	}
@@ -24,7 +25,7 @@ func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, sto
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}
 	nodes := []*firn.Node{running}
-	if err = demo.WriteServing(out, running.Addr(), running.ConsoleURL()); err == nil {
+	if err = demo.WriteServing(out, running.Addr(), running.RegistryAddr(), running.ConsoleURL()); err == nil {
 		err = waitForDev(ctx, nodes)
 	}
 	return errors.Join(err, stopDev(context.WithoutCancel(ctx), nodes))

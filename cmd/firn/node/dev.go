@@ -25,8 +25,8 @@ func DevCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a development cluster in one process",
 		Long: "Run a cluster on this machine until Ctrl-C, with all brokers in one process. Once the cluster is\n" +
-			"ready, the command prints a line for each broker and the address of the console. Errors are logged\n" +
-			"to stderr.\n\n" +
+			"ready, the command prints a line for each broker and the addresses of the schema registry and the\n" +
+			"console. Errors are logged to stderr.\n\n" +
 			"All listeners bind to 127.0.0.1, on the same ports in every run: for three brokers, 9092 to 9094 for\n" +
 			"Kafka, 9644 to 9646 for HTTP, and 9192 to 9194 for the controllers. The cluster keeps its topics,\n" +
 			"records and settings in DIR, and the next run continues with them and with the same number of\n" +
@@ -48,6 +48,8 @@ func DevCommand() *cobra.Command {
 		"ports, and controller ports are %d higher", devControllerPorts))
 	cmd.Flags().IntVar(&cluster.httpPort, "http-port", 9644,
 		"HTTP `PORT` of the first broker; the others use the next ports")
+	cmd.Flags().IntVar(&cluster.registryPort, "registry-port", usualRegistryPort,
+		"`PORT` of the schema registry; a free one is used if it is 0 or busy")
 	cmd.Flags().StringArrayVar(&cluster.settings, "set", nil, "set one setting on all brokers, `KEY=VALUE` (repeatable)")
 	cmd.Flags().TextVar(&flags.level, "log-level", flags.level, "minimum log level: debug, info, warn or error")
 	cmd.Flags().StringVarP(&flags.format, "format", "f", cli.FormatText,
@@ -78,6 +80,10 @@ func (f *devFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	result := f.cluster.describe(nodes)
+	if port := f.cluster.registryPort; port != 0 && nodes[0].RegistryAddr() != devAddress(port) {
+		newLogger(cmd.ErrOrStderr(), f.format, slog.LevelWarn).Warn("port of the schema registry is busy; using another",
+			"port", port, "registry", result.Registry)
+	}
 	if f.format == cli.FormatJSON {
 		err = cli.WriteJSON(cmd.OutOrStdout(), result)
 	} else {

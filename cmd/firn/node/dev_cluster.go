@@ -29,6 +29,8 @@ const (
 	devControllerPorts = 100
 	// devHost is where everything listens: nobody outside of the machine can connect.
 	devHost = "127.0.0.1"
+	// usualRegistryPort is where clients expect a schema registry.
+	usualRegistryPort = 8081
 )
 
 // devSettings are those that make the brokers one cluster.
@@ -36,7 +38,7 @@ var devSettings = []string{
 	"node.id", "broker.id", "process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
 	"controller.listener.names", "listeners", "advertised.listeners", "listener.security.protocol.map",
 	"inter.broker.listener.name", "firn.http.listener", "firn.object.store", "firn.data.dir", "metadata.log.dir",
-	"log.dir", "log.dirs",
+	"log.dir", "log.dirs", "firn.registry.listener",
 }
 
 // devCluster is a cluster whose brokers are all in this process.
@@ -44,6 +46,7 @@ type devCluster struct {
 	brokers        int
 	dir            string
 	port, httpPort int
+	registryPort   int
 	settings       []string
 }
 
@@ -65,6 +68,9 @@ func (c *devCluster) check() error {
 			return fmt.Errorf("--http-port %d: ports %d to %d are used by the Kafka or controller listeners", c.httpPort, taken,
 				taken+c.brokers-1)
 		}
+	}
+	if c.registryPort < 0 || c.registryPort >= 1<<16 {
+		return fmt.Errorf("--registry-port %d: must be between 0 and 65535", c.registryPort)
 	}
 	for _, setting := range c.settings {
 		if name, _, _ := strings.Cut(setting, "="); slices.Contains(devSettings, strings.TrimSpace(name)) {
@@ -103,6 +109,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 			devAddress(c.port+devControllerPorts+id-1)),
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"inter.broker.listener.name=PLAINTEXT", "firn.http.listener="+devAddress(c.httpPort+id-1),
+		"firn.registry.listener="+devAddress(0), // commands find a registry through any broker
 		"firn.object.store="+(&url.URL{Scheme: "file", Path: filepath.ToSlash(bucket)}).String(),
 	)
 	return firn.LoadConfig(firn.Sources{
@@ -119,6 +126,7 @@ func (c *devCluster) start(ctx context.Context, logger *slog.Logger) ([]*firn.No
 			return nil, err
 		}
 	}
+	configs[0].RegistryListener = c.registryAddress(ctx)
 	if err := c.checkPorts(ctx); err != nil {
 		return nil, err
 	}
@@ -141,6 +149,16 @@ func (c *devCluster) start(ctx context.Context, logger *slog.Logger) ([]*firn.No
 		return nil, errors.Join(err, stopDev(context.WithoutCancel(ctx), nodes))
 	}
 	return nodes, nil
+}
+
+// registryAddress returns the registry listener of the first broker.
+func (c *devCluster) registryAddress(ctx context.Context) string {
+	for _, first := range []int{c.port, c.port + devControllerPorts, c.httpPort} {
+		if c.registryPort >= first && c.registryPort < first+c.brokers {
+			return devAddress(0)
+		}
+	}
+	return usualOrFree(ctx, devAddress(c.registryPort))
 }
 
 // checkPorts looks for all ports before anything starts: a broker that does not get its own would keep the others
@@ -222,9 +240,10 @@ func stopDev(ctx context.Context, nodes []*firn.Node) error {
 
 // devResult is a cluster that serves.
 type devResult struct {
-	DataDir string      `json:"data_dir"`
-	Brokers []devBroker `json:"brokers"`
-	Console string      `json:"console"`
+	DataDir  string      `json:"data_dir"`
+	Brokers  []devBroker `json:"brokers"`
+	Console  string      `json:"console"`
+	Registry string      `json:"registry"`
 }
 
 // devBroker is where clients find a broker.
@@ -235,7 +254,7 @@ type devBroker struct {
 }
 
 func (c *devCluster) describe(nodes []*firn.Node) *devResult {
-	result := &devResult{DataDir: c.dir, Console: nodes[0].ConsoleURL()}
+	result := &devResult{DataDir: c.dir, Console: nodes[0].ConsoleURL(), Registry: "http://" + nodes[0].RegistryAddr()}
 	for i, node := range nodes {
 		result.Brokers = append(result.Brokers, devBroker{ID: i + 1, Kafka: node.Addr(), HTTP: node.HTTPAddr()})
 	}
@@ -251,6 +270,6 @@ func (r *devResult) WriteText(w io.Writer) error {
 	if err := cli.Table(w, []string{"BROKER", "KAFKA", "HTTP"}, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nThe console: %s\n", r.Console)
+	_, err := fmt.Fprintf(w, "\nThe schema registry: %s\nThe console: %s\n", r.Registry, r.Console)
 	return err
 }

@@ -17,6 +17,10 @@ objectStore:
   # and AWS_SECRET_ACCESS_KEY, also become environment variables. Without it, all records stay on the volumes.
   secret: ""
 
+schemaRegistry:
+  # Serves the schema registry on port 8081 of every pod and of the Service.
+  enabled: false
+
 rack:
   # The source of broker.rack.
   #   node  An init container reads the label of the pod's node, or uses the node's name if the label is missing.

@@ -15,6 +15,9 @@ spec:
     - {name: controller, port: 9093, targetPort: controller}
     - {name: brokers, port: 9094, targetPort: brokers}
     - {name: http, port: 9644, targetPort: http}
+    {{- if .Values.schemaRegistry.enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 # The bootstrap address for clients: any pod that is ready.
 apiVersion: v1
@@ -31,3 +34,6 @@ spec:
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: http, port: 9644, targetPort: http}
+    {{- if .Values.schemaRegistry.enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}

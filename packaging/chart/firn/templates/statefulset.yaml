@@ -127,6 +127,10 @@ spec:
               value: CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT
             - name: FIRN_HTTP_LISTENER
               value: ":9644"
+            {{- if .Values.schemaRegistry.enabled }}
+            - name: FIRN_REGISTRY_LISTENER
+              value: ":8081"
+            {{- end }}
             - name: FIRN_HTTP_HOSTS
               value: {{ $name }},{{ $service }},{{ $service }}.svc,{{ $service }}.svc.{{ .Values.clusterDomain }}
             {{- with .Values.extraEnv }}
@@ -137,6 +141,9 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: brokers, containerPort: 9094}
             - {name: http, containerPort: 9644}
+            {{- if .Values.schemaRegistry.enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
           # An hour, to wait for other voters and load large logs. /healthz is down during parts of startup.
           startupProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ .Values.probeScheme }}}

@@ -1,0 +1,32 @@
+package health
+
+import (
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// Registry is the state of a node's schema registry listener.
+type Registry struct {
+	Error   string `json:",omitempty"` // why it cannot read _schemas
+	Skipped int    `json:",omitempty"` // records that it has ignored
+}
+
+func (j *judge) registry() {
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Registry != nil && r.Registry.Error != "" }); first != nil {
+		j.find("registry_unavailable", view.Warning, s,
+			counted(s.count, "node")+" cannot read _schemas, and {serves|serve} only known schema ids. "+
+				first.Registry.Error,
+			"Check that `firn topic describe _schemas` shows a leader, and that it reaches the object store.")
+	}
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Registry != nil && r.Registry.Skipped > 0 }); first != nil {
+		j.find("registry_records_skipped", view.Notice, s,
+			"The schema registry ignores "+counted(first.Registry.Skipped, "record")+" of _schemas: it reads neither "+
+				"invalid records, unknown key types nor contexts other than the default.",
+			"Inspect them with `firn consume _schemas`. Clients that use contexts need another registry.")
+	}
+	if j.Image.FeatureLevel(command.Feature) < command.Level5 {
+		s, _ := j.nodesWith(func(r *Report) bool { return r.Registry != nil })
+		j.find("registry_read_only", view.Warning, s, "The schema registry rejects writes below feature level 5.",
+			"Upgrade all nodes, then run `"+command.RaiseCommand(command.Level5)+"`.")
+	}
+}
