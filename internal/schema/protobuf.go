@@ -27,11 +27,7 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
 	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
 	return func(frame Frame) (Decoded, error) {
-		indexes, data, err := frame.Message(nil)
-		if err != nil {
-			return Decoded{}, err
-		}
-		named, err := file.Message(indexes)
+		named, data, err := frame.MessageIn(file)
 		if err != nil {
 			return Decoded{}, err
 		}
@@ -57,6 +53,21 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 		err = json.Compact(&compact, loose)
 		return Decoded{Kind: Protobuf, JSON: compact.Bytes(), Message: string(named.FullName())}, err
 	}
+}
+
+// MessageIn returns the type and the bytes of a Protobuf message. The serializer of KafkaJS writes no message indexes,
+// so data that starts with a field's tag instead of valid indexes is the file's first message.
+func (f Frame) MessageIn(file *protoschema.Schema) (named protoreflect.MessageDescriptor, data []byte, err error) {
+	const smallestTag = 1 << 3
+	indexes, data, err := f.Message(nil)
+	if err == nil {
+		named, err = file.Message(indexes)
+	}
+	if err != nil && !f.inHeader && len(f.Payload) > 0 && f.Payload[0] >= smallestTag {
+		named, err = file.Message(nil)
+		data = f.Payload
+	}
+	return named, data, err
 }
 
 // namesIn is the size of the names of fields and enum values that a part of a message adds to its JSON. A field that
