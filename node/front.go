@@ -59,6 +59,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	f := &front{base: b, membership: p.membership, network: deps.Network, registry: registryListener{schemas: p.schemas}}
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
+	options.RegistryListener = f.advertisedRegistry
 	handlers := api.New(options)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -88,7 +89,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta,
 		Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
-		Routes: append(apiRoutes(b, h, p, deps), messageRoutes(b, deps.Network)...),
+		Routes: append(apiRoutes(b, h, p, deps), messageRoutes(b, p, deps.Network)...),
 		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})
 	return f

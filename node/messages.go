@@ -5,23 +5,25 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/messages"
+	adminregistry "github.com/firnlog/firn/admin/registry"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 )
 
-// messageRoutes are the calls of the JSON API that read and write records.
-func messageRoutes(b *base.Base, via network.Network) []call.Route {
-	var decoder *schema.Registry
-	if named := b.Config.Messages.Registry; len(named.URLs) > 0 {
-		access := schema.Access{LoginAdvice: "check firn.console.schema.registry.user.info"}
-		decoder = schema.New(schema.NewClient(via, named, access))
+// messageRoutes are the calls of the JSON API that read and write records, and show their schemas.
+func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Route {
+	options := messages.Options{
+		Image: b.Meta.Image, Heavy: b.Heavy, BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
 	}
-	return messages.Routes(messages.Options{
-		Image: b.Meta.Image, Heavy: b.Heavy, Registry: decoder,
-		BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
-	})
+	if source := schemaSource(b, p, via); len(b.Config.Messages.Registry.URLs) > 0 {
+		options.Registry = schema.New(source)
+	} else {
+		options.OwnRegistry, options.SeesSubject = ownDecoder(b, source), adminregistry.SeesSubject
+	}
+	schemas := &adminregistry.Console{Store: p.schemas, Image: b.Meta.Image, Withheld: options.Withheld}
+	return append(messages.Routes(options), schemas.Routes()...)
 }
 
 // httpSkipsLogins tells whether other machines reach the HTTP listener without a login, while another listener has one.

@@ -32,8 +32,8 @@ type viewer struct {
 	schemas  bool   // whether keys and values may have one
 	format   string // that was asked for; "" chooses one
 	limit    int    // rowBytes, or wholeBytes, with which JSON is laid out
-	// mayRead reports whether the caller may read a topic; nil if the caller may see all schemas.
-	mayRead func(topic string) bool
+	// mayRead reports whether the caller may read a subject; nil if the caller may see all schemas.
+	mayRead func(subject string) bool
 }
 
 func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.Message {

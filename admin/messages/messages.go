@@ -22,7 +22,10 @@ import (
 type Options struct {
 	Image    func() *image.Image
 	Heavy    *heavy.Budget
-	Registry *schema.Registry // nil: there is none
+	Registry *schema.Registry // an external one, or nil
+	// OwnRegistry, if set, takes its place, with SeesSubject for its permissions. It returns nil if there are no schemas.
+	OwnRegistry func() *schema.Registry
+	SeesSubject func(c *call.Caller, subject string) bool
 	// BytesPerSecond is what all searches of one user may read together; 0 is no limit.
 	BytesPerSecond int64
 	// Withheld refuses all calls: Kafka's clients log in for the records, and callers from other machines would not.

@@ -81,8 +81,10 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 
 func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
 	v := viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
-	if !c.May(access.Alter, acl.Cluster()) {
-		v.mayRead = func(topic string) bool { return c.May(access.Read, acl.Topic(topic)) }
+	if s.OwnRegistry != nil {
+		v.registry, v.mayRead = s.OwnRegistry(), func(subject string) bool { return s.SeesSubject(c, subject) }
+	} else if !c.May(access.Alter, acl.Cluster()) {
+		v.mayRead = func(subject string) bool { return c.May(access.Read, acl.Topic(topicOf(subject))) }
 	}
 	return v
 }

@@ -17,7 +17,7 @@ func (v viewer) decodePermitted(ctx context.Context, frame schema.Frame) (schema
 		if err != nil {
 			return schema.Decoded{}, fmt.Errorf("look up the subjects of schema %s: %w", id, err)
 		}
-		if !slices.ContainsFunc(subjects, func(subject string) bool { return v.mayRead(topicOf(subject)) }) {
+		if !slices.ContainsFunc(subjects, v.mayRead) {
 			return schema.Decoded{}, fmt.Errorf("the registry has no usable schema %s for a topic that you are authorized to "+
 				"read", id)
 		}

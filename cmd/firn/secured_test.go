@@ -57,14 +57,14 @@ func writeKeys() {
 	writeFile("bad-token", claims+"."+encode(ed25519.Sign(private, nil)))
 }
 
-func startSecured(t *testing.T) secured {
+func startSecured(t *testing.T, settings ...string) secured {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	writeKeys()
 	expect(t, 0, "user add admin --data-dir data")
 	expect(t, 0, "user add gone --data-dir data")
 	expect(t, 0, "user delete gone --data-dir data")
-	cfg, err := node.LoadConfig(node.Sources{DataDir: "data", Set: []string{
+	cfg, err := node.LoadConfig(node.Sources{DataDir: "data", Set: append([]string{
 		"listeners=SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0",
 		"firn.http.listener=127.0.0.1:0", "firn.http.security.listener=sasl_ssl",
 		"ssl.keystore.location=node.pem", "ssl.truststore.location=ca.pem", "listener.name.ssl.ssl.client.auth=required",
@@ -75,7 +75,7 @@ func startSecured(t *testing.T) secured {
 		"sasl.oauthbearer.expected.audience=firn", "super.users=User:admin;User:CN=admin",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-	}})
+	}, settings...)})
 	if err != nil {
 		t.Fatal(err)
 	}

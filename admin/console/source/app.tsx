@@ -15,6 +15,7 @@ import { TopicHistory } from "./screens/history_topic";
 import { Login } from "./screens/login";
 import { Overview } from "./screens/overview";
 import { Restore } from "./screens/restore";
+import { Schemas, Subject } from "./screens/schemas";
 import { Topic } from "./screens/topic";
 import { Topics } from "./screens/topics";
 import { PathSession } from "./view";
@@ -24,6 +25,7 @@ import "./style/frame.css";
 import "./style/table.css";
 import "./style/parts.css";
 import "./style/screens.css";
+import "./style/schemas.css";
 
 function Chosen() {
   const [screen = "overview", name, tab] = route.value.path;
@@ -36,6 +38,8 @@ function Chosen() {
       return name ? <Topic name={name} tab={tab} /> : <Topics />;
     case "groups":
       return name ? <Group name={name} /> : <Groups />;
+    case "schemas":
+      return name ? <Subject name={name} /> : <Schemas />;
     case "history":
       return name ? <TopicHistory name={name} /> : <History />;
     case "restore":

@@ -606,6 +606,25 @@ export type Page = {
 export type Done = {
   done: string;
 };
+
+export type TopicTable = {
+  table: string;
+  location: string;
+  broker: number;
+  state: string;
+  reason?: string;
+  lag_ms: number;
+  rows: number;
+  dead_letters: number;
+  missed: number;
+};
+
+export type TableGap = {
+  table: string;
+  partition: number;
+  from: number;
+  to: number;
+};
 export const PathTier = "/api/v1/tier";
 
 export type TierStatus = {
@@ -702,6 +721,7 @@ export type Topic = {
   partitions: TopicPartition[];
   silent: number[];
   actions: TopicActions;
+  table?: (TopicTable | null);
 };
 
 export type TopicActions = {
@@ -844,6 +864,8 @@ export type UndoneRecords = {
   hidden_again: HiddenRecords[];
   skipped: SkippedRange[];
   groups_unknown: boolean;
+  table_gaps: TableGap[];
+  table_unknown: boolean;
 };
 
 export type SkippedRange = {

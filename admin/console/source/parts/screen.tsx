@@ -14,6 +14,7 @@ export const titles = {
   overview: "Overview",
   topics: "Topics",
   groups: "Groups",
+  schemas: "Schemas",
   history: "Tiered storage",
   restore: "Restore",
   access: "Access",

@@ -148,7 +148,9 @@ function Whole({ name, content, path }: { name: string; content: view.Content; p
           <>
             <small>
               {content.format}
-              {content.schema_id ? `, schema ${content.schema_id}` : ""}, {size(content.bytes)}
+              {content.schema_id || content.schema_guid
+                ? `, schema ${content.schema_id ?? content.schema_guid}`
+                : ""}, {size(content.bytes)}
             </small>
             <div class="buttons">
               {!content.cut && <Copy text={content.text}>Copy {noun}</Copy>}
