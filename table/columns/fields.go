@@ -23,6 +23,10 @@ type node struct {
 
 	barred bool // by the type that the record's own schema declares
 	exact  bool // a float must not be rounded
+
+	schema   Schema // of the children
+	bindings map[*SourceType]*binding
+	bound    *binding // the last one used
 }
 
 // newNode adds the leaves of a column whose parent has the given levels.
@@ -38,7 +42,7 @@ func (r *Rows) newNode(column *Column, path string, repetition, definition uint8
 		if column.Type == Struct {
 			childPath = joinPath(path, child.Field)
 		}
-		n.adopt(r.newNode(child, childPath, repetition, definition), child.Field)
+		n.adopt(r.newNode(child, childPath, repetition, definition), child)
 	}
 	if len(column.Children) == 0 {
 		r.Leaves = append(r.Leaves, Leaf{Type: column.Type})
@@ -47,14 +51,14 @@ func (r *Rows) newNode(column *Column, path string, repetition, definition uint8
 	return n
 }
 
-func (n *node) adopt(child *node, field string) {
+func (n *node) adopt(child *node, column *Column) {
 	if n.byField == nil {
 		n.byField = map[string]int{}
 	}
-	quoted, _ := json.Marshal(field) // never fails for a string
+	quoted, _ := json.Marshal(column.Field) // never fails for a string
 	child.lead = string(quoted) + ":"
-	n.byField[field] = len(n.children)
-	n.children = append(n.children, child)
+	n.byField[column.Field] = len(n.children)
+	n.children, n.schema = append(n.children, child), append(n.schema, *column)
 }
 
 // addFields spreads a value over the columns of fields and "other".
@@ -77,13 +81,18 @@ func (r *Rows) addFields(value []byte) error {
 		r.dropFields()
 		return err
 	}
+	r.endFields(len(value))
+	return nil
+}
+
+// endFields fills "other" for a value that becomes a row.
+func (r *Rows) endFields(size int) {
 	r.countMisses()
-	if r.scanned += len(value); len(r.other) == 0 {
+	if r.scanned += size; len(r.other) == 0 {
 		r.put(r.value, Cell{})
 	} else {
 		r.put(r.value, r.optional(r.other, Cell{}))
 	}
-	return nil
 }
 
 // dropFields takes back the row that object has added to each leaf of a field.
@@ -211,10 +220,7 @@ func (r *Rows) list(n *node, repetition uint8) bool {
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition})
 		return true
 	}
-	marks, other, misses, fits, partial := len(r.marks), len(r.other), len(r.misses), true, false
-	for leaf := n.first; leaf < n.end; leaf++ {
-		r.marks = append(r.marks, len(r.Leaves[leaf].Cells))
-	}
+	marks, other, misses, fits, partial := r.mark(n), len(r.other), len(r.misses), true, false
 	for more := true; more; more = fits && s.more(']') {
 		if start := s.at; !r.read(element, repetition) {
 			s.at, partial = start, true
@@ -227,13 +233,27 @@ func (r *Rows) list(n *node, repetition uint8) bool {
 		repetition = n.repetition
 	}
 	if !fits {
-		for i, length := range r.marks[marks:] {
-			r.Leaves[n.first+i].Cells = r.Leaves[n.first+i].Cells[:length]
-		}
+		r.rewind(n, marks)
 		r.misses = r.misses[:misses]
 	}
 	r.marks, r.partial = r.marks[:marks], fits && partial
 	return fits
+}
+
+// mark pushes the lengths of a column's leaves onto r.marks, and returns where they start.
+func (r *Rows) mark(n *node) (marks int) {
+	marks = len(r.marks)
+	for leaf := n.first; leaf < n.end; leaf++ {
+		r.marks = append(r.marks, len(r.Leaves[leaf].Cells))
+	}
+	return marks
+}
+
+// rewind removes the cells that a column has gained since mark.
+func (r *Rows) rewind(n *node, marks int) {
+	for i, length := range r.marks[marks:] {
+		r.Leaves[n.first+i].Cells = r.Leaves[n.first+i].Cells[:length]
+	}
 }
 
 // maxListCells bounds the memory of one list: the two bytes of an empty object make a cell in each of its columns.

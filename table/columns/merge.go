@@ -21,11 +21,14 @@ type merger struct {
 }
 
 func (m *merger) members(known, fields Schema, depth int, reserved []string) Schema {
-	schema := slices.Clone(known)
-	for _, field := range fields {
-		if i := schema.indexOf(field.Field); i >= 0 {
-			schema[i] = m.grow(schema[i], field, depth)
+	schema, used := slices.Clone(known), namesIn(known, nil)
+	for i, at := range known.match(fields) {
+		if field := fields[i]; at >= 0 {
+			schema[at] = m.grow(schema[at], field, depth)
+			used.identify(&schema[at], &field, &known[at])
 		} else if len(field.Field) <= maxNameBytes && m.admit(&field, depth) {
+			field.Field = schema.unusedField(field.Field)
+			used.identify(&field, &fields[i], nil)
 			schema = append(schema, field)
 		}
 	}

@@ -22,6 +22,8 @@ type Record struct {
 	// Declared is the struct that a JSON value's own schema describes; records of one schema share the pointer. It also
 	// makes the strings "NaN", "Infinity" and "-Infinity" fit a Float or Double, as Kafka Connect writes them.
 	Declared *Column
+	// Tree is the decoded Value if that is not JSON. It is a struct.
+	Tree *Tree
 }
 
 // Header is a header of a record.
@@ -95,7 +97,7 @@ func NewRows(schema Schema, topic string) *Rows {
 	for i := range schema {
 		switch n := r.newNode(&schema[i], schema[i].Field, 0, 0); schema[i].Holds {
 		case "":
-			root.adopt(n, schema[i].Field)
+			root.adopt(n, &schema[i])
 		case Key:
 			r.key = n.first
 		case Topic:
@@ -117,11 +119,13 @@ func (r *Rows) Add(record *Record) error {
 	if r.fields == nil {
 		r.put(r.value, r.optional(record.Value, Cell{}))
 	} else {
-		if record.Declared != r.declared && record.Value != nil {
+		if record.Declared != r.declared && record.Value != nil && record.Tree == nil {
 			r.declared = record.Declared
 			r.fields.declare(r.declared)
 		}
-		if err := r.addFields(record.Value); err != nil {
+		if record.Tree != nil {
+			r.addTree(record.Tree)
+		} else if err := r.addFields(record.Value); err != nil {
 			return err
 		}
 		r.put(r.topic+deletedLeaf, Cell{Bits: bit(record.Value == nil)})

@@ -40,11 +40,12 @@ type shape struct {
 
 // SeeBytes notes whether a key and a value are text.
 func (s *Sample) SeeBytes(key, value []byte) {
-	s.binaryKey = s.binaryKey || !isText(key)
-	s.binaryValue = s.binaryValue || !isText(value)
+	s.binaryKey = s.binaryKey || !IsText(key)
+	s.binaryValue = s.binaryValue || !IsText(value)
 }
 
-func isText(data []byte) bool {
+// IsText reports whether bytes are UTF-8 without control characters other than white space.
+func IsText(data []byte) bool {
 	for _, c := range data {
 		if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
 			return false

@@ -70,6 +70,11 @@ type Column struct {
 	Precision int  `json:"precision,omitempty"` // of a Decimal
 	Scale     int  `json:"scale,omitempty"`     // of a Decimal
 	Bounded   bool `json:"bounded,omitempty"`   // strings or bytes that need bounds although they may be long
+
+	// Aliases are the names that schemas have had for the field, the newest first. Without them, that is Field.
+	Aliases []string `json:"aliases,omitempty"`
+	// Numbers has the field's number in Protobuf, by the full name of its message.
+	Numbers map[string]int32 `json:"numbers,omitempty"`
 }
 
 // Schema is the columns of a table, in order.

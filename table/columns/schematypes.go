@@ -86,7 +86,7 @@ func (r *Rows) localTime(text string) (bits uint64, fits bool) {
 
 // DecimalBytes returns the size of the two's complement that holds every decimal of a precision.
 func DecimalBytes(precision int) int {
-	return int(math.Ceil((float64(precision)*math.Log2(10) + 1) / 8))
+	return int(math.Ceil((float64(precision)*(math.Ln10/math.Ln2) + 1) / 8))
 }
 
 // decimal reads a scanned number, unless it has more digits than the column.
@@ -131,10 +131,7 @@ func (r *Rows) entries(n *node, repetition uint8) bool {
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition})
 		return true
 	}
-	marks, other, misses, fits, seen := len(r.marks), len(r.other), len(r.misses), true, map[string]bool{}
-	for leaf := n.first; leaf < n.end; leaf++ {
-		r.marks = append(r.marks, len(r.Leaves[leaf].Cells))
-	}
+	marks, other, misses, fits, seen := r.mark(n), len(r.other), len(r.misses), true, map[string]bool{}
 	for more := true; more; more = fits && s.more('}') {
 		name, _ := s.name()
 		start := len(r.bytes)
@@ -146,9 +143,7 @@ func (r *Rows) entries(n *node, repetition uint8) bool {
 		seen[string(name)], repetition = true, n.repetition
 	}
 	if !fits {
-		for i, length := range r.marks[marks:] {
-			r.Leaves[n.first+i].Cells = r.Leaves[n.first+i].Cells[:length]
-		}
+		r.rewind(n, marks)
 		r.misses, r.other, r.partial = r.misses[:misses], r.other[:other], false
 	}
 	r.marks = r.marks[:marks]

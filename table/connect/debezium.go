@@ -52,18 +52,26 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 	if e.row = e.row.field("after"); e.row != nil && e.row.Type == "string" {
 		return nil, errTextAfter
 	}
+	if setsRow, err := e.apply(op); !setsRow {
+		return nil, err
+	}
+	return after, e.checkRow(after)
+}
+
+// apply reads the JSON of "op".
+func (e *Event) apply(op []byte) (setsRow bool, err error) {
 	switch string(op) {
 	case `"c"`, `"r"`, `"u"`:
-		return after, e.checkRow(after)
+		return true, nil
 	case `"d"`:
 	case `"t"`:
 		e.Truncate = true
 	case "":
-		return nil, errNoEvent
+		return false, errNoEvent
 	default:
-		return nil, fmt.Errorf(`the event has "op":%.20s, which changes no row`, op)
+		return false, fmt.Errorf(`the event has "op":%.20s, which changes no row`, op)
 	}
-	return nil, nil
+	return false, nil
 }
 
 func (e *Event) checkRow(after []byte) error {

@@ -30,7 +30,7 @@ type Event struct {
 	// Processed is when Debezium processed the event, in Unix nanoseconds, or 0.
 	Processed int64
 
-	row *schema // of the value; nil if it has none
+	row *Schema // of the value; nil if it has none
 }
 
 // Decoder decodes one record at a time. With neither option set, it changes nothing.
@@ -50,8 +50,7 @@ type Decoder struct {
 // Decode returns the event of a record, or the reason why it has none. The event refers to the record's bytes, and is
 // valid until the next call.
 func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
-	e := &d.event
-	*e = Event{Record: *record, Unavailable: e.Unavailable[:0]}
+	e := d.begin(record)
 	if !d.Schemas && !d.Debezium {
 		return e, nil
 	}
@@ -68,8 +67,20 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	return d.decodePayload(s, payload)
 }
 
+func (d *Decoder) begin(record *columns.Record) *Event {
+	d.event = Event{Record: *record, Unavailable: d.event.Unavailable[:0]}
+	return &d.event
+}
+
+// DecodeJSON is Decode for a value that is valid JSON without surrounding space, and whose schema is known. It does not
+// change the key.
+func (d *Decoder) DecodeJSON(record *columns.Record, s *Schema) (*Event, error) {
+	d.begin(record)
+	return d.decodePayload(s, record.Value)
+}
+
 // decodePayload completes the event with a valid JSON value and its schema, which may be nil.
-func (d *Decoder) decodePayload(s *schema, payload []byte) (_ *Event, err error) {
+func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error) {
 	e := &d.event
 	switch e.row = s; {
 	case isNull(payload): // some converters write a tombstone in this way
@@ -123,16 +134,16 @@ func isNull(value []byte) bool { return string(value) == "null" }
 
 // schemaCache splits keys or values into schema and payload, and parses each schema once.
 type schemaCache struct {
-	parsed map[string]*schema
+	parsed map[string]*Schema
 	bytes  int
 	lead   []byte // of the last text, up to its payload
-	last   *schema
+	last   *Schema
 }
 
 var errBadSchema = errors.New("the schema is invalid")
 
 // open returns a valid JSON value and its schema, which is nil if it is null.
-func (c *schemaCache) open(text []byte) (s *schema, payload []byte, err error) {
+func (c *schemaCache) open(text []byte) (s *Schema, payload []byte, err error) {
 	text = bytes.TrimSpace(text)
 	if rest, same := bytes.CutPrefix(text, c.lead); same && len(c.lead) > 0 {
 		if end := jsonscan.SkipValue(rest, 0); end > 0 && string(rest[end:]) == "}" {
@@ -166,7 +177,7 @@ func (c *schemaCache) open(text []byte) (s *schema, payload []byte, err error) {
 	return s, payload, nil
 }
 
-func (c *schemaCache) parse(text []byte) (*schema, error) {
+func (c *schemaCache) parse(text []byte) (*Schema, error) {
 	if s, known := c.parsed[string(text)]; known {
 		return s, nil
 	}
@@ -175,7 +186,7 @@ func (c *schemaCache) parse(text []byte) (*schema, error) {
 		return nil, err
 	}
 	if c.bytes += len(text); c.parsed == nil || c.bytes > maxCachedBytes {
-		c.parsed, c.bytes = map[string]*schema{}, len(text)
+		c.parsed, c.bytes = map[string]*Schema{}, len(text)
 	}
 	c.parsed[string(text)] = s
 	return s, nil

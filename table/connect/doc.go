@@ -2,5 +2,6 @@
 // a change event of Debezium. It derives columns from the schemas, and hands the payload to columns.Rows. Only values
 // of logical types, such as decimals and dates, are rewritten on the way.
 //
-// table/export and table/upsert use it. It does no I/O.
+// table/export and table/upsert use it, and table/typed for the same types and events in other formats.
+// It does no I/O.
 package connect

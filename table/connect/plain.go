@@ -4,24 +4,18 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
-	"math/big"
 	"strconv"
-	"time"
 
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/table/columns"
 )
 
-const (
-	// maxDoubleBytes of a number have at most 17 digits beside the point.
-	maxDoubleBytes = 18
-	// maxPlainScale is PostgreSQL's highest scale. Decimals beyond it are written with an exponent.
-	maxPlainScale = 16383
-)
+// maxDoubleBytes of a number have at most 17 digits beside the point.
+const maxDoubleBytes = 18
 
 // appendPlain appends a valid JSON value in the form that columns.Rows reads. A value that contradicts its schema is
 // appended unchanged, so that it becomes a misfit.
-func (s *schema) appendPlain(dst, value []byte) []byte {
+func (s *Schema) appendPlain(dst, value []byte) []byte {
 	if s == nil {
 		return append(dst, value...)
 	}
@@ -30,7 +24,7 @@ func (s *schema) appendPlain(dst, value []byte) []byte {
 		return s.appendNested(dst, value)
 	case formCount:
 		if n, err := strconv.ParseInt(string(value), 10, 64); err == nil {
-			return s.appendTime(dst, n)
+			return columns.AppendTime(dst, s.column.Type, n, s.unit)
 		}
 	case formUTC:
 		if text, found := bytes.CutSuffix(value, []byte(`Z"`)); found {
@@ -53,7 +47,7 @@ func (s *schema) appendPlain(dst, value []byte) []byte {
 	return append(dst, value...)
 }
 
-func (s *schema) appendNested(dst, value []byte) []byte {
+func (s *Schema) appendNested(dst, value []byte) []byte {
 	switch kind := s.column.Type; {
 	case value[0] == '{' && kind != columns.List:
 		dst = append(dst, '{')
@@ -64,11 +58,11 @@ func (s *schema) appendNested(dst, value []byte) []byte {
 			}
 			dst = append(child.appendPlain(append(append(dst, name...), ':'), value), ',')
 		})
-		return closeList(dst, '}')
+		return columns.CloseList(dst, '}')
 	case value[0] == '[' && kind == columns.List:
 		dst = append(dst, '[')
 		elements(value, func(element []byte) { dst = append(s.Items.appendPlain(dst, element), ',') })
-		return closeList(dst, ']')
+		return columns.CloseList(dst, ']')
 	case value[0] == '[' && kind == columns.Map:
 		return s.appendPairs(dst, value)
 	}
@@ -76,7 +70,7 @@ func (s *schema) appendNested(dst, value []byte) []byte {
 }
 
 // appendPairs appends a map whose keys are no strings as an object. Connect writes it as an array of pairs.
-func (s *schema) appendPairs(dst, value []byte) []byte {
+func (s *Schema) appendPairs(dst, value []byte) []byte {
 	object, valid := append(dst, '{'), true //nolint:gocritic // dst is still needed if the value is invalid
 	elements(value, func(element []byte) {
 		var pair [][]byte
@@ -93,31 +87,7 @@ func (s *schema) appendPairs(dst, value []byte) []byte {
 	if !valid {
 		return append(dst, value...)
 	}
-	return closeList(object, '}')
-}
-
-func (s *schema) appendTime(dst []byte, count int64) []byte {
-	var t time.Time
-	switch kind := s.column.Type; {
-	case kind == columns.TimeOfDay && (count < 0 || count >= int64(day/s.unit)),
-		kind == columns.Date && count != int64(int32(count)):
-		return strconv.AppendInt(dst, count, 10)
-	case kind == columns.Date:
-		t = time.Unix(count*int64(day/time.Second), 0)
-	default:
-		perSecond := int64(time.Second / s.unit)
-		t = time.Unix(count/perSecond, count%perSecond*int64(s.unit))
-	}
-	layout := time.RFC3339Nano
-	switch s.column.Type {
-	case columns.Date:
-		layout = time.DateOnly
-	case columns.TimeOfDay:
-		layout = "15:04:05.999999999"
-	case columns.LocalTimestamp:
-		layout = "2006-01-02T15:04:05.999999999"
-	}
-	return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
+	return columns.CloseList(object, '}')
 }
 
 // appendDecimal appends a decimal as a string, which fits both a decimal and a text column, or else the whole value.
@@ -130,28 +100,7 @@ func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
 	if err != nil || len(complement) == 0 {
 		return append(dst, whole...)
 	}
-	var n big.Int
-	n.SetBytes(complement)
-	if dst = append(dst, '"'); int8(complement[0]) < 0 {
-		dst = append(dst, '-')
-		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(complement))), &n)
-	}
-	digits := n.Append(buffer[:0], 10)
-	switch point := len(digits) - scale; {
-	case scale == 0:
-		dst = append(dst, digits...)
-	case scale < 0 || scale > maxPlainScale:
-		dst = strconv.AppendInt(append(append(dst, digits...), 'E'), int64(-scale), 10)
-	case point > 0:
-		dst = append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
-	default:
-		dst = append(append(append(dst, "0."...), bytes.Repeat([]byte("0"), -point)...), digits...)
-	}
-	return append(dst, '"')
-}
-
-func closeList(dst []byte, closing byte) []byte {
-	return append(bytes.TrimSuffix(dst, []byte(",")), closing)
+	return append(columns.AppendDecimal(append(dst, '"'), complement, scale), '"')
 }
 
 // elements visits the elements of a valid value, if it is an array.

@@ -11,24 +11,30 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// schema is a schema as Connect's JSON converter writes it. Defaults are ignored, so a null stays null.
-type schema struct {
+// Schema is a schema as Connect's JSON converter writes it. Defaults are ignored, so a null stays null.
+type Schema struct {
 	Type       string                     `json:"type"`
 	Name       string                     `json:"name"`  // of a logical type
 	Field      string                     `json:"field"` // its name in a struct
-	Fields     []*schema                  `json:"fields"`
-	Items      *schema                    `json:"items"`
-	Keys       *schema                    `json:"keys"`
-	Values     *schema                    `json:"values"`
+	Fields     []*Schema                  `json:"fields"`
+	Items      *Schema                    `json:"items"`
+	Keys       *Schema                    `json:"keys"`
+	Values     *Schema                    `json:"values"`
 	Parameters map[string]json.RawMessage `json:"parameters"`
+	// Plain replaces Type for a value that is written as columns.Rows reads it. It has no children.
+	Plain columns.Column `json:"-"`
 
 	column  columns.Column // without children
 	form    form
 	unit    time.Duration // of a count
-	scale   int           // of a decimal
-	byField map[string]*schema
+	byField map[string]*Schema
 	whole   *columns.Column // see declared
+
+	precision, scale int // of a decimal
 }
+
+// VariableScaleDecimal is Debezium's name for a struct of "scale" and the unscaled "value".
+const VariableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
 
 // form is how a payload writes a value.
 type form uint8
@@ -43,39 +49,37 @@ const (
 	formVariableDecimal             // a struct of scale and unscaled value
 )
 
-const day = 24 * time.Hour
-
-func parseSchema(text []byte) (*schema, error) {
-	var s *schema
+func parseSchema(text []byte) (*Schema, error) {
+	var s *Schema
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, err
 	}
 	if s == nil {
 		return nil, nil
 	}
-	return s, s.resolve()
+	return s, s.Resolve()
 }
 
-// resolve checks a schema and sets its unexported fields.
-func (s *schema) resolve() error {
+// Resolve checks a schema and prepares it for use.
+func (s *Schema) Resolve() error {
 	if s == nil {
 		return errors.New("a field, an array or a map has no type")
 	}
-	var children []*schema
+	var children []*Schema
 	switch s.Type {
 	case "struct":
-		s.column.Type, s.byField, children = columns.Struct, map[string]*schema{}, s.Fields
+		s.column.Type, s.byField, children = columns.Struct, map[string]*Schema{}, s.Fields
 	case "array":
-		s.column.Type, children = columns.List, []*schema{s.Items}
+		s.column.Type, children = columns.List, []*Schema{s.Items}
 	case "map":
-		s.column.Type, s.form, children = columns.Map, formNested, []*schema{s.Keys, s.Values}
+		s.column.Type, s.form, children = columns.Map, formNested, []*Schema{s.Keys, s.Values}
 	default:
 		if err := s.resolvePrimitive(); err != nil {
 			return err
 		}
 	}
 	for _, child := range children {
-		if err := child.resolve(); err != nil {
+		if err := child.Resolve(); err != nil {
 			return err
 		}
 		if child.form != formPlain {
@@ -88,7 +92,7 @@ func (s *schema) resolve() error {
 	return s.resolveLogical()
 }
 
-func (s *schema) resolvePrimitive() error {
+func (s *Schema) resolvePrimitive() error {
 	switch s.Type {
 	case "boolean":
 		s.column.Type = columns.Boolean
@@ -105,13 +109,15 @@ func (s *schema) resolvePrimitive() error {
 	case "bytes":
 		s.column.Type = columns.Binary
 	default:
-		return fmt.Errorf("the type %.40q is unknown", s.Type)
+		if s.column = s.Plain; s.column.Type == "" {
+			return fmt.Errorf("the type %.40q is unknown", s.Type)
+		}
 	}
 	return nil
 }
 
 // resolveLogical applies a logical type. One that is unknown leaves the type that carries it.
-func (s *schema) resolveLogical() error {
+func (s *Schema) resolveLogical() error {
 	const connect, debezium = "org.apache.kafka.connect.data.", "io.debezium.time."
 	set := func(kind columns.Type, form form, unit time.Duration) {
 		s.column.Type, s.form, s.unit = kind, form, unit
@@ -119,10 +125,10 @@ func (s *schema) resolveLogical() error {
 	switch s.Name {
 	case connect + "Decimal":
 		return s.resolveDecimal()
-	case "io.debezium.data.VariableScaleDecimal": // no decimal column holds every scale
+	case VariableScaleDecimal: // no decimal column holds every scale
 		set(columns.String, formVariableDecimal, 0)
 	case connect + "Date", debezium + "Date":
-		set(columns.Date, formCount, day)
+		set(columns.Date, formCount, columns.Day)
 	case connect + "Time", debezium + "Time":
 		set(columns.TimeOfDay, formCount, time.Millisecond)
 	case debezium + "MicroTime":
@@ -149,7 +155,20 @@ func (s *schema) resolveLogical() error {
 	return nil
 }
 
-func (s *schema) resolveDecimal() error {
+// LogicalType returns the date, time or decimal that Connect or Debezium means by a name, or nil. A date or time
+// without a unit is written as text.
+func LogicalType(name string, parameters map[string]json.RawMessage) *columns.SourceType {
+	s := Schema{Name: name, Parameters: parameters}
+	switch err := s.resolveLogical(); {
+	case err != nil || s.column.Type == "" || s.form == formVariableDecimal:
+		return nil
+	case s.form == formDecimal:
+		return &columns.SourceType{Type: columns.Decimal, Precision: s.precision, Scale: s.scale}
+	}
+	return &columns.SourceType{Type: s.column.Type, Unit: s.unit}
+}
+
+func (s *Schema) resolveDecimal() error {
 	scale, valid := s.parameter("scale")
 	if !valid {
 		return fmt.Errorf("the decimal %.40q has no scale", s.Field)
@@ -158,35 +177,44 @@ func (s *schema) resolveDecimal() error {
 	if !valid || precision < 1 {
 		precision = columns.MaxPrecision
 	}
-	s.form, s.scale = formDecimal, scale
-	s.column = decimalColumn(precision-scale, scale)
+	s.form, s.precision, s.scale = formDecimal, precision, scale
+	s.column = columns.DecimalOf(precision-scale, scale)
 	return nil
 }
 
-// decimalColumn returns the column for numbers with so many digits before and after the point. Either may be negative.
-func decimalColumn(whole, fraction int) columns.Column {
-	precision := max(whole, 0) + max(fraction, 0)
-	if precision > columns.MaxPrecision {
-		return columns.Column{Type: columns.String}
-	}
-	return columns.Column{Type: columns.Decimal, Precision: precision, Scale: max(fraction, 0)}
-}
-
-func (s *schema) parameter(name string) (value int, valid bool) {
+func (s *Schema) parameter(name string) (value int, valid bool) {
 	n, err := strconv.ParseInt(strings.Trim(string(s.Parameters[name]), `"`), 10, 16)
 	return int(n), err == nil
 }
 
 // field returns the schema of a struct's field, or nil.
-func (s *schema) field(name string) *schema {
+func (s *Schema) field(name string) *Schema {
 	if s == nil {
 		return nil
 	}
 	return s.byField[name]
 }
 
+// Share makes a resolved schema safe for use by several decoders.
+func (s *Schema) Share() {
+	if s.declared(); s.field("after") != nil {
+		s.field("after").declared()
+	}
+}
+
+// RowFields returns the fields of a struct, or those of the row in Debezium's envelope.
+func (s *Schema) RowFields(debezium bool) columns.Schema {
+	if debezium {
+		s = s.field("after")
+	}
+	if s == nil || s.column.Type != columns.Struct {
+		return nil
+	}
+	return s.toColumn().Children
+}
+
 // declared is toColumn with the same result for each call.
-func (s *schema) declared() *columns.Column {
+func (s *Schema) declared() *columns.Column {
 	if s.whole == nil {
 		s.whole = new(s.toColumn())
 	}
@@ -194,7 +222,7 @@ func (s *schema) declared() *columns.Column {
 }
 
 // toColumn returns a column without a name.
-func (s *schema) toColumn() columns.Column {
+func (s *Schema) toColumn() columns.Column {
 	column := s.column
 	switch column.Type {
 	case columns.List:

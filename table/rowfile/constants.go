@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
 )
 
 // Constant is a field that all rows of a file have, because the file is in a directory such as country=NO.
@@ -116,7 +117,8 @@ func (r *Reader) prepareConstants() {
 			r.note(fmt.Sprintf("the directory %s=%s is read as the text %[2]q; if it means null, rename it to %[1]s=%[3]s",
 				given.Name, nullWord, nullDirectory))
 		}
-		c.Constant, c.quoted, c.value = given, appendString(nil, []byte(given.Name)), appendString(nil, given.Text)
+		c.Constant = given
+		c.quoted, c.value = columns.AppendString(nil, []byte(given.Name)), columns.AppendString(nil, given.Text)
 		switch {
 		case c.Text == nil:
 			c.value = []byte("null")

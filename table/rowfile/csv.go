@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/table/columns"
 )
 
 // table is the form of a CSV file.
@@ -125,7 +127,7 @@ func (t *table) nameColumns(given []string) []string {
 			uses[base]++
 		}
 		uses[c.name]++
-		names[i], c.label = c.name, append(appendString(nil, []byte(c.name)), ':')
+		names[i], c.label = c.name, append(columns.AppendString(nil, []byte(c.name)), ':')
 		c.misfits.column = c.name
 		c.misfits.reason = fmt.Sprintf("values that do not match the type of column %q stay text; see --types and --decimal",
 			c.name)
@@ -210,11 +212,11 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 		case c.kind != Text:
 			out = t.appendTyped(out, p, c, cell.text, raw.number)
 		default:
-			out = appendString(out, cell.text)
+			out = columns.AppendString(out, cell.text)
 		}
 		out = append(out, ',')
 	}
-	p.decoded = closeList(out, '}')
+	p.decoded = columns.CloseList(out, '}')
 	row.Value = p.decoded[start:]
 	for i, at := range t.picked {
 		if at != noColumn && at < len(cells) && !t.isNull(&t.columns[at], cells[at]) {

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
 )
 
 // Type is what the values of a CSV column become in JSON.
@@ -82,7 +83,7 @@ func (t *table) appendTyped(dst []byte, p *Piece, c *column, text []byte, line i
 		return append(dst, "null"...)
 	}
 	t.reader.count(p, &c.misfits, 1, func() string { return fmt.Sprintf("%.40q in line %d", text, line) })
-	return appendString(dst, text)
+	return columns.AppendString(dst, text)
 }
 
 // isMissing knows what programs write where a number is missing.

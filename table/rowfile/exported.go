@@ -159,7 +159,7 @@ func appendMerged(dst, first, second []byte) []byte {
 	for _, m := range others {
 		dst = append(append(append(append(dst, m.name...), ':'), m.value...), ',')
 	}
-	return closeList(dst, '}')
+	return columns.CloseList(dst, '}')
 }
 
 // decodeRecord picks fields from the value of an exported record.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/firnlog/firn/table/columns"
 )
 
 // leaves has, for each column of values, those of a row that are not used yet.
@@ -63,7 +65,7 @@ func newNode(column *parquet.Column) *node {
 }
 
 func (n *node) rename(name string) {
-	n.name, n.label = name, append(appendString(nil, []byte(name)), ':')
+	n.name, n.label = name, append(columns.AppendString(nil, []byte(name)), ':')
 }
 
 func (n *node) child(name string) *node {
@@ -117,7 +119,7 @@ func (n *node) append(dst []byte, row leaves) []byte {
 		dst = append(n.appendOne(dst, row), ',')
 		present = len(row[n.firstLeaf]) > 0 && row[n.firstLeaf][0].RepetitionLevel() >= n.repetition
 	}
-	return closeList(dst, brackets[1])
+	return columns.CloseList(dst, brackets[1])
 }
 
 func (n *node) appendOne(dst []byte, row leaves) []byte {
@@ -132,7 +134,7 @@ func (n *node) appendOne(dst []byte, row leaves) []byte {
 	case n.entry:
 		start := len(dst)
 		if dst = n.children[0].append(dst, row); dst[start] != '"' {
-			dst = appendString(dst[:start], slices.Clone(dst[start:]))
+			dst = columns.AppendString(dst[:start], slices.Clone(dst[start:]))
 		}
 		return n.children[1].append(append(dst, ':'), row)
 	}
@@ -142,5 +144,5 @@ func (n *node) appendOne(dst []byte, row leaves) []byte {
 			dst = append(child.append(append(dst, child.label...), row), ',')
 		}
 	}
-	return closeList(dst, '}')
+	return columns.CloseList(dst, '}')
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
 )
 
 // scalar is how the values of a Parquet type are written as JSON.
@@ -47,7 +48,7 @@ func logicalType(t parquet.Type) any {
 func newScalar(t parquet.Type) scalar {
 	switch logical := logicalType(t).(type) {
 	case *format.StringType, *format.EnumType:
-		return scalar{write: func(dst []byte, v parquet.Value) []byte { return appendString(dst, v.ByteArray()) }}
+		return scalar{write: func(dst []byte, v parquet.Value) []byte { return columns.AppendString(dst, v.ByteArray()) }}
 	case *format.JsonType:
 		return scalar{write: appendEmbedded}
 	case *format.UUIDType:
@@ -140,7 +141,7 @@ func appendEmbedded(dst []byte, v parquet.Value) []byte {
 	if jsonscan.Valid(v.ByteArray()) {
 		return append(dst, v.ByteArray()...)
 	}
-	return appendString(dst, v.ByteArray())
+	return columns.AppendString(dst, v.ByteArray())
 }
 
 // appendFloat writes what JSON has no number for as Spark does.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/variant"
+
+	"github.com/firnlog/firn/table/columns"
 )
 
 // variantColumn is what the nodes of one VARIANT column share. Each group in it has a value in the variant encoding,
@@ -74,11 +76,11 @@ func (n *node) appendShreddedObject(dst []byte, row leaves, rest variant.Object)
 			dst = appendVariantField(dst, field)
 		}
 	}
-	return closeList(dst, '}')
+	return columns.CloseList(dst, '}')
 }
 
 func appendVariantField(dst []byte, field variant.Field) []byte {
-	return append(appendVariantValue(append(appendString(dst, []byte(field.Name)), ':'), field.Value), ',')
+	return append(appendVariantValue(append(columns.AppendString(dst, []byte(field.Name)), ':'), field.Value), ',')
 }
 
 func appendVariantValue(dst []byte, v variant.Value) []byte {
@@ -88,13 +90,13 @@ func appendVariantValue(dst []byte, v variant.Value) []byte {
 		for _, field := range v.ObjectValue().Fields {
 			dst = appendVariantField(dst, field)
 		}
-		return closeList(dst, '}')
+		return columns.CloseList(dst, '}')
 	case variant.BasicArray:
 		dst = append(dst, '[')
 		for _, element := range v.ArrayValue().Elements {
 			dst = append(appendVariantValue(dst, element), ',')
 		}
-		return closeList(dst, ']')
+		return columns.CloseList(dst, ']')
 	}
 	return appendVariantScalar(dst, v)
 }
@@ -120,7 +122,7 @@ func appendVariantScalar(dst []byte, v variant.Value) []byte {
 		slices.Reverse(digits[:]) // to big-endian
 		return decimals(int(v.Scale())).write(dst, parquet.ByteArrayValue(digits[:]))
 	case variant.PrimitiveString:
-		return appendString(dst, []byte(v.Str()))
+		return columns.AppendString(dst, []byte(v.Str()))
 	case variant.PrimitiveBinary:
 		return appendPhysical(dst, parquet.ByteArrayValue(v.Bytes()))
 	case variant.PrimitiveUUID:

@@ -1,4 +1,4 @@
-package rowfile
+package columns
 
 import (
 	"strings"
@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// appendString appends UTF-8 as a string of JSON.
-func appendString(dst, text []byte) []byte {
+// AppendString appends UTF-8 as a string of JSON.
+func AppendString(dst, text []byte) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
 	for {
@@ -25,8 +25,8 @@ func appendString(dst, text []byte) []byte {
 	}
 }
 
-// closeList ends an object or array in which a comma follows each member.
-func closeList(dst []byte, bracket byte) []byte {
+// CloseList ends an object or array in which a comma follows each member.
+func CloseList(dst []byte, bracket byte) []byte {
 	if dst[len(dst)-1] == ',' {
 		dst = dst[:len(dst)-1]
 	}

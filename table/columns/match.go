@@ -1,0 +1,122 @@
+package columns
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// maxAliases bounds the names that a column remembers: they are stored with every file and table version.
+const maxAliases = 16
+
+// names returns the names that a column's field has had, the newest first.
+func (c *Column) names() []string {
+	if len(c.Aliases) > 0 {
+		return c.Aliases
+	}
+	return []string{c.Field}
+}
+
+// fieldNumber identifies a field of a Protobuf message.
+type fieldNumber struct {
+	message string
+	number  int32
+}
+
+// match returns for each field the index of its column, or −1. No column gets two fields. A Protobuf field number
+// decides first, then the field's name, and then its aliases.
+func (s Schema) match(fields Schema) []int {
+	byNumber, byName, byAlias := map[fieldNumber]int{}, map[string][]int{}, map[string][]int{}
+	for i := range fields {
+		for message, number := range fields[i].Numbers {
+			byNumber[fieldNumber{message, number}] = i
+		}
+		index := byName
+		for _, name := range fields[i].names() {
+			index[name] = append(index[name], i)
+			index = byAlias
+		}
+	}
+	places, taken := slices.Repeat([]int{-1}, len(fields)), make([]bool, len(s))
+	pair := func(column int, candidates ...int) {
+		for _, i := range candidates {
+			if c := &s[column]; !taken[column] && places[i] < 0 && c.Holds == "" && !c.isRenumbered(&fields[i]) {
+				places[i], taken[column] = column, true
+			}
+		}
+	}
+	for column := range s {
+		for _, message := range slices.Sorted(maps.Keys(s[column].Numbers)) {
+			if i, found := byNumber[fieldNumber{message, s[column].Numbers[message]}]; found {
+				pair(column, i)
+			}
+		}
+	}
+	for _, index := range []map[string][]int{byName, byAlias} {
+		for column := range s {
+			for _, name := range s[column].names() {
+				pair(column, index[name]...)
+			}
+		}
+	}
+	return places
+}
+
+// isRenumbered reports whether a field has another number in the same message, which makes it another field.
+func (c *Column) isRenumbered(field *Column) bool {
+	for message, number := range field.Numbers {
+		if own, known := c.Numbers[message]; known && own != number {
+			return true
+		}
+	}
+	return false
+}
+
+// nameSet is the names that the fields of one struct have or had.
+type nameSet map[string]bool
+
+func namesIn(known, fields Schema) nameSet {
+	used := nameSet{}
+	for i := range known {
+		for _, name := range known[i].names() {
+			used[name] = true
+		}
+	}
+	for i := range fields {
+		used[fields[i].names()[0]] = true
+	}
+	return used
+}
+
+// identify sets a column's names and numbers to those of a field, followed by those that it had before, which may be
+// nil. An alias that another field has used is not added: the column would get that field's values.
+func (used nameSet) identify(column, field, before *Column) {
+	names, numbers := field.names()[:1:1], field.Numbers
+	if before != nil {
+		if names = append(names, before.names()...); slices.Contains(before.names(), names[0]) {
+			names = names[1:] // an older version does not undo a rename
+		}
+		if len(before.Numbers) > 0 {
+			numbers = maps.Clone(before.Numbers)
+			maps.Copy(numbers, field.Numbers)
+		}
+	}
+	for _, alias := range field.names()[1:] {
+		if !used[alias] && len(alias) <= maxNameBytes {
+			names, used[alias] = append(names, alias), true
+		}
+	}
+	if len(names) == 1 && names[0] == column.Field {
+		names = nil
+	}
+	column.Aliases, column.Numbers = names[:min(len(names), maxAliases)], numbers
+}
+
+// unusedField returns a Field for a new column, although a former field may have had the same name.
+func (s Schema) unusedField(name string) string {
+	field := name
+	for n := 2; s.indexOf(field) >= 0; n++ {
+		field = name + "#" + strconv.Itoa(n)
+	}
+	return field
+}

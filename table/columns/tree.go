@@ -1,0 +1,148 @@
+package columns
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+)
+
+// maxSourceFields bounds the fields that one schema is expanded to: a type that is used twice at each level doubles
+// them. It is far more than get columns.
+const maxSourceFields = 10_000
+
+// SourceType is a type in the schema that a value was written with. It may contain itself.
+type SourceType struct {
+	Type             Type          // JSON if values have various types; empty if it needs no column
+	Short            bool          // a String with few values
+	Precision, Scale int           // of a Decimal, which no column may be able to hold
+	Unit             time.Duration // that a date or time counts
+	Members          []Member      // of a Struct
+	Element          *SourceType   // of a List, or the value of a Map
+	Tag              string        // in JSON the value is wrapped in an object with this member, unless it is empty
+}
+
+// Member is a field of a SourceType.
+type Member struct {
+	Name    string
+	Aliases []string         // its former names
+	Numbers map[string]int32 // as in Column
+	Type    *SourceType
+}
+
+// Fields returns the members of a struct for Unite and Merge.
+func (t *SourceType) Fields() Schema { return t.column(nil, new(maxSourceFields)).Children }
+
+func (t *SourceType) column(parents []*SourceType, room *int) Column {
+	switch {
+	case t.Type == Decimal:
+		return DecimalOf(t.Precision-t.Scale, t.Scale)
+	case t.Type != Struct && t.Element == nil:
+		return Column{Type: cmp.Or(t.Type, JSON), Short: t.Short}
+	case *room <= 0 || len(parents) > maxDepth || slices.Contains(parents, t):
+		return Column{Type: JSON}
+	case t.Type == List:
+		return ListOf(t.Element.column(append(parents, t), room))
+	case t.Type == Map:
+		return MapOf(t.Element.column(append(parents, t), room))
+	}
+	column := Column{Type: JSON} // Parquet has no empty struct
+	for _, member := range t.Members {
+		if *room--; member.Type.Type != "" {
+			column.Type = Struct
+			column.Children = append(column.Children, member.identify(member.Type.column(append(parents, t), room)))
+		}
+	}
+	column.Children = Unite(nil, column.Children) // which drops aliases that are the names of other members
+	return column
+}
+
+// identify gives a column the names and the number of the member.
+func (m Member) identify(column Column) Column {
+	if column.Field, column.Numbers = m.Name, m.Numbers; len(m.Aliases) > 0 {
+		column.Aliases = append([]string{m.Name}, m.Aliases...)
+	}
+	return column
+}
+
+// Tree is a value that was decoded from a binary format. Its memory is reused for the next value.
+type Tree struct {
+	Data  []Datum // the first is the whole value
+	Bytes []byte
+
+	entries []int
+}
+
+// Datum is a part of a Tree. The zero value is null.
+//
+// Bits has a number as in a Cell, but a date or time counts its Unit. For a String, which is UTF-8, a Binary and a
+// Decimal, which is a big-endian two's complement, it has a Span. For a Struct it has the index of the first member,
+// which the others follow. For a List or a Map it starts as 0 and is maintained by Link.
+type Datum struct {
+	Type *SourceType
+	Bits uint64
+	next int // the following element or entry
+}
+
+// Span returns the Bits of Tree.Bytes[start:end].
+func Span(start, end int) uint64 { return uint64(start)<<32 | uint64(end) }
+
+// Grow adds nulls and returns the index of the first.
+func (t *Tree) Grow(count int) (first int) {
+	first = len(t.Data)
+	t.Data = slices.Grow(t.Data, count)[:first+count]
+	clear(t.Data[first:])
+	return first
+}
+
+// Set replaces a datum. An element keeps its position in its list.
+func (t *Tree) Set(at int, kind *SourceType, bits uint64) {
+	d := &t.Data[at]
+	d.Type, d.Bits = kind, bits
+}
+
+// Content returns the bytes of a String, a Binary or a Decimal.
+func (t *Tree) Content(at int) []byte { return t.Bytes[t.Data[at].Bits>>32 : uint32(t.Data[at].Bits)] }
+
+// Link appends an element to a list, or an entry to a map. An entry is a String, and the datum after it is its value.
+func (t *Tree) Link(list, element int) {
+	first := t.First(list)
+	if first == 0 {
+		first = element
+	} else {
+		t.Data[uint32(t.Data[list].Bits)].next = element
+	}
+	t.Data[list].Bits, t.Data[element].next = Span(first, element), 0
+}
+
+// First returns the first element of a list or entry of a map, or 0.
+func (t *Tree) First(list int) int { return int(t.Data[list].Bits >> 32) }
+
+// Next returns the element or entry after another, or 0.
+func (t *Tree) Next(element int) int { return t.Data[element].next }
+
+// Member returns the index of a member of a struct, or 0 if it is missing or null.
+func (t *Tree) Member(at int, name string) int {
+	d := t.Data[at]
+	for i := range d.Type.Members {
+		if member := int(d.Bits) + i; d.Type.Members[i].Name == name && t.Data[member].Type != nil {
+			return member
+		}
+	}
+	return 0
+}
+
+// SortEntries sorts a map by key, and keeps the last entry of each key: readers reject a map that has one twice.
+func (t *Tree) SortEntries(at int) {
+	t.entries = t.entries[:0]
+	for entry := t.First(at); entry != 0; entry = t.Next(entry) {
+		t.entries = append(t.entries, entry)
+	}
+	slices.SortFunc(t.entries, func(a, b int) int { return cmp.Or(bytes.Compare(t.Content(a), t.Content(b)), b-a) })
+	t.Data[at].Bits = 0
+	for i, entry := range t.entries {
+		if i == 0 || !bytes.Equal(t.Content(entry), t.Content(t.entries[i-1])) {
+			t.Link(at, entry)
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package columns
+
+// maxBindings bounds the source types that a struct column remembers: more than versions in use at one time.
+const maxBindings = 1000
+
+// binding assigns the members of a SourceType to the children of a struct column.
+type binding struct {
+	source  *SourceType
+	columns []*node  // by member; nil if it has none
+	leads   [][]byte // by member: "name": in "other"
+	absent  []*node  // the children without a member
+}
+
+func (n *node) bind(source *SourceType) *binding {
+	if n.bound != nil && n.bound.source == source {
+		return n.bound
+	}
+	if n.bound = n.bindings[source]; n.bound != nil {
+		return n.bound
+	}
+	fields := make(Schema, len(source.Members))
+	for i, member := range source.Members {
+		fields[i] = member.identify(Column{})
+	}
+	b, filled := &binding{source: source, columns: make([]*node, len(fields))}, make([]bool, len(n.children))
+	for i, at := range n.schema.match(fields) {
+		var name string
+		if at >= 0 {
+			b.columns[i], filled[at], name = n.children[at], true, n.schema[at].Field
+		} else {
+			name = n.schema.unusedField(fields[i].Field)
+		}
+		b.leads = append(b.leads, appendName(nil, name))
+	}
+	for i, child := range n.children {
+		if !filled[i] {
+			b.absent = append(b.absent, child)
+		}
+	}
+	if n.bindings == nil || len(n.bindings) >= maxBindings {
+		n.bindings = map[*SourceType]*binding{}
+	}
+	n.bindings[source], n.bound = b, b
+	return b
+}
+
+// FieldOf returns the name that columns and "other" have for a field of a record, whose schema may have renamed it.
+func (r *Rows) FieldOf(record *Record, name string) string {
+	if record.Tree == nil {
+		return name
+	}
+	b := r.fields.bind(record.Tree.Data[0].Type)
+	for i, column := range b.columns {
+		if column != nil && b.source.Members[i].Name == name {
+			return column.path
+		}
+	}
+	return r.fields.schema.unusedField(name)
+}
+
+// addTree spreads a struct over the columns of fields and "other", by the same rules as addFields.
+func (r *Rows) addTree(t *Tree) {
+	r.other, r.misses = r.other[:0], r.misses[:0]
+	r.treeStruct(t, 0, r.fields, 0)
+	r.endFields(len(t.Data))
+}
+
+// treeStruct gives every child a value. If members are left over, it appends an object of them to r.other.
+func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
+	b, first, separator := n.bind(t.Data[at].Type), int(t.Data[at].Bits), byte('{')
+	null := Cell{Repetition: repetition, Definition: n.definition}
+	for i, child := range b.columns {
+		if t.Data[first+i].Type == nil {
+			if child != nil {
+				r.fill(child, null)
+			}
+			continue
+		}
+		before := len(r.other)
+		if child != nil && child.kind == Struct { // what it leaves over stands under its name
+			r.other = append(append(r.other, separator), b.leads[i]...)
+		}
+		named := len(r.other)
+		inColumn := child != nil && r.treeValue(t, first+i, child, repetition)
+		if inColumn && !r.partial {
+			if len(r.other) == named {
+				r.other = r.other[:before]
+			} else {
+				separator = ','
+			}
+			continue
+		}
+		r.other, separator, r.partial = append(append(r.other[:before], separator), b.leads[i]...), ',', false
+		start := len(r.other)
+		if r.other = t.AppendJSON(r.other, first+i); child == nil {
+			r.missMember(n, b.leads[i], r.other[start:])
+		} else if !inColumn {
+			r.missColumn(child, r.other[start:])
+			r.fill(child, null)
+		}
+	}
+	if separator == ',' {
+		r.other = append(r.other, '}')
+	}
+	for _, child := range b.absent {
+		r.fill(child, null)
+	}
+}
+
+// treeValue adds a datum that is not null to a column. If it does not fit, no cell is added.
+func (r *Rows) treeValue(t *Tree, at int, n *node, repetition uint8) bool {
+	switch source := t.Data[at].Type; {
+	case len(n.children) == 0:
+		bits, fits := r.treeScalar(t, at, n)
+		if fits {
+			r.put(n.first, Cell{Bits: bits, Repetition: repetition, Definition: n.definition})
+		}
+		return fits
+	case source.Type != n.kind:
+		return false
+	case n.kind == Struct:
+		r.treeStruct(t, at, n, repetition)
+		r.partial = source.Tag != "" // the column does not show which branch of a union it is
+	case t.First(at) == 0:
+		r.fill(n, Cell{Repetition: repetition, Definition: n.definition})
+	default:
+		return r.treeList(t, at, n, repetition)
+	}
+	return true
+}
+
+// treeList adds what fits of each element of a list or value of a map. If anything is left over, it is partial.
+func (r *Rows) treeList(t *Tree, at int, n *node, repetition uint8) bool {
+	keys := len(n.children) - 1
+	element := n.children[keys]
+	marks, other, misses, fits, partial := r.mark(n), len(r.other), len(r.misses), true, false
+	for item := t.First(at); item != 0 && fits; item = t.Next(item) {
+		if keys > 0 {
+			r.put(n.first, Cell{Bits: r.keep(t.Content(item)), Repetition: repetition, Definition: n.definition + 1})
+		}
+		null := Cell{Repetition: repetition, Definition: element.definition - 1}
+		if value := item + keys; t.Data[value].Type == nil {
+			r.fill(element, null)
+		} else if !r.treeValue(t, value, element, repetition) {
+			r.other = t.AppendJSON(r.other, value)
+			r.missColumn(element, r.other[other:])
+			r.fill(element, null)
+		}
+		partial, r.partial, r.other = partial || r.partial || len(r.other) > other, false, r.other[:other]
+		fits, repetition = r.cellsSince(n, marks) <= maxListCells, n.repetition
+	}
+	if !fits {
+		r.rewind(n, marks)
+		r.misses = r.misses[:misses]
+	}
+	r.marks, r.partial = r.marks[:marks], fits && partial
+	return fits
+}
+
+// cellsSince counts the cells that a column has gained since mark.
+func (r *Rows) cellsSince(n *node, marks int) (count int) {
+	for i, length := range r.marks[marks:] {
+		count += len(r.Leaves[n.first+i].Cells) - length
+	}
+	return count
+}

@@ -1,0 +1,49 @@
+package columns
+
+// DecimalOf returns the column for numbers with so many digits before and after the point. Either may be negative.
+func DecimalOf(whole, fraction int) Column {
+	precision := max(whole, 0) + max(fraction, 0)
+	if precision > MaxPrecision {
+		return Column{Type: String}
+	}
+	return Column{Type: Decimal, Precision: precision, Scale: max(fraction, 0)}
+}
+
+// Unite returns the fields of two versions of a schema, for Merge. It may modify and retain both. A field gets its
+// newer name, and a type for the values of both. If there is none, the newer type wins: later records will have it.
+func Unite(older, newer Schema) Schema {
+	used := namesIn(older, newer)
+	for i, at := range older.match(newer) {
+		if field := newer[i]; at >= 0 {
+			both := uniteTypes(older[at], field)
+			used.identify(&both, &field, &older[at])
+			both.Field = both.names()[0]
+			older[at] = both
+		} else if len(older) < maxSourceFields {
+			used.identify(&field, &newer[i], nil)
+			older = append(older, field)
+		}
+	}
+	return older
+}
+
+func uniteTypes(older, newer Column) Column {
+	switch {
+	case older.Type == Long && newer.Type == Int, older.Type == Double && newer.Type == Float:
+		return older
+	case older.Type != newer.Type:
+		return newer
+	case older.Type == Decimal:
+		both := DecimalOf(max(older.Precision-older.Scale, newer.Precision-newer.Scale), max(older.Scale, newer.Scale))
+		if both.Type != Decimal {
+			return newer
+		}
+		older.Precision, older.Scale = both.Precision, both.Scale
+	case older.Type == Struct:
+		older.Children = Unite(older.Children, newer.Children)
+	case len(older.Children) > 0:
+		last := len(older.Children) - 1
+		older.Children[last] = uniteTypes(older.Children[last], newer.Children[last])
+	}
+	return older
+}
