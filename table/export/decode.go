@@ -2,48 +2,100 @@ package export
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
+	"github.com/firnlog/firn/table/typed"
+	"github.com/firnlog/firn/table/upsert"
 )
 
-// decoder returns what turns a layout's records into those that columns.Rows reads.
-func (l Layout) decoder() *connect.Decoder {
-	return &connect.Decoder{Schemas: l.Schema == SchemaConnect, Debezium: l.Mode == ModeDebezium}
+// schemas returns a cache for reading one plan, or nil if the layout needs no registry.
+func (e *Export) schemas(ctx context.Context, l Layout) (*typed.Schemas, error) {
+	if l.Schema != SchemaRegistry {
+		return nil, nil
+	}
+	if e.Schemas == nil {
+		return nil, errors.New("--schema registry requires a schema registry")
+	}
+	source, err := e.Schemas(ctx, l)
+	return typed.NewSchemas(source), err
+}
+
+// decoder returns what turns a plan's records into those that columns.Rows reads.
+func (p *Plan) decoder(ctx context.Context, schemas *typed.Schemas) upsert.Decoder {
+	if schemas != nil {
+		return schemas.Decoder(ctx, p.typedOptions())
+	}
+	return &connect.Decoder{Schemas: p.Layout.Schema == SchemaConnect, Debezium: p.Layout.Mode == ModeDebezium}
+}
+
+func (p *Plan) typedOptions() typed.Options {
+	key := cmp.Or(p.Columns.TypeOf(columns.Key), p.Layout.Bytes)
+	return typed.Options{Debezium: p.Layout.Mode == ModeDebezium, RawKeys: key == columns.Binary}
 }
 
 // sampled is what the sample of a plan shows.
 type sampled struct {
 	columns.Sample
-	schemas connect.Sample
-	decoded bool  // a value
-	reason  error // why the first record that was not decoded is a dead letter
+	key, value columns.Type
+	fields     columns.Schema // of the records' own schemas
+	decoded    bool           // a value
+	reason     error          // why the first record that was not decoded is a dead letter
 }
 
-func (l Layout) sample(glances []glance) *sampled {
-	s, decoder := &sampled{}, l.decoder()
+func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sampled, error) {
+	s := &sampled{}
+	schemas, err := e.schemas(ctx, p.Layout)
+	if err != nil {
+		return nil, err
+	}
+	if schemas != nil {
+		sample := schemas.Sample(ctx, p.typedOptions())
+		if err = s.decode(glances, sample, func(*connect.Event) {}); err == nil {
+			s.key = sample.KeyType()
+			s.fields, err = sample.Fields(p.Topic)
+		}
+		return s, err
+	}
+	var described connect.Sample
+	err = s.decode(glances, p.decoder(ctx, nil), func(event *connect.Event) {
+		switch s.SeeBytes(event.Record.Key, event.Record.Value); p.Layout.Schema {
+		case SchemaInfer:
+			s.SeeFields(event.Record.Value)
+		case SchemaConnect:
+			described.See(event)
+		}
+	})
+	s.key, s.value = s.Types()
+	s.fields = described.Fields()
+	return s, err
+}
+
+func (s *sampled) decode(glances []glance, decoder upsert.Decoder, see func(*connect.Event)) error {
 	for _, g := range glances {
 		for i := range g.records {
 			event, reason := decoder.Decode(&g.records[i])
-			if s.reason = cmp.Or(s.reason, reason); reason != nil {
-				continue
+			if typed.EndsRun(reason) {
+				return reason
 			}
-			s.decoded = s.decoded || g.records[i].Value != nil
-			switch s.SeeBytes(event.Record.Key, event.Record.Value); l.Schema {
-			case SchemaInfer:
-				s.SeeFields(event.Record.Value)
-			case SchemaConnect:
-				s.schemas.See(event)
+			if s.reason = cmp.Or(s.reason, reason); reason == nil {
+				s.decoded = s.decoded || g.records[i].Value != nil
+				see(event)
 			}
 		}
 	}
-	return s
+	return nil
 }
 
 // check rejects a first plan whose records would all be dead letters.
 func (s *sampled) check(l Layout) error {
 	switch {
+	case s.reason != nil && !s.decoded && l.Schema == SchemaRegistry:
+		return fmt.Errorf("--schema registry fits no sampled record (the first: %w); --registry URL names the registry "+
+			"that the producers use, and --binary leaves keys unchanged", s.reason)
 	case s.reason != nil && !s.decoded && l.Mode == ModeDebezium:
 		return fmt.Errorf("--mode debezium with --schema %s fits no sampled record (the first: %w); --schema infer reads "+
 			"events without a schema, and --mode upsert reads other values", l.Schema, s.reason)
@@ -52,7 +104,7 @@ func (s *sampled) check(l Layout) error {
 			"schema", s.reason)
 	case s.Fault() != nil:
 		return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
-			"raw exports values unchanged", s.Fault())
+			"registry decodes values with a schema id, and --schema raw exports values unchanged", s.Fault())
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -24,7 +25,7 @@ const (
 // glance is the first records of a range, and how large they are in the log.
 type glance struct {
 	Range
-	records         []columns.Record // keys and values only
+	records         []columns.Record // keys, values and the headers that name schemas
 	stored, offsets int64
 }
 
@@ -65,7 +66,14 @@ func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes i
 				continue
 			}
 			r := it.Record()
-			g.records = append(g.records, columns.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
+			kept := columns.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+			for key, value := range r.Headers() {
+				if string(key) == schema.KeyHeader || string(key) == schema.ValueHeader {
+					kept.Headers = append(kept.Headers, columns.Header{Key: bytes.Clone(key), Value: bytes.Clone(value)})
+					maxBytes -= len(key) + len(value)
+				}
+			}
+			g.records = append(g.records, kept)
 			if maxBytes -= len(r.Key) + len(r.Value); maxBytes <= 0 || len(g.records) == maxRecords {
 				return errEnough
 			}

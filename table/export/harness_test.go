@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -49,6 +50,7 @@ type world struct {
 	written []string // partition/offset of each record
 	reads   atomic.Int64
 	onRead  func()
+	schemas func(context.Context, Layout) (schema.Source, error)
 }
 
 func newWorld(t *testing.T, partitions int) *world {
@@ -105,7 +107,7 @@ func objects(count int) []string { return slices.Repeat([]string{`{"n":1}`}, cou
 func (w *world) exporter(bucket objectstore.Bucket) *Export {
 	fs := vfs.NewMem()
 	must(w.t, fs.MkdirAll("scratch"))
-	return &Export{Source: w, Ledger: Ledger{bucket}, FS: fs, Scratch: "scratch"}
+	return &Export{Source: w, Schemas: w.schemas, Ledger: Ledger{bucket}, FS: fs, Scratch: "scratch"}
 }
 
 func (w *world) wanted() Request {

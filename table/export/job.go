@@ -12,9 +12,10 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/columns"
-	"github.com/firnlog/firn/table/connect"
 	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/parquetfile"
+	"github.com/firnlog/firn/table/typed"
+	"github.com/firnlog/firn/table/upsert"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -37,7 +38,7 @@ type job struct {
 	writer     *parquetfile.Writer
 	file, dead spool
 	later      laterDays
-	decoder    *connect.Decoder            // nil if values are used as they are
+	decoder    upsert.Decoder              // nil if values are used as they are
 	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
 
 	at   Range
@@ -48,7 +49,7 @@ type job struct {
 	checksum hash.Hash32 // of that file, if it is for a table
 }
 
-func newJob(e *Export, plan *Plan) (*job, error) {
+func newJob(e *Export, plan *Plan, decoder upsert.Decoder) (*job, error) {
 	writer, err := parquetfile.NewWriter(plan.Columns, plan.Layout.Compression)
 	if err != nil {
 		return nil, err
@@ -60,8 +61,8 @@ func newJob(e *Export, plan *Plan) (*job, error) {
 		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
 		later: laterDays{spool: empty, memoryBytes: sortBytes, exact: plan.Table != nil},
 	}
-	if plan.Layout.Schema == SchemaConnect {
-		j.decoder = plan.Layout.decoder()
+	if plan.Layout.Schema == SchemaConnect || plan.Layout.Schema == SchemaRegistry {
+		j.decoder = decoder
 	}
 	return j, err
 }
@@ -149,8 +150,7 @@ func (j *job) add(r *columns.Record) error {
 		return j.later.add(r)
 	}
 	if reason := j.addRow(r); reason != nil {
-		j.made.Dead++
-		return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
+		return j.reject(r, reason)
 	}
 	if !j.open {
 		j.beginFile(j.later.dayOf(r.Timestamp))
@@ -159,6 +159,15 @@ func (j *job) add(r *columns.Record) error {
 		return nil
 	}
 	return j.writeRows()
+}
+
+// reject writes a dead letter, unless the reason is not the record's fault.
+func (j *job) reject(r *columns.Record, reason error) error {
+	if typed.EndsRun(reason) {
+		return reason
+	}
+	j.made.Dead++
+	return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
 }
 
 func (j *job) beginFile(d day) {

@@ -11,6 +11,10 @@ import (
 // Version is that of the ledger's documents and of the files' metadata.
 const Version = 1
 
+// registryVersion is that of a plan with SchemaRegistry. A release that only knows Version would read its values as
+// JSON, and commit all of them as dead letters.
+const registryVersion = 2
+
 // Plan is what one run exports. It is written before the first file and never changes.
 type Plan struct {
 	Version int    `json:"version"`
@@ -38,7 +42,7 @@ type Plan struct {
 
 // Layout is how a table is written. In a request, an empty field means: as before.
 type Layout struct {
-	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer or SchemaConnect
+	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer, SchemaConnect or SchemaRegistry
 	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
 	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
 	Compression string       `json:"compression"`
@@ -48,6 +52,8 @@ type Layout struct {
 	Maintain string `json:"maintain,omitempty"`
 	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
 	Deletes  string `json:"deletes,omitempty"` // in a table, empty means DeletesPosition
+	// NamedRegistry is set once a run has been given a registry. Later runs must not default to the cluster's own.
+	NamedRegistry bool `json:"named_registry,omitempty"`
 }
 
 // The values of a Layout.
@@ -58,6 +64,7 @@ const (
 	ByDay       = "day"
 
 	SchemaConnect   = "connect"
+	SchemaRegistry  = "registry"
 	ModeAppend      = "append"
 	ModeUpsert      = "upsert"
 	ModeDebezium    = "debezium"
@@ -94,7 +101,7 @@ func (p *Plan) Ranges() (ranges []Range) {
 }
 
 func (p *Plan) check() error {
-	if p.Version != Version {
+	if p.Version != Version && (p.Version != registryVersion || p.Layout.Schema != SchemaRegistry) {
 		return fmt.Errorf("it has version %d, but this release supports version %d", p.Version, Version)
 	}
 	if p.Next[p.TopicID] == nil {

@@ -68,7 +68,11 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err != nil {
 		return nil, err
 	}
-	if err := plan.settleColumns(glances, e.Table); err != nil {
+	seen, err := e.sample(ctx, plan, glances)
+	if err != nil {
+		return nil, err
+	}
+	if err := plan.settleColumns(seen, e.Table); err != nil {
 		return nil, err
 	}
 	sized := make([][]Range, len(ranges))
@@ -108,7 +112,7 @@ func (l Layout) or(before Layout) Layout {
 		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
 		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
 		Maintain: cmp.Or(l.Maintain, before.Maintain), Mode: cmp.Or(l.Mode, before.Mode),
-		Deletes: cmp.Or(l.Deletes, before.Deletes),
+		Deletes: cmp.Or(l.Deletes, before.Deletes), NamedRegistry: l.NamedRegistry || before.NamedRegistry,
 	}
 }
 
@@ -122,6 +126,8 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 		return fmt.Errorf("the table was created with --schema %s: %s", p.Layout.Schema, advice)
 	case layout.PartitionBy != p.Layout.PartitionBy:
 		return fmt.Errorf("the table was created with --partition-by %s: %s", p.Layout.PartitionBy, advice)
+	case layout.NamedRegistry && layout.Schema != SchemaRegistry:
+		return errors.New("--registry requires --schema registry")
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
 		return errors.New("--types requires a table with --schema infer")
 	}
@@ -162,6 +168,9 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 		Partitions: request.Partitions, Layout: request.Layout.or(p.Layout), Columns: p.Columns, Splits: []Split{},
 		Gaps: []Range{}, Next: map[string]map[int32]int64{},
 	}
+	if plan.Layout.Schema == SchemaRegistry {
+		plan.Version = registryVersion
+	}
 	maps.Copy(plan.Next, p.Next)
 	maps.Copy(next, p.Next[id])
 	plan.Next[id] = next
@@ -187,11 +196,10 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 }
 
 // settleColumns gives the plan the columns of the table so far, and those that the sample adds. table may be nil.
-func (p *Plan) settleColumns(glances []glance, table *Table) (err error) {
-	seen, first, fields := p.Layout.sample(glances), len(p.Columns) == 0, table.fields()
-	sample := &seen.Sample
+func (p *Plan) settleColumns(seen *sampled, table *Table) (err error) {
+	sample, first, fields := &seen.Sample, len(p.Columns) == 0, table.fields()
 	if first && fields != nil {
-		p.Columns = p.Layout.firstColumns(sample, fields)
+		p.Columns = p.Layout.firstColumns(seen, fields)
 	}
 	if p.Unseen, err = declare(sample, p.Columns, p.Layout.Types); err != nil {
 		return err
@@ -200,7 +208,7 @@ func (p *Plan) settleColumns(glances []glance, table *Table) (err error) {
 		return err
 	}
 	if len(p.Columns) == 0 {
-		p.Columns = p.Layout.firstColumns(sample, nil)
+		p.Columns = p.Layout.firstColumns(seen, nil)
 	}
 	reserved := takenNames(fields)
 	if table == nil && p.Layout.PartitionBy == ByDay {
@@ -209,15 +217,15 @@ func (p *Plan) settleColumns(glances []glance, table *Table) (err error) {
 	switch p.Layout.Schema {
 	case SchemaInfer:
 		p.Columns = sample.Extend(p.Columns, reserved...)
-	case SchemaConnect:
-		p.Columns = p.Columns.Merge(seen.schemas.Fields(), table != nil, reserved...)
+	case SchemaConnect, SchemaRegistry:
+		p.Columns = p.Columns.Merge(seen.fields, table != nil, reserved...)
 	}
 	return nil
 }
 
 // firstColumns returns the columns of a first plan without those of new fields. A table may have some already.
-func (l Layout) firstColumns(sample *columns.Sample, fields []iceberg.Field) columns.Schema {
-	key, value := sample.Types()
+func (l Layout) firstColumns(seen *sampled, fields []iceberg.Field) columns.Schema {
+	key, value := seen.key, seen.value
 	named := l.baseColumns(key, value)
 	key = cmp.Or(l.Bytes, bytesIn(fields, named.Of(columns.Key)), key)
 	value = cmp.Or(l.Bytes, bytesIn(fields, named.Of(columns.Value)), value)

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -20,6 +21,8 @@ type Export struct {
 	Lineage Lineage
 	// Compaction reads the topic's current settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
+	// Schemas opens the registry, which only SchemaRegistry requires.
+	Schemas func(context.Context, Layout) (schema.Source, error)
 	// Runner is this process. IsDead reports whether another one is known to have ended.
 	Runner Runner
 	IsDead func(Runner) bool
@@ -52,6 +55,10 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 	if plan.Layout.Upserts() && len(ranges) > 0 {
 		return Totals{}, errUpsertInSteps
 	}
+	schemas, err := e.schemas(ctx, plan.Layout)
+	if err != nil {
+		return Totals{}, err
+	}
 	if e.Watch != nil {
 		defer e.Watch()()
 	}
@@ -61,7 +68,7 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 	group, ctx := errgroup.WithContext(ctx)
 	for range min(jobs, len(ranges)) {
 		group.Go(func() error {
-			j, err := newJob(e, plan)
+			j, err := newJob(e, plan, plan.decoder(ctx, schemas))
 			if err != nil {
 				return err
 			}
@@ -74,7 +81,7 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 			return nil
 		})
 	}
-	err := group.Wait()
+	err = group.Wait()
 	var totals Totals
 	for _, result := range results {
 		totals.Add(result)

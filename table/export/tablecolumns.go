@@ -47,7 +47,7 @@ func matchColumns(schema columns.Schema, fields []iceberg.Field, fixed bool) (ma
 			if err != nil {
 				continue
 			}
-			theirs[0].Field = c.Field
+			theirs[0].Field, theirs[0].Aliases, theirs[0].Numbers = c.Field, c.Aliases, c.Numbers
 			c = theirs[0]
 		}
 		matched = append(matched, c)

@@ -10,14 +10,19 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
 )
 
 var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by " +
 	"key: use `firn export TOPIC`")
+
+// errLostSchema ends a second reading of a topic: the table may have a row for a record that can no longer be decoded.
+var errLostSchema = errors.New("a schema is not in the registry")
 
 // Compaction is how a topic's cleanup policy removes tombstones.
 type Compaction struct {
@@ -38,7 +43,8 @@ func (p *Plan) acceptsMode(l Layout) error {
 	case l.Upserts() && l.PartitionBy != ByNothing:
 		return fmt.Errorf("--mode %s requires a table without partitions: a key's new row may be of another day", l.Mode)
 	case l.Mode == ModeDebezium && l.Schema == SchemaRaw:
-		return errors.New("--mode debezium requires --schema connect, or --schema infer for events without a schema")
+		return errors.New("--mode debezium requires --schema connect, --schema registry, or --schema infer for events " +
+			"without a schema")
 	case l.Deletes != "" && !l.Upserts():
 		return errors.New("--deletes requires --mode upsert or --mode debezium")
 	}
@@ -68,13 +74,18 @@ type upsertJob struct {
 
 // upsert reads, writes and commits a plan of a table that has the newest row of each key.
 func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
+	schemas, err := e.schemas(ctx, plan.Layout)
+	if err != nil {
+		return Totals{}, err
+	}
 	if e.Watch != nil {
 		defer e.Watch()()
 	}
 	u := &upsertJob{job: job{Export: e, plan: plan, dead: spool{fs: e.FS, folder: e.Scratch}}}
 	defer u.close()
+	u.decoder = plan.decoder(ctx, schemas)
 	e.Progress.Planned.Add(sumBytes(plan.Ranges()))
-	err := u.readAll(ctx, plan.Ranges())
+	err = u.readAll(ctx, plan.Ranges())
 	defer func() { u.changes.Close() }()
 	gaps := u.totals.Gaps
 	if u.totals.Misfits = u.changes.TakeMisfits(); err == nil {
@@ -106,7 +117,7 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 	layout := u.plan.Layout
 	u.changes = upsert.New(upsert.Options{
-		Columns: u.plan.Columns, Topic: u.plan.Topic, Decoder: layout.decoder(),
+		Columns: u.plan.Columns, Topic: u.plan.Topic, Decoder: u.decoder,
 		Files: rewrite.Rewriter{
 			FS: u.FS, Scratch: u.Scratch, Compression: layout.Compression, Prefix: u.plan.ID + "-",
 		},
@@ -143,11 +154,13 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 func (u *upsertJob) add(r *columns.Record) error {
 	u.records++
 	reason, err := u.changes.Add(r)
-	if reason == nil || u.again {
+	switch {
+	case u.again && errors.Is(reason, schema.ErrNotFound):
+		return errLostSchema
+	case reason == nil || u.again && !typed.EndsRun(reason):
 		return err
 	}
-	u.made.Dead++
-	return writeDeadLetter(&u.dead, u.plan.Topic, r, reason)
+	return u.reject(r, reason)
 }
 
 // checkTombstones handles tombstones that compaction may have removed before they were read. That takes an offset
@@ -177,13 +190,19 @@ func (u *upsertJob) checkTombstones(ctx context.Context) error {
 		}
 	}
 	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
-	switch {
-	case all != nil:
+	if all != nil {
 		u.note("%s: reading the whole topic again", late)
 		u.again = true
+		planned := u.changes
+		if err := u.readAll(ctx, all); !errors.Is(err, errLostSchema) {
+			planned.Close()
+			return err
+		}
+		u.note("the topic has records whose schemas are not in the registry, so the table keeps its rows")
 		u.changes.Close()
-		return u.readAll(ctx, all)
-	case len(u.sparse) > 0:
+		u.changes = planned
+	}
+	if len(u.sparse) > 0 {
 		u.note("%s: the table may keep rows of deleted keys, and the affected offsets count as a gap", late)
 		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
 	}

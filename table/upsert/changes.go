@@ -16,11 +16,16 @@ const defaultSortBytes = 32 << 20
 
 var errNoKey = errors.New("the record has no key, which an upsert requires")
 
+// Decoder returns the event of a record, which is valid until the next call, or the reason why it has none.
+type Decoder interface {
+	Decode(record *columns.Record) (*connect.Event, error)
+}
+
 // Options describe a run.
 type Options struct {
 	Columns columns.Schema // with the table's field ids
 	Topic   string
-	Decoder *connect.Decoder
+	Decoder Decoder
 	Files   rewrite.Rewriter
 	// RewriteFiles replaces the files that lose rows, instead of writing delete files for them.
 	RewriteFiles bool
@@ -92,17 +97,18 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 		v.row = c.layout.appendRow(v.row, c.rows)
 	}
 	if len(event.Unavailable) > 0 {
-		c.noteUnavailable(event.Unavailable)
+		c.noteUnavailable(event)
 	}
 	c.entry = v.append(c.entry[:0])
 	return nil, c.sorted.Add(event.Record.Key, c.entry)
 }
 
-func (c *Changes) noteUnavailable(fields []string) {
+func (c *Changes) noteUnavailable(event *connect.Event) {
 	if c.incomplete++; c.incomplete == 1 {
 		c.inherited = []span{{c.layout.other, c.layout.other + 1}}
 	}
-	for _, field := range fields {
+	for _, name := range event.Unavailable {
+		field := c.rows.FieldOf(&event.Record, name)
 		c.added.unavailable = append(c.added.unavailable, unchanged{field: field})
 		if leaves, known := c.layout.fields[field]; known && !slices.Contains(c.inherited, leaves) {
 			c.inherited = append(c.inherited, leaves)

@@ -27,11 +27,14 @@ func Command() *cobra.Command {
 			"happened, or if records were deleted before they were exported.\n\n" +
 			"With --schema infer, a value that does not fit its column is null there and is kept in the column other.\n" +
 			"The command reports such values by field. --types sets the type of a column in advance.\n\n" +
+			"With --schema registry, columns have the types of the records' schemas and follow new versions. A run fails\n" +
+			"without committing if the registry is unavailable.\n\n" +
 			"plan, run and commit do the same work in steps, across many machines. To export a topic that has one of\n" +
 			"these names, put it last, after --.",
 		Example: "  firn export flights --to out\n" +
 			"  firn export flights --to s3://lake/flights --schema infer --partition-by day\n" +
 			"  firn export flights --to lake/flights --iceberg --schema infer --every 1m\n" +
+			"  firn export sales --to lake/sales --iceberg --schema registry\n" +
 			"  firn export db.public.orders --to lake/orders --iceberg --schema connect --mode debezium\n" +
 			"  firn export flights --catalog http://localhost:8181 --table web.flights",
 		Args: cli.Takes(cobra.ExactArgs(1)),

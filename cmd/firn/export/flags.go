@@ -35,6 +35,7 @@ type flags struct {
 	store                 string
 	noBroker, fromBrokers bool
 	cluster               string
+	registry              *cli.RegistryFlag
 
 	to           string
 	iceberg      bool
@@ -64,6 +65,7 @@ func newFlags(cmd *cobra.Command) *flags {
 }
 
 func (f *flags) addSourceFlags() {
+	f.registry = cli.AddRegistryFlag(f.cmd)
 	set := f.cmd.Flags()
 	set.StringVar(&f.store, "from-bucket", "",
 		"read remote segments from the object store at this `URL` (without a URL: the broker's), and fail if it cannot "+
@@ -100,9 +102,9 @@ func (f *flags) addPlanFlags() {
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.addChoice(&f.layout.Schema, "schema",
-		"infer creates typed columns from JSON values, and connect from the schemas in Kafka Connect's JSON (default as in "+
-			"the last run, initially raw)",
-		export.SchemaRaw, export.SchemaInfer, export.SchemaConnect)
+		"infer creates typed columns from JSON values, connect from the schemas in Kafka Connect's JSON, and registry from "+
+			"Avro, Protobuf or JSON Schema in a schema registry (default as in the last run, initially raw)",
+		export.SchemaRaw, export.SchemaInfer, export.SchemaConnect, export.SchemaRegistry)
 	f.addUpsertFlags()
 	set.StringSliceVar(&f.types, "types", nil,
 		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
@@ -143,6 +145,8 @@ func (f *flags) check() error {
 	switch {
 	case f.changed("from-bucket") && f.store == "":
 		return errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
+	case f.changed("registry") && f.registry.URL == "":
+		return errors.New("--registry is empty: specify the URL of the schema registry")
 	case f.fromBrokers && f.store != "":
 		return errors.New("--from-brokers and --from-bucket are mutually exclusive")
 	case f.cluster != "" && !f.noBroker:
@@ -182,6 +186,7 @@ func (f *flags) checkPlan() (err error) {
 	case f.binary:
 		f.layout.Bytes = columns.Binary
 	}
+	f.layout.NamedRegistry = f.changed("registry")
 	if f.changed("maintain") {
 		f.layout.Maintain = strconv.FormatBool(f.maintain)
 	}

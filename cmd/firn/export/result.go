@@ -134,7 +134,7 @@ func (s *session) noteMisfits(done *result) {
 	if len(misfits) > notedMisfits {
 		s.note("and %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
 	}
-	if len(named) > 0 && done.layout.Schema == export.SchemaConnect {
+	if len(named) > 0 && done.layout.Schema != export.SchemaInfer {
 		s.note("these values are only in the column other. If a field's type has changed, export to a new destination")
 	} else if len(named) > 0 {
 		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+

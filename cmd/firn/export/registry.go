@@ -1,0 +1,22 @@
+package export
+
+import (
+	"context"
+	"errors"
+
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/export"
+)
+
+// schemas opens the registry. It never falls back from a named one to the cluster's own, where the same ids stand for
+// other schemas.
+func (s *session) schemas(ctx context.Context, layout export.Layout) (schema.Source, error) {
+	switch {
+	case s.flags.registry.Named():
+	case layout.NamedRegistry:
+		return nil, errors.New("this export has used --registry, and does not store the URL: add --registry URL")
+	case s.flags.noBroker:
+		return nil, errors.New("--no-broker cannot find the cluster's schema registry: add --registry URL")
+	}
+	return s.flags.registry.Open(ctx, s.client)
+}

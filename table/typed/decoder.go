@@ -1,0 +1,148 @@
+package typed
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// recentTypes are found without the cache that all jobs share.
+const recentTypes = 16
+
+var errNotFramed = errors.New("the value has no schema id, in its first five bytes or in the header " +
+	schema.ValueHeader)
+
+// Options say how records are decoded.
+type Options struct {
+	// Debezium requires each value to be a change event.
+	Debezium bool
+	// RawKeys leaves keys unchanged, even if they seem to have a schema id.
+	RawKeys bool
+}
+
+// Decoder decodes one record at a time.
+type Decoder struct {
+	ctx     context.Context
+	schemas *Schemas
+	options Options
+	events  connect.Decoder
+
+	recent  []*usedType
+	used    *usedType // by the last key or value
+	indexes []int
+	reader  reader
+	record  columns.Record
+	key     keyText
+	wrapped []byte
+}
+
+// usedType is a root with the id and the indexes that select it.
+type usedType struct {
+	*root
+	id      schema.ID
+	indexes []int
+	schema  *compiled
+}
+
+// Decoder returns a decoder whose requests end with the context.
+func (s *Schemas) Decoder(ctx context.Context, options Options) *Decoder {
+	return &Decoder{ctx: ctx, schemas: s, options: options, events: connect.Decoder{Debezium: options.Debezium}}
+}
+
+// Decode returns the event of a record, which is valid until the next call. An error is the reason why the record is a
+// dead letter, unless it EndsRun.
+func (d *Decoder) Decode(record *columns.Record) (_ *connect.Event, err error) {
+	r := &d.record
+	*r = *record
+	if frame, framed := keyFrame(r); framed && !d.options.RawKeys {
+		if r.Key, err = d.decodeKey(frame); err != nil {
+			return nil, fmt.Errorf("the key, with schema %s: %w", frame.ID, err)
+		}
+	}
+	if d.used = nil; r.Value == nil {
+		return d.events.DecodeTree(r)
+	}
+	frame, framed := schema.Unframe(r.Value, lastHeader(r, schema.ValueHeader))
+	if !framed {
+		return nil, errNotFramed
+	}
+	text, err := d.read(frame)
+	switch tree := &d.reader.Tree; {
+	case err != nil:
+		return nil, fmt.Errorf("the value, with schema %s: %w", frame.ID, err)
+	case text != nil:
+		if r.Value = text; d.used.wrapped && string(text) != "null" {
+			d.wrapped = append(append(append(d.wrapped[:0], `{"`+wholeValue+`":`...), text...), '}')
+			r.Value = d.wrapped
+		}
+		return d.events.DecodeJSON(r, d.used.json)
+	case tree.Data[0].Type == nil:
+		r.Value = nil
+	default:
+		if r.Tree = tree; d.used.wrapped {
+			tree.Data = append(tree.Data, tree.Data[0])
+			tree.Set(0, d.used.row, uint64(len(tree.Data)-1))
+		}
+	}
+	return d.events.DecodeTree(r)
+}
+
+func lastHeader(r *columns.Record, name string) []byte {
+	for _, header := range slices.Backward(r.Headers) {
+		if string(header.Key) == name {
+			return header.Value
+		}
+	}
+	return nil
+}
+
+// read decodes Avro or Protobuf into the reader's tree. For a JSON Schema it returns the valid text.
+func (d *Decoder) read(frame schema.Frame) (text []byte, err error) {
+	payload, err := d.use(frame)
+	switch {
+	case err != nil:
+		return nil, err
+	case d.used.avro != nil:
+		return nil, d.reader.readAvro(d.used.avro, payload)
+	case d.used.message != nil:
+		return nil, d.reader.readProtobuf(d.used.message, payload)
+	case !jsonscan.Valid(payload):
+		return nil, fmt.Errorf("it is %w", jsonscan.Fault(payload))
+	}
+	return bytes.TrimSpace(payload), nil
+}
+
+// use sets d.used to the type of a frame, and returns the bytes to decode.
+func (d *Decoder) use(frame schema.Frame) (payload []byte, err error) {
+	var found *compiled
+	if at := slices.IndexFunc(d.recent, func(t *usedType) bool { return t.id == frame.ID }); at >= 0 {
+		found = d.recent[at].schema
+	} else if found, err = d.schemas.get(d.ctx, frame.ID); err != nil {
+		return nil, err
+	}
+	if payload, d.indexes = frame.Payload, d.indexes[:0]; found.only == nil {
+		if d.indexes, payload, err = frame.Message(d.indexes); err != nil {
+			return nil, err
+		}
+	}
+	for _, d.used = range d.recent {
+		if d.used.id == frame.ID && slices.Equal(d.used.indexes, d.indexes) {
+			return payload, nil
+		}
+	}
+	d.used = &usedType{root: found.only, id: frame.ID, indexes: slices.Clone(d.indexes), schema: found}
+	if found.only == nil {
+		if d.used.root, err = found.at(d.indexes); err != nil {
+			return nil, err
+		}
+	}
+	d.recent = slices.Insert(d.recent[:min(len(d.recent), recentTypes-1)], 0, d.used)
+	return payload, nil
+}

@@ -1,0 +1,187 @@
+package typed
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// Beyond these limits, the parts of a JSON Schema get no type of their own: references can double them at each level.
+const maxJSONSteps, maxJSONDepth = 100_000, 64
+
+// jsonCompiler translates a JSON Schema. It only derives types: values are not validated, and those of another type go
+// to the column "other".
+type jsonCompiler struct {
+	documents *jsonDocuments
+	parents   []*jsonObject
+	steps     int
+}
+
+func plain(kind columns.Type) *connect.Schema {
+	return &connect.Schema{Plain: columns.Column{Type: kind}}
+}
+
+func isAny(s *connect.Schema) bool { return s.Plain.Type == columns.JSON }
+
+// compile returns nil for a schema that allows only null.
+func (c *jsonCompiler) compile(value any) *connect.Schema {
+	node, _ := value.(*jsonObject)
+	if c.steps++; node == nil || c.steps > maxJSONSteps || len(c.parents) > maxJSONDepth ||
+		slices.Contains(c.parents, node) {
+		return plain(columns.JSON)
+	}
+	c.parents = append(c.parents, node)
+	defer func() { c.parents = c.parents[:len(c.parents)-1] }()
+	var parts []*connect.Schema
+	if reference := node.text("$ref"); reference != "" {
+		c.steps += len(reference) / datumCost
+		parts = append(parts, c.compile(c.documents.resolve(node.document, reference)))
+	}
+	for _, part := range node.list("allOf") {
+		parts = append(parts, c.compile(part))
+	}
+	if branches := slices.Concat(node.list("oneOf"), node.list("anyOf")); len(branches) > 0 {
+		parts = append(parts, c.union(branches))
+	}
+	return intersect(append(parts, c.own(node)))
+}
+
+// intersect returns the type of values that match all parts: a struct of all their fields, or else the first type.
+func intersect(parts []*connect.Schema) *connect.Schema {
+	all, places := plain(columns.JSON), map[string]int{}
+	for _, part := range parts {
+		if part == nil {
+			return nil
+		}
+		fields := part.Fields
+		if isAny(all) || all.Type != "struct" && part.Type == "struct" {
+			all, part.Fields = part, nil
+		}
+		for _, field := range fields {
+			if at, known := places[field.Field]; !known {
+				places[field.Field], all.Fields = len(all.Fields), append(all.Fields, field)
+			} else if isAny(all.Fields[at]) {
+				all.Fields[at] = field
+			}
+		}
+	}
+	return all
+}
+
+func (c *jsonCompiler) union(branches []any) (only *connect.Schema) {
+	c.steps += len(branches)
+	for _, branch := range branches {
+		switch s := c.compile(branch); {
+		case s == nil:
+		case only == nil:
+			only = s
+		case s.Plain.Type == "" || s.Plain.Type != only.Plain.Type:
+			return plain(columns.JSON)
+		}
+	}
+	return only
+}
+
+// own returns the type that a schema's own keywords describe.
+func (c *jsonCompiler) own(node *jsonObject) *connect.Schema {
+	s := plain(columns.JSON)
+	switch c.typeOf(node) {
+	case "null":
+		return nil
+	case "boolean":
+		s = plain(columns.Boolean)
+	case "integer":
+		s = plain(columns.Long)
+	case "number":
+		s = plain(columns.Double)
+	case "string":
+		s = jsonString(node)
+	case "array":
+		if node.members["prefixItems"] == nil {
+			return &connect.Schema{Type: "array", Items: c.element(node.members["items"])}
+		}
+	case "object":
+		s = c.object(node)
+	}
+	return withConnectType(s, node)
+}
+
+// typeOf returns the only type beside null that a schema allows, or "".
+func (c *jsonCompiler) typeOf(node *jsonObject) string {
+	if name := node.text("type"); name != "" {
+		return name
+	}
+	types, values := map[string]bool{}, node.list("enum")
+	if constant, found := node.members["const"]; found {
+		values = []any{constant}
+	}
+	c.steps += len(node.list("type")) + len(values)/datumCost
+	for _, name := range node.list("type") {
+		text, _ := name.(string)
+		types[text] = true
+	}
+	if len(types) == 0 {
+		for _, value := range values {
+			types[jsonTypeOf(value)] = true
+		}
+	}
+	if delete(types, "null"); types["number"] {
+		delete(types, "integer")
+	}
+	switch {
+	case len(types) == 1:
+		return slices.Collect(maps.Keys(types))[0]
+	case len(types) == 0 && node.members["properties"] != nil:
+		return "object"
+	}
+	return ""
+}
+
+func jsonString(node *jsonObject) *connect.Schema {
+	switch node.text("format") {
+	case "date-time":
+		return plain(columns.Timestamp)
+	case "date":
+		return plain(columns.Date)
+	}
+	return &connect.Schema{Plain: columns.Column{Type: columns.String, Short: node.members["enum"] != nil}}
+}
+
+func (c *jsonCompiler) element(value any) *connect.Schema {
+	if s := c.compile(value); s != nil {
+		return s
+	}
+	return plain(columns.JSON)
+}
+
+func (c *jsonCompiler) object(node *jsonObject) *connect.Schema {
+	s, properties := &connect.Schema{Type: "struct"}, node.object("properties")
+	for _, name := range properties.names {
+		if field := c.compile(properties.members[name]); field != nil {
+			field.Field, s.Fields = name, append(s.Fields, field)
+		}
+	}
+	switch values := node.object("additionalProperties"); {
+	case len(s.Fields) > 0:
+		return s
+	case len(values.names) > 0:
+		return &connect.Schema{Type: "map", Keys: plain(columns.String), Values: c.element(values)}
+	}
+	return plain(columns.JSON)
+}
+
+// withConnectType applies what Connect's converter adds: an exact type, and a logical type as the title.
+func withConnectType(s *connect.Schema, node *jsonObject) *connect.Schema {
+	switch kind := node.text("connect.type"); kind {
+	case "int8", "int16", "int32", "float32", "float64", "bytes":
+		s = &connect.Schema{Type: kind}
+	}
+	name := node.text("title")
+	parameters := connectParameters(node.object("connect.parameters").members)
+	if name == connect.VariableScaleDecimal || connect.LogicalType(name, parameters) != nil {
+		return &connect.Schema{Type: "bytes", Name: name, Parameters: parameters}
+	}
+	return s
+}

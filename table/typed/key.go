@@ -1,0 +1,54 @@
+package typed
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/columns"
+)
+
+// keyText is the memory for the JSON of a key.
+type keyText struct {
+	compact bytes.Buffer
+	members [][2][]byte
+	sorted  []byte
+}
+
+func keyFrame(r *columns.Record) (schema.Frame, bool) {
+	return schema.Unframe(r.Key, lastHeader(r, schema.KeyHeader))
+}
+
+// decodeKey returns a key as JSON, which is its identity in upserts. Its fields are sorted by name and nulls are
+// omitted, so that it stays the same if its schema reorders fields or gains an optional one.
+func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
+	text, err := d.read(frame)
+	if err != nil {
+		return nil, err
+	}
+	k := &d.key
+	if k.compact.Reset(); text == nil {
+		k.compact.Write(d.reader.AppendJSON(k.compact.AvailableBuffer(), 0))
+	} else if err := json.Compact(&k.compact, text); err != nil {
+		return nil, err
+	}
+	if text = k.compact.Bytes(); string(text) == "null" {
+		return nil, nil
+	}
+	if text[0] != '{' {
+		return text, nil
+	}
+	k.members, k.sorted = k.members[:0], append(k.sorted[:0], '{')
+	jsonscan.Members(text, func(name, value []byte) {
+		if string(value) != "null" {
+			k.members = append(k.members, [2][]byte{name, value})
+		}
+	})
+	slices.SortStableFunc(k.members, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
+	for _, member := range k.members {
+		k.sorted = append(append(append(append(k.sorted, member[0]...), ':'), member[1]...), ',')
+	}
+	return columns.CloseList(k.sorted, '}'), nil
+}

@@ -1,0 +1,149 @@
+package typed
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+const (
+	// unknownFields is the last member of every message. It lists the encoded fields that the schema does not define,
+	// and gets no column.
+	unknownFields = "#unknown"
+	// uint64Digits is the precision of the decimal that holds a uint64.
+	uint64Digits = 20
+)
+
+// protoMessage is a message type that is prepared for decoding.
+type protoMessage struct {
+	fields   []*protoField
+	byNumber map[protowire.Number]*protoField
+	unknown  *columns.SourceType
+	cost     int
+	source   *columns.SourceType     // of the datum that is read
+	declared *columns.SourceType     // for its column
+	convert  func(r *reader, at int) // completes the datum of a well-known type; may be nil
+}
+
+type protoField struct {
+	index    int
+	number   protowire.Number
+	kind     protoreflect.Kind
+	wire     protowire.Type
+	source   *columns.SourceType // of one value
+	repeated *columns.SourceType // a list or a map; nil for a single value
+	implicit bool                // an absent value is zero, not null
+	oneof    []*protoField       // with the field itself
+	message  *protoMessage
+	enum     protoreflect.EnumValueDescriptors
+	keyText  *columns.SourceType // of a map
+}
+
+// protoCompiler has the prepared messages of one schema.
+type protoCompiler map[protoreflect.FullName]*protoMessage
+
+func (c protoCompiler) message(descriptor protoreflect.MessageDescriptor) *protoMessage {
+	name := descriptor.FullName()
+	if m := c[name]; m != nil {
+		return m
+	}
+	m := &protoMessage{
+		byNumber: map[protowire.Number]*protoField{}, source: sourceType(columns.Struct),
+		unknown: &columns.SourceType{Type: columns.List, Element: sourceType(columns.Binary)},
+	}
+	c[name], m.declared = m, m.source
+	oneofs := map[protoreflect.OneofDescriptor][]*protoField{}
+	for i := range descriptor.Fields().Len() {
+		described := descriptor.Fields().Get(i)
+		field, declared := c.field(described)
+		m.fields, m.byNumber[field.number] = append(m.fields, field), field
+		m.source.Members = append(m.source.Members, columns.Member{
+			Name: string(described.Name()), Numbers: map[string]int32{string(name): int32(field.number)}, Type: declared,
+		})
+		if oneof := described.ContainingOneof(); oneof != nil {
+			oneofs[oneof] = append(oneofs[oneof], field)
+		}
+	}
+	for _, fields := range oneofs {
+		for _, field := range fields {
+			field.oneof = fields
+		}
+	}
+	m.source.Members = append(m.source.Members, columns.Member{Name: unknownFields, Type: sourceType("")})
+	m.cost = costOf(m.source)
+	m.applyWellKnown(name)
+	return m
+}
+
+func (c protoCompiler) field(d protoreflect.FieldDescriptor) (f *protoField, declared *columns.SourceType) {
+	f = &protoField{
+		index: d.Index(), number: d.Number(), kind: d.Kind(), wire: wireType(d.Kind()), source: protoScalar(d.Kind()),
+		implicit: !d.HasPresence() || d.ContainingMessage().IsMapEntry(),
+	}
+	if declared = f.source; d.Message() != nil {
+		f.message = c.message(d.Message())
+		declared = cmp.Or(fixedDecimal(d), f.message.declared)
+	} else if d.Enum() != nil {
+		f.enum = d.Enum().Values()
+	}
+	switch {
+	case isMap(d):
+		_, value := c.field(d.MapValue())
+		f.repeated, f.keyText = &columns.SourceType{Type: columns.Map, Element: value}, sourceType(columns.String)
+	case d.Cardinality() == protoreflect.Repeated:
+		f.repeated = &columns.SourceType{Type: columns.List, Element: declared}
+	default:
+		return f, declared
+	}
+	return f, f.repeated
+}
+
+// isMap also checks the entry, which a schema may declare itself.
+func isMap(d protoreflect.FieldDescriptor) bool {
+	if !d.IsMap() || d.Message().Fields().Len() != 2 {
+		return false
+	}
+	key, value := d.Message().Fields().Get(0), d.Message().Fields().Get(1)
+	return key.Number() == 1 && value.Number() == 2 && key.Message() == nil &&
+		key.Cardinality() != protoreflect.Repeated && value.Cardinality() != protoreflect.Repeated
+}
+
+func protoScalar(kind protoreflect.Kind) *columns.SourceType {
+	switch kind {
+	case protoreflect.BoolKind:
+		return sourceType(columns.Boolean)
+	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
+		return sourceType(columns.Int)
+	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind, protoreflect.Uint32Kind,
+		protoreflect.Fixed32Kind:
+		return sourceType(columns.Long)
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return &columns.SourceType{Type: columns.Decimal, Precision: uint64Digits}
+	case protoreflect.FloatKind:
+		return sourceType(columns.Float)
+	case protoreflect.DoubleKind:
+		return sourceType(columns.Double)
+	case protoreflect.StringKind, protoreflect.EnumKind:
+		return &columns.SourceType{Type: columns.String, Short: kind == protoreflect.EnumKind}
+	case protoreflect.BytesKind:
+		return sourceType(columns.Binary)
+	}
+	return nil
+}
+
+func wireType(kind protoreflect.Kind) protowire.Type {
+	switch kind {
+	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
+		return protowire.Fixed32Type
+	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind, protoreflect.DoubleKind:
+		return protowire.Fixed64Type
+	case protoreflect.StringKind, protoreflect.BytesKind, protoreflect.MessageKind:
+		return protowire.BytesType
+	case protoreflect.GroupKind:
+		return protowire.StartGroupType
+	}
+	return protowire.VarintType
+}

@@ -1,0 +1,138 @@
+package typed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// maxVersions bounds the versions that a plan reads beside those in its sample. Each takes a request.
+const maxVersions = 1000
+
+// Sample is a decoder that remembers the schemas of its records.
+type Sample struct {
+	decoder *Decoder
+	seen    []*usedType
+
+	decodedKeys, binaryKeys int
+}
+
+// Sample returns an empty sample.
+func (s *Schemas) Sample(ctx context.Context, options Options) *Sample {
+	return &Sample{decoder: s.Decoder(ctx, options)}
+}
+
+// Decode is Decoder.Decode.
+func (s *Sample) Decode(record *columns.Record) (*connect.Event, error) {
+	event, err := s.decoder.Decode(record)
+	if err != nil {
+		return nil, err
+	}
+	if _, framed := keyFrame(record); framed {
+		s.decodedKeys++
+	} else if !columns.IsText(record.Key) {
+		s.binaryKeys++
+	}
+	used := s.decoder.used
+	if used != nil && !slices.ContainsFunc(s.seen, func(t *usedType) bool { return t.root == used.root }) {
+		s.seen = append(s.seen, used)
+	}
+	return event, nil
+}
+
+// KeyType returns Binary if more keys are other binary data, such as numbers, than have a schema.
+func (s *Sample) KeyType() columns.Type {
+	if s.binaryKeys > s.decodedKeys {
+		return columns.Binary
+	}
+	return columns.String
+}
+
+// Fields returns the fields for columns.Schema.Merge: those of all versions of the subjects that the sample shows.
+func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
+	subjects, shown, err := s.subjects(topic)
+	if err != nil {
+		return nil, err
+	}
+	var roots []*root
+	covered := map[*usedType]bool{}
+	for _, subject := range subjects {
+		versions, err := s.versions(subject, max(maxVersions/len(subjects), 1))
+		if err != nil {
+			return nil, fmt.Errorf("read the versions of %s from the registry: %w", subject, err)
+		}
+		for _, version := range versions {
+			first := len(roots)
+			for _, t := range shown[subject] {
+				if r := version.like(t.root); r != nil && !slices.Contains(roots[first:], r) {
+					roots = append(roots, r)
+				}
+				covered[t] = covered[t] || version.identity == t.schema.identity
+			}
+		}
+	}
+	for _, t := range s.seen {
+		if !covered[t] { // it is deleted, so the others decide types and names
+			fields = columns.Unite(fields, t.fields(s.decoder.options.Debezium))
+		}
+	}
+	for _, r := range roots {
+		fields = columns.Unite(fields, r.fields(s.decoder.options.Debezium))
+	}
+	return fields, nil
+}
+
+// subjects returns the subjects of the sampled schemas. A schema of the topic's own subject counts only there: other
+// topics may have started with the same one and evolved differently.
+func (s *Sample) subjects(topic string) (subjects []string, shown map[string][]*usedType, err error) {
+	shown = map[string][]*usedType{}
+	for _, t := range s.seen {
+		names, err := s.decoder.schemas.source.Subjects(s.decoder.ctx, t.id)
+		if err != nil && !errors.Is(err, schema.ErrNotFound) {
+			return nil, nil, fmt.Errorf("read the subjects of schema %s from the registry: %w", t.id, err)
+		}
+		if own := topic + "-value"; slices.Contains(names, own) {
+			names = []string{own}
+		}
+		for _, name := range names {
+			if shown[name] == nil && len(subjects) < maxVersions {
+				subjects = append(subjects, name)
+			}
+			shown[name] = append(shown[name], t)
+		}
+	}
+	return subjects, shown, nil
+}
+
+// versions returns the last versions of a subject that can be used, the oldest first. It omits deleted versions after
+// the latest, which are mistakes that were taken back.
+func (s *Sample) versions(subject string, limit int) (versions []*compiled, _ error) {
+	ctx, source := s.decoder.ctx, s.decoder.schemas.source
+	var numbers []int
+	latest, err := source.Version(ctx, subject, schema.Latest)
+	if err == nil {
+		numbers, err = source.Versions(ctx, subject)
+	}
+	if err != nil && !errors.Is(err, schema.ErrNotFound) {
+		return nil, err
+	}
+	numbers = slices.DeleteFunc(numbers, func(number int) bool { return number > latest.Version })
+	for _, number := range numbers[max(len(numbers)-limit, 0):] {
+		var version *compiled
+		stored, err := source.Version(ctx, subject, number)
+		if err == nil {
+			version, err = compile(ctx, source, stored)
+		}
+		if err == nil {
+			versions = append(versions, version)
+		} else if EndsRun(err) {
+			return nil, err
+		}
+	}
+	return versions, nil
+}
