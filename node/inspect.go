@@ -126,7 +126,7 @@ func (r Replica) Epochs() []storage.EpochEntry { return slices.Clone(r.log.Epoch
 func (r Replica) EpochAt(offset int64) kafka.LeaderEpoch { return r.log.EpochAt(offset) }
 
 // AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
-func (r Replica) AwaitsEpochs() bool { return r.log.AwaitsEpochs() }
+func (r Replica) AwaitsEpochs() bool { return r.log.AwaitsEpochs() || r.log.AwaitsRecall() }
 
 // Producers returns the producer state, ordered by producer id.
 func (r Replica) Producers() []storage.ProducerInfo { return r.log.Producers() }
