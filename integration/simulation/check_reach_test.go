@@ -83,6 +83,8 @@ func rarePaths() []rarePath {
 		{name: leaksSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
+		{name: tableWaited},
+		{name: tableRolledBack},
 		{name: recordsUndone},
 		{name: undoUnderRetention},
 		{name: recordsDropped},

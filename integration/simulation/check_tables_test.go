@@ -1,0 +1,127 @@
+package simulation
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// check brings a table up to date, and compares it with the ledgers and with what consumers read.
+func (l *lake) check(a *actor) {
+	client := a.client()
+	defer client.Close()
+	var logs []contents
+	for _, p := range l.partitions() {
+		logs = append(logs, a.readCommitted(p))
+	}
+	var result export.Result
+	a.within(2*time.Minute, "an export succeeds", func() (err error) {
+		result, err = l.export(a, client, false)
+		return err
+	})
+	rows := l.rows(a)
+	for i, p := range l.partitions() {
+		for _, waiting := range result.Waiting {
+			if waiting.Partition == p.number {
+				logs[i].end = min(logs[i].end, waiting.From)
+			}
+		}
+		l.judge(a, p, rows[p.number], logs[i])
+	}
+}
+
+// rows returns the rows of the main branch as records, by partition.
+func (l *lake) rows(a *actor) map[int32][]*kgo.Record {
+	table, err := l.catalog(l.bucket).Load(a.ended)
+	a.must("load the table", err)
+	files, err := table.Files(a.ended, table.Current())
+	a.must("list the table's files", err)
+	all, deletes := map[int32][]*kgo.Record{}, iceberg.DeletesOf(files)
+	for _, file := range files {
+		if file.Content != iceberg.Data {
+			continue
+		}
+		key, _ := table.Storage.Key(file.Path)
+		data, err := table.Storage.Read(a.ended, key)
+		a.must("read "+key, err)
+		deleted, err := rewrite.Deleted(a.ended, table.Storage, &file, deletes[file.Path])
+		a.must("read the deletes of "+key, err)
+		rows, err := parquet.Read[struct {
+			Key       []byte    `parquet:"key,optional"`
+			Value     []byte    `parquet:"value,optional"`
+			Partition int32     `parquet:"partition"`
+			Offset    int64     `parquet:"offset"`
+			Time      time.Time `parquet:"timestamp,timestamp(microsecond)"`
+		}](bytes.NewReader(data), int64(len(data)))
+		a.must("decode "+key, err)
+		for i, row := range rows {
+			if !deleted.Has(int64(i)) {
+				all[row.Partition] = append(all[row.Partition], &kgo.Record{
+					Key: row.Key, Value: append([]byte(nil), row.Value...), Offset: row.Offset, Timestamp: row.Time,
+				})
+			}
+		}
+	}
+	return all
+}
+
+// judge requires that each row is a committed record, and is there once. It then looks for missing ones.
+func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
+	a.observer.mu.Lock()
+	// Otherwise the log start offset can move back below a gap, or a hold brings back records that were due.
+	gapsAreFinal := !a.observer.unusual[p.id.ID] && a.undoLimit > 0 && !a.has("legal-hold")
+	a.observer.mu.Unlock()
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	lost := func() bool { return len(p.excuses) > 0 }
+	offsets, keys := map[int64]bool{}, map[string]int64{}
+	for _, row := range rows {
+		w := p.observe(a, row, &fact{how: "exported"})
+		if w.transaction != nil {
+			w.transaction.decide(a, true, fmt.Sprintf("offset %d of %v is in the table", row.Offset, p))
+		}
+		if offsets[row.Offset] {
+			p.model.suspect(a, lost, "the table has offset %d of %v twice", row.Offset, p)
+		}
+		if other, twice := keys[w.key]; twice && l.layout.Upserts() {
+			a.failf("the table has the key %q of %v at the offsets %d and %d", w.key, p, other, row.Offset)
+		}
+		offsets[row.Offset], keys[w.key] = true, row.Offset
+	}
+	readable, replaced := map[int64]bool{}, map[string]bool{}
+	for _, r := range log.records {
+		readable[r.Offset] = true
+		p.observe(a, r, &fact{how: "read", at: log.asked})
+	}
+	for offset := log.end - 1; offset >= 0; offset-- {
+		f := p.factAt(offset)
+		if f == nil || f.control || f.transaction != nil && f.transaction.committed == "" && !readable[offset] {
+			continue
+		}
+		applied := offsets[offset]
+		if at, has := keys[f.key]; l.layout.Upserts() { // the ledger may not know a later tombstone that is gone
+			applied = has && at >= offset || replaced[f.key] || !has && (f.tombstone || !readable[offset])
+			replaced[f.key] = true
+		}
+		removed := !gapsAreFinal || p.spec.Tier == nil || offset < max(log.start, p.spec.Tier.ShownStart())
+		if applied || p.mayBeCompacted(offset) || removed && l.inGap(p, offset) {
+			continue
+		}
+		p.model.suspect(a, func() bool { return lost() || f.transaction != nil && f.transaction.excused() },
+			"the table lacks offset %d of %v, which was %s as %v; its gaps are %v", offset, p, f.how, f.write, l.gaps)
+	}
+}
+
+func (l *lake) inGap(p *partition, offset int64) bool {
+	return slices.ContainsFunc(l.gaps, func(gap export.Range) bool {
+		return gap.Partition == p.number && gap.From <= offset && offset < gap.To
+	})
+}
