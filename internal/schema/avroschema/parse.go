@@ -72,35 +72,12 @@ func Parse(text string, references []compat.Reference, strict bool) (s *Schema, 
 }
 
 func (p *parser) parseText(text string) (*node, error) {
-	tree, err := jsontree.Parse(withoutComments(text))
+	plain, _ := compat.BlankComments(text) // Avro's Java library allows them in .avsc files
+	tree, err := jsontree.Parse(plain)
 	if err != nil {
 		return nil, err
 	}
 	return p.parse(tree, "")
-}
-
-// withoutComments removes the comments that Avro's Java library allows in .avsc files. It keeps line numbers.
-func withoutComments(text string) []byte {
-	out := make([]byte, 0, len(text))
-	for quoted := false; text != ""; {
-		switch {
-		case quoted && text[0] == '\\' && len(text) > 1:
-			out, text = append(out, text[:2]...), text[2:]
-		case !quoted && strings.HasPrefix(text, "//"):
-			_, text, _ = strings.Cut(text, "\n")
-			out = append(out, '\n')
-		case !quoted && strings.HasPrefix(text, "/*"):
-			comment, rest, closed := strings.Cut(text[2:], "*/")
-			if !closed {
-				return append(out, text...)
-			}
-			out, text = append(out, " "+strings.Repeat("\n", strings.Count(comment, "\n"))...), rest
-		default:
-			quoted = quoted != (text[0] == '"')
-			out, text = append(out, text[0]), text[1:]
-		}
-	}
-	return out
 }
 
 func isPrimitive(name string) bool {

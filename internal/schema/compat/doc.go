@@ -1,3 +1,3 @@
-// Package compat has what the three schema formats share: references, the budget that bounds a compatibility check,
-// and the report of its findings. It has no compatibility rules.
+// Package compat has what the three schema formats share: references, the removal of comments, the budget that bounds
+// a compatibility check, and the report of its findings. It has no compatibility rules.
 package compat

@@ -149,6 +149,9 @@ func (s *Schema) Avro() *avro.Schema {
 // Protobuf returns the descriptors of a Protobuf schema, and nil for another kind.
 func (s *Schema) Protobuf() *protoschema.Schema { return s.protobuf }
 
+// JSON returns a JSON Schema, and nil for another kind.
+func (s *Schema) JSON() *jsonschema.Schema { return s.json }
+
 // ValidateJSON returns why a value does not match a JSON Schema, and nil for another kind.
 func (s *Schema) ValidateJSON(value []byte) error {
 	if s.json == nil {

@@ -54,7 +54,7 @@ func (b *builder) keyword(key string, value any) (err error) {
 			return errors.New("must be a string")
 		}
 		link := new(node)
-		b.refs, n.parts = append(b.refs, ref{text, b.in, link}), append(n.parts, link)
+		b.refs, n.parts = append(b.refs, ref{text, b.source, b.in, link}), append(n.parts, link)
 	case "allOf", "anyOf", "oneOf":
 		list, err := b.parseList(value)
 		if err != nil {

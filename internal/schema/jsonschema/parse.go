@@ -37,6 +37,7 @@ type resource struct {
 // ref is a $ref whose target becomes the only part of a node.
 type ref struct {
 	text string
+	from *jsontree.Object
 	in   *resource
 	node *node
 }
@@ -45,7 +46,7 @@ type ref struct {
 func Parse(text string, references []compat.Reference, strict bool) (*Schema, error) {
 	p := parser{
 		nodes: map[*jsontree.Object]*node{}, resources: map[string]*resource{}, named: map[string]*resource{},
-		yes: &node{rules: &rules{types: anyType}}, no: &node{rules: &rules{weight: 1}},
+		yes: &node{tree: true, rules: &rules{types: anyType}}, no: &node{tree: false, rules: &rules{weight: 1}},
 	}
 	for _, reference := range references {
 		if _, err := p.parseDocument(reference.Name, reference.Text, false); err != nil {
@@ -63,6 +64,9 @@ func Parse(text string, references []compat.Reference, strict bool) (*Schema, er
 			return nil, fmt.Errorf("$ref %.200q: %w", r.text, err)
 		}
 		r.node.parts = []*node{cmp.Or(target, p.yes)}
+		if target != nil {
+			s.targets[r.from] = target.tree
+		}
 	}
 	return s, nil
 }
@@ -81,7 +85,7 @@ func (p *parser) parseDocument(name, text string, strict bool) (*Schema, error) 
 	}
 	p.resources[in.base.String()], p.named[name] = in, in
 	root, err := p.parse(tree, in)
-	return &Schema{tree: tree, root: root}, err
+	return &Schema{tree: tree, root: root, targets: map[*jsontree.Object]any{}}, err
 }
 
 // locate resolves a URI against the base, and splits off its fragment.
@@ -104,7 +108,8 @@ func (r *resource) locate(uri string) (*url.URL, string, error) {
 // identify registers the $id and the anchors of a schema, and returns the resource that it belongs to.
 func (p *parser) identify(n *node, object *jsontree.Object, in *resource) *resource {
 	base, fragment, err := in.locate(cmp.Or(object.String("$id"), object.String("id")))
-	if err == nil && base != in.base {
+	ignored := !in.modern && object.Has("$ref") && in.tree != any(object)
+	if err == nil && base != in.base && !ignored {
 		if in.tree != any(object) {
 			in = &resource{tree: object, anchors: map[string]*node{}, modern: in.modern, strict: in.strict, parent: in}
 		}
@@ -130,7 +135,7 @@ func (p *parser) parse(tree any, in *resource) (*node, error) {
 	case p.nodes[object] != nil:
 		return p.nodes[object], nil
 	}
-	n := &node{hasDefault: object.Has("default")}
+	n := &node{tree: object, hasDefault: object.Has("default")}
 	p.nodes[object] = n
 	b := builder{parser: p, in: p.identify(n, object, in), source: object, node: n, rules: &rules{types: anyType}}
 	for _, key := range slices.Sorted(slices.Values(object.Keys)) {

@@ -10,9 +10,16 @@ import (
 
 // Schema is a parsed JSON Schema.
 type Schema struct {
-	tree any
-	root *node
+	tree    any
+	root    *node
+	targets map[*jsontree.Object]any
 }
+
+// Tree returns the schema as parsed JSON, which the caller must not change.
+func (s *Schema) Tree() any { return s.tree }
+
+// Target returns the JSON of the schema that the $ref of a subschema resolves to, or nil.
+func (s *Schema) Target(subschema *jsontree.Object) any { return s.targets[subschema] }
 
 // Print returns the schema without white space. Normalizing sorts the keys of all objects.
 func (s *Schema) Print(normalize bool) string {
@@ -63,6 +70,7 @@ type node struct {
 	exclusive    bool    // oneOf
 	*rules
 
+	tree       any // its JSON, unless it stands for a single keyword
 	hasDefault bool
 	// unevaluatedProperties and unevaluatedItems apply to what no part has evaluated.
 	unevaluatedProperties, unevaluatedItems *node

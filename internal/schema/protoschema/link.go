@@ -28,6 +28,7 @@ type compiler struct {
 	files      map[string]linker.File // nil while a file is being compiled
 	order      linker.Files
 	symbols    *linker.Symbols
+	searches   searches
 	extensions map[string][]string // the full names of the extensions of each file
 }
 
@@ -104,12 +105,14 @@ func (c *compiler) link(path, text string, strict bool, symbols *linker.Symbols)
 		})
 		return optionName(option) != "map_entry" && (!undeclared || setAside(owner, option))
 	})
-	handler := reporter.NewHandler(nil)
-	if s.linked, err = linker.Link(parser.ResultWithoutAST(file), imports, symbols, handler); err != nil {
+	if s.linked, err = linkMapsLast(file, imports, symbols); err != nil {
 		return nil, linkError(err, missing)
 	}
+	if err := c.searches.chargeOptions(s.linked); err != nil {
+		return nil, err
+	}
 	if strict {
-		_, err = options.InterpretOptions(s.linked, handler)
+		_, err = options.InterpretOptions(s.linked, reporter.NewHandler(nil))
 	} else {
 		_, err = options.InterpretOptionsLenient(s.linked)
 	}
@@ -119,6 +122,32 @@ func (c *compiler) link(path, text string, strict bool, symbols *linker.Symbols)
 	filterOptions(file, setAside)
 	s.files = append(linker.Files{s.linked}, c.order...)
 	return s, nil
+}
+
+// linkMapsLast links a file with its map entries unmarked, since the linker takes quadratic time to validate them.
+func linkMapsLast(file *fileProto, imports linker.Files, symbols *linker.Symbols) (linker.Result, error) {
+	entries := map[string]*messageProto{}
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {
+		if message, ok := element.(*messageProto); ok && message.GetOptions().GetMapEntry() {
+			entries["."+string(name)], message.Options.MapEntry = message, nil
+		}
+		return nil
+	})
+	linked, err := linker.Link(parser.ResultWithoutAST(file), imports, symbols, reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	return linked, walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {
+		field, _ := element.(*fieldProto)
+		if entry := entries[field.GetTypeName()]; entry != nil {
+			inside := field.GetTypeName() == "."+string(name.Parent())+"."+entry.GetName()
+			if !inside || !mayBeMap(field) || entry.Options.GetMapEntry() {
+				return fmt.Errorf("field %s cannot have the type %s, which is the entry of a map", name, entry.GetName())
+			}
+			entry.Options.MapEntry = proto.Bool(true)
+		}
+		return nil
+	})
 }
 
 func linkError(err error, missing []string) error {
@@ -220,5 +249,5 @@ func (c *compiler) visibleExtensions(file *fileProto, imports linker.Files) (map
 			}
 		}
 	}
-	return known, nil
+	return known, c.searches.chargeNames(file, len(visible))
 }

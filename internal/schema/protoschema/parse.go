@@ -1,6 +1,7 @@
 package protoschema
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,10 +12,12 @@ import (
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/firnlog/firn/internal/schema/compat"
 )
 
 const (
-	// maxDepth bounds nesting in the syntax tree and in descriptors. Messages nest at most 31 deep, as in protoc.
+	// maxDepth bounds nesting in texts and in descriptors. Messages nest at most 31 deep, as in protoc.
 	maxDepth = 100
 	// maxMembers bounds the declarations in a file, a message or an enum, which the linker searches linearly.
 	maxMembers = 10_000
@@ -29,15 +32,19 @@ func parseText(path, text string) (*fileProto, error) {
 	if path == rootFile {
 		path = "schema" // for messages
 	}
+	plain, nesting := compat.BlankComments(text) // the lexer takes quadratic time for the comments of a line
+	if nesting > maxDepth {
+		return nil, fmt.Errorf("the schema is nested more than %d levels deep", maxDepth)
+	}
 	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	tree, err := parser.Parse(path, bytes.NewReader(plain), handler)
 	if err != nil {
 		return nil, err
 	}
 	if tree.Syntax == nil && tree.Edition == nil && len(tree.Decls) == 0 {
 		return nil, errors.New("the schema is empty")
 	}
-	if err := prepare(tree, 0, 0); err != nil {
+	if err := prepare(tree, 0); err != nil {
 		return nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, handler)
@@ -58,7 +65,7 @@ func parseText(path, text string) (*fileProto, error) {
 }
 
 // prepare enforces the limits on a syntax tree, and hides the option map_entry.
-func prepare(node ast.Node, depth, scopeLength int) error {
+func prepare(node ast.Node, scopeLength int) error {
 	length := 0
 	switch node := node.(type) {
 	case *ast.MessageNode:
@@ -79,13 +86,11 @@ func prepare(node ast.Node, depth, scopeLength int) error {
 		return fmt.Errorf("a name has more than %d bytes", maxName)
 	case !ok:
 		return nil
-	case depth > maxDepth:
-		return fmt.Errorf("the schema is nested more than %d levels deep", maxDepth)
 	case len(parent.Children()) > maxMembers+4: // besides a keyword, a name and two braces
 		return fmt.Errorf("a file, message, enum or list has more than %d members", maxMembers)
 	}
 	for _, child := range parent.Children() {
-		if err := prepare(child, depth+1, scopeLength); err != nil {
+		if err := prepare(child, scopeLength); err != nil {
 			return err
 		}
 	}

@@ -46,6 +46,7 @@ func Parse(text string, references []compat.Reference, strict bool) (s *Schema, 
 	c := compiler{
 		texts: map[string]string{}, files: map[string]linker.File{},
 		symbols: new(linker.Symbols), extensions: map[string][]string{},
+		searches: searches{seen: map[protoreflect.FullName]bool{}},
 	}
 	for _, reference := range references {
 		c.texts[reference.Name] = reference.Text
