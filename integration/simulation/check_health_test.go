@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
@@ -17,7 +19,25 @@ const healthDelay = 30 * time.Second
 type stall struct {
 	since         time.Time // zero while there is none
 	highWatermark int64
-	asked         bool
+	ended         *atomic.Bool // nil until health is requested
+}
+
+// follow takes a sample, and reports whether health is to be requested now.
+func (s *stall) follow(highWatermark int64, stalled bool, now time.Time) bool {
+	if !stalled || s.since.IsZero() || highWatermark != s.highWatermark {
+		if s.ended != nil {
+			s.ended.Store(true)
+		}
+		if *s = (stall{highWatermark: highWatermark}); stalled {
+			s.since = now
+		}
+		return false
+	}
+	if s.ended != nil || now.Sub(s.since) <= healthDelay {
+		return false
+	}
+	s.ended = new(atomic.Bool)
+	return true
 }
 
 // truthfulHealth checks that health is critical while a partition cannot be written, and well at the end.
@@ -26,14 +46,9 @@ func truthfulHealth(a *actor) {
 	a.eachSample(func(a *actor, s *sample) {
 		for _, p := range s.partitions {
 			known := stalls.of(p.placed)
-			if highWatermark, stalled := stalledAt(p); !stalled {
-				*known = stall{}
-			} else if known.since.IsZero() || highWatermark != known.highWatermark {
-				*known = stall{since: time.Now(), highWatermark: highWatermark}
-			} else if !known.asked && time.Since(known.since) > healthDelay {
-				known.asked = true
-				child := a.child()
-				a.behind.Go(func() { child.expectCritical(p.placed, highWatermark) })
+			if highWatermark, stalled := stalledAt(p); known.follow(highWatermark, stalled, time.Now()) {
+				child, asked := a.child(), *known
+				a.behind.Go(func() { child.expectCritical(p.placed, asked) })
 			}
 		}
 	})
@@ -59,7 +74,7 @@ func stalledAt(p sampled) (highWatermark int64, stalled bool) {
 }
 
 // expectCritical asks one broker about a stalled partition. The response counts if the stall outlasts it.
-func (a *actor) expectCritical(stalled placed, highWatermark int64) {
+func (a *actor) expectCritical(stalled placed, asked stall) {
 	brokers := slices.DeleteFunc(a.brokers(), func(n *node) bool { return n.serving() == nil || n.frozen() })
 	if len(brokers) == 0 {
 		return
@@ -69,11 +84,11 @@ func (a *actor) expectCritical(stalled placed, highWatermark int64) {
 	health := product.Inspect(process).Health(context.Background())
 	time.Sleep(a.session)
 	s := a.sample()
-	if s == nil || n.serving() != process {
+	if s == nil || n.serving() != process || asked.ended.Load() {
 		return
 	}
 	for _, p := range s.partitions {
-		if now, still := stalledAt(p); p.id == stalled.id && p.Epoch == stalled.Epoch && still && now == highWatermark {
+		if now, still := stalledAt(p); p.id == stalled.id && p.Epoch == stalled.Epoch && still && now == asked.highWatermark {
 			a.reach(healthWhileStalled, 1)
 			if health.Status != view.Critical {
 				a.failf("%v has committed nothing for %v, with the logs %v, and the health by %v is %s: %+v", p.placed,
@@ -99,4 +114,17 @@ func (a *actor) healthIsWell() error {
 		}
 	}
 	return nil
+}
+
+func TestALeaderThatReturnsForAMomentEndsAStall(t *testing.T) {
+	var s stall
+	begun := time.Unix(100, 0)
+	late := begun.Add(2 * healthDelay)
+	if s.follow(-1, true, begun) || !s.follow(-1, true, late) || s.follow(-1, true, late) || s.ended.Load() {
+		t.Fatal("health must be requested once, after the delay")
+	}
+	asked := s
+	if s.follow(7, false, late) || s.follow(-1, true, late) || !asked.ended.Load() {
+		t.Error("the next stall counts as the one for which health was requested")
+	}
 }
