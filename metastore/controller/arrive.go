@@ -44,9 +44,12 @@ func (s *situation) arrival(p *image.Partition) (*image.Partition, bool) {
 	return end, end.Leader != kafka.NoBroker && len(end.ISR) >= min(needed, len(end.Replicas))
 }
 
-// narrows tells whether a leader has to wait for its disk after a change, and had not to before.
+// narrows reports whether a change relies on a leader that must be heard from first. Either it has to wait for its disk
+// only afterwards, or the change removes a replica whose exit from the ISR is unconfirmed: the leader may have lost
+// power before that exit, and the replica then has the only copy.
 func (s *situation) narrows(before, after *image.Partition) bool {
-	return s.waitsForDisk(after) && (before.Leader != after.Leader || !s.waitsForDisk(before))
+	return s.waitsForDisk(after) && (before.Leader != after.Leader || !s.waitsForDisk(before)) ||
+		len(except(before.Witnesses, union(before.ISR, after.Replicas))) > 0
 }
 
 // rest is a partition that does not move, without some of its replicas. If its leader is among them, the first in sync
