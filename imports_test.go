@@ -116,11 +116,12 @@ var imports = []importRow{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
 			"admin/health admin/metrics broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
-			"tiering/marker tiering/verify",
+			"tiering/marker tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
-	{packages: "admin/topics", may: screens + " compaction metastore/command", never: pebbleAndRaft + " " + buckets + " os"},
+	{packages: "admin/topics", may: screens + " compaction cluster/tables metastore/command", never: pebbleAndRaft + " " + buckets + " os"},
 	{
 		packages: "admin/history",
 		may: screens + " broker/replica metastore/command retention tiering tiering/manifest tiering/segment " +
@@ -129,7 +130,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/undo", may: screens + " admin/hidden metastore/command",
+		packages: "admin/undo", may: screens + " admin/hidden cluster/tables metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
@@ -219,6 +220,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
+	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
 		packages: "cluster/rebalance",
@@ -259,8 +261,8 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{
-		packages: "cmd/firn/export",
-		may: "cmd/firn/cli cmd/firn/consume admin/view " +
+		packages: "cmd/firn/export/...",
+		may: "cluster/tables tiering/segment cmd/firn/cli cmd/firn/consume admin/view " +
 			"table/... tiering/bulk tiering/checkpoint tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
@@ -284,7 +286,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/node",
-		may: ". admin/console cmd/firn/cli cmd/firn/demo cmd/firn/httpapi " +
+		may: ". admin/console cmd/firn/cli cmd/firn/export/worker cmd/firn/demo cmd/firn/httpapi " +
 			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},
@@ -312,7 +314,7 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
-		testsMay: "cluster/registration",
+		testsMay: "cluster/registration cmd/firn/export/worker",
 	},
 }
 

@@ -52,6 +52,7 @@ type cluster struct {
 	// wrongAddresses are where nodes connect in place of some addresses; see swapBrokerAddresses.
 	wrongAddresses atomic.Pointer[map[string]string]
 	httpLogin      string // USER:PASSWORD@ for HTTP requests; empty: none
+	exports        exports
 }
 
 // member is a node, whether it runs or not.
@@ -221,7 +222,7 @@ func (c *cluster) start(ids ...int) {
 		ctx, cancel := context.WithCancel(context.Background())
 		run := &nodeRun{started: make(chan struct{}), giveUp: cancel, says: c.says}
 		m.run = run
-		config, dependencies := c.config(m), c.dependencies(m)
+		config, dependencies := c.config(m), c.exports.addTo(c.dependencies(m), host(id))
 		go func() {
 			defer close(run.started)
 			run.node, run.err = firn.Start(ctx, config, dependencies)

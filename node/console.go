@@ -48,12 +48,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 	if hidden := b.Layers(b.Meta.Image()).Hidden; hidden != nil && hidden("firn.object.store") {
 		store = ""
 	}
-	pins := &adminhistory.Pins{
-		Logger: b.Logger, Image: b.Meta.Image, Metadata: b.Meta, Collect: h.tier.Collect, Leaders: p.reports.leaders,
-	}
-	if deps.Bucket == nil {
-		pins.Store, _ = objectstore.SplitClass(cfg.ObjectStore)
-	}
+	pins := newPins(b, h, p, deps)
 	return slices.Concat(
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
 		(&overview.API{Cluster: cluster}).Routes(),
@@ -67,8 +62,18 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
 			Tier: p.reports.tier, Pins: pins,
 		}).Routes(),
-		p.reports.pack.Routes(),
+		p.reports.pack.Routes(), warehouseRoutes(b, h, deps),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)
+}
+
+func newPins(b *base.Base, h *history, p *partitions, deps Dependencies) *adminhistory.Pins {
+	pins := &adminhistory.Pins{
+		Logger: b.Logger, Image: b.Meta.Image, Metadata: b.Meta, Collect: h.tier.Collect, Leaders: p.reports.leaders,
+	}
+	if deps.Bucket == nil {
+		pins.Store, _ = objectstore.SplitClass(b.Config.ObjectStore)
+	}
+	return pins
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -43,6 +44,7 @@ type front struct {
 	metrics    *adminmetrics.NodeCollector
 	survey     *survey.Broker
 	registry   registryListener
+	tables     *tables.Manager
 
 	addresses   []string // of the listeners, once they are open
 	httpAddress string
@@ -60,7 +62,9 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener = f.advertisedRegistry
+	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
+	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
 			return nil, fmt.Errorf("%w: its broker has not caught up with the metadata: %w", metastore.ErrNotLeader, err)
@@ -128,6 +132,9 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)
 	f.registry.run(parts, f.base)
+	if !f.base.Restoring {
+		parts.Run("tables", f.tables.Run)
+	}
 	return nil
 }
 

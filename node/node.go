@@ -16,6 +16,7 @@ import (
 
 	adminmetrics "github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/thresholds"
@@ -55,6 +56,9 @@ type Dependencies struct {
 	Console fs.FS
 	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.
 	Reload <-chan os.Signal
+	// Exporter starts the process that exports the topics with firn.export.table. Only the firn program has one: other
+	// modules leave it nil, and their nodes reject that setting.
+	Exporter tables.Launcher
 	// Thresholds are for tests. Their type is internal to this module: other modules leave them zero.
 	Thresholds thresholds.Overrides
 }

@@ -53,6 +53,7 @@ func (n *Node) follow() {
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
 		n.front.metrics.Apply,
+		n.front.tables.Apply,
 		n.partitions.catchUp.Apply,
 		n.partitions.membership.member.Apply,
 	} {

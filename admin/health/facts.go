@@ -63,6 +63,8 @@ type Report struct {
 	// Partitions that it leads and that have kept clients waiting for a while: they reject writes, are not loaded by
 	// their coordinator, or have an open transaction.
 	Unavailable, Coordinators, OpenTransactions []Trouble
+	// Tables are those that it exports and that have a problem.
+	Tables []Table `json:",omitempty"`
 }
 
 // Disk is a log directory, or that of the metadata if it is on another volume.

@@ -64,7 +64,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	report.Offline, report.SetAside = offline.list(), setAside.list()
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
-	report.Search, report.Registry = w.search(), w.Registry()
+	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -62,6 +63,7 @@ type Watch struct {
 	Checkpoints *checkpoint.Writer
 	Claim       *checkpoint.Claim
 	Proof       *marker.Proof
+	Tables      func() []tables.Status
 
 	// The fields below are Run's alone.
 

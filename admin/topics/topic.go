@@ -45,7 +45,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 	}
 	shown := view.Topic{
 		Summary: f.summary, TopicID: f.topic.ID.String(), Oldest: -1, Newest: -1, Silent: f.silent,
-		Actions: actions(c, &f.summary, f.deletable),
+		Actions: actions(c, &f.summary, f.deletable), Table: a.tableOf(r.Context(), f.topic),
 	}
 	for i, p := range f.topic.Partitions {
 		log := f.logs.Of(f.topic.ID, int32(i))

@@ -51,6 +51,11 @@ func (a *API) Routes() []call.Route {
 			Description: "Returns the [TopicLoss] that a deletion would cause.",
 		},
 		{
+			Pattern: "GET " + one + "/table", Handler: call.JSON(a.table),
+			Needs:       "Describe on the topic",
+			Description: "Returns the [TopicTable] of a topic with `firn.export.table`.",
+		},
+		{
 			Pattern: "POST " + one + "/partitions", Handler: call.JSON(addPartitions),
 			Needs:       "Alter on the topic",
 			Description: "Adds partitions to a topic, unless it is internal. Takes [MorePartitions].",

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/hidden"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -69,7 +70,23 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 				view.SkippedRange{Group: skip.Group, Partition: skip.Partition, From: skip.From, To: skip.To})
 		}
 	}
+	undone.TableGaps, undone.TableUnknown = a.tableGaps(ctx, img, topic, shown.Ranges)
 	return undone, nil
+}
+
+// tableGaps returns the parts of some ranges that the topic's table has skipped. A table waits at hidden records, so
+// those are the ones below its start.
+func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topic, ranges []hidden.Range) (
+	gaps []view.TableGap, unknown bool,
+) {
+	gaps = []view.TableGap{}
+	status, has := tables.Describe(ctx, a.Records.Brokers, img, topic)
+	for _, r := range ranges {
+		if to := min(r.To, status.Start[r.Partition]); r.From < to {
+			gaps = append(gaps, view.TableGap{Table: status.Table, Partition: r.Partition, From: r.From, To: to})
+		}
+	}
+	return gaps, has && status.Start == nil
 }
 
 // changeSettings changes settings of a topic as the caller.

@@ -94,6 +94,8 @@ type Options struct {
 	FetchSessionSlots        int                  // max.incremental.fetch.session.cache.slots
 	RemoteListOffsetsTimeout func() time.Duration // remote.list.offsets.request.timeout.ms
 	VerifyTransactions       func() bool          // transaction.partition.verification.enable
+	// ExportsTables allows firn.export.table. An embedded node cannot start the process for it.
+	ExportsTables bool
 }
 
 // Handlers serve the APIs of one broker.

@@ -89,7 +89,7 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 
 // withNewTopic has the next topic of a request placed as if this one were there: else one broker got all of them.
 func withNewTopic(img *image.Image, topic *command.NewTopic) *image.Image {
-	placed := &image.Topic{ID: topic.ID, Name: topic.Name}
+	placed := &image.Topic{ID: topic.ID, Name: topic.Name, Configs: topic.Configs}
 	for i := range topic.Partitions {
 		placed.Partitions = append(placed.Partitions, &image.Partition{Directories: topic.Partitions[i].Directories})
 	}
@@ -149,6 +149,9 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 		topic.Configs[setting.Name] = *setting.Value
 	}
 	if err := h.checkTopicChange(img, nil, topic.Configs); err != nil {
+		return topic, err
+	}
+	if err := h.checkTable(c, img, topic.Name, nil, topic.Configs); err != nil {
 		return topic, err
 	}
 	h.tierNewTopic(img, topic.Configs)

@@ -32,7 +32,7 @@ func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 		if err != nil {
 			return nil, err
 		}
-		return o.serve(ctx, req)
+		return serveWhole(ctx, req, o.dispatch)
 	})
 	return o
 }
@@ -51,7 +51,7 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 		err   error
 	)
 	if options := &o.handlers.options; broker == options.BrokerID {
-		frame, err = o.serve(ctx, req)
+		frame, err = serveWhole(ctx, req, o.dispatch)
 	} else {
 		asks := o.brokers.Call
 		if req.Key == wire.KeyProduce { // its records would be stored twice
@@ -77,8 +77,8 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 	return response, nil
 }
 
-// serve answers a request with a whole frame.
-func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error) {
+// serveWhole answers a request with a whole frame.
+func serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte, error) {
 	if known, ok := wire.LookupAPI(req.Key); !ok || !known.Serves(req.Version) {
 		return nil, fmt.Errorf("version %d of API %d: %w", req.Version, req.Key, kafka.UnsupportedVersion)
 	}
@@ -86,7 +86,7 @@ func (o *OnBehalf) serve(ctx context.Context, req *wire.Request) ([]byte, error)
 		req.Conn.Remote = &net.TCPAddr{}
 	}
 	req.Conn.Local = &net.TCPAddr{}
-	response, err := complete(ctx, o.dispatch(ctx, req))
+	response, err := complete(ctx, dispatch(ctx, req))
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,9 @@ func (h *Handlers) checkProtection(c caller, change command.AlterConfigs) error 
 			return fmt.Errorf("%s is an internal topic, which has to be compacted and cannot be put under a legal hold: %w",
 				topic.Name, kafka.InvalidConfig)
 		}
+		if err := h.checkTable(c, img, topic.Name, topic.Configs, after); err != nil {
+			return err
+		}
 		weakens = h.weakensTopic(img, topic, after)
 	case command.ResourceBroker:
 		weakens = h.weakensBroker(img, change)

@@ -55,6 +55,7 @@ func rootCommand() *cobra.Command {
 		consume.Command(),
 		schemas.Command(),
 		export.Command(),
+		export.WorkerCommand(),
 		importer.Command(),
 		group.Command(),
 		txn.Command(),

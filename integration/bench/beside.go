@@ -59,6 +59,14 @@ func besideRows() []entry {
 			1.2, true, uploadScene(true),
 		},
 		{
+			"hot-beside-backfill", "the broker exports JSON records from a file:// bucket to a new Iceberg table",
+			1.2, true, backfillScene(false),
+		},
+		{
+			"hot-beside-local-backfill", "the broker exports JSON records from its local log to a new Iceberg table",
+			1.2, true, backfillScene(true),
+		},
+		{
 			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +
 				"followers run on the client's core, but their CPU time counts as the broker's",
 			1.2, true, (*bench).followerScene,

@@ -234,7 +234,9 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 			continue
 		}
 		got, err := ResolveTopic(map[string]string{setting.Name: value}, NoBroker)
-		if err != nil || got == defaults {
+		table := map[string]string{ExportTable: "a.b"}
+		before := ExportOf(table)
+		if table[setting.Name] = value; err != nil || got == defaults && ExportOf(table) == before {
 			t.Errorf("%s=%s changes nothing, error %v", setting.Name, value, err)
 		}
 	}

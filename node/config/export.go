@@ -1,9 +1,9 @@
 package config
 
-import (
-	"net/url"
-	"path/filepath"
-)
+import "net/url"
+
+// WarehousePrefix is the default warehouse in the object store.
+const WarehousePrefix = "lake"
 
 // Export says where the tables of topics are.
 type Export struct {
@@ -19,13 +19,5 @@ func (e Export) WarehouseIn(store string) string {
 	if e != (Export{}) || err != nil {
 		return e.Warehouse
 	}
-	if location.Scheme == "file" { // tables refer to their files by absolute paths
-		if location.Host == "localhost" {
-			location.Host = ""
-		}
-		if absolute, err := filepath.Abs(location.Opaque + location.Host + location.Path); err == nil {
-			location = &url.URL{Scheme: "file", Path: absolute}
-		}
-	}
-	return location.JoinPath("lake").String()
+	return location.JoinPath(WarehousePrefix).String()
 }

@@ -220,3 +220,15 @@ func TestWhatCannotBeCopiedIsRefused(t *testing.T) {
 		t.Errorf("no node: %v", err)
 	}
 }
+
+func TestACopyLeavesTheWarehouseWhereItIs(t *testing.T) {
+	const key = "lake/web/flights/metadata/v1.metadata.json"
+	w := newWorld(t)
+	w.fill()
+	w.put(w.store, key, 10)
+	_, err := w.copy(t.Context(), silent)
+	w.must(err)
+	if old, copied := w.contents(w.store)[key], w.contents(w.far)[key]; old == "" || copied != "" {
+		t.Errorf("the old store has %q, and the new one %q", old, copied)
+	}
+}

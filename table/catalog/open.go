@@ -39,7 +39,12 @@ type Handle struct {
 }
 
 // Close releases the connections and directories.
-func (h *Handle) Close() error { return h.close() }
+func (h *Handle) Close() error {
+	if h.close == nil { // the caller has supplied the catalog
+		return nil
+	}
+	return h.close()
+}
 
 // Open connects to the catalog, or probes the location of a table without one.
 func Open(ctx context.Context, options Options) (*Handle, error) {

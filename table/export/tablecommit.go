@@ -109,6 +109,9 @@ func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 		change.Properties[key] = value
 	}
 	change.Summary[keyFrom] = p.Table.From.String()
+	if p.Table.Previous == "" {
+		change.Properties[keyStart] = p.Table.From.String()
+	}
 	for key, value := range map[string]string{
 		keyPrevious: p.Table.Previous, keyDead: strconv.FormatInt(totals.Dead, 10), keyGaps: rangesText(totals.Gaps),
 		keyDiverged: rangesText(p.Table.Diverged),

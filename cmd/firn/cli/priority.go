@@ -13,10 +13,13 @@ func OwnProcess(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownProcess{}, true)
 }
 
+// HasOwnProcess reports whether a context comes from OwnProcess.
+func HasOwnProcess(ctx context.Context) bool { return ctx.Value(ownProcess{}) != nil }
+
 // GiveWay has a command that works in bulk leave the processors to a broker on the same machine whenever that wants
 // them. It lasts as long as the process.
 func GiveWay(ctx context.Context) {
-	if ctx.Value(ownProcess{}) != nil {
+	if HasOwnProcess(ctx) {
 		lowpriority.Process()
 	}
 }

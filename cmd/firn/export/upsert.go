@@ -3,11 +3,6 @@ package export
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/firnlog/firn/table/export"
 )
@@ -28,25 +23,5 @@ func (s *session) compaction(ctx context.Context) (c export.Compaction, err erro
 	if s.client == nil {
 		return c, errors.New("that requires a broker: omit --no-broker")
 	}
-	described, err := s.client.Admin.DescribeTopicConfigs(ctx, s.topic)
-	if err != nil {
-		return c, err
-	}
-	topic, err := described.On(s.topic, nil)
-	if err != nil || topic.Err != nil {
-		return c, errors.Join(err, topic.Err)
-	}
-	for _, config := range topic.Configs {
-		switch value := config.MaybeValue(); config.Key {
-		case "cleanup.policy":
-			c.Compacts, c.Deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
-		case "delete.retention.ms":
-			ms, err := strconv.ParseInt(value, 10, 64)
-			if err != nil {
-				return c, fmt.Errorf("%s: %w", config.Key, err)
-			}
-			c.DeleteRetention = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
-		}
-	}
-	return c, nil
+	return s.source.Brokers.Compaction(ctx)
 }

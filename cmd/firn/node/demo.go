@@ -102,7 +102,7 @@ func startForDemo(logger *slog.Logger, store string) func(context.Context, strin
 		if err != nil {
 			return nil, err
 		}
-		return firn.Start(ctx, cfg, firn.Dependencies{Logger: logger})
+		return startNode(ctx, cfg, firn.Dependencies{Logger: logger})
 	}
 }
 

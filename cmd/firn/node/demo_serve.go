@@ -20,7 +20,7 @@ func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, sto
 	if err != nil {
 		return err
 	}
-	running, err := firn.Start(ctx, cfg, firn.Dependencies{Logger: logger})
+	running, err := startNode(ctx, cfg, firn.Dependencies{Logger: logger})
 	if err != nil {
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}

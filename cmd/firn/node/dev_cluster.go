@@ -137,7 +137,7 @@ func (c *devCluster) start(ctx context.Context, logger *slog.Logger) ([]*firn.No
 	starts, startCtx := errgroup.WithContext(ctx)
 	for i := range nodes { // together: none of them serves before most have met
 		starts.Go(func() error {
-			node, err := firn.Start(startCtx, configs[i], firn.Dependencies{Logger: logger.With("node", i+1)})
+			node, err := startNode(startCtx, configs[i], firn.Dependencies{Logger: logger.With("node", i+1)})
 			if err != nil {
 				return fmt.Errorf("start broker %d: %w", i+1, err)
 			}

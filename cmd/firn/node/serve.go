@@ -90,7 +90,7 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
 		defer signal.Stop(reload)
 	}
 	deps.Reload = reload
-	running, err := firn.Start(ctx, cfg, deps)
+	running, err := startNode(ctx, cfg, deps)
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}

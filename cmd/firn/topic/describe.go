@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -32,6 +33,7 @@ type topicDescription struct {
 	Configs    []configDescription    `json:"configs"`
 	Partitions []partitionDescription `json:"partitions"`
 	Notes      []string               `json:"notes"`
+	Table      *view.TopicTable       `json:"table,omitempty"`
 }
 
 type configDescription struct {
@@ -137,6 +139,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 			topic.Notes = append(topic.Notes, "settings are not shown: they require the DescribeConfigs permission")
 		}
 		topic.Configs = describeConfigs(resource.Configs)
+		topic.Table = describeTable(client, server, &topic)
 		if topic.compacted() && isFirn() {
 			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}

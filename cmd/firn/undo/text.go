@@ -99,6 +99,13 @@ func (u *undoneRecords) WriteText(w io.Writer) (err error) {
 		err = errors.Join(err, line(w, "Group %s is past %s; `firn group seek` moves it back.", s.Group,
 			span(s.Partition, s.From, s.To)))
 	}
+	for _, gap := range u.TableGaps {
+		err = errors.Join(err, line(w, "Table %s lacks %s; a new table in firn.export.table gets them.", gap.Table,
+			span(gap.Partition, gap.From, gap.To)))
+	}
+	if u.TableUnknown {
+		err = errors.Join(err, line(w, "The topic's table lacks these records if it was created after they were hidden."))
+	}
 	if u.GroupsUnknown {
 		err = errors.Join(err, line(w, "A group coordinator did not respond; more groups may be past these records."))
 	}

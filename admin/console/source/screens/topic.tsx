@@ -12,6 +12,7 @@ import { GroupTable } from "./groups";
 import { Messages } from "./messages";
 import { Produce } from "./messages_write";
 import { Settings } from "./topic_settings";
+import { IcebergTable } from "./topic_table";
 import { inBucket, Traits } from "./topics";
 
 const tabs = ["Messages", "Partitions", "Groups", "Settings", "Access"];
@@ -36,6 +37,7 @@ export function Topic({ name, tab }: { name: string; tab?: string }) {
         {(topic) => (
           <>
             <Summary topic={topic.summary} />
+            {topic.table && <IcebergTable table={topic.table} />}
             <Tabs path={["topics", name]} names={tabs} chosen={chosen} />
             <Tab topic={topic} chosen={chosen} />
           </>

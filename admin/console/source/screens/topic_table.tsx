@@ -1,0 +1,32 @@
+import { count, duration, unknown } from "../format";
+import { Facts, Note } from "../parts/screen";
+import { Badge, Prose, type Tone } from "../parts/text";
+import type * as view from "../view";
+
+const tones: Record<string, Tone> = { current: "good", waiting: "warning", unknown: "warning", failing: "bad" };
+
+/** IcebergTable shows the state of the table that the cluster maintains for a topic. */
+export function IcebergTable({ table }: { table: view.TopicTable }) {
+  const tone = tones[table.state];
+  return (
+    <>
+      <div class="summary">
+        <Facts
+          plain
+          facts={{
+            "Iceberg table": <code title={table.location}>{table.table}</code>,
+            "Table state": <Badge tone={tone}>{table.state}</Badge>,
+            "Table lag": table.lag_ms < 0 ? unknown : duration(table.lag_ms),
+            "Dead letters": table.dead_letters > 0 ? count(table.dead_letters) : undefined,
+            "Missed offsets": table.missed > 0 ? count(table.missed) : undefined,
+          }}
+        />
+      </div>
+      {table.reason && (
+        <Note tone={tone}>
+          <Prose text={table.reason} />
+        </Note>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,65 @@
+package health
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+)
+
+const (
+	// tableFailures consecutive failures are more than a change of leader causes.
+	tableFailures = 3
+	// tableLate beyond its interval, a table is reported whatever the retention.
+	tableLate = time.Hour
+)
+
+// Table is an Iceberg table that a broker exports.
+type Table struct {
+	Topic         string
+	Lag, Interval time.Duration
+	RetentionMs   int64 // negative if no record expires
+	Failures      int   // consecutive
+	Waiting       bool  // at hidden records
+	Reason        string
+	Lacks         int64 // dead letters, and offsets that were deleted before they were exported
+}
+
+func (t Table) failing() bool { return t.Failures >= tableFailures }
+
+func (t Table) behind() bool {
+	return t.RetentionMs >= 0 && t.Lag.Milliseconds() > t.RetentionMs/2 || t.Lag > t.Interval+tableLate
+}
+
+// Troubled reports whether the table causes a finding.
+func (t Table) Troubled() bool { return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 }
+
+// tablesWith returns the tables that have a problem, and the start of a sentence about them.
+func (j *judge) tablesWith(has func(Table) bool) (s *subject, the string) {
+	s = j.topicsWith(func(r *Report) (troubles []Trouble) {
+		for _, t := range r.Tables {
+			if has(t) {
+				troubles = append(troubles, Trouble{Name: t.Topic, Count: 1, Amount: t.Lacks, For: t.Lag, Reason: t.Reason})
+			}
+		}
+		return troubles
+	})
+	return s, "The {table|tables} of " + s.topics.text("topic")
+}
+
+func (j *judge) tables() {
+	describe := func(s *subject) string { return "`firn topic describe " + s.topics.first("TOPIC") + "`" }
+	s, the := j.tablesWith(Table.failing)
+	j.find("tables_failing", view.Warning, s, the+" cannot be updated"+because(s.example.Reason)+".",
+		describe(s)+" shows the error. The export is retried at least once a minute.")
+	s, the = j.tablesWith(func(t Table) bool { return t.Waiting })
+	j.find("tables_waiting", view.Warning, s, the+" {waits|wait} at deleted records that can still be brought back.",
+		"`firn undo records "+s.topics.first("TOPIC")+"` brings them back. After `firn undo drop "+s.topics.first("TOPIC")+
+			"` the table continues without them.")
+	s, the = j.tablesWith(Table.behind)
+	j.find("tables_behind", view.Warning, s, the+" {is|are up to} "+span(s.longest)+" behind.",
+		"Retention does not wait for a table: raise `retention.ms` until it has caught up. "+describe(s)+" shows its state.")
+	s, the = j.tablesWith(func(t Table) bool { return t.Lacks > 0 })
+	j.find("tables_incomplete", view.Notice, s,
+		the+" {lacks|lack} up to "+counted(int(s.amount), "record")+" that could not be converted, or were deleted first.",
+		describe(s)+" shows the counts and the table's location, which has the dead letters under `_firn/`.")
+}

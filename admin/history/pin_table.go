@@ -1,0 +1,60 @@
+package history
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// tableLease covers a backfill at low priority. After it, objects that are gone are read through the brokers.
+const tableLease = 24 * time.Hour
+
+// tablePinID is the same on every broker, so that crashes and failovers leave at most one pin for each table. No user
+// owns it.
+func tablePinID(topic kafka.TopicID) (id kafka.UUID) {
+	digest := sha256.Sum256(topic[:])
+	copy(id[:], append(ownerPrefix("table"), digest[:]...))
+	return id
+}
+
+// PinForTable replaces the pin of a topic's table with one from some offsets on, and returns it as a view.Pin. If the
+// bucket has none of the offsets, it only ends the pin and returns nil.
+func (p *Pins) PinForTable(ctx context.Context, topicID kafka.TopicID, from map[int32]int64) (json.RawMessage, error) {
+	id := tablePinID(topicID)
+	pins, err := p.Metadata.Pins()
+	if slices.ContainsFunc(pins, func(pin command.Pin) bool { return pin.ID == id }) {
+		err = p.unpin(ctx, id)
+	}
+	if err != nil && !errors.Is(err, command.ErrNoPin) {
+		return nil, err
+	}
+	topic, found := p.Image().TopicByID(topicID)
+	if !found || !isTiered(topic) {
+		return nil, nil
+	}
+	wish := pinWish{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}}
+	for i, partition := range topic.Partitions {
+		if first, wanted := from[int32(i)]; wanted && partition.Tier != nil && first < partition.Tier.End {
+			wish.ranges = append(wish.ranges, command.PartitionRange{Partition: int32(i), From: first, To: math.MaxInt64})
+		}
+	}
+	if len(wish.ranges) == 0 {
+		return nil, nil
+	}
+	if len(pins) >= command.MaxPins-reservedPins {
+		return nil, errors.New("the cluster has too many pins: see `firn tier pins`")
+	}
+	pin, err := p.create(ctx, id, wish)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(pin)
+}

@@ -1,0 +1,30 @@
+package survey
+
+import (
+	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// tables describes the tables that this broker exports and that have a problem.
+func (w *Watch) tables() (troubled []health.Table) {
+	img := w.Image()
+	for _, s := range w.Tables() {
+		topic, _ := img.Heading(s.Topic)
+		table := health.Table{
+			Topic: s.Topic, Lag: s.Lag, Interval: settings.ExportOf(topic.Configs).Interval, RetentionMs: -1,
+			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],
+			Lacks: s.DeadLetters + s.Missed,
+		}
+		if first, err := w.Replicas.Partition(kafka.TopicPartition{Topic: s.Topic}); err == nil {
+			if cfg := first.Config(); cfg.CleanupDelete && !cfg.Hold {
+				table.RetentionMs = cfg.RetentionMs
+			}
+		}
+		if table.Troubled() && len(troubled) < maxTroubles {
+			troubled = append(troubled, table)
+		}
+	}
+	return troubled
+}

@@ -1,0 +1,41 @@
+package topics
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+func (a *API) table(r *http.Request, c *call.Caller) (*view.TopicTable, error) {
+	topic, err := c.Topic(a.Cluster.Image(), r.PathValue("topic"), access.Describe)
+	if err != nil {
+		return nil, err
+	}
+	if table := a.tableOf(r.Context(), topic); table != nil {
+		return table, nil
+	}
+	return nil, call.Refuse(http.StatusNotFound, "topic %q has no table: set %s", topic.Name, settings.ExportTable)
+}
+
+// tableOf returns nil for a topic without a table.
+func (a *API) tableOf(ctx context.Context, topic *image.Topic) *view.TopicTable {
+	img := a.Cluster.Image()
+	s, has := tables.Describe(ctx, a.Cluster.Brokers, img, topic)
+	if !has {
+		return nil
+	}
+	shown := &view.TopicTable{
+		Table: s.Table, Location: s.Location, Broker: int32(tables.Exporter(img, topic.ID)), State: s.State,
+		Reason: s.Reason, LagMs: s.Lag.Milliseconds(), Rows: s.Rows, DeadLetters: s.DeadLetters, Missed: s.Missed,
+	}
+	if s.State == tables.Unknown {
+		shown.LagMs = -1
+	}
+	return shown
+}

@@ -1,0 +1,100 @@
+package warehouse
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// maxMetadataBytes is several times the size of a maintained table's metadata.
+const maxMetadataBytes = 32 << 20
+
+var errUnreadable = errors.New("the table's metadata is unreadable")
+
+// files reads tables without a catalog, as docs/internals/format.md describes them.
+type files struct{ bucket objectstore.Bucket }
+
+// directories yields the valid names directly below a prefix, with one request each.
+func (f files) directories(ctx context.Context, prefix string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for after := ""; ; {
+			var key string
+			err := f.bucket.List(ctx, prefix, after, func(object objectstore.ObjectInfo) error {
+				key = object.Key
+				return fs.SkipAll
+			})
+			if err != nil {
+				yield("", fmt.Errorf("list the warehouse: %w", err))
+				return
+			}
+			name, _, isDirectory := strings.Cut(strings.TrimPrefix(key, prefix), "/")
+			if key == "" || isDirectory && settings.IsTableName(name) && !yield(name, nil) {
+				return
+			}
+			if after = key; isDirectory {
+				after = prefix + name + string('/'+1) // above all its keys
+			}
+		}
+	}
+}
+
+// newest finds a table's current metadata file. Only a listing is reliable: the version hint may be stale.
+func (f files) newest(ctx context.Context, namespace, name string) (file objectstore.ObjectInfo, err error) {
+	prefix, highest := namespace+"/"+name+"/metadata/v", 0
+	if settings.IsTableName(namespace) && settings.IsTableName(name) {
+		err = f.bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
+			number, isMetadata := strings.CutSuffix(object.Key[len(prefix):], ".metadata.json")
+			if version, err := strconv.Atoi(number); err == nil && isMetadata && version > highest {
+				file, highest = object, version
+			}
+			return nil
+		})
+	}
+	if err == nil && highest == 0 {
+		err = fmt.Errorf("%w: %.600q", errNoTable, namespace+"."+name)
+	}
+	return file, err
+}
+
+// loaded is the current version of a table.
+type loaded struct {
+	metadata json.RawMessage
+	file     string // its absolute path
+	topic    string
+}
+
+func (f files) load(ctx context.Context, namespace, name string) (loaded, error) {
+	file, err := f.newest(ctx, namespace, name)
+	if err != nil {
+		return loaded{}, err
+	}
+	if file.Size > maxMetadataBytes {
+		return loaded{}, fmt.Errorf("%w: %s is larger than %d MiB; expire some snapshots", errUnreadable, file.Key,
+			maxMetadataBytes>>20)
+	}
+	data := make([]byte, file.Size)
+	if _, err := f.bucket.Get(ctx, file.Key, 0, data); err != nil {
+		return loaded{}, fmt.Errorf("read the table's metadata: %w", err)
+	}
+	var parsed struct {
+		Location   string
+		Properties map[string]string
+	}
+	if err := json.Unmarshal(data, &parsed); err != nil {
+		return loaded{}, fmt.Errorf("%w: %s: %w", errUnreadable, file.Key, err)
+	}
+	topic := parsed.Properties["firn.topic"]
+	if topic == "" {
+		return loaded{}, fmt.Errorf("%w: %s.%s was not exported from a topic", errNoTable, namespace, name)
+	}
+	return loaded{metadata: data, file: parsed.Location + "/metadata/" + path.Base(file.Key), topic: topic}, nil
+}

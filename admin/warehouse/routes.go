@@ -1,0 +1,131 @@
+package warehouse
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Path is the catalog's URI on the HTTP listener.
+const Path = "/iceberg"
+
+// maxRequests are served at a time. Each may hold a metadata file.
+const maxRequests = 8
+
+var (
+	errNoNamespace = errors.New("the namespace does not exist")
+	errNoTable     = errors.New("the table does not exist")
+)
+
+// Opener returns the warehouse. The caller calls release when it is done.
+type Opener func(ctx context.Context) (bucket objectstore.Bucket, release func() error, err error)
+
+type catalog struct {
+	image    func() *image.Image
+	open     Opener
+	requests *limit.Gate
+}
+
+// Routes returns the routes of the catalog.
+func Routes(img func() *image.Image, open Opener) []call.Route {
+	const (
+		namespaces = Path + "/v1/namespaces"
+		lists      = "lists the tables whose topics allow Read"
+		rejected   = "Fails with 403: the catalog is read-only."
+	)
+	c := &catalog{image: img, open: open, requests: limit.NewGate(maxRequests)}
+	readOnly := withErrors(func(http.ResponseWriter, *http.Request, *call.Caller) error {
+		return call.Refuse(http.StatusForbidden, "this catalog is read-only: the cluster writes its tables from the topics "+
+			"that have firn.export.table")
+	})
+	return []call.Route{
+		{
+			Pattern: "GET " + Path + "/v1/config", Handler: c.serve(config), Needs: "authentication",
+			Description: "Returns the endpoints of the [Iceberg REST catalog](../guides/managed-tables.md#query-the-tables).",
+		},
+		{
+			Pattern: "GET " + namespaces, Handler: c.serve((*request).listNamespaces), Needs: lists,
+			Description: "Lists the namespaces that have tables.",
+		},
+		{
+			Pattern: "GET " + namespaces + "/{namespace}", Handler: c.serve((*request).loadNamespace), Needs: lists,
+			Description: "Returns a namespace that has tables.",
+		},
+		{
+			Pattern: "GET " + namespaces + "/{namespace}/tables", Handler: c.serve((*request).listTables), Needs: lists,
+			Description: "Lists the tables of a namespace.",
+		},
+		{
+			Pattern: "GET " + namespaces + "/{namespace}/tables/{table}", Handler: c.serve((*request).loadTable),
+			Needs: "Read on the table's topic", Description: "Returns a table's current metadata.",
+		},
+		{Pattern: "POST " + Path + "/", Permission: call.Public, Handler: readOnly, Description: rejected},
+		{Pattern: "DELETE " + Path + "/", Permission: call.Public, Handler: readOnly, Description: rejected},
+	}
+}
+
+// document is a response in the format of Iceberg's REST specification.
+type document map[string]any
+
+func config(*request) (document, error) {
+	const namespaces = "/v1/{prefix}/namespaces"
+	const namespace, table = namespaces + "/{namespace}", namespaces + "/{namespace}/tables/{table}"
+	return document{"defaults": document{}, "overrides": document{}, "endpoints": []string{
+		"GET " + namespaces, "GET " + namespace, "HEAD " + namespace, "GET " + namespace + "/tables", "GET " + table,
+		"HEAD " + table,
+	}}, nil
+}
+
+func (c *catalog) serve(handle func(*request) (document, error)) call.Handler {
+	return withErrors(func(w http.ResponseWriter, r *http.Request, caller *call.Caller) error {
+		return call.JSON(func(r *http.Request, caller *call.Caller) (document, error) {
+			if err := c.requests.Enter(r.Context()); err != nil {
+				return nil, err
+			}
+			defer c.requests.Leave()
+			bucket, release, err := c.open(r.Context())
+			if err != nil {
+				return nil, err
+			}
+			defer func() { _ = release() }() // it was only read
+			response, err := handle(&request{Request: r, caller: caller, files: files{bucket}, image: c.image()})
+			if err == nil && r.Method == http.MethodHead {
+				w.WriteHeader(http.StatusNoContent)
+				return nil, nil
+			}
+			return response, err
+		})(w, r, caller)
+	})
+}
+
+// withErrors writes a handler's error in the format that Iceberg's clients parse.
+func withErrors(handler call.Handler) call.Handler {
+	return func(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+		w.Header().Set("Cache-Control", "no-store")
+		err := handler(w, r, c)
+		if err == nil {
+			return nil
+		}
+		status, kind := call.StatusOf(err), "ServiceUnavailableException"
+		switch {
+		case errors.Is(err, errNoNamespace):
+			status, kind = http.StatusNotFound, "NoSuchNamespaceException"
+		case errors.Is(err, errNoTable):
+			status, kind = http.StatusNotFound, "NoSuchTableException"
+		case status == http.StatusForbidden:
+			kind = "ForbiddenException"
+		case status == http.StatusBadRequest:
+			kind = "BadRequestException"
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(document{"error": document{"message": err.Error(), "type": kind, "code": status}})
+		return nil
+	}
+}

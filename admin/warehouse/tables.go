@@ -1,0 +1,112 @@
+package warehouse
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// request is one call of the catalog.
+type request struct {
+	*http.Request
+	caller *call.Caller
+	files  files
+	image  *image.Image
+	topics map[string]string // by their firn.export.table; nil until it is needed
+}
+
+func (r *request) listNamespaces() (document, error) {
+	listed := [][]string{}
+	if parent := r.URL.Query().Get("parent"); parent != "" { // namespaces have one level
+		_, err := r.tables(parent, 1)
+		return document{"namespaces": listed}, err
+	}
+	for namespace, err := range r.files.directories(r.Context(), "") {
+		if err == nil {
+			_, err = r.tables(namespace, 1)
+		}
+		if err == nil {
+			listed = append(listed, []string{namespace})
+		} else if !errors.Is(err, errNoNamespace) {
+			return nil, err
+		}
+	}
+	return document{"namespaces": listed}, nil
+}
+
+func (r *request) loadNamespace() (document, error) {
+	_, err := r.tables(r.PathValue("namespace"), 1)
+	return document{"namespace": []string{r.PathValue("namespace")}, "properties": document{}}, err
+}
+
+func (r *request) listTables() (document, error) {
+	identifiers, err := r.tables(r.PathValue("namespace"), math.MaxInt)
+	return document{"identifiers": identifiers}, err
+}
+
+// tables returns the first tables of a namespace that the caller may read, or errNoNamespace if there is none.
+func (r *request) tables(namespace string, limit int) (identifiers []document, _ error) {
+	missing := fmt.Errorf("%w: %.300q", errNoNamespace, namespace)
+	if !settings.IsTableName(namespace) {
+		return nil, missing
+	}
+	for name, err := range r.files.directories(r.Context(), namespace+"/") {
+		var topic string
+		if err == nil {
+			topic, err = r.topicOf(namespace, name)
+		}
+		switch {
+		case errors.Is(err, errNoTable), errors.Is(err, errUnreadable):
+		case err != nil:
+			return nil, err
+		case r.caller.May(access.Read, acl.Topic(topic)):
+			identifiers = append(identifiers, document{"namespace": []string{namespace}, "name": name})
+		}
+		if len(identifiers) == limit {
+			break
+		}
+	}
+	if len(identifiers) == 0 {
+		return nil, missing
+	}
+	return identifiers, nil
+}
+
+// topicOf returns the topic that decides whether a table is listed. It downloads the metadata only if no topic names
+// the table.
+func (r *request) topicOf(namespace, name string) (string, error) {
+	if r.topics == nil {
+		r.topics = map[string]string{}
+		for topic := range r.image.Headings() {
+			r.topics[settings.ExportOf(topic.Configs).Table] = topic.Name
+		}
+	}
+	if topic, found := r.topics[namespace+"."+name]; found {
+		_, err := r.files.newest(r.Context(), namespace, name)
+		return topic, err
+	}
+	table, err := r.files.load(r.Context(), namespace, name)
+	return table.topic, err
+}
+
+// loadTable authorizes by the topic that the table itself records: anybody may name a table in a topic's settings.
+func (r *request) loadTable() (document, error) {
+	table, err := r.files.load(r.Context(), r.PathValue("namespace"), r.PathValue("table"))
+	if err != nil {
+		return nil, err
+	}
+	if err = r.caller.Need(access.Read, acl.Topic(table.topic)); err != nil && !r.caller.SeesTopic(table.topic) {
+		err = call.Refuse(http.StatusForbidden, "%s is not authorized to READ the table's topic", r.caller.Who.Principal)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return document{"metadata-location": table.file, "metadata": table.metadata, "config": document{}}, nil
+}

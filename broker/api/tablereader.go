@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+)
+
+// TableReader serves the Kafka requests of a node's export process, which has no connection and no credentials. Like
+// replication, it is subject to neither ACLs nor client quotas: Read was checked when the topic got its table.
+type TableReader struct {
+	handlers *Handlers
+	brokers  rpc.Brokers
+	listener string
+}
+
+// NewTableReader returns a TableReader, which also serves the other brokers. listener is the inter-broker listener.
+func NewTableReader(handlers *Handlers, brokers rpc.Brokers, listener string) *TableReader {
+	r := &TableReader{handlers: handlers, brokers: brokers, listener: listener}
+	brokers.Serve(rpc.TableRead, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
+		return r.Send(ctx, handlers.options.BrokerID, request)
+	})
+	return r
+}
+
+// Send takes an API key and version of two bytes each, followed by the body, and returns the response frame. Only
+// requests about partitions go to the given broker, so that one that is down delays nothing else.
+func (r *TableReader) Send(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error) {
+	if len(request) < 4 {
+		return nil, kafka.InvalidRequest
+	}
+	key, version := int16(binary.BigEndian.Uint16(request)), int16(binary.BigEndian.Uint16(request[2:]))
+	switch key {
+	case wire.KeyApiVersions, wire.KeyMetadata, wire.KeyDescribeConfigs:
+	case wire.KeyFetch, wire.KeyListOffsets, wire.KeyOffsetForLeaderEpoch:
+		if broker != r.handlers.options.BrokerID {
+			return r.brokers.Call(ctx, broker, rpc.TableRead, request)
+		}
+	default:
+		return nil, fmt.Errorf("an export may not use API %d: %w", key, kafka.InvalidRequest)
+	}
+	req := &wire.Request{
+		Key: key, Version: version, ClientID: "firn-export", Body: request[4:], ReceivedAt: time.Now(),
+		Conn: &wire.Conn{Context: ctx, Listener: r.listener, Remote: &net.TCPAddr{}},
+	}
+	req.Conn.Rights.Store((*standing)(nil)) // see caller.unchecked
+	return serveWhole(ctx, req, r.handlers.routes[key])
+}

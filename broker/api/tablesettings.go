@@ -1,0 +1,45 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// checkTable checks a change of the table that the cluster maintains for a topic. If two topics get the same table at
+// the same time, the first export takes it and the other fails.
+func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, after map[string]string) error {
+	had, export := settings.ExportOf(before), settings.ExportOf(after)
+	if export.Table == "" || export == had {
+		return nil
+	}
+	if err := c.need(access.Read, acl.Topic(topic)); err != nil {
+		return fmt.Errorf("%s copies the topic's records, so it requires Read on the topic: %w", settings.ExportTable, err)
+	}
+	switch {
+	case kafka.IsInternalTopic(topic):
+		return fmt.Errorf("%s is an internal topic and cannot have a table: %w", topic, kafka.InvalidConfig)
+	case !h.options.ExportsTables:
+		return fmt.Errorf("%s is not available on a node that is embedded in another program: use `firn serve`, or run "+
+			"`firn export --iceberg --every 1m`: %w", settings.ExportTable, kafka.InvalidConfig)
+	}
+	err := export.Check(h.options.Layers(img).Lookup, max(len(img.Brokers), len(img.Voters)))
+	if err != nil || export.Table == had.Table {
+		return err
+	}
+	for other := range img.Headings() {
+		if settings.ExportOf(other.Configs).Table != export.Table {
+			continue
+		}
+		owner := "another topic"
+		if c.SeesTopic(other.Name) {
+			owner = "topic " + other.Name
+		}
+		return fmt.Errorf("table %s belongs to %s: choose another name: %w", export.Table, owner, kafka.InvalidConfig)
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package tables
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Exporter returns the broker that exports a topic: the leader of its partition 0.
+func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
+	if first, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic}); found {
+		return first.Leader
+	}
+	return kafka.NoBroker
+}
+
+// assigned returns the tables that a broker exports.
+func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
+	for topic := range img.Headings() {
+		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
+			tables = append(tables, Table{Topic: topic.Name, TopicID: topic.ID, Export: export})
+		}
+	}
+	return tables
+}
+
+// hasTable reports whether a topic exists and has a table.
+func hasTable(topic image.Heading, found bool) bool {
+	return found && settings.ExportOf(topic.Configs).Table != ""
+}
+
+// mayAssign reports whether a change can have given a broker a table, or moved one.
+func mayAssign(img *image.Image, delta image.Delta) bool {
+	return delta.Reset ||
+		slices.ContainsFunc(delta.ConfigsChanged, func(r image.ConfigResource) bool {
+			return r.Topic && hasTable(img.Heading(r.Name))
+		}) ||
+		slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
+			return tp.Partition == 0 && hasTable(img.HeadingByID(tp.ID))
+		})
+}

@@ -1,0 +1,115 @@
+package tables
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// permitTimeout bounds the wait for the object store, and schemaTimeout that for the schema registry.
+const permitTimeout, schemaTimeout = 30 * time.Second, time.Minute
+
+var errWithdrawn = errors.New("this broker no longer exports the table")
+
+// serve sets the handlers for the calls of the export process.
+func (m *Manager) serve(conn *duplex.Conn) {
+	PermitCall.Serve(conn, m.permit)
+	ReportCall.Serve(conn, m.report)
+	NoteCall.Serve(conn, m.note)
+	PinCall.Serve(conn, m.pin)
+	serveSchemas(conn, m.options.Schemas)
+	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
+		if len(request) < 4 {
+			return nil, kafka.InvalidRequest
+		}
+		ctx, cancel := context.WithTimeout(ctx, rpc.MaxTimeout)
+		defer cancel()
+		return m.options.Kafka(ctx, kafka.BrokerID(binary.BigEndian.Uint32(request)), request[4:])
+	})
+}
+
+// update changes the task of a job, and returns its table. change may be nil.
+func (m *Manager) update(job JobID, change func(*task)) (Table, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.jobs[job]
+	if t == nil {
+		return Table{}, errWithdrawn
+	}
+	if change != nil {
+		change(t)
+	}
+	return t.table, nil
+}
+
+func (m *Manager) permit(ctx context.Context, job JobID) (none struct{}, err error) {
+	table, err := m.update(job, func(t *task) { t.running = true })
+	if err != nil {
+		return none, err
+	}
+	_, hasSchemas := m.options.Image().Heading(settings.RegistryTopic)
+	if table.Schema == "registry" && !hasSchemas && !m.options.Config.NamedRegistry { // all would be dead letters
+		return none, errors.New("the cluster has no schemas: register one, or set firn.console.schema.registry.url")
+	}
+	// A restore can bring the setting into a cluster at a lower level.
+	level := m.options.Image().FeatureLevel(command.Feature)
+	if err := command.NeedLevel(settings.ExportTable, command.Level4, level); err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
+	defer cancel()
+	return none, m.options.Permit(ctx)
+}
+
+func (m *Manager) report(_ context.Context, report Report) (none struct{}, err error) {
+	var before, after Status
+	table, err := m.update(report.Job, func(t *task) {
+		before = t.status
+		t.apply(report, time.Now())
+		after = t.status
+	})
+	if before.State == after.State && before.Reason == after.Reason {
+		return none, err
+	}
+	switch logger := m.options.Logger.With("topic", table.Topic, "table", table.Table); after.State {
+	case Failing:
+		logger.Warn("failed to export to a table", "err", report.Err)
+	case Waiting:
+		logger.Warn("table is waiting", "reason", after.Reason)
+	default:
+		logger.Info("table is current", "location", after.Location)
+	}
+	return none, nil
+}
+
+func (m *Manager) note(ctx context.Context, note Note) (none struct{}, err error) {
+	table, err := m.update(note.Job, nil)
+	if err != nil {
+		return none, err
+	}
+	level := slog.LevelInfo
+	if note.Warning {
+		level = slog.LevelWarn
+	}
+	m.options.Logger.Log(ctx, level, "table export", "topic", table.Topic, "table", table.Table, "note", note.Text)
+	return none, nil
+}
+
+func (m *Manager) pin(ctx context.Context, request PinRequest) (json.RawMessage, error) {
+	table, err := m.update(request.Job, nil)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	return m.options.Pin(ctx, table.TopicID, request.From)
+}

@@ -1,0 +1,51 @@
+package tables
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// Collector has the metrics of the tables that a broker exports.
+type Collector struct {
+	manager                                     *Manager
+	lag, rows, dead, missed, failures, restarts *prometheus.Desc
+}
+
+// NewCollector returns the collector of a Manager.
+func NewCollector(manager *Manager) *Collector {
+	byTopic := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, []string{"topic"}, nil)
+	}
+	return &Collector{
+		manager:  manager,
+		lag:      byTopic("firn_export_lag_seconds", "Time since the topic's table last had all committed records."),
+		rows:     byTopic("firn_export_rows_total", "Rows written to the topic's table."),
+		dead:     byTopic("firn_export_dead_letters_total", "Records that could not be converted to rows."),
+		missed:   byTopic("firn_export_missed_offsets_total", "Offsets that were deleted before they were exported."),
+		failures: byTopic("firn_export_failures_total", "Failed exports to the topic's table."),
+		restarts: prometheus.NewDesc("firn_export_process_failures_total",
+			"Times that the export process has died or could not be started.", nil, nil),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Collector) Describe(descs chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{c.lag, c.rows, c.dead, c.missed, c.failures, c.restarts} {
+		descs <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
+	count := func(desc *prometheus.Desc, n int64, labels ...string) {
+		metrics <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(n), labels...)
+	}
+	for _, s := range c.manager.Statuses() {
+		metrics <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, s.Lag.Seconds(), s.Topic)
+		count(c.rows, s.Rows, s.Topic)
+		count(c.dead, s.DeadLetters, s.Topic)
+		count(c.missed, s.Missed, s.Topic)
+		count(c.failures, s.Failures, s.Topic)
+	}
+	c.manager.mu.Lock()
+	restarts := c.manager.restarts
+	c.manager.mu.Unlock()
+	count(c.restarts, restarts)
+}

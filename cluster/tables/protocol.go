@@ -1,0 +1,84 @@
+package tables
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// KeepCall is the only call from the node to its export process. It keeps a table current until it is cancelled.
+const KeepCall duplex.Method[Job, struct{}] = 0
+
+// The calls from the export process to its node. Those that name a job fail once the node has withdrawn it.
+// Schemas uses the numbers that follow.
+const (
+	// PermitCall fails unless the job may write to its table now. It precedes each run and each commit.
+	PermitCall duplex.Method[JobID, struct{}] = 1
+	// ReportCall ends a run.
+	ReportCall duplex.Method[Report, struct{}] = 2
+	// NoteCall writes a line to the node's log.
+	NoteCall duplex.Method[Note, struct{}] = 3
+	// PinCall replaces the job's pin. It returns a view.Pin, or null if the bucket has nothing of the offsets.
+	PinCall duplex.Method[PinRequest, json.RawMessage] = 4
+	// KafkaCall takes a broker id of four bytes, followed by a request of api.TableReader. It returns the response frame.
+	KafkaCall byte = 5
+)
+
+// JobID identifies one assignment of a table to the export process.
+type JobID uint64
+
+// Config is the same for all tables of a node.
+type Config struct {
+	// Warehouse is a URL. It may be empty with a Catalog.
+	Warehouse, Catalog string
+	// Store is the URL of the cluster's object store.
+	Store string
+	// NamedRegistry says that the node's schemas come from a URL, and not from the cluster's own registry.
+	NamedRegistry bool
+	// Scratch is the directory for temporary files, on whose disk LeaveBytes must stay free.
+	Scratch    string
+	LeaveBytes int64
+}
+
+// Table is a topic and its table.
+type Table struct {
+	Topic   string
+	TopicID kafka.TopicID
+	settings.Export
+}
+
+// Job assigns a table to the export process.
+type Job struct {
+	ID     JobID
+	Table  Table
+	Config Config
+}
+
+// Report is the outcome of one run. Its counts are committed, even if it has failed afterwards.
+type Report struct {
+	Job                       JobID
+	Rows, DeadLetters, Missed int64
+	// Complete says that the table had all committed records Age ago.
+	Complete bool
+	Age      time.Duration
+	Waiting  string // why it cannot continue yet
+	Err      string
+	Location string
+	Start    map[int32]int64 // see Status
+}
+
+// Note is something that the operator should know about a job.
+type Note struct {
+	Job     JobID
+	Text    string
+	Warning bool
+}
+
+// PinRequest has the first offset to pin of some partitions. Without any, the pin ends.
+type PinRequest struct {
+	Job  JobID
+	From map[int32]int64
+}

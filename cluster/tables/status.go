@@ -1,0 +1,130 @@
+package tables
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The states of a table.
+const (
+	Starting = "starting"
+	Current  = "current"
+	Waiting  = "waiting"
+	Failing  = "failing"
+	Unknown  = "unknown"
+)
+
+// maxReason bounds a text that a catalog may have supplied.
+const maxReason = 1000
+
+// StatusRPC returns the status of a topic's table from the broker that exports it.
+const StatusRPC = rpc.Method[kafka.TopicID, Status](rpc.TableStatus)
+
+// Status is the state of a table since a broker has taken it over. It goes between nodes as JSON, so its fields keep
+// their names.
+type Status struct {
+	Topic, Table, Location string
+	State, Reason          string
+	// Lag is the time since the table last had all committed records.
+	Lag                                 time.Duration
+	Rows, DeadLetters, Missed, Failures int64
+	// Streak is the number of failures since the last run without one.
+	Streak int
+	// Start has the offsets above 0 at which the table started in its partitions. It is nil if they are not known.
+	Start map[int32]int64
+}
+
+// task is a table of this broker.
+type task struct {
+	table  Table
+	status Status // without the names and the lag
+	asOf   time.Time
+
+	job     JobID // 0 while the export process does not have it
+	cancel  context.CancelCauseFunc
+	running bool // a run has started and not reported
+	crashes int  // consecutive runs in which the process has died
+}
+
+func (t *task) apply(r Report, now time.Time) {
+	s := &t.status
+	t.running, t.crashes = false, 0
+	s.Rows, s.DeadLetters, s.Missed = s.Rows+r.Rows, s.DeadLetters+r.DeadLetters, s.Missed+r.Missed
+	if s.Location = cmp.Or(r.Location, s.Location); r.Start != nil {
+		s.Start = r.Start
+	}
+	if r.Complete {
+		t.asOf = now.Add(-r.Age)
+	}
+	switch {
+	case r.Err != "":
+		t.fail(r.Err)
+	case r.Waiting != "":
+		s.State, s.Reason, s.Streak = Waiting, r.Waiting, 0
+	default:
+		s.State, s.Reason, s.Streak = Current, "", 0
+	}
+}
+
+// fail keeps the first line of a reason. The log has all of it.
+func (t *task) fail(reason string) {
+	reason, _, _ = strings.Cut(reason[:min(len(reason), maxReason)], "\n")
+	s := &t.status
+	s.State, s.Reason, s.Failures, s.Streak = Failing, reason, s.Failures+1, s.Streak+1
+}
+
+func (t *task) describe() Status {
+	s := t.status
+	s.Topic, s.Table, s.Lag = t.table.Topic, t.table.Table, time.Since(t.asOf)
+	return s
+}
+
+// Statuses returns those of all tables that this broker exports.
+func (m *Manager) Statuses() (statuses []Status) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.tasks {
+		statuses = append(statuses, t.describe())
+	}
+	return statuses
+}
+
+// Status handles StatusRPC.
+func (m *Manager) Status(_ context.Context, topic kafka.TopicID) (Status, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.tasks {
+		if t.table.TopicID == topic {
+			return t.describe(), nil
+		}
+	}
+	return Status{}, nil
+}
+
+// Describe asks for the status of a topic's table, and reports whether the topic has one.
+func Describe(ctx context.Context, brokers rpc.Brokers, img *image.Image, topic *image.Topic) (Status, bool) {
+	status := Status{Topic: topic.Name, Table: settings.ExportOf(topic.Configs).Table, State: Unknown}
+	broker := Exporter(img, topic.ID)
+	if status.Table == "" || broker == kafka.NoBroker {
+		status.Reason = "partition 0 has no leader"
+		return status, status.Table != ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
+	defer cancel()
+	switch reported, err := StatusRPC.Call(ctx, brokers, broker, topic.ID); {
+	case err != nil:
+		status.Reason = err.Error()
+	case reported.Table != status.Table: // its metadata differs for a moment
+		status.State = Starting
+	default:
+		status = reported
+	}
+	return status, true
+}

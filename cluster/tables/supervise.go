@@ -1,0 +1,95 @@
+package tables
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+const (
+	// stagger separates the starts of tables, and so their later runs.
+	stagger = 50 * time.Millisecond
+	// A table that was in a run each time the process died may be the cause. It starts at a random time within a window
+	// that doubles up to about half an hour, so that the other tables complete their runs without it.
+	suspectWindow, maxSuspectDoublings = 2 * time.Second, 10
+)
+
+var (
+	errEmbedded = errors.New("a node that is embedded in another program cannot export tables: use `firn serve`")
+	// errNoTable is the cause of a withdrawal after which no other broker takes the table over.
+	errNoTable = errors.New("the topic has no table any more")
+)
+
+// supervise runs one export process. It returns nil if that is no longer needed.
+func (m *Manager) supervise(ctx context.Context) error {
+	if m.options.Launch == nil {
+		return errEmbedded
+	}
+	stream, wait, err := m.options.Launch()
+	if err != nil {
+		return fmt.Errorf("start the export process: %w", err)
+	}
+	conn := duplex.New(m.options.Heavy.Conn(stream))
+	m.serve(conn)
+	var running sync.WaitGroup
+	connected, disconnect := context.WithCancel(ctx)
+	running.Go(func() { conn.Run(connected) })
+	died := false
+	for !died && m.startJobs(ctx, conn, &running) {
+		select {
+		case <-m.changed:
+		case <-conn.Closed():
+			died = true
+		}
+	}
+	disconnect()
+	running.Wait()
+	if err = wait(); died {
+		return fmt.Errorf("the export process has ended: %w", cmp.Or(err, errors.New("it was stopped")))
+	}
+	return nil
+}
+
+// startJobs gives each task a job, and reports whether there are any.
+func (m *Manager) startJobs(ctx context.Context, conn *duplex.Conn, running *sync.WaitGroup) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var next time.Duration
+	for _, t := range m.tasks {
+		if t.job != 0 {
+			continue
+		}
+		m.lastJob++
+		job, delay := Job{ID: m.lastJob, Table: t.table, Config: m.options.Config}, next%t.table.Interval
+		if next += stagger; t.crashes > 1 {
+			delay += time.Duration(m.options.Rand.Int64N(int64(suspectWindow << min(t.crashes, maxSuspectDoublings))))
+		}
+		wanted, cancel := context.WithCancelCause(ctx)
+		t.job, t.cancel, m.jobs[job.ID] = job.ID, cancel, t
+		running.Go(func() {
+			defer cancel(nil)
+			if retry.SleepUntil(wanted, delay, conn.Closed()) == nil {
+				_, _ = KeepCall.Call(wanted, conn, job) // it ends only with the job or the process
+			}
+			if errors.Is(context.Cause(wanted), errNoTable) {
+				m.unpin(ctx, job.Table)
+			}
+		})
+	}
+	return len(m.tasks) > 0
+}
+
+// unpin ends the pin of a plan that nobody will finish.
+func (m *Manager) unpin(ctx context.Context, table Table) {
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	if _, err := m.options.Pin(ctx, table.TopicID, nil); err != nil {
+		m.options.Logger.Warn("failed to end a table's pin; it expires with its lease", "topic", table.Topic, "err", err)
+	}
+}

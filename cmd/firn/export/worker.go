@@ -1,0 +1,70 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/export/worker"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/table/catalog"
+	"github.com/firnlog/firn/tiering/bulk"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// maxWorkerJobs bounds the memory of one table's export on a large machine.
+const maxWorkerJobs = 4
+
+// WorkerCommand is the process that a node starts for the topics with firn.export.table.
+func WorkerCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: worker.CommandName, Short: "Export tables for the node that started this process", Hidden: true,
+		Args: cli.Takes(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			node, err := net.FileConn(os.Stdin)
+			if err != nil {
+				return errors.New("only a node runs this command: set firn.export.table on a topic, or use `firn export`")
+			}
+			cli.GiveWay(cmd.Context())
+			// If memory runs out, Linux shall kill this process and not the node. Other systems have neither file.
+			_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
+			_ = os.WriteFile("/proc/self/comm", []byte("firn-export"), 0)
+			conn, ended := worker.New(node, workerOptions()), make(chan struct{})
+			go func() {
+				defer close(ended)
+				conn.Run(cmd.Context())
+			}()
+			<-conn.Closed()
+			select {
+			case <-ended:
+			case <-time.After(worker.ExitTimeout): // a table hangs, and the node may be dead
+			}
+			return nil
+		},
+	}
+}
+
+func workerOptions() worker.Options {
+	return worker.Options{
+		FS: vfs.OS(), Jobs: min(max(runtime.GOMAXPROCS(0)/2, 1), maxWorkerJobs), Runner: thisRunner(), IsDead: isDead,
+		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
+			options.Store = storeDependencies(io.Discard)
+			return catalog.Open(ctx, options)
+		},
+		OpenBucket: func(ctx context.Context, url string) (segment.Getter, func() error, error) {
+			bucket, err := bulk.Open(ctx, url, slog.New(slog.DiscardHandler))
+			if err != nil {
+				return nil, nil, err
+			}
+			return bucket, bucket.Close, nil
+		},
+	}
+}

@@ -1,0 +1,53 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/table/export"
+)
+
+// report describes a run, and notes its problems in the node's log.
+func (t *table) report(ctx context.Context, result export.Result, failure error) tables.Report {
+	report := tables.Report{Job: t.job.ID, Rows: result.Rows, DeadLetters: result.Dead, Missed: countOffsets(result.Gaps)}
+	if report.Complete = !result.AsOf.IsZero(); report.Complete {
+		report.Age = time.Since(result.AsOf)
+	}
+	if failure != nil {
+		report.Err = inSettings(failure.Error())
+	}
+	if len(result.Waiting) > 0 {
+		report.Waiting = fmt.Sprintf("%s were deleted before they were exported: `firn undo records %s` brings them back, "+
+			"and `firn undo drop %[2]s` continues without them", result.Waiting[0], t.job.Table.Topic)
+	}
+	if t.destination != nil && t.destination.Loaded() != nil {
+		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
+	}
+	for _, gap := range result.Gaps {
+		t.note(ctx, true, "%s were deleted before they were exported", gap)
+	}
+	for _, lost := range result.Diverged {
+		t.note(ctx, true, "the log has lost %s and reuses the offsets; the table keeps their rows", lost)
+	}
+	if len(result.Misfits) > 0 && !t.misfits {
+		t.misfits = true
+		t.note(ctx, true, "values of fields such as %q do not fit their columns, and are kept in the column other",
+			result.Misfits[0].Field)
+	}
+	return report
+}
+
+// inSettings rewrites the advice in an error of `firn export` for a user who has settings instead of flags.
+func inSettings(text string) string {
+	return strings.NewReplacer(
+		"--schema ", settings.ExportSchema+"=", "--mode ", settings.ExportMode+"=",
+		"--partition-by ", settings.ExportPartitionBy+"=", "--catalog", settings.ExportCatalog,
+		"--to", settings.ExportWarehouse, "--table", settings.ExportTable, "omit the flag", "set that value",
+		"check -b; ", "", "; choose another directory with --scratch", "",
+		"--registry", "firn.console.schema.registry.url",
+	).Replace(text)
+}

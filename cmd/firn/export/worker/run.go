@@ -1,0 +1,139 @@
+package worker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
+)
+
+// errForeign keeps a topic's owner from changing any table that the cluster's credentials reach.
+var errForeign = errors.New("the table has rows of another program, and the cluster writes only to tables that are " +
+	"empty or were written by firn: choose another name")
+
+// run is one export to a table. It implements export.Topic.
+type run struct {
+	*table
+	ctx     context.Context
+	running *sync.WaitGroup
+	export  export.Export
+	source  source.Topic
+
+	pin      json.RawMessage // of the open plan; nil if it has none
+	closer   func() error    // of the bucket; nil unless it is open
+	admitted bool            // as a backfill
+}
+
+// Complete implements export.Topic.
+func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.Request) error {
+	if loaded := r.destination.Loaded(); loaded != nil && !export.IsOwn(loaded) && len(loaded.Snapshots) > 0 {
+		return errForeign
+	}
+	listed, err := records.ListBorders(ctx, r.source.Brokers.Client, records.OffsetRange{}, kgo.ReadCommitted(),
+		[]string{request.Topic})
+	if err != nil {
+		return err
+	}
+	from, offsets := map[int32]int64{}, int64(0)
+	request.Wanted = nil
+	for partition := range int32(request.Partitions) {
+		b, err := listed.Of(ctx, request.Topic, partition)
+		if err != nil {
+			return err
+		}
+		end := max(b.End, b.LogStart)
+		wanted := export.Wanted{
+			Range: export.Range{Partition: partition, From: b.LogStart, To: end}, LogStart: b.LogStart, LogEnd: end,
+		}
+		request.Wanted = append(request.Wanted, wanted)
+		if start := request.Start(last, wanted); start < end {
+			from[partition], offsets = start, offsets+end-start
+		}
+	}
+	// It also ends a pin that a killed process has left.
+	pin, err := tables.PinCall.Call(ctx, r.node, tables.PinRequest{Job: r.job.ID, From: from})
+	if r.detour(errors.Join(err, r.use(ctx, pin))); last == nil || last.Number == 0 {
+		return r.admitBackfill(offsets)
+	}
+	return nil
+}
+
+// Resume implements export.Topic.
+func (r *run) Resume(ctx context.Context, plan *export.Plan) error {
+	var pin json.RawMessage
+	if _, err := r.export.Work().Pin(ctx, plan, &pin); err != nil {
+		return err
+	}
+	if r.detour(r.use(ctx, pin)); plan.Number == 1 {
+		return r.admitBackfill(countOffsets(plan.Ranges()))
+	}
+	return nil
+}
+
+// use has the objects of a pin read from the bucket. Without a pin, everything is read through the brokers.
+func (r *run) use(ctx context.Context, document json.RawMessage) error {
+	r.closeBucket()
+	if r.pin = nil; len(document) == 0 || string(document) == "null" {
+		return nil
+	}
+	var pin view.Pin
+	r.pin = document
+	if err := json.Unmarshal(document, &pin); err != nil {
+		return err
+	}
+	snapshot, err := consume.PinnedSnapshot(&pin)
+	if err != nil {
+		return err
+	}
+	if snapshot.TopicID != r.job.Table.TopicID {
+		return errors.New("the plan's pin belongs to another topic")
+	}
+	// Not the pin's store: whoever can write to the table could have named any address there.
+	bucket, closer, err := r.OpenBucket(ctx, r.job.Config.Store)
+	if err == nil {
+		r.closer = closer
+		r.source.Use(bucket, snapshot)
+	}
+	return err
+}
+
+func (r *run) closeBucket() {
+	if r.source.Use(nil, nil); r.closer != nil {
+		_ = r.closer() // it was only read
+		r.closer = nil
+	}
+}
+
+// detour notes why the bucket is not read, if there is a reason.
+func (r *run) detour(reason error) {
+	if reason != nil {
+		r.note(r.ctx, true, "reading uploaded records through the brokers: %s", reason)
+	}
+}
+
+// Pin implements export.Topic.
+func (r *run) Pin() json.RawMessage { return r.pin }
+
+// Release implements export.Topic.
+func (r *run) Release() {
+	if r.pin != nil {
+		_, _ = tables.PinCall.Call(r.ctx, r.node, tables.PinRequest{Job: r.job.ID}) // or else the next run ends it
+		r.pin = nil
+	}
+}
+
+func countOffsets(ranges []export.Range) (offsets int64) {
+	for _, r := range ranges {
+		offsets += r.To - r.From
+	}
+	return offsets
+}

@@ -1,0 +1,42 @@
+package worker
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// spaceCheckBytes are written to a scratch file between two checks of the free space.
+const spaceCheckBytes = 4 << 20
+
+// scratchFS fails an export before its scratch files take the space that the node's logs need.
+type scratchFS struct {
+	vfs.FS
+	dir   string
+	leave int64
+}
+
+// Create implements vfs.FS.
+func (s scratchFS) Create(name string) (vfs.File, error) {
+	file, err := s.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	return scratchFile{file, s}, nil
+}
+
+type scratchFile struct {
+	vfs.File
+	of scratchFS
+}
+
+// WriteAt implements vfs.File.
+func (f scratchFile) WriteAt(data []byte, position int64) (int, error) {
+	if size := int64(len(data)); position/spaceCheckBytes != (position+size)/spaceCheckBytes {
+		if space, err := f.of.Space(f.of.dir); err == nil && space.FreeBytes-size < f.of.leave {
+			return 0, fmt.Errorf("the disk of %s has only %d MiB free, which the logs need: free some space", f.of.dir,
+				space.FreeBytes>>20)
+		}
+	}
+	return f.File.WriteAt(data, position)
+}

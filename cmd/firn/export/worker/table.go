@@ -1,0 +1,134 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/catalog"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/source"
+)
+
+// table is what a job keeps between its runs.
+type table struct {
+	*worker
+	job tables.Job
+
+	to          string
+	handle      *catalog.Handle // nil until it is open
+	destination *export.Table
+	misfits     bool // were noted
+}
+
+func (t *table) open(ctx context.Context) (err error) {
+	if t.handle != nil {
+		return nil
+	}
+	config := t.job.Config
+	if config.Warehouse != "" {
+		if t.to, err = url.JoinPath(config.Warehouse, strings.Split(t.job.Table.Table, ".")...); err != nil {
+			return err
+		}
+	}
+	options := catalog.Options{Catalog: config.Catalog, To: t.to}
+	if config.Catalog != "" {
+		options.Table = t.job.Table.Table
+	}
+	if err := t.FS.MkdirAll(config.Scratch); err != nil {
+		return err
+	}
+	if t.handle, err = t.OpenTable(ctx, options); err != nil {
+		return err
+	}
+	t.destination = &export.Table{Catalog: permitted{t.handle, t.permit}, SelfMaintained: t.handle.SelfMaintained}
+	return nil
+}
+
+func (t *table) close() {
+	if t.handle != nil {
+		_ = t.handle.Close() // commits are durable
+		t.handle, t.destination = nil, nil
+	}
+}
+
+func (t *table) permit(ctx context.Context) error {
+	_, err := tables.PermitCall.Call(ctx, t.node, t.job.ID)
+	return err
+}
+
+func (t *table) note(ctx context.Context, warning bool, format string, args ...any) {
+	note := tables.Note{Job: t.job.ID, Text: fmt.Sprintf(format, args...), Warning: warning}
+	_, _ = tables.NoteCall.Call(ctx, t.node, note) // it fails only if the job has ended
+}
+
+// run exports the new records, and maintains the table.
+func (t *table) run(ctx context.Context) (result export.Result, err error) {
+	if err = t.permit(ctx); err == nil {
+		err = t.open(ctx)
+	}
+	if err != nil {
+		return result, err
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client, err := newClient(ctx, t.node)
+	if err != nil {
+		return result, err
+	}
+	defer client.Close()
+	spec, config := t.job.Table, t.job.Config
+	found, err := records.FindTopics(ctx, kadm.NewClient(client), []string{spec.Topic})
+	if err != nil {
+		return result, err
+	}
+	brokers := &source.Brokers{Client: client, Topic: spec.Topic, TopicID: spec.TopicID}
+	r := &run{table: t, ctx: ctx, running: &running}
+	defer r.closeBucket()
+	r.source.Brokers, r.source.Detour = brokers, r.detour
+	r.export = export.Export{
+		Source: &r.source, Table: t.destination, Lineage: brokers, Compaction: brokers.Compaction, Schemas: t.schemas,
+		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
+		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) },
+	}
+	return r.export.All(ctx, r, export.Request{
+		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,
+		Layout: export.Layout{
+			Schema: spec.Schema, Mode: spec.Mode, PartitionBy: spec.PartitionBy,
+			NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry,
+		},
+	})
+}
+
+// schemas never falls back from a named registry to the cluster's own, where the same ids stand for other schemas.
+func (t *table) schemas(_ context.Context, layout export.Layout) (schema.Source, error) {
+	if layout.NamedRegistry && !t.job.Config.NamedRegistry {
+		return nil, errors.New("the table has used a registry's URL: set firn.console.schema.registry.url on every broker")
+	}
+	return tables.Schemas{Node: t.node}, nil
+}
+
+// permitted asks the node before each commit: a restore may have superseded the cluster during a long run.
+type permitted struct {
+	iceberg.Catalog
+	permit func(context.Context) error
+}
+
+// Commit implements iceberg.Catalog.
+func (p permitted) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
+	if err := p.permit(ctx); err != nil {
+		return nil, err
+	}
+	return p.Catalog.Commit(ctx, base, commit)
+}

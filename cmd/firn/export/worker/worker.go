@@ -1,0 +1,84 @@
+package worker
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/table/catalog"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// The pause after a failed run, whatever the table's interval.
+const retryMin, retryMax = time.Second, time.Minute
+
+// Options are what the process uses besides its node.
+type Options struct {
+	// FS holds the scratch files.
+	FS vfs.FS
+	// Jobs is the number of files that one table writes in parallel.
+	Jobs   int
+	Runner export.Runner
+	IsDead func(export.Runner) bool
+	// OpenTable is catalog.Open, but supplies the options' Store.
+	OpenTable func(ctx context.Context, options catalog.Options) (*catalog.Handle, error)
+	// OpenBucket opens the cluster's object store for reading.
+	OpenBucket func(ctx context.Context, url string) (bucket segment.Getter, closeIt func() error, err error)
+}
+
+// worker is what all tables of the process share.
+type worker struct {
+	Options
+	node      *duplex.Conn
+	backfills *limit.Gate
+}
+
+// New returns the process's end of the connection to its node. Running that does the work.
+func New(node net.Conn, options Options) *duplex.Conn {
+	w := &worker{Options: options, node: duplex.New(node), backfills: limit.NewGate(maxBackfills)}
+	tables.KeepCall.Serve(w.node, w.keep)
+	return w.node
+}
+
+// InProcess returns a launcher that runs the worker on goroutines of the node's own process.
+func InProcess(options Options) tables.Launcher {
+	return func() (net.Conn, func() error, error) {
+		ours, theirs := net.Pipe()
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			New(theirs, options).Run(context.Background())
+		}()
+		return ours, func() error { <-ended; return nil }, nil
+	}
+}
+
+// keep exports to a table at its interval until ctx ends.
+func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
+	t := &table{worker: w, job: job}
+	defer t.close()
+	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
+	for {
+		started := time.Now()
+		result, failure := t.run(ctx)
+		if _, err := tables.ReportCall.Call(ctx, w.node, t.report(ctx, result, failure)); err != nil {
+			return struct{}{}, err
+		}
+		pause := job.Table.Interval - time.Since(started)
+		if result.AsOf.IsZero() && failure != nil { // failed maintenance is no reason to commit more often
+			t.close() // the catalog's file may be corrected meanwhile
+			pause = backoff.Next()
+		} else {
+			backoff.Reset()
+		}
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return struct{}{}, err
+		}
+	}
+}

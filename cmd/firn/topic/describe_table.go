@@ -1,0 +1,58 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// describeTable returns the state of a topic's table, or nil if it has none.
+func describeTable(client *cli.Session, server *cli.HTTPFlag, topic *topicDescription) *view.TopicTable {
+	for _, config := range topic.Configs {
+		if config.Name != settings.ExportTable || config.Value == nil || *config.Value == "" {
+			continue
+		}
+		table := &view.TopicTable{Table: *config.Value, Broker: -1, State: "unknown", LagMs: -1}
+		err := server.Find(client)
+		if err == nil {
+			ctx, cancel := context.WithTimeout(client.Ctx, rpc.DefaultTimeout+extraPatience)
+			err = server.Get(ctx, view.PathTopics+"/"+url.PathEscape(topic.Topic)+"/table", table)
+			cancel()
+		}
+		if err != nil {
+			table.Reason = cli.ErrorLine(client.Ctx, err)
+		}
+		return table
+	}
+	return nil
+}
+
+func writeTable(w io.Writer, t *view.TopicTable) {
+	if t == nil {
+		return
+	}
+	fmt.Fprintf(w, "table %s: %s", t.Table, t.State)
+	if t.LagMs >= 0 {
+		fmt.Fprintf(w, ", lag %v; broker %d has written %s", (time.Duration(t.LagMs) * time.Millisecond).Round(time.Second),
+			t.Broker, cli.Counted(int(t.Rows), "row"))
+	}
+	if t.DeadLetters > 0 {
+		fmt.Fprintf(w, " and %s", cli.Counted(int(t.DeadLetters), "dead letter"))
+	}
+	if t.Missed > 0 {
+		fmt.Fprintf(w, ", and missed %s", cli.Counted(int(t.Missed), "deleted offset"))
+	}
+	if fmt.Fprintln(w); t.Location != "" {
+		fmt.Fprintf(w, "  location: %s\n", cli.Printable(t.Location))
+	}
+	if t.Reason != "" {
+		fmt.Fprintf(w, "  reason: %s\n", cli.Printable(t.Reason))
+	}
+}

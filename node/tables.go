@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/firnlog/firn/broker/api"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// warehouseOf returns the URL of the location of a node's tables. It is empty if the catalog chooses.
+func warehouseOf(cfg *config.Config) string {
+	warehouse, _ := objectstore.SplitClass(cfg.Export.WarehouseIn(cfg.ObjectStore))
+	return warehouse
+}
+
+// newTables makes the component that keeps the tables of topics current.
+func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, deps Dependencies) *tables.Manager {
+	cfg, pins := &b.Config, newPins(b, h, p, deps)
+	manager := tables.New(tables.Options{
+		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Launch: deps.Exporter, Rand: newRand(), Heavy: b.Heavy,
+		Config: tables.Config{
+			Warehouse: warehouseOf(cfg), Catalog: cfg.Export.Catalog, Store: pins.Store,
+			Scratch: path.Join(cfg.DataDir, "export"), LeaveBytes: 2 * cfg.Log.ReserveBytes,
+			NamedRegistry: len(cfg.Messages.Registry.URLs) > 0,
+		},
+		Permit:  func(ctx context.Context) error { return mayExport(ctx, b, h) },
+		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,
+		Pin:     pins.PinForTable,
+		Schemas: schemaSource(b, p, deps.Network),
+	})
+	tables.StatusRPC.Serve(p.questions, manager.Status)
+	b.Registerer.MustRegister(tables.NewCollector(manager))
+	p.reports.watch.Tables = manager.Statuses
+	return manager
+}
+
+// mayExport returns why the node must not write to tables now, or nil.
+func mayExport(ctx context.Context, b *base.Base, h *history) error {
+	switch img := b.Meta.Image(); {
+	case b.Config.Export == config.Export{} && !h.proof.Shared(img):
+		return errors.New("the brokers share no warehouse: set firn.object.store, firn.export.warehouse or " +
+			"firn.export.catalog on each")
+	case strings.Contains(b.Config.Export.Warehouse+"/", "/"+img.ClusterID.Hex()+"/"):
+		return errors.New("firn.export.warehouse is inside the cluster's own prefix: choose a prefix outside it")
+	}
+	switch err := h.claim.Check(ctx); {
+	case errors.Is(err, checkpoint.ErrSuperseded):
+		return fmt.Errorf("a superseded cluster exports nothing: %w", err)
+	case err != nil:
+		return fmt.Errorf("check that no restore has taken over the object store: %w", err)
+	}
+	return nil
+}

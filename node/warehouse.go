@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/warehouse"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// warehouseRoutes returns the routes of the read-only Iceberg catalog.
+func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
+	return warehouse.Routes(b.Meta.Image, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
+		switch export := b.Config.Export; {
+		case httpSkipsLogins(b): // a table's metadata has the names of its records' fields
+			return nil, nil, call.Refuse(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+
+				"connections without authentication: set firn.http.security.listener on the node")
+		case export.Catalog != "":
+			return nil, nil, call.Refuse(http.StatusBadRequest, "the cluster's tables are in the catalog that "+
+				"firn.export.catalog names: connect to that one")
+		case export.Warehouse == "":
+			return objectstore.NewPrefixed(h.bucket, config.WarehousePrefix), func() error { return nil }, nil
+		}
+		store, err := objectstore.OpenForReading(ctx, warehouseOf(&b.Config), objectstore.Dependencies{
+			Logger: b.Logger, Registerer: prometheus.NewRegistry(), FS: deps.FS, Rand: newRand(),
+		})
+		if errors.Is(err, fs.ErrNotExist) { // the first table creates the directory
+			return objectstore.NewMemory(), func() error { return nil }, nil
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		return store, store.Close, nil
+	})
+}

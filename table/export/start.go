@@ -1,0 +1,20 @@
+package export
+
+import (
+	"maps"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// keyStart is the property with the offsets at which a table's first plan started.
+const keyStart = "firn.start"
+
+// StartOf returns the offsets above 0 at which a table started in its partitions, or nil if it does not say.
+func StartOf(table *iceberg.Table) map[int32]int64 {
+	var start Marks
+	if text, found := table.Properties[keyStart]; !found || start.UnmarshalText([]byte(text)) != nil {
+		return nil
+	}
+	maps.DeleteFunc(start, func(_ int32, mark Mark) bool { return mark.Offset == 0 })
+	return start.offsets()
+}

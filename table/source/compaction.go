@@ -1,0 +1,40 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/table/export"
+)
+
+// Compaction reads how the topic removes tombstones.
+func (b *Brokers) Compaction(ctx context.Context) (c export.Compaction, err error) {
+	described, err := kadm.NewClient(b.Client).DescribeTopicConfigs(ctx, b.Topic)
+	if err != nil {
+		return c, err
+	}
+	topic, err := described.On(b.Topic, nil)
+	if err != nil || topic.Err != nil {
+		return c, errors.Join(err, topic.Err)
+	}
+	for _, config := range topic.Configs {
+		switch value := config.MaybeValue(); config.Key {
+		case "cleanup.policy":
+			c.Compacts, c.Deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
+		case "delete.retention.ms":
+			ms, err := strconv.ParseInt(value, 10, 64)
+			if err != nil {
+				return c, fmt.Errorf("%s: %w", config.Key, err)
+			}
+			c.DeleteRetention = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+		}
+	}
+	return c, nil
+}
