@@ -48,11 +48,11 @@ var smallCluster = []string{
 	"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 }
 
-func withFirn(t *testing.T) *site {
+func withFirn(t *testing.T, more ...string) *site {
 	settings := append([]string{"firn.log.dirs.reserve.bytes=0", "firn.object.store=file://" + t.TempDir(),
 		"log.retention.check.interval.ms=200"}, smallCluster...)
 	return newSite(t, must(launch.Firn{
-		Binary: process.Firn(t), Dir: t.TempDir(), CPU: launch.AnyCPU, Settings: settings,
+		Binary: process.Firn(t), Dir: t.TempDir(), CPU: launch.AnyCPU, Settings: append(settings, more...),
 	}.Start(t.Context())))
 }
 
