@@ -6,9 +6,26 @@ const maxBindings = 1000
 // binding assigns the members of a SourceType to the children of a struct column.
 type binding struct {
 	source  *SourceType
-	columns []*node  // by member; nil if it has none
-	leads   [][]byte // by member: "name": in "other"
-	absent  []*node  // the children without a member
+	columns []*node      // by member; nil if it has none
+	leads   [][]byte     // by member: "name": in "other"
+	direct  []directCopy // by member
+	absent  []*node      // the children without a member
+}
+
+// directCopy names the type, if any, whose values a column takes without a check. Most values have it.
+type directCopy struct{ number, bytes *SourceType }
+
+func directCopyOf(source *SourceType, n *node) (direct directCopy) {
+	if n == nil || source.Type != n.kind {
+		return direct
+	}
+	switch n.kind {
+	case Boolean, Long, Float, Double:
+		direct.number = source
+	case String, Binary:
+		direct.bytes = source
+	}
+	return direct
 }
 
 func (n *node) bind(source *SourceType) *binding {
@@ -30,6 +47,7 @@ func (n *node) bind(source *SourceType) *binding {
 		} else {
 			name = n.schema.unusedField(fields[i].Field)
 		}
+		b.direct = append(b.direct, directCopyOf(source.Members[i].Type, b.columns[i]))
 		b.leads = append(b.leads, appendName(nil, name))
 	}
 	for i, child := range n.children {
@@ -70,33 +88,19 @@ func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
 	b, first, separator := n.bind(t.Data[at].Type), int(t.Data[at].Bits), byte('{')
 	null := Cell{Repetition: repetition, Definition: n.definition}
 	for i, child := range b.columns {
-		if t.Data[first+i].Type == nil {
+		switch d := &t.Data[first+i]; d.Type {
+		case nil:
 			if child != nil {
 				r.fill(child, null)
 			}
-			continue
-		}
-		before := len(r.other)
-		if child != nil && child.kind == Struct { // what it leaves over stands under its name
-			r.other = append(append(r.other, separator), b.leads[i]...)
-		}
-		named := len(r.other)
-		inColumn := child != nil && r.treeValue(t, first+i, child, repetition)
-		if inColumn && !r.partial {
-			if len(r.other) == named {
-				r.other = r.other[:before]
-			} else {
+		case b.direct[i].number:
+			r.put(child.first, Cell{Bits: d.Bits, Repetition: repetition, Definition: child.definition})
+		case b.direct[i].bytes:
+			r.put(child.first, Cell{Bits: r.keep(t.Content(first + i)), Repetition: repetition, Definition: child.definition})
+		default:
+			if r.treeMember(t, first+i, n, i, repetition, separator) {
 				separator = ','
 			}
-			continue
-		}
-		r.other, separator, r.partial = append(append(r.other[:before], separator), b.leads[i]...), ',', false
-		start := len(r.other)
-		if r.other = t.AppendJSON(r.other, first+i); child == nil {
-			r.missMember(n, b.leads[i], r.other[start:])
-		} else if !inColumn {
-			r.missColumn(child, r.other[start:])
-			r.fill(child, null)
 		}
 	}
 	if separator == ',' {
@@ -105,6 +109,31 @@ func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
 	for _, child := range b.absent {
 		r.fill(child, null)
 	}
+}
+
+// treeMember adds member i of the struct that n is bound to, and reports whether it has appended to r.other.
+func (r *Rows) treeMember(t *Tree, at int, n *node, i int, repetition, separator uint8) (leftOver bool) {
+	child, lead, before := n.bound.columns[i], n.bound.leads[i], len(r.other)
+	if child != nil && child.kind == Struct { // what it leaves over stands under its name
+		r.other = append(append(r.other, separator), lead...)
+	}
+	named := len(r.other)
+	inColumn := child != nil && r.treeValue(t, at, child, repetition)
+	if inColumn && !r.partial {
+		if leftOver = len(r.other) > named; !leftOver {
+			r.other = r.other[:before]
+		}
+		return leftOver
+	}
+	r.other, r.partial = append(append(r.other[:before], separator), lead...), false
+	start := len(r.other)
+	if r.other = t.AppendJSON(r.other, at); child == nil {
+		r.missMember(n, lead, r.other[start:])
+	} else if !inColumn {
+		r.missColumn(child, r.other[start:])
+		r.fill(child, Cell{Repetition: repetition, Definition: n.definition})
+	}
+	return true
 }
 
 // treeValue adds a datum that is not null to a column. If it does not fit, no cell is added.
