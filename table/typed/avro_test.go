@@ -87,6 +87,9 @@ func TestAvroTypes(t *testing.T) {
 }
 
 func TestAChangedTypeKeepsItsValueOrGoesToOther(t *testing.T) {
+	inner := func(kind string) string {
+		return `{"type":"record","name":"I","fields":[{"name":"x","type":` + kind + `}]}`
+	}
 	list := func(kind string) string { return `{"type":"array","items":` + kind + `}` }
 	for _, c := range []struct {
 		old, new     string
@@ -108,6 +111,7 @@ func TestAChangedTypeKeepsItsValueOrGoesToOther(t *testing.T) {
 		{logical("long", "timestamp-millis"), `"long"`, 1, `null {"f":1}`, ""},
 		{logical("long", "timestamp-millis"), debezium("long", "Timestamp"), 0, `null {"f":"1970-01-01T00:00:00"}`, ""},
 		{list(`"int"`), list(`"long"`), []int{1, 1 << 31}, "[1,2147483648]", `[1,null] {"f":[1,2147483648]}`},
+		{inner(`"int"`), inner(`"long"`), object{"x": 1 << 31}, `{"x":2147483648}`, `{"x":null} {"f":{"x":2147483648}}`},
 		{list(`"int"`), `"int"`, 1, `null {"f":1}`, ""},
 	} {
 		for _, tb := range []*table{{}, {plain: true}} {

@@ -1,7 +1,6 @@
 package typed
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/jsonschema"
+	"github.com/firnlog/firn/internal/schema/protoschema"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
 )
@@ -20,9 +21,9 @@ const wholeValue = "value"
 
 // compiled is a schema that is prepared for decoding. It is safe for concurrent use.
 type compiled struct {
-	identity string         // text and references
-	only     *root          // nil for Protobuf
-	parsed   *format.Schema // for Protobuf
+	identity string // text and references
+	only     *root  // nil for Protobuf
+	protobuf *protoschema.Schema
 
 	mu       sync.Mutex // guards the fields below; a leaf
 	messages protoCompiler
@@ -39,21 +40,23 @@ type root struct {
 	wrapped bool                // the value is the struct's field wholeValue
 }
 
-func compile(ctx context.Context, source schema.Source, stored schema.Stored) (c *compiled, err error) {
-	c = &compiled{messages: protoCompiler{}, roots: map[protoreflect.FullName]*root{}}
-	c.identity = fmt.Sprint(stored.Text, stored.References)
-	if stored.Type == format.JSON {
-		c.only, err = compileJSON(ctx, source, stored)
-		return c, err
-	}
+func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*compiled, error) {
 	parsed, err := schema.Load(ctx, source, stored)
-	if err != nil || stored.Type == format.Protobuf {
-		c.parsed = parsed
-		return c, err
+	if err != nil {
+		return nil, err
 	}
-	t, err := compileAvro(parsed.Avro().Root())
-	c.only = newRoot(t.declared)
-	c.only.avro = t
+	c := &compiled{identity: fmt.Sprint(stored.Text, stored.References)}
+	switch parsed.Kind() {
+	case format.Protobuf:
+		c.protobuf, c.messages, c.roots = parsed.Protobuf(), protoCompiler{}, map[protoreflect.FullName]*root{}
+	case format.JSON:
+		c.only, err = compileJSON(parsed.JSON())
+	default:
+		var t *avroType
+		t, err = compileAvro(parsed.Avro().Root())
+		c.only = newRoot(t.declared)
+		c.only.avro = t
+	}
 	return c, err
 }
 
@@ -66,34 +69,18 @@ func newRoot(t *columns.SourceType) *root {
 	}
 }
 
-func compileJSON(ctx context.Context, source schema.Source, stored schema.Stored) (*root, error) {
-	document, err := parseJSONDocument(stored)
-	if err != nil {
-		return nil, err
-	}
-	c := jsonCompiler{documents: &jsonDocuments{
-		loaded: map[schema.Reference]*jsonDocument{},
-		fetch:  func(r schema.Reference) (schema.Stored, error) { return source.Version(ctx, r.Subject, r.Version) },
-	}}
-	r := &root{json: c.element(document.root)}
+func compileJSON(parsed *jsonschema.Schema) (*root, error) {
+	c := jsonCompiler{schema: parsed}
+	r := &root{json: c.element(parsed.Tree())}
 	if r.wrapped = r.json.Type != "struct"; r.wrapped {
 		r.json.Field = wholeValue
 		r.json = &connect.Schema{Type: "struct", Fields: []*connect.Schema{r.json}}
 	}
-	if err := cmp.Or(c.documents.err, r.json.Resolve()); err != nil {
+	if err := r.json.Resolve(); err != nil {
 		return nil, err
 	}
 	r.json.Share()
 	return r, nil
-}
-
-// at returns the Protobuf message that a record's indexes select.
-func (c *compiled) at(indexes []int) (*root, error) {
-	descriptor, err := c.parsed.Protobuf().Message(indexes)
-	if err != nil {
-		return nil, err
-	}
-	return c.rootOf(descriptor), nil
 }
 
 // like returns what corresponds to a root of another version, or nil.
@@ -101,7 +88,7 @@ func (c *compiled) like(other *root) *root {
 	if c.only != nil {
 		return c.only
 	}
-	file := c.parsed.Protobuf().File()
+	file := c.protobuf.File()
 	var descriptor protoreflect.MessageDescriptor
 	choice := file.Messages()
 	for name := range strings.SplitSeq(strings.TrimPrefix(string(other.name), string(file.Package())+"."), ".") {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
@@ -36,19 +38,17 @@ type Decoder struct {
 
 	recent  []*usedType
 	used    *usedType // by the last key or value
-	indexes []int
 	reader  reader
 	record  columns.Record
 	key     keyText
 	wrapped []byte
 }
 
-// usedType is a root with the id and the indexes that select it.
+// usedType is a root with its schema.
 type usedType struct {
 	*root
-	id      schema.ID
-	indexes []int
-	schema  *compiled
+	id     schema.ID
+	schema *compiled
 }
 
 // Decoder returns a decoder whose requests end with the context.
@@ -127,21 +127,20 @@ func (d *Decoder) use(frame schema.Frame) (payload []byte, err error) {
 	} else if found, err = d.schemas.get(d.ctx, frame.ID); err != nil {
 		return nil, err
 	}
-	if payload, d.indexes = frame.Payload, d.indexes[:0]; found.only == nil {
-		if d.indexes, payload, err = frame.Message(d.indexes); err != nil {
+	var message protoreflect.MessageDescriptor
+	if payload = frame.Payload; found.protobuf != nil {
+		if message, payload, err = frame.MessageIn(found.protobuf); err != nil {
 			return nil, err
 		}
 	}
 	for _, d.used = range d.recent {
-		if d.used.id == frame.ID && slices.Equal(d.used.indexes, d.indexes) {
+		if d.used.schema == found && (message == nil || d.used.name == message.FullName()) {
 			return payload, nil
 		}
 	}
-	d.used = &usedType{root: found.only, id: frame.ID, indexes: slices.Clone(d.indexes), schema: found}
-	if found.only == nil {
-		if d.used.root, err = found.at(d.indexes); err != nil {
-			return nil, err
-		}
+	d.used = &usedType{root: found.only, id: frame.ID, schema: found}
+	if message != nil {
+		d.used.root = found.rootOf(message)
 	}
 	d.recent = slices.Insert(d.recent[:min(len(d.recent), recentTypes-1)], 0, d.used)
 	return payload, nil

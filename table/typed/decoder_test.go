@@ -95,7 +95,7 @@ func mixedValues(tb *table) []string {
 	}
 }
 
-func TestDecodingDoesNotAllocate(t *testing.T) {
+func TestDecodingAllocatesOnlyProtobufsMessageIndexes(t *testing.T) {
 	for i := range 2 {
 		var tb table
 		value := mixedValues(&tb)[i]
@@ -106,7 +106,7 @@ func TestDecodingDoesNotAllocate(t *testing.T) {
 		equal(t, testing.AllocsPerRun(100, func() {
 			must(0, rows.Add(&must(decoder.Decode(record)).Record))
 			rows.Reset()
-		}), 0)
+		}) <= float64(i), true)
 	}
 }
 

@@ -1,9 +1,12 @@
 package typed
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/internal/schema/jsonschema"
+	"github.com/firnlog/firn/internal/schema/jsontree"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
 )
@@ -14,9 +17,9 @@ const maxJSONSteps, maxJSONDepth = 100_000, 64
 // jsonCompiler translates a JSON Schema. It only derives types: values are not validated, and those of another type go
 // to the column "other".
 type jsonCompiler struct {
-	documents *jsonDocuments
-	parents   []*jsonObject
-	steps     int
+	schema  *jsonschema.Schema
+	parents []*jsontree.Object
+	steps   int
 }
 
 func plain(kind columns.Type) *connect.Schema {
@@ -27,7 +30,7 @@ func isAny(s *connect.Schema) bool { return s.Plain.Type == columns.JSON }
 
 // compile returns nil for a schema that allows only null.
 func (c *jsonCompiler) compile(value any) *connect.Schema {
-	node, _ := value.(*jsonObject)
+	node, _ := value.(*jsontree.Object)
 	if c.steps++; node == nil || c.steps > maxJSONSteps || len(c.parents) > maxJSONDepth ||
 		slices.Contains(c.parents, node) {
 		return plain(columns.JSON)
@@ -35,14 +38,13 @@ func (c *jsonCompiler) compile(value any) *connect.Schema {
 	c.parents = append(c.parents, node)
 	defer func() { c.parents = c.parents[:len(c.parents)-1] }()
 	var parts []*connect.Schema
-	if reference := node.text("$ref"); reference != "" {
-		c.steps += len(reference) / datumCost
-		parts = append(parts, c.compile(c.documents.resolve(node.document, reference)))
+	if target := c.schema.Target(node); target != nil {
+		parts = append(parts, c.compile(target))
 	}
-	for _, part := range node.list("allOf") {
+	for _, part := range listIn(node, "allOf") {
 		parts = append(parts, c.compile(part))
 	}
-	if branches := slices.Concat(node.list("oneOf"), node.list("anyOf")); len(branches) > 0 {
+	if branches := slices.Concat(listIn(node, "oneOf"), listIn(node, "anyOf")); len(branches) > 0 {
 		parts = append(parts, c.union(branches))
 	}
 	return intersect(append(parts, c.own(node)))
@@ -85,7 +87,7 @@ func (c *jsonCompiler) union(branches []any) (only *connect.Schema) {
 }
 
 // own returns the type that a schema's own keywords describe.
-func (c *jsonCompiler) own(node *jsonObject) *connect.Schema {
+func (c *jsonCompiler) own(node *jsontree.Object) *connect.Schema {
 	s := plain(columns.JSON)
 	switch c.typeOf(node) {
 	case "null":
@@ -99,8 +101,8 @@ func (c *jsonCompiler) own(node *jsonObject) *connect.Schema {
 	case "string":
 		s = jsonString(node)
 	case "array":
-		if node.members["prefixItems"] == nil {
-			return &connect.Schema{Type: "array", Items: c.element(node.members["items"])}
+		if node.Values["prefixItems"] == nil {
+			return &connect.Schema{Type: "array", Items: c.element(node.Values["items"])}
 		}
 	case "object":
 		s = c.object(node)
@@ -109,16 +111,16 @@ func (c *jsonCompiler) own(node *jsonObject) *connect.Schema {
 }
 
 // typeOf returns the only type beside null that a schema allows, or "".
-func (c *jsonCompiler) typeOf(node *jsonObject) string {
-	if name := node.text("type"); name != "" {
+func (c *jsonCompiler) typeOf(node *jsontree.Object) string {
+	if name := node.String("type"); name != "" {
 		return name
 	}
-	types, values := map[string]bool{}, node.list("enum")
-	if constant, found := node.members["const"]; found {
+	types, values := map[string]bool{}, listIn(node, "enum")
+	if constant, found := node.Values["const"]; found {
 		values = []any{constant}
 	}
-	c.steps += len(node.list("type")) + len(values)/datumCost
-	for _, name := range node.list("type") {
+	c.steps += len(listIn(node, "type")) + len(values)/datumCost
+	for _, name := range listIn(node, "type") {
 		text, _ := name.(string)
 		types[text] = true
 	}
@@ -133,20 +135,20 @@ func (c *jsonCompiler) typeOf(node *jsonObject) string {
 	switch {
 	case len(types) == 1:
 		return slices.Collect(maps.Keys(types))[0]
-	case len(types) == 0 && node.members["properties"] != nil:
+	case len(types) == 0 && node.Values["properties"] != nil:
 		return "object"
 	}
 	return ""
 }
 
-func jsonString(node *jsonObject) *connect.Schema {
-	switch node.text("format") {
+func jsonString(node *jsontree.Object) *connect.Schema {
+	switch node.String("format") {
 	case "date-time":
 		return plain(columns.Timestamp)
 	case "date":
 		return plain(columns.Date)
 	}
-	return &connect.Schema{Plain: columns.Column{Type: columns.String, Short: node.members["enum"] != nil}}
+	return &connect.Schema{Plain: columns.Column{Type: columns.String, Short: node.Values["enum"] != nil}}
 }
 
 func (c *jsonCompiler) element(value any) *connect.Schema {
@@ -156,32 +158,62 @@ func (c *jsonCompiler) element(value any) *connect.Schema {
 	return plain(columns.JSON)
 }
 
-func (c *jsonCompiler) object(node *jsonObject) *connect.Schema {
-	s, properties := &connect.Schema{Type: "struct"}, node.object("properties")
-	for _, name := range properties.names {
-		if field := c.compile(properties.members[name]); field != nil {
+func (c *jsonCompiler) object(node *jsontree.Object) *connect.Schema {
+	s, properties := &connect.Schema{Type: "struct"}, objectIn(node, "properties")
+	for _, name := range properties.Keys {
+		if field := c.compile(properties.Values[name]); field != nil {
 			field.Field, s.Fields = name, append(s.Fields, field)
 		}
 	}
-	switch values := node.object("additionalProperties"); {
+	switch values := objectIn(node, "additionalProperties"); {
 	case len(s.Fields) > 0:
 		return s
-	case len(values.names) > 0:
+	case len(values.Keys) > 0:
 		return &connect.Schema{Type: "map", Keys: plain(columns.String), Values: c.element(values)}
 	}
 	return plain(columns.JSON)
 }
 
 // withConnectType applies what Connect's converter adds: an exact type, and a logical type as the title.
-func withConnectType(s *connect.Schema, node *jsonObject) *connect.Schema {
-	switch kind := node.text("connect.type"); kind {
+func withConnectType(s *connect.Schema, node *jsontree.Object) *connect.Schema {
+	switch kind := node.String("connect.type"); kind {
 	case "int8", "int16", "int32", "float32", "float64", "bytes":
 		s = &connect.Schema{Type: kind}
 	}
-	name := node.text("title")
-	parameters := connectParameters(node.object("connect.parameters").members)
+	name := node.String("title")
+	parameters := connectParameters(objectIn(node, "connect.parameters").Values)
 	if name == connect.VariableScaleDecimal || connect.LogicalType(name, parameters) != nil {
 		return &connect.Schema{Type: "bytes", Name: name, Parameters: parameters}
 	}
 	return s
+}
+
+func listIn(node *jsontree.Object, name string) []any {
+	list, _ := node.Values[name].([]any)
+	return list
+}
+
+// objectIn returns an empty object for any other value.
+func objectIn(node *jsontree.Object, name string) *jsontree.Object {
+	if object, found := node.Values[name].(*jsontree.Object); found {
+		return object
+	}
+	return &jsontree.Object{}
+}
+
+func jsonTypeOf(value any) string {
+	switch value := value.(type) {
+	case nil:
+		return "null"
+	case bool:
+		return "boolean"
+	case string:
+		return "string"
+	case json.Number:
+		if _, err := value.Int64(); err == nil {
+			return "integer"
+		}
+		return "number"
+	}
+	return ""
 }

@@ -37,7 +37,7 @@ func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 	if text = k.compact.Bytes(); string(text) == "null" {
 		return nil, nil
 	}
-	if text[0] != '{' {
+	if text[0] != '{' || d.used.json == nil && bytes.IndexByte(text, ',') < 0 { // there is nothing to sort or omit
 		return text, nil
 	}
 	k.members, k.sorted = k.members[:0], append(k.sorted[:0], '{')

@@ -94,6 +94,7 @@ func TestProto2GroupsAndUnknownFields(t *testing.T) {
 	tb.plan(value)
 	equal(t, tb.write(value+"\x48\x01"), `null [{"x":[1,2]},{"x":[]}] {"#unknown":["SAE="]}`)
 	equal(t, tb.misfits, "#unknown=1")
+	equal(t, tb.write(s.prefix+s.body(0, `{"n":7}`)), "7 []") // KafkaJS writes no indexes
 	tb.rejects(t, value[:len(value)-1], "invalid")
 	tb.rejects(t, value+"\x4a\xff\xff\xff\xff\x7f", "invalid length")
 	tb.rejects(t, value+"\x00", "field number")
