@@ -37,7 +37,7 @@ func newSite(t *testing.T) *site {
 	s := &site{T: t, binary: must(filepath.Abs(cmp.Or(os.Getenv("FIRN_BIN"), "../../../bin/firn"))), dir: t.TempDir()}
 	serve := exec.CommandContext(t.Context(), s.binary, "serve", "--format", "json", "--data-dir", t.TempDir(),
 		"--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "firn.http.listener=127.0.0.1:0",
-		"--set", "firn.log.dirs.reserve.bytes=0")
+		"--set", "firn.log.dirs.reserve.bytes=0", "--set", "firn.registry.listener=127.0.0.1:0")
 	log := must(serve.StderrPipe())
 	serve.Stdout = serve.Stderr
 	if err := serve.Start(); err != nil {
@@ -192,4 +192,21 @@ func TestDebeziumWithConnectsTypes(t *testing.T) {
 		event(1, "r", `{"id":1,"weight":1,"price":"AQ==","due":0}`), event(2, "c", `{"id":2,"weight":1,"price":"AQ==","due":0}`))
 	s.export("t", "", event(1, "d", "null"), event(2, "u", `{"id":2,"weight":1.5,"price":"BNI=","due":1}`))
 	s.expect(s.open("t").Scan(), "id weight price due", "2 1.5 12.34 1970-01-02")
+}
+
+func TestAnAvroSchemaThatEvolves(t *testing.T) {
+	const fields = `{"name":"tags","type":{"type":"map","values":"string"}},
+		{"name":"due","type":{"type":"int","logicalType":"date"}}`
+	s := newSite(t)
+	s.firn("topic create t -p 1")
+	for _, version := range [][2]string{
+		{`{"name":"n","type":"int"}`, `"n":1`},
+		{`{"name":"n","type":"long"},{"name":"note","type":"string","default":""}`, `"n":2,"note":"new"`},
+	} {
+		s.firn("schema add t-value - --type avro", `{"type":"record","name":"T","fields":[`+fields+`,`+version[0]+`]}`)
+		s.firn("produce t --schema t-value", `{"tags":{"a":"b"},"due":"2013-01-02",`+version[1]+`}`)
+		s.firn("export t --iceberg --to t --schema registry")
+	}
+	s.expect(s.open("t").Scan(), "n note due tags", "1 <nil> 2013-01-02 [map[key:a value:b]]",
+		"2 new 2013-01-02 [map[key:a value:b]]")
 }
