@@ -191,3 +191,22 @@ func TestTheConsoleShowsOnlyPermittedSchemas(t *testing.T) {
 		}
 	}
 }
+
+// These are the steps of docs/guides/schema-registry.md.
+func TestSchemasMoveToAnotherClusterWithTheirIDs(t *testing.T) {
+	old := startRegistry(t)
+	for _, line := range []string{"add gone name.avsc", "delete gone", "delete gone --permanent", "add money money.avsc"} {
+		expect(t, 0, "schema "+line)
+	}
+	copied := old.ok(t, "", "consume _schemas -f json")
+	s := startRegistry(t)
+	expect(t, 0, "topic create _schemas -p 1 -c cleanup.policy=compact")
+	s.ok(t, copied, "produce _schemas -f json")
+	expect(t, 0, "schema list --deleted", "STATUS money 1 2 AVRO active")
+	expect(t, 0, "schema add pay pay.proto", "with id 3")
+	if got := firn(t, copied, s.args("produce _schemas -f json")...); got.status == 0 {
+		t.Error("a client can still write to the topic")
+	}
+	expect(t, 0, "topic alter _schemas -c firn.registry.managed=false")
+	s.ok(t, copied, "produce _schemas -f json")
+}

@@ -49,6 +49,8 @@ journey(
     await link(page, "Version 2").click();
     await sees(page, "Changes from version 1 to 2");
     assert.deepEqual(await changed(page), widened);
+    await page.setViewportSize({ width: 400, height: 800 });
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= 400));
     await link(page, "shop/money").click();
     await sees(page, '"name": "cents"');
 
