@@ -13,10 +13,11 @@ import (
 	"github.com/firnlog/firn/integration/process"
 )
 
-// orderLine is a record for `firn produce -f json` and the serializers' scripts.
+// orderLine is a record for `firn produce -f json` and the serializers' scripts. Python's deserializer rejects keys
+// below six bytes.
 func orderLine(topic string, cents int) string {
-	return fmt.Sprintf(`{"topic":%q,"key":{"cents":%d},"value":{"note":"größer","counts":{"a":2},"total":{"cents":%d}}}`+"\n",
-		topic, cents, -cents)
+	money := fmt.Sprintf(`{"cents":%d,"currency":"euro"}`, cents)
+	return fmt.Sprintf(`{"topic":%q,"key":%s,"value":{"note":"größer","counts":{"a":-2},"total":%[2]s}}`+"\n", topic, money)
 }
 
 func ordersIn(t *testing.T, lines string) map[string][]any {

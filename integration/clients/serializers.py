@@ -25,7 +25,11 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 TIMEOUT = 60
 FRAMINGS = {"prefix": prefix_schema_id_serializer, "header": header_schema_id_serializer}
 
-AVRO_MONEY = {"type": "record", "name": "shop.Money", "fields": [{"name": "cents", "type": "int"}]}
+AVRO_MONEY = {
+    "type": "record",
+    "name": "shop.Money",
+    "fields": [{"name": "cents", "type": "int"}, {"name": "currency", "type": "string"}],
+}
 AVRO_ORDER = {
     "type": "record",
     "name": "shop.Order",
@@ -41,7 +45,11 @@ JSON_ORDER = {"title": "Order", "type": "object", "properties": {"total": {"$ref
 # Descriptors, as protoc would embed them. Order is the second message, so its records need a message index.
 PROTO_MONEY = """
     name: "shop/money.proto" package: "shop" syntax: "proto3"
-    message_type { name: "Money" field { name: "cents" number: 1 label: LABEL_OPTIONAL type: TYPE_INT32 } }"""
+    message_type {
+        name: "Money"
+        field { name: "cents" number: 1 label: LABEL_OPTIONAL type: TYPE_INT32 }
+        field { name: "currency" number: 2 label: LABEL_OPTIONAL type: TYPE_STRING }
+    }"""
 PROTO_ORDER = """
     name: "shop/order.proto" package: "shop" syntax: "proto3" dependency: "shop/money.proto"
     message_type { name: "Refund" }

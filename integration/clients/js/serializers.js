@@ -11,7 +11,7 @@ const proto = 'syntax = "proto3"; package shop;'
 // For each format: the key's schema, the name by which the value's schema references it, and the value's schema.
 const schemas = {
   AVRO: [
-    record('Money', { name: 'cents', type: 'int' }),
+    record('Money', { name: 'cents', type: 'int' }, { name: 'currency', type: 'string' }),
     'shop.Money',
     record(
       'Order',
@@ -21,7 +21,7 @@ const schemas = {
     ),
   ],
   PROTOBUF: [
-    `${proto} message Money { int32 cents = 1; }`,
+    `${proto} message Money { int32 cents = 1; string currency = 2; }`,
     'money.proto',
     `${proto} import "money.proto"; message Order { string note = 1; map<string, int32> counts = 2; Money total = 3; }`,
   ],
