@@ -55,6 +55,23 @@ func (s source) Version(ctx context.Context, subject string, number int) (schema
 	return storedOf(s.reader.Version(ctx, subject, int32(number), number != schema.Latest))
 }
 
+// IDs returns the number and the GUID of every version, so that an export need not look up ids that do not exist.
+func (s source) IDs(ctx context.Context) ([]schema.ID, error) {
+	ids, err := query(ctx, s.reader, func(state *registry.State) (ids []schema.ID, _ error) {
+		for _, subject := range state.Subjects("", true) {
+			versions, _ := state.Versions(subject, true) // the subject is listed
+			for _, v := range versions {
+				ids = append(ids, schema.ID{Number: v.ID})
+				if guid, err := schema.ParseID(v.GUID()); err == nil {
+					ids = append(ids, guid)
+				}
+			}
+		}
+		return ids, nil
+	})
+	return ids, sourceError(err)
+}
+
 func storedOf(v *registry.Version, err error) (schema.Stored, error) {
 	if err != nil {
 		return schema.Stored{}, sourceError(err)

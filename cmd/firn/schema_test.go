@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/clientconfig"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
@@ -31,10 +32,10 @@ func writeSchemas() {
 func startRegistry(t *testing.T) shell {
 	t.Chdir(t.TempDir())
 	writeSchemas()
-	broker, _ := startNode(t, "firn.registry.listener=127.0.0.1:0", "group.initial.rebalance.delay.ms=0",
+	broker, address := startNode(t, "firn.registry.listener=127.0.0.1:0", "group.initial.rebalance.delay.ms=0",
 		"offsets.topic.num.partitions=1")
 	t.Setenv("FIRN_BROKERS", broker)
-	return shell{broker: broker}
+	return shell{broker: broker, http: address}
 }
 
 func TestSchemaCommands(t *testing.T) {
@@ -111,6 +112,9 @@ func TestSchemasInProduceAndConsume(t *testing.T) {
 	expect(t, 0, "consume moved --decode -f json", `"headers":[]`, `"value_schema":{"id":3}`)
 
 	expect(t, 1, "produce t --schema order", "record 1: the value does not match")
+	writeFile("indented", "\ufeff{", `"cents": 1`, "}")
+	expect(t, 1, "produce moved --schema money -i indented", "one line")
+	expect(t, 0, "produce moved --schema money -i indented -f raw")
 	expect(t, 1, "produce t --schema missing", "firn schema add")
 	expect(t, 1, "produce t --schema pay --message Order", "Refund, Payment")
 	expect(t, cli.ExitUsage, "produce t --schema=", "SUBJECT")
@@ -189,6 +193,24 @@ func TestTheConsoleShowsOnlyPermittedSchemas(t *testing.T) {
 		if got := fmt.Sprint(string(document), err); !strings.Contains(got, c.want) {
 			t.Errorf("%s gets %s: %s; want %s", c.user, c.path, got, c.want)
 		}
+	}
+}
+
+func TestABucketReadResumesAtTheRecordWhoseSchemaWasUnavailable(t *testing.T) {
+	s := startRegistry(t)
+	expect(t, 0, "schema add money money.avsc")
+	expect(t, 0, "topic create t -c remote.storage.enable=true")
+	s.ok(t, "plain", "produce t")
+	s.ok(t, `{"cents":1}`, "produce t --schema money")
+	server := cli.HTTPFlag{Address: s.http}
+	if err := server.Post(t.Context(), view.PathHistory+"/t/seal", &view.Done{}); err != nil {
+		t.Fatal(err)
+	}
+	waitRemote(t, s.http, "t", 2)
+	const consume = "consume t --from-bucket --resume position --decode"
+	first := firn(t, "", s.args(consume+" --registry "+closedPort(t))...)
+	if second := s.ok(t, "", consume); first.status != 1 || first.out != "plain\n" || second != `{"cents":1}`+"\n" {
+		t.Errorf("%+v, then %q", first, second)
 	}
 }
 

@@ -115,6 +115,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 		"txn abort": "id", "export run": "plan.json --split 0",
 		"export plan": "x --to out", "import": "x rows.csv",
 		"cluster add-voter": "2@127.0.0.1:9093", "cluster remove-voter": "2",
+		"schema get": "s", "schema add": "s -", "schema check": "s -",
 		"broker drain": "2", "broker unregister": "2",
 		"acl add": "u --producer --topic x", "acl remove": "u --all", "acl check": "u --producer --topic x",
 		"quota set": "--user u producer_byte_rate=1", "quota delete": "--user u", "produce": "x", "consume": "x",

@@ -4,7 +4,7 @@
 export type Line = { mark: "+" | "-" | " " | "…"; text: string };
 
 /** maxEdits bounds time and memory. Beyond it, all old lines count as removed and all new ones as added. */
-const maxEdits = 2000;
+const maxEdits = 1000;
 
 /** context is the number of kept lines that are shown around a change. */
 const context = 5;

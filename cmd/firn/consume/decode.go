@@ -76,7 +76,7 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 	switch modes := []string{decodeAll, decodeKey, decodeValue, decodeNone, decodeAuto}; {
 	case !slices.Contains(modes, mode):
 		return nil, fmt.Errorf("unknown --decode=%s: use one of %s", mode, strings.Join(modes, ", "))
-	case mode == decodeNone, mode == decodeAuto && (!isText || c.bucket.wanted()):
+	case mode == decodeNone, mode == decodeAuto && (!isText || c.metaOnly || c.bucket.wanted()):
 		return nil, nil
 	case c.metaOnly:
 		return nil, errors.New("--meta-only cannot be combined with --decode or --registry")

@@ -1,8 +1,10 @@
 package produce
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,9 +13,11 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/textfile"
 )
 
-const encodeHelp = "Schemas: --schema and --key-schema encode JSON as Avro, Protobuf or JSON Schema, with a schema from\n" +
+const encodeHelp = "" +
+	"Schemas: --schema and --key-schema encode JSON as Avro, Protobuf or JSON Schema, with a schema from\n" +
 	"the registry. Null stays null, and a record that does not match stops the command. Without these\n" +
 	"flags, the output of `firn consume --decode -f json` is encoded with the schema ids that it names.\n\n"
 
@@ -172,8 +176,13 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
+	if textfile.HasMark(text) { // --format raw keeps it
+		if text, err = io.ReadAll(textfile.NewReader(bytes.NewReader(text))); err != nil {
+			return nil, err
+		}
+	}
 	if data, err = chosen.Encode(text); err != nil {
-		return nil, fmt.Errorf("the %s does not match its schema: %w", f.name, err)
+		return nil, f.explain(text, err)
 	}
 	// A header from the input would override the new id.
 	if header := chosen.Header(); !slices.Equal(header, schema.Header(record, f.header)) {
@@ -183,4 +192,15 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 		}
 	}
 	return data, nil
+}
+
+// explain names the cause if the input does not have one JSON value on each line.
+func (f *encodedField) explain(text []byte, err error) error {
+	switch string(bytes.TrimSpace(text)) {
+	case "":
+		return fmt.Errorf("the %s is empty: remove blank lines, or send null with --null-%[1]s", f.name)
+	case "{", "[":
+		return fmt.Errorf("the %s is incomplete JSON: put each on one line, as `jq -c` does, or use -f raw", f.name)
+	}
+	return fmt.Errorf("the %s does not match its schema: %w", f.name, err)
 }

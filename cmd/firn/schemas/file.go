@@ -21,7 +21,8 @@ import (
 // maxFileBytes is above the limit of firn's registry, because other registries may have a higher one.
 const maxFileBytes = 8 << 20
 
-const fileHelp = "FILE may be - for standard input. Its type follows from the extension .avsc or .proto, or else from\n" +
+const fileHelp = "" +
+	"FILE may be - for standard input. Its type follows from the extension .avsc or .proto, or else from\n" +
 	"its content. A reference's NAME is the full name of an Avro type, the path of a Protobuf import, or\n" +
 	"the URL in a $ref."
 
