@@ -19,13 +19,9 @@ import (
 	"github.com/firnlog/firn/integration/launch"
 )
 
-// machine describes what is measured on, and the versions.
-func machine(ctx context.Context, o options) (report.Machine, error) {
+// machine describes what is measured on, and the versions. A run without Kafka keeps those of the earlier results.
+func machine(ctx context.Context, o options, before report.Machine) (report.Machine, error) {
 	m := report.Machine{Go: runtime.Version(), FileSystem: fileSystem(o.scratch)}
-	var err error
-	if m.Kafka, err = launch.KafkaVersion(o.kafkaLib); err != nil {
-		return m, err
-	}
 	m.Processor = fieldOf("/proc/cpuinfo", "model name")
 	m.Processors = processors()
 	if kilobytes, err := strconv.Atoi(strings.TrimSuffix(fieldOf("/proc/meminfo", "MemTotal"), " kB")); err == nil {
@@ -36,6 +32,14 @@ func machine(ctx context.Context, o options) (report.Machine, error) {
 		return m, err
 	}
 	m.Kernel = unix.ByteSliceToString(name.Release[:])
+	if o.kafkaLib == "" {
+		m.Kafka, m.Java = before.Kafka, before.Java
+		return m, nil
+	}
+	var err error
+	if m.Kafka, err = launch.KafkaVersion(o.kafkaLib); err != nil {
+		return m, err
+	}
 	output, err := exec.CommandContext(ctx, "java", "-version").CombinedOutput()
 	if err != nil {
 		return m, fmt.Errorf("java: %w", err)

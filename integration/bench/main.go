@@ -107,7 +107,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		"lines to make records of, gzipped")
 	flags.StringVar(&o.firn, "firn", os.Getenv("FIRN_BIN"), "the built firn")
 	flags.StringVar(&o.earlier, "earlier", "", "another firn, to take Kafka's place")
-	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars")
+	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars; empty if no row needs it")
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
 	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
 	flags.StringVar(&o.spark, "spark", os.Getenv("FIRN_SPARK"), "the environment with PySpark")
@@ -174,7 +174,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if file.Machine, err = machine(ctx, o); err != nil {
+	if file.Machine, err = machine(ctx, o, file.Machine); err != nil {
 		return err
 	}
 	b, err := newBench(o, out)
@@ -251,7 +251,7 @@ func show(out io.Writer, row report.Row, result report.Result) {
 // newBench makes the folder for all data.
 func newBench(o options, out io.Writer) (*bench, error) {
 	for flag, value := range map[string]string{"firn": o.firn, "kafka": o.kafkaLib} {
-		if _, err := os.Stat(value); err != nil {
+		if _, err := os.Stat(value); err != nil && (flag != "kafka" || value != "") {
 			return nil, fmt.Errorf("-%s: %w; `make bench-kafka` sets it", flag, err)
 		}
 	}
