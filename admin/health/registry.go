@@ -26,7 +26,7 @@ func (j *judge) registry() {
 	}
 	if j.Image.FeatureLevel(command.Feature) < command.Level5 {
 		s, _ := j.nodesWith(func(r *Report) bool { return r.Registry != nil })
-		j.find("registry_read_only", view.Warning, s, "The schema registry rejects writes below feature level 5.",
+		j.find("registry_read_only", view.Notice, s, "The schema registry rejects writes below feature level 5.",
 			"Upgrade all nodes, then run `"+command.RaiseCommand(command.Level5)+"`.")
 	}
 }

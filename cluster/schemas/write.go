@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/kafka"
@@ -48,6 +49,9 @@ func (s *Service) forward(ctx context.Context, change registry.Change) (result r
 	if topic == nil || topic.Partitions[0].Leader == kafka.NoBroker {
 		return result, fmt.Errorf("%s has no leader", settings.RegistryTopic)
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.cancelAfterEpoch(ctx, cancel, topic.Partitions[0].Epoch)
 	call := rpc.Result[[]byte]{Broker: topic.Partitions[0].Leader}
 	call.Response, call.Err = s.options.Brokers.CallOnce(ctx, call.Broker, rpc.ChangeSchemas, changeRPC.Encode(change))
 	outcome := changeRPC.Decode(call)
@@ -63,6 +67,17 @@ func (s *Service) forward(ctx context.Context, change registry.Change) (result r
 	}
 	_, _ = s.catchUp(ctx) // only refreshes Cached: the change is committed
 	return outcome.Response.Result, nil
+}
+
+// cancelAfterEpoch ends the wait for a leader that has been replaced. One that has lost power never responds.
+func (s *Service) cancelAfterEpoch(ctx context.Context, cancel context.CancelFunc, epoch kafka.LeaderEpoch) {
+	time.AfterFunc(followInterval, func() {
+		if topic := s.topic(); ctx.Err() != nil || topic == nil || topic.Partitions[0].Epoch != epoch {
+			cancel()
+			return
+		}
+		s.cancelAfterEpoch(ctx, cancel, epoch)
+	})
 }
 
 // ensureTopic checks the feature level, and creates the topic unless the change would be rejected.
