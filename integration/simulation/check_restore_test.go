@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -126,7 +127,7 @@ func (a *actor) completeBackup() (*backup, error) {
 			!maps.Equal(there.Configs, topic.Configs) {
 			return nil, fmt.Errorf("the cluster has %+v, and the checkpoint %+v", topic, there)
 		}
-		configs[topic.Name] = topic.Configs
+		configs[topic.Name] = settings.SkipRegistryIDs(topic.Configs)
 	}
 	b := a.takeBackup()
 	if b == nil {
@@ -158,13 +159,13 @@ func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, 
 	return offsets, nil
 }
 
-// restoreAndCompare restores a single node beside the cluster. Retention and compaction are off on it.
-func (a *actor) restoreAndCompare(b *backup, rewind bool) {
-	config, err := firn.LoadConfig(firn.Sources{Set: []string{
+// startRestored restores a single node beside the cluster. Retention and compaction are off on it.
+func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
+	config, err := firn.LoadConfig(firn.Sources{Set: append([]string{
 		"listeners=PLAINTEXT://" + restoredAddress, "firn.http.listener=restored:9644", "firn.data.dir=" + machine.DataDir,
 		"firn.object.store=" + bucketURL, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
 		"log.retention.check.interval.ms=86400000", "log.cleaner.enable=false", "firn.tier.merge.bytes=0",
-	}})
+	}, extra...)})
 	a.must("load the configuration of the restored node", err)
 	disks := machine.NewDisks()
 	a.network.Delay("restored", clientHost, lan)
@@ -180,6 +181,11 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	}
 	restored, err := firn.Start(a.ended, config, dependencies)
 	a.must("start the restored node", err)
+	return restored, report
+}
+
+func (a *actor) restoreAndCompare(b *backup, rewind bool) {
+	restored, report := a.startRestored(b, rewind)
 	ends := map[kafka.TopicPartition]firn.RestoredPartition{}
 	for _, topic := range report.Topics {
 		for _, p := range topic.Partitions {

@@ -62,6 +62,7 @@ type simulation struct {
 	model    model
 	past     faultHistory
 	wires    wires
+	schemas  schemaLedger
 
 	mu      sync.Mutex // guards the fields below
 	members []*node

@@ -28,5 +28,6 @@ func workloads() []part {
 		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
 		{name: "undo-topics", chance: 0.35, needs: []string{"tiered-storage"}, begin: undoTopics},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
+		{name: "schemas", chance: 0.2, begin: schemaRegistry},
 	}
 }

@@ -1,0 +1,128 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// schemaLedger is what the schema registry has acknowledged.
+type schemaLedger struct {
+	hosts []string // with a registry listener
+
+	mu     sync.Mutex // guards the fields below
+	texts  map[int]string
+	kept   []keptSchema // in subjects that nobody deletes
+	purged []int        // ids whose only subject was permanently deleted
+}
+
+type keptSchema struct {
+	subject string
+	id      int
+}
+
+// schemaRegistry registers, reads and deletes schemas through several brokers at once. One broker may have no listener.
+func schemaRegistry(a *actor) {
+	a.schemas.texts = map[int]string{}
+	a.on(configuring, func(a *actor) {
+		for _, n := range a.brokers()[a.random.IntN(2):] {
+			n.settings = append(n.settings, "firn.registry.listener="+n.host()+":8081")
+			a.schemas.hosts = append(a.schemas.hosts, n.host())
+		}
+	})
+	for client := range 3 {
+		a.work(func(a *actor) {
+			for step := 0; !a.over(); step++ {
+				name := fmt.Sprintf("c%d_%d", client, step)
+				switch a.random.IntN(5) {
+				case 0:
+					a.registerAndPurge(name)
+				case 1:
+					a.registerAndKeep(fmt.Sprint("shared", a.random.IntN(8)))
+				default:
+					a.registerAndKeep(name)
+				}
+				time.Sleep(upTo(a.random, 3*a.session))
+			}
+		})
+	}
+}
+
+func (a *actor) registryAt(host string) *sr.Client {
+	client, err := sr.NewClient(sr.URLs("http://"+host+":8081"), sr.HTTPClient(&http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: a.dial}, Timeout: 30 * time.Second,
+	}))
+	a.must("create a registry client", err)
+	return client
+}
+
+func (a *actor) anyRegistry() *sr.Client { return a.registryAt(oneOf(a.random, a.schemas.hosts...)) }
+
+// schemaWith returns a schema as the registry prints it. All of them are compatible with each other.
+func schemaWith(field string) sr.Schema {
+	return sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"` + field + `","type":"int","default":0}]}`}
+}
+
+func isNotFound(err error) bool {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && response.StatusCode == http.StatusNotFound
+}
+
+func (a *actor) register(subject, field string) (int, error) {
+	id, err := a.anyRegistry().RegisterSchema(a.ended, subject, schemaWith(field), -1, -1)
+	if a.tracef("registered %s under %s as %d: %v", field, subject, id, err); err == nil {
+		a.noteSchema(id, schemaWith(field).Schema)
+	}
+	return id, err
+}
+
+// noteSchema checks that one id has one schema. No loss of records excuses a second one.
+func (a *actor) noteSchema(id int, text string) {
+	a.schemas.mu.Lock()
+	defer a.schemas.mu.Unlock()
+	if earlier, known := a.schemas.texts[id]; known && earlier != text {
+		a.failf("id %d stands for both %s and %s", id, earlier, text)
+	}
+	a.schemas.texts[id] = text
+}
+
+// registerAndKeep also reads the schema back at once through any broker.
+func (a *actor) registerAndKeep(field string) {
+	subject := fmt.Sprint("kept-", a.random.IntN(3))
+	id, err := a.register(subject, field)
+	if err != nil {
+		return
+	}
+	a.schemas.mu.Lock()
+	a.schemas.kept = append(a.schemas.kept, keptSchema{subject, id})
+	a.schemas.mu.Unlock()
+	switch schema, err := a.anyRegistry().SchemaByID(a.ended, id); {
+	case err == nil:
+		a.noteSchema(id, schema.Schema)
+	case isNotFound(err):
+		time.Sleep(a.session) // the model may learn of an unclean election after the client
+		if !a.mayHaveLost(settings.RegistryTopic, 0) {
+			a.failf("id %d was acknowledged, and is not found: %v", id, err)
+		}
+	}
+}
+
+func (a *actor) registerAndPurge(name string) {
+	id, err := a.register(name, name)
+	for _, how := range []sr.DeleteHow{sr.SoftDelete, sr.HardDelete} {
+		if err == nil {
+			_, err = a.anyRegistry().DeleteSubject(a.ended, name, how)
+		}
+	}
+	if a.tracef("deleted %s permanently: %v", name, err); err == nil {
+		a.schemas.mu.Lock()
+		defer a.schemas.mu.Unlock()
+		a.schemas.purged = append(a.schemas.purged, id)
+	}
+}
