@@ -30,7 +30,7 @@ func TestTheNodeOfTheComposeFileServesBothKindsOfClients(t *testing.T) {
 	}
 	node := process.Serve(t, process.Options{
 		Env: append(env, store.OwnerEnvironment()...),
-		Set: []string{fmt.Sprintf("listeners=INSIDE://%s,HOST://%s", ports[0], ports[1])},
+		Set: []string{fmt.Sprintf("listeners=INSIDE://%s,HOST://%s", ports[0], ports[1]), "firn.registry.listener=127.0.0.1:0"},
 	})
 	check := process.Command{Path: process.Firn(t), Args: []string{"healthcheck", "--http", node.HTTP}}
 	if result := check.Run(t); result.Status != 0 {
