@@ -90,7 +90,7 @@ func (v *Version) record() Record {
 // decodeVersion returns nil for an invalid value.
 func decodeVersion(k key, data []byte) *Version {
 	var value schemaValue
-	if json.Unmarshal(data, &value) != nil || value.ID == nil || k.Subject == "" || k.Version < 1 {
+	if !value.decode(data) || value.ID == nil || k.Subject == "" || k.Version < 1 {
 		return nil
 	}
 	return &Version{

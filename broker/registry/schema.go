@@ -58,7 +58,7 @@ func (d digest) guid() string {
 }
 
 func (s *Schema) digest() digest {
-	data := []byte(s.Text)
+	data := append(make([]byte, 0, 4096), s.Text...) // on the stack for most schemas
 	for _, ref := range s.References {
 		data = binary.BigEndian.AppendUint32(append(append(data, ref.Name...), ref.Subject...), uint32(ref.Version))
 	}
