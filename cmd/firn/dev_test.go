@@ -38,11 +38,12 @@ func freeRange(t *testing.T, count int) int {
 
 // devRun is `firn dev` while it runs.
 type devRun struct {
-	Brokers []struct{ Kafka, HTTP string }
-	Console string
-	stop    context.CancelFunc
-	status  chan int
-	errors  *bytes.Buffer // to be read once there is a status
+	Brokers  []struct{ Kafka, HTTP string }
+	Console  string
+	Registry string
+	stop     context.CancelFunc
+	status   chan int
+	errors   *bytes.Buffer // to be read once there is a status
 }
 
 func startDev(t *testing.T, args ...string) *devRun {
@@ -51,7 +52,7 @@ func startDev(t *testing.T, args ...string) *devRun {
 	r := &devRun{stop: stop, status: make(chan int, 1), errors: &bytes.Buffer{}}
 	out, in := io.Pipe()
 	go func() {
-		r.status <- run(ctx, append([]string{"dev", "-f", "json"}, args...), streams{out: in, err: r.errors})
+		r.status <- run(ctx, append([]string{"dev", "-f", "json", "--registry-port", "0"}, args...), streams{out: in, err: r.errors})
 		in.Close()
 	}()
 	if err := json.NewDecoder(out).Decode(r); err != nil {
@@ -88,6 +89,22 @@ func TestDevRunsASingleBroker(t *testing.T) {
 	one.end(t)
 	if _, err := os.Stat(filepath.Join(dir, "broker-1")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestDevMovesTheRegistryOffABusyPort(t *testing.T) {
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+	_, port, _ := net.SplitHostPort(busy.Addr().String())
+	one := startDev(t, "--brokers", "1", "--data-dir", t.TempDir(), "--port", fmt.Sprint(freeRange(t, 1)),
+		"--http-port", fmt.Sprint(freeRange(t, 1)), "--registry-port", port)
+	shell{broker: one.Brokers[0].Kafka}.ok(t, "", "schema list --registry "+one.Registry)
+	one.end(t)
+	if !strings.Contains(one.errors.String(), "schema registry is busy") {
+		t.Errorf("no warning in %q", one.errors)
 	}
 }
 

@@ -22,6 +22,7 @@ func changed() map[string]string {
 		"firn.console.schema.registry.url": "http://r", "firn.console.schema.registry.user.info": "a:b",
 		"firn.console.search.bytes.per.second": "5",
 		"firn.data.dir":                        "/d", "firn.http.hosts": "h", "firn.http.listener": ":1", "firn.http.pprof": "true",
+		"firn.registry.listener": ":2", "firn.registry.advertised.listener": ":3",
 		"firn.http.advertised.listener": ":2",
 		"firn.http.security.listener":   "A", "firn.http.write": "true", "firn.http.metrics.auth": "true",
 		"firn.console.prices":         "reads=1",

@@ -33,3 +33,5 @@ podSecurityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
 extraEnv: [{name: FIRN_BOOTSTRAP_USER_FILE, value: /etc/firn/users}]
 extraVolumes: [{name: keys, secret: {secretName: keys}}]
 extraVolumeMounts: [{name: keys, mountPath: /etc/firn, readOnly: true}]
+schemaRegistry:
+  enabled: true
