@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/health"
 	adminregistry "github.com/firnlog/firn/admin/registry"
+	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/cluster/schemas"
 	"github.com/firnlog/firn/internal/httpaddr"
@@ -71,7 +72,8 @@ func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
 	api := admin.New(admin.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Access: access, Metadata: b.Meta,
 		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener, advertised), Sites: b.Config.HTTPHosts,
-		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)),
+		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)).
+			WithIdentity(func() string { return b.Meta.Image().ClusterID.String() }, survey.BuildVersion()),
 	})
 	parts.Run("schemas", r.schemas.Run)
 	parts.Run("schema registry", func(ctx context.Context) error { return api.Run(ctx, r.listener) })

@@ -43,7 +43,6 @@ func New(store Store, metrics *Metrics) *API {
 			a.routes = append(a.routes, route{method, strings.Split(path[1:], "/"), handle})
 		}
 	}
-	constant := func(document any) handler { return func(*request) (any, error) { return document, nil } }
 	add("GET", "/schemas/ids/{id}", getByID)
 	add("GET", "/schemas/ids/{id}/schema", textOf(getByID))
 	add("GET", "/schemas/ids/{id}/subjects", listSubjectsOfID)
@@ -74,6 +73,19 @@ func New(store Store, metrics *Metrics) *API {
 	}
 	add("GET", "/contexts", constant([]string{"."}))
 	add("GET POST", "/", constant(struct{}{}))
+	return a
+}
+
+func constant(document any) handler { return func(*request) (any, error) { return document, nil } }
+
+// WithIdentity adds the routes under /v1/metadata, and returns the API. It must be called before Serve.
+func (a *API) WithIdentity(clusterID func() string, version string) *API {
+	scope := func(*request) (any, error) {
+		clusters := map[string]string{"kafka-cluster": clusterID(), "schema-registry-cluster": "schema-registry"}
+		return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
+	}
+	a.routes = append(a.routes, route{http.MethodGet, []string{"v1", "metadata", "id"}, scope},
+		route{http.MethodGet, []string{"v1", "metadata", "version"}, constant(map[string]string{"version": version})})
 	return a
 }
 

@@ -35,7 +35,8 @@ func setConfig(r *request) (any, error) {
 	}
 	config := body.Config
 	config.Level = cmp.Or(body.Compatibility, body.Level)
-	_, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.SetConfig, Config: config})
+	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.SetConfig, Config: config})
+	body.Compatibility = result.Config.Level
 	return body, err
 }
 

@@ -37,7 +37,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 		disks[i].Growth, disks[i].Watched = w.free[disks[i].Path].Growth()
 	}
 	w.mu.Unlock()
-	report.Node, report.Release, report.Disks = w.NodeID, release(), disks
+	report.Node, report.Release, report.Disks = w.NodeID, BuildVersion(), disks
 	report.Self, report.IgnoredSettings = w.Self(), w.IgnoredSettings()
 	if err := w.MetadataError(); err != nil {
 		report.Unwritable = err.Error()
@@ -69,8 +69,8 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	return report, nil
 }
 
-// release names the build of this program.
-func release() string {
+// BuildVersion names the build of this program.
+func BuildVersion() string {
 	build, known := debug.ReadBuildInfo()
 	if !known || build.Main.Version == "" {
 		return "(devel)"

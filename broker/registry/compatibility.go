@@ -30,6 +30,11 @@ func (s *State) Check(subject string, number int32, schema Schema, normalize boo
 
 // conflicts returns the reasons for the newest version that the candidate is incompatible with.
 func (s *State) conflicts(c *candidate, config Config, versions []*Version) []string {
+	if config.ValidateFields != nil && *config.ValidateFields {
+		if reasons := reservedConflicts(c, versions); reasons != nil {
+			return reasons
+		}
+	}
 	direction, transitive := strings.CutSuffix(config.Level, "_TRANSITIVE")
 	if direction == "NONE" {
 		return nil

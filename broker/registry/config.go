@@ -123,10 +123,11 @@ func (s *State) setConfig(c Change) (Decision, error) {
 	if err := s.checkWritable(c.Subject); err != nil {
 		return Decision{}, err
 	}
+	result := Result{Config: Config{Level: cmp.Or(config.Level, s.EffectiveConfig(c.Subject).Level)}}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	value := configValue{c.Subject, config.over(s.configs[c.Subject])}
-	return Decision{Records: []Record{key{Type: keyConfig, Subject: c.Subject}.record(value)}}, nil
+	return Decision{[]Record{key{Type: keyConfig, Subject: c.Subject}.record(value)}, result}, nil
 }
 
 func (s *State) deleteConfig(c Change) (Decision, error) {

@@ -39,7 +39,7 @@ type Result struct {
 	GUID     string
 	Schema   Schema
 	Versions []int32 // the registered version, or those that were deleted
-	Config   Config  // the one that was deleted
+	Config   Config  // the one that was deleted, or the level that applies after SetConfig
 	Mode     string  // the one that was set or deleted
 }
 

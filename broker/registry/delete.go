@@ -24,7 +24,7 @@ func (s *State) deleteVersion(c Change) (Decision, error) {
 	}
 	records := []Record{v.softDeleted().record()}
 	if live, _ := s.Versions(c.Subject, false); len(live) == 1 {
-		records = append(records, s.dropSettings(c.Subject)...)
+		records = append(records, s.dropMode(c.Subject)...)
 	}
 	return Decision{records, result}, nil
 }
@@ -56,7 +56,7 @@ func (s *State) deleteSubject(c Change) (Decision, error) {
 	// The record also covers the versions of an earlier deletion, whose record compaction will remove.
 	value := smallValue{Subject: c.Subject, Version: versions[len(versions)-1].Number}
 	records := []Record{key{Type: keyDeleteSubject, Subject: c.Subject}.record(value)}
-	return Decision{append(records, s.dropSettings(c.Subject)...), result}, nil
+	return Decision{append(records, s.dropMode(c.Subject)...), result}, nil
 }
 
 // checkDeletable rejects the deletion of versions that a remaining one refers to.
@@ -76,21 +76,24 @@ func (s *State) checkDeletable(subject string, versions []*Version, wholeSubject
 }
 
 // purge returns the records of a permanent deletion. The first keeps the highest id in the log through compaction.
+// The subject's configuration is deleted with its last version.
 func (s *State) purge(versions []*Version) []Record {
 	records := []Record{key{Type: keyNoop}.record(smallValue{HighestID: s.Stats().HighestID})}
 	for _, v := range slices.Backward(versions) {
 		records = append(records, s.tombstones(v.key())...)
 	}
-	return records
-}
-
-// dropSettings returns the records that remove a subject's own mode and configuration.
-func (s *State) dropSettings(subject string) (records []Record) {
-	if _, err := s.Mode(subject); err == nil {
-		records = s.tombstones(key{Type: keyMode, Subject: subject})
-	}
-	if _, err := s.Config(subject); err == nil {
+	subject := versions[0].Subject
+	all, _ := s.Versions(subject, true)
+	if _, err := s.Config(subject); err == nil && len(all) == len(versions) {
 		records = append(records, s.tombstones(key{Type: keyConfig, Subject: subject})...)
 	}
 	return records
+}
+
+// dropMode returns the records that remove a subject's own mode.
+func (s *State) dropMode(subject string) []Record {
+	if _, err := s.Mode(subject); err != nil {
+		return nil
+	}
+	return s.tombstones(key{Type: keyMode, Subject: subject})
 }

@@ -78,6 +78,10 @@ func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*ca
 			return nil, Errorf(InvalidSchema, "Invalid schema: version %d of the referenced subject %q does not exist",
 				ref.Version, ref.Subject)
 		}
+		if v.Type != c.Type && !lax {
+			return nil, Errorf(InvalidSchema, "Invalid schema: the referenced subject %q has the type %s, not %.20s",
+				ref.Subject, v.Type, c.Type)
+		}
 		c.References = append(c.References, Reference{ref.Name, ref.Subject, v.Number})
 	}
 	parse := format.Parse

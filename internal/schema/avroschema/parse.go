@@ -71,6 +71,14 @@ func Parse(text string, references []compat.Reference, strict bool) (s *Schema, 
 	return s, nil
 }
 
+// FieldNames returns the names of the fields if the schema is a record.
+func (s *Schema) FieldNames() (names []string) {
+	for _, f := range s.root.fields {
+		names = append(names, f.name)
+	}
+	return names
+}
+
 func (p *parser) parseText(text string) (*node, error) {
 	plain, _ := compat.BlankComments(text) // Avro's Java library allows them in .avsc files
 	tree, err := jsontree.Parse(plain)

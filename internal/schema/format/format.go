@@ -138,6 +138,17 @@ func (s *Schema) Formatted(format string) (string, error) {
 	return s.text, nil
 }
 
+// FieldNames returns the fields of the top-level record, messages or object.
+func (s *Schema) FieldNames() []string {
+	switch s.kind {
+	case Avro:
+		return s.avro.FieldNames()
+	case Protobuf:
+		return s.protobuf.FieldNames()
+	}
+	return s.json.PropertyNames()
+}
+
 // Avro returns the codec of an Avro schema, and nil for another kind.
 func (s *Schema) Avro() *avro.Schema {
 	if s.avro == nil {

@@ -21,6 +21,14 @@ func (s *Schema) Tree() any { return s.tree }
 // Target returns the JSON of the schema that the $ref of a subschema resolves to, or nil.
 func (s *Schema) Target(subschema *jsontree.Object) any { return s.targets[subschema] }
 
+// PropertyNames returns the names under the top-level keyword "properties", which the caller must not change.
+func (s *Schema) PropertyNames() []string {
+	if properties, ok := follow(s.tree, "/properties").(*jsontree.Object); ok {
+		return properties.Keys
+	}
+	return nil
+}
+
 // Print returns the schema without white space. Normalizing sorts the keys of all objects.
 func (s *Schema) Print(normalize bool) string {
 	if normalize {

@@ -88,6 +88,16 @@ func (s *Schema) Indexes(message protoreflect.MessageDescriptor) []int {
 	return indexes
 }
 
+// FieldNames returns the names of the fields of the top-level messages.
+func (s *Schema) FieldNames() (names []string) {
+	for _, message := range s.source.MessageType {
+		for _, field := range message.Field {
+			names = append(names, field.GetName())
+		}
+	}
+	return names
+}
+
 // Serialized returns the file's FileDescriptorProto in base64.
 func (s *Schema) Serialized() (string, error) {
 	data, err := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(s.linked.FileDescriptorProto())

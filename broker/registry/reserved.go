@@ -1,0 +1,43 @@
+package registry
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// reservedProperty lists, in a schema's metadata, the names that its top-level fields must not have.
+const reservedProperty = "confluent:reserved"
+
+func (s *Schema) reservedNames() map[string]bool {
+	names := map[string]bool{}
+	for name := range strings.SplitSeq(s.Property(reservedProperty), ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+// reservedConflicts implements validateFields: a candidate must not use a reserved name, or release one.
+func reservedConflicts(c *candidate, versions []*Version) []string {
+	reserved := c.reservedNames()
+	for _, name := range c.parsed.FieldNames() {
+		if reserved[name] {
+			return []string{fmt.Sprintf("the schema conflicts with the reserved field %.200s of %s; rename the field",
+				name, reservedProperty)}
+		}
+	}
+	if len(versions) == 0 {
+		return nil
+	}
+	latest := versions[len(versions)-1]
+	for _, name := range slices.Sorted(maps.Keys(latest.reservedNames())) {
+		if !reserved[name] {
+			return []string{fmt.Sprintf("version %d: reserved field %.200s removed from %s; keep it there",
+				latest.Number, name, reservedProperty)}
+		}
+	}
+	return nil
+}
