@@ -37,7 +37,7 @@ type step struct {
 
 func play(t testing.TB, steps []step) *API {
 	t.Helper()
-	api := New(memoryStore{registry.NewState()}, nil)
+	api := New(memoryStore{registry.NewState()}, nil).WithIdentity(func() string { return "c1" }, "v7")
 	for i, s := range steps {
 		method, path, _ := strings.Cut(s.request, " ")
 		response := httptest.NewRecorder()
@@ -56,6 +56,8 @@ func body(schema string, members ...string) string {
 
 func TestRegistrationAndLookup(t *testing.T) {
 	play(t, []step{
+		{"GET /v1/metadata/id", "", 200, `"kafka-cluster":"c1"`},
+		{"GET /v1/metadata/version", "", 200, `{"version":"v7"}`},
 		{"GET /subjects", "", 200, `[]`},
 		{"POST /subjects/a/versions", body(`{ "type": "string" }`, `"newField":1`), 200, `"id":1,`},
 		{"POST /subjects/a/versions", "\ufeff" + body(`"string"`), 200, `"version":1,"id":1,`},
@@ -96,6 +98,7 @@ func TestInvalidRequests(t *testing.T) {
 		{"POST /subjects/a/versions", "\xff\xfe{\x00", 400, `UTF-8`},
 		{"POST /subjects/a/versions", body(strings.Repeat(" ", maxBodyBytes)), 413, `3 MiB`},
 		{"PUT /config", `{"compatibility":"SIDEWAYS"}`, 422, `42203`},
+		{"PUT /mode", `{"mode":1}`, 400, `mode cannot be a JSON number`},
 		{"PUT /mode", `{"mode":"OFF"}`, 422, `42204`},
 		{"GET /subjects?deleted=true", "", 200, `[]`},
 	})
@@ -178,9 +181,33 @@ func TestReferences(t *testing.T) {
 		{"GET /schemas/ids/2", "", 200, references + `,"schema":"syntax`},
 		{"GET /schemas/ids/2?format=serialized", "", 200, references + `,"schema":"C`},
 		{"GET /subjects/b/versions/1/referencedby", "", 200, `[2]`},
+		{"POST /subjects/c/versions", body(`"int"`, references), 422, `PROTOBUF, not AVRO`},
 		{"DELETE /subjects/b", "", 422, `42206`},
 		{"DELETE /subjects/a", "", 200, `[1]`},
 		{"DELETE /subjects/b", "", 200, `[1]`},
+	})
+}
+
+func TestLookupFallsBackToTheNormalizedSchema(t *testing.T) {
+	sorted, other := body(`{"title":"t","type":"null"}`, `"schemaType":"JSON"`), body(`{"type":"null","title":"t"}`, `"schemaType":"JSON"`)
+	play(t, []step{
+		{"POST /subjects/a/versions", sorted, 200, `"id":1`},
+		{"POST /subjects/a", other, 200, `"id":1`},
+		{"POST /subjects/a/versions", other, 200, `"id":2`},
+		{"POST /subjects/a", sorted, 200, `"id":1`},
+		{"POST /subjects/a", body(""), 404, `40403`},
+	})
+}
+
+func TestImportedSubjectWithInvalidNamesCanEvolve(t *testing.T) {
+	const enum = `{"type":"enum","name":"stock-level","symbols":`
+	play(t, []step{
+		{"PUT /mode/a", `{"mode":"IMPORT"}`, 200, ``},
+		{"POST /subjects/a/versions", body(enum+`["A"]}`, `"id":1`), 200, ``},
+		{"DELETE /mode/a", "", 200, ``},
+		{"POST /subjects/a/versions", body(enum + `["A","B"]}`), 200, `"version":2`},
+		{"POST /subjects/b/versions", body(`"int"`), 200, ``},
+		{"POST /subjects/b/versions", body(enum + `["A"]}`), 422, `invalid enum name`},
 	})
 }
 

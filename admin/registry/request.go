@@ -2,9 +2,11 @@ package registry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -100,6 +102,8 @@ func (r *request) decode(into any) error {
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "schema" {
 		err = errors.New(`"schema" must be a string that contains the schema`)
+	} else if ok {
+		err = fmt.Errorf("%s cannot be a JSON %.40s", cmp.Or(wrong.Field, "the body"), wrong.Value)
 	}
 	if err != nil {
 		return registry.Errorf(http.StatusBadRequest, "Invalid request body: %v", err)

@@ -89,15 +89,34 @@ func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*ca
 		parse = format.ParseStored
 	}
 	var err error
-	if c.parsed, err = s.parse(&c.Schema, parse); err != nil {
+	if c.parsed, err = s.parse(&c.Schema, parse); err != nil && !lax && s.keepsInvalidNames(subject, &c.Schema) {
+		c.parsed, err = s.Parse(&c.Schema)
+	}
+	if err != nil {
 		return nil, err
 	}
 	c.Text = c.parsed.Text()
-	if always := s.EffectiveConfig(subject).Normalize; normalize || always != nil && *always {
-		c.normalized, c.Text, c.References = true, c.parsed.Normalized(), sortedReferences(c.References)
-	}
 	c.textSum = sha256.Sum256([]byte(c.Text))
+	if always := s.EffectiveConfig(subject).Normalize; normalize || always != nil && *always {
+		c.normalize()
+	}
 	return c, nil
+}
+
+func (c *candidate) normalize() {
+	c.normalized, c.Text, c.References = true, c.parsed.Normalized(), sortedReferences(c.References)
+	c.textSum = sha256.Sum256([]byte(c.Text))
+}
+
+// keepsInvalidNames reports whether an Avro schema follows one that only a more lenient registry would have accepted.
+// Such a subject could not evolve otherwise, since a compatible version keeps its names.
+func (s *State) keepsInvalidNames(subject string, schema *Schema) bool {
+	latest, err := s.Version(subject, Latest, false)
+	if err != nil || schema.Type != format.Avro || len(schema.Text) > format.MaxSize {
+		return false
+	}
+	_, err = s.parse(&latest.Schema, format.Parse)
+	return err != nil
 }
 
 func sortedReferences(references []Reference) []Reference {
@@ -149,23 +168,31 @@ func (s *State) find(versions []*Version, c *candidate) *Version {
 }
 
 // Find returns the version of a subject that has a schema. A schema without metadata and rules also matches a version
-// that has them, because serializers do not know them.
+// that has them, because serializers do not know them. Without an exact match it compares normalized schemas: Karapace
+// stores JSON with sorted keys, and a descriptor has qualified names where its .proto file may not.
 func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*Version, error) {
 	versions, err := s.Versions(subject, deleted)
 	if err != nil {
 		return nil, err
 	}
+	if schema.Text == "" {
+		return nil, Errorf(SchemaNotFound, "Schema not found")
+	}
 	c, err := s.prepare(subject, schema, normalize, true)
 	if err != nil {
 		return nil, err
 	}
-	if v := s.find(versions, c); v != nil {
-		return v, nil
-	}
-	for _, v := range slices.Backward(versions) {
-		if c.Metadata == nil && c.RuleSet == nil && s.sameDefinition(v, c) {
+	for ; ; c.normalize() {
+		if v := s.find(versions, c); v != nil {
 			return v, nil
 		}
+		for _, v := range slices.Backward(versions) {
+			if c.Metadata == nil && c.RuleSet == nil && s.sameDefinition(v, c) {
+				return v, nil
+			}
+		}
+		if c.normalized {
+			return nil, Errorf(SchemaNotFound, "Schema not found")
+		}
 	}
-	return nil, Errorf(SchemaNotFound, "Schema not found")
 }
