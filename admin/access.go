@@ -34,7 +34,7 @@ type Access struct {
 	Closed, ClosedMetrics bool
 	// ReadOnly refuses changes by callers that are not asked for a login.
 	ReadOnly bool
-	// Anonymous has the Authorizer judge all callers as User:ANONYMOUS, as a Kafka listener without authentication does.
+	// Anonymous has the Authorizer judge callers without a certificate as User:ANONYMOUS, as a Kafka listener does.
 	Anonymous bool
 }
 
@@ -101,7 +101,8 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 	a := &s.options.Access
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is none
 	who.Who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
-	if !a.NeedsLogin() && (!a.ClosedMetrics || r.URL.Path != "/metrics") {
+	certified := a.Anonymous && hasCertificate(r) // with ssl.client.auth=requested
+	if !certified && !a.NeedsLogin() && (!a.ClosedMetrics || r.URL.Path != "/metrics") {
 		return who, nil
 	}
 	name, password, basic := r.BasicAuth()
