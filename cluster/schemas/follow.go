@@ -42,6 +42,7 @@ type readResponse struct {
 type position struct {
 	state  *registry.State
 	topic  kafka.TopicID
+	start  int64 // of the log when the load started; an undo brings back earlier records
 	offset int64
 	epoch  kafka.LeaderEpoch
 	// firstEnd is the end of the log when the load started. Compaction above it may have removed an unread tombstone.
@@ -53,7 +54,7 @@ func startOf(topic kafka.TopicID) position {
 	return position{state: registry.NewState(), topic: topic, offset: -1, epoch: kafka.NoLeaderEpoch}
 }
 
-var errReload = errors.New("the log was truncated or compacted, and is being read again")
+var errReload = errors.New("the log was truncated, compacted or extended by an undo, and is being read again")
 
 // catchUp applies all records that were committed before the call. Concurrent callers share a request to the leader.
 func (s *Service) catchUp(ctx context.Context) (position, error) {
@@ -94,10 +95,10 @@ func (s *Service) readToEnd(ctx context.Context, topic *image.Topic) error {
 		switch {
 		case err != nil:
 			return err
-		case response.Diverged:
+		case response.Diverged || response.Start < p.start:
 			return errReload
 		case p.offset < 0:
-			p.offset, p.firstEnd = response.Start, response.End
+			p.start, p.offset, p.firstEnd = response.Start, response.Start, response.End
 		}
 		if end < 0 {
 			end = response.End

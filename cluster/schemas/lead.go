@@ -49,6 +49,7 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	decision registry.Decision, end int64, err error,
 ) {
 	end = journal.AwaitTarget()
+	hidden := journal.HiddenEnd() > 0 // before the log is read, in case an undo follows
 	if err := s.awaitCommit(ctx, journal, end); err != nil {
 		return decision, end, err
 	}
@@ -66,6 +67,10 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	decision, err = at.state.Decide(change, settings.RegistryID(topic.Configs, settings.RegistryLastID))
 	if err != nil || len(decision.Records) == 0 {
 		return decision, end, err
+	}
+	if hidden {
+		return decision, end, registry.Errorf(registry.NotPermitted, "The topic %s has deleted records whose ids would be "+
+			"assigned again: run `firn undo records %[1]s`, or wait until they are removed.", topic.Name)
 	}
 	if err := journal.CheckAppend(); err != nil { // a retry would waste an id
 		return decision, end, err
