@@ -91,7 +91,7 @@ func (r *request) registration(permission access.Operation) (change registry.Cha
 		}
 	}
 	return registry.Change{
-		Operation: registry.Register, ID: body.ID, Version: body.Version, Normalize: r.flag("normalize"),
+		Operation: registry.Register, ID: body.ID, GUID: body.GUID, Version: body.Version, Normalize: r.flag("normalize"),
 		Schema: registry.Schema{
 			Type: body.Type, Text: body.Text, References: body.References, Metadata: body.Metadata, RuleSet: body.RuleSet,
 		},

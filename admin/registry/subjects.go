@@ -88,7 +88,8 @@ func findByMetadata(r *request) (any, error) {
 			return nil, err
 		}
 		for _, v := range slices.Backward(versions) {
-			if slices.EqualFunc(keys, values, func(key, value string) bool { return v.Property(key) == value }) {
+			properties := v.Properties()
+			if slices.EqualFunc(keys, values, func(key, value string) bool { return properties[key] == value }) {
 				return r.versionResponse(v)
 			}
 		}

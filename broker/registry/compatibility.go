@@ -8,6 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
+// maxCheckCost bounds the check against all versions of a subject to seconds. Other writes wait for it.
+const maxCheckCost = 32 << 20
+
 // Check returns the reasons why a schema is incompatible with a version of a subject. For number 0 it checks the
 // versions that a registration would.
 func (s *State) Check(subject string, number int32, schema Schema, normalize bool) ([]string, error) {
@@ -41,11 +44,16 @@ func (s *State) conflicts(c *candidate, config Config, versions []*Version) []st
 	}
 	rules := format.Rules{
 		Backward: direction != "FORWARD", Forward: direction != "BACKWARD", Lenient: config.Policy == "LENIENT",
+		Cost: new(int),
 	}
 	group := c.Property(config.Group)
 	for _, v := range slices.Backward(versions) {
 		if config.Group != "" && v.Property(config.Group) != group {
 			continue
+		}
+		if *rules.Cost > maxCheckCost {
+			return []string{fmt.Sprintf("version %d: the subject has too many large or complex versions to compare; "+
+				"soft-delete this and older ones, or use a level that is not transitive", v.Number)}
 		}
 		old, err := s.Parse(&v.Schema)
 		if err != nil {

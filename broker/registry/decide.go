@@ -19,6 +19,7 @@ type Change struct {
 	Operation Operation
 	Subject   string // "" for the configuration or mode of the registry
 	Schema    Schema
+	GUID      string // applies only together with ID
 	// ID and Version are 0 unless the request specifies them.
 	ID, Version                 int32
 	Normalize, Permanent, Force bool

@@ -11,7 +11,7 @@ func (s *State) deleteVersion(c Change) (Decision, error) {
 		return Decision{}, Errorf(VersionSoftDeleted, "Version %d of subject '%s' is already soft-deleted: use "+
 			"permanent=true to delete it permanently.", v.Number, c.Subject)
 	}
-	if err := s.checkDeletable(c.Subject, []*Version{v}, false); err != nil {
+	if err := s.checkDeletable(c, []*Version{v}); err != nil {
 		return Decision{}, err
 	}
 	result := Result{Versions: []int32{v.Number}}
@@ -34,7 +34,7 @@ func (s *State) deleteSubject(c Change) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
-	if err := s.checkDeletable(c.Subject, versions, true); err != nil {
+	if err := s.checkDeletable(c, versions); err != nil {
 		return Decision{}, err
 	}
 	var result Result
@@ -59,16 +59,22 @@ func (s *State) deleteSubject(c Change) (Decision, error) {
 	return Decision{append(records, s.dropMode(c.Subject)...), result}, nil
 }
 
-// checkDeletable rejects the deletion of versions that a remaining one refers to.
-func (s *State) checkDeletable(subject string, versions []*Version, wholeSubject bool) error {
-	if err := s.checkWritable(subject); err != nil {
+// checkDeletable rejects the deletion of versions that a remaining one refers to. A soft-deleted schema is still
+// served by id, and would change its meaning if a new version took the number of one that it refers to.
+func (s *State) checkDeletable(c Change, versions []*Version) error {
+	if err := s.checkWritable(c.Subject); err != nil {
 		return err
 	}
 	for _, v := range versions {
 		for _, referrer := range s.Referrers(v) {
-			if !referrer.Deleted && (!wholeSubject || referrer.Subject != subject) {
+			switch {
+			case c.Operation == DeleteSubject && referrer.Subject == c.Subject:
+			case !referrer.Deleted:
 				return Errorf(ReferenceExists, "The schema with id %d has a reference to version %d of subject '%s': delete "+
-					"that schema first.", referrer.ID, v.Number, subject)
+					"that schema first.", referrer.ID, v.Number, c.Subject)
+			case c.Permanent:
+				return Errorf(ReferenceExists, "The soft-deleted schema with id %d has a reference to version %d of subject "+
+					"'%s': delete that schema permanently first.", referrer.ID, v.Number, c.Subject)
 			}
 		}
 	}

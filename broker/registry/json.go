@@ -83,8 +83,11 @@ func mergeLists(old, added []any) []any {
 func isObject(text json.RawMessage) bool { return len(text) == 0 || text[0] == '{' || text[0] == 'n' }
 
 // Property returns a property in the schema's metadata, or "".
-func (s *Schema) Property(name string) string {
+func (s *Schema) Property(name string) string { return s.Properties()[name] }
+
+// Properties parses the schema's metadata, and returns its properties.
+func (s *Schema) Properties() map[string]string {
 	var metadata struct{ Properties map[string]string }
 	_ = json.Unmarshal(s.Metadata, &metadata) // metadata of another shape has no properties
-	return metadata.Properties[name]
+	return metadata.Properties
 }

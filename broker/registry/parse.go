@@ -9,6 +9,13 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
+const (
+	// largeBytes is the size of a schema with its references above which it waits for its turn to be parsed.
+	largeBytes = 128 << 10
+	// maxLargeParses bounds the memory of parsers, which need many times the size of their input.
+	maxLargeParses = 2
+)
+
 // Parse parses a stored schema with its references.
 func (s *State) Parse(schema *Schema) (*format.Schema, error) {
 	return s.parse(schema, format.ParseStored)
@@ -20,6 +27,14 @@ func (s *State) parse(schema *Schema, parse parser) (*format.Schema, error) {
 	references, err := s.resolve(nil, schema.References, map[string]bool{})
 	if err != nil {
 		return nil, Errorf(InvalidSchema, "Invalid schema: %v", err)
+	}
+	size := len(schema.Text)
+	for _, reference := range references {
+		size += len(reference.Text)
+	}
+	if size > largeBytes {
+		s.largeParses <- struct{}{}
+		defer func() { <-s.largeParses }()
 	}
 	parsed, err := parse(schema.Type, schema.Text, references)
 	if err != nil {

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"encoding/hex"
 	"math"
 	"slices"
 	"strings"
@@ -114,14 +115,37 @@ func (s *State) identify(change Change, c *candidate, own []*Version, lastID int
 		id, known = max(lastID, int64(s.Stats().HighestID))+1, append(s.identical(&c.Schema), own...)
 	}
 	switch same := s.find(known, c); {
-	case same != nil:
+	case same != nil && (change.ID > 0 || !s.hasOtherSchema(same.ID, c)):
 		return &Version{Schema: same.Schema, Subject: change.Subject, ID: same.ID, guid: same.guid}, nil
 	case change.ID > 0 && len(known) > 0:
 		return nil, Errorf(NotPermitted, "The id %d belongs to another schema, which cannot be overwritten.", id)
 	case id > math.MaxInt32:
 		return nil, Errorf(NotPermitted, "The highest possible id is taken: specify an unused one in the mode IMPORT.")
 	}
-	return &Version{Schema: c.Schema, Subject: change.Subject, ID: int32(id), guid: c.digest().guid()}, nil
+	guid, err := s.guidOf(change, c)
+	return &Version{Schema: c.Schema, Subject: change.Subject, ID: int32(id), guid: guid}, err
+}
+
+// hasOtherSchema reports whether another registry has also assigned a candidate's id to a different schema.
+func (s *State) hasOtherSchema(id int32, c *candidate) bool {
+	return slices.ContainsFunc(s.ByID(id), func(v *Version) bool { return !s.sameDefinition(v, c) })
+}
+
+// guidOf returns the GUID for a new id. An import keeps the one in its records' headers, which its registry may have
+// computed from another layout of the text.
+func (s *State) guidOf(change Change, c *candidate) (string, error) {
+	if change.ID <= 0 || change.GUID == "" {
+		return c.digest().guid(), nil
+	}
+	sum, err := hex.DecodeString(strings.ReplaceAll(change.GUID, "-", ""))
+	if err != nil || len(sum) != len(digest{}) {
+		return "", Errorf(InvalidSchema, "The GUID %.40q is invalid: use a UUID, or omit it.", change.GUID)
+	}
+	guid := digest(sum).guid()
+	if known := s.ByGUID(guid); len(known) > 0 && s.find(known, c) == nil {
+		return "", Errorf(NotPermitted, "The GUID %s belongs to another schema, which cannot be overwritten.", guid)
+	}
+	return guid, nil
 }
 
 // nextNumber returns the number of a new version. An import chooses it, but cannot replace another schema.

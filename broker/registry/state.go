@@ -11,6 +11,8 @@ import (
 // State is the result of applying the records of _schemas in order. It is safe for concurrent use. Its lock is never
 // held while a schema is parsed or compared, so a slow check delays no other request.
 type State struct {
+	largeParses chan struct{} // has an element for each one in progress
+
 	mu        sync.RWMutex          // guards the fields below
 	subjects  map[string][]*Version // ordered by number
 	byID      index[int32]
@@ -49,6 +51,7 @@ func NewState() *State {
 	return &State{
 		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
+		largeParses: make(chan struct{}, maxLargeParses),
 	}
 }
 
@@ -78,6 +81,8 @@ func (s *State) apply(k key, data []byte) bool {
 		version := decodeVersion(k, data)
 		if version != nil {
 			s.put(version)
+		} else if skipped := new(struct{ ID int32 }); json.Unmarshal(data, skipped) == nil {
+			s.stats.HighestID = max(s.stats.HighestID, skipped.ID) // records of other topics may have this id
 		}
 		return version != nil
 	case keyConfig:

@@ -20,14 +20,19 @@ func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, er
 	return parsed, nil
 }
 
-// appendReferences appends all that a schema references, each after its own references.
+// appendReferences appends all that a schema references, each after its own references. As in the registry, the
+// first use of a name wins.
 func appendReferences(ctx context.Context, dst []format.Reference, source Source, from Stored, seen map[Reference]bool,
 ) ([]format.Reference, error) {
 	for _, reference := range from.References {
-		if seen[reference] {
+		key := Reference{Name: reference.Name}
+		if from.Type == "" || from.Type == format.Avro { // Avro ignores the name, so unrelated references may share it
+			key.Subject = reference.Subject
+		}
+		if seen[key] {
 			continue
 		}
-		if seen[reference] = true; len(seen) > format.MaxReferences {
+		if seen[key] = true; len(seen) > format.MaxReferences {
 			return nil, fmt.Errorf("it has more than %d references", format.MaxReferences)
 		}
 		found, err := source.Version(ctx, reference.Subject, reference.Version)

@@ -41,6 +41,7 @@ type Reference = compat.Reference
 type Schema struct {
 	kind     string
 	text     string
+	size     int // of the parsed texts, including references
 	avro     *avroschema.Schema
 	protobuf *protoschema.Schema
 	json     *jsonschema.Schema
@@ -89,7 +90,7 @@ func parse(kind, text string, references []Reference, strict bool) (s *Schema, e
 	if text = strings.TrimPrefix(text, "\ufeff"); strings.TrimSpace(text) == "" {
 		return nil, errors.New("the schema is empty")
 	}
-	s = &Schema{kind: cmp.Or(kind, Avro)}
+	s = &Schema{kind: cmp.Or(kind, Avro), size: size}
 	switch s.kind {
 	case Avro:
 		s.avro, err = avroschema.Parse(text, references, strict)
@@ -176,6 +177,14 @@ type Rules struct {
 	Backward bool // the candidate reads the old schema's data
 	Forward  bool // the old schema reads the candidate's data
 	Lenient  bool // a JSON Schema may gain and lose optional properties
+	// Cost, if not nil, grows by the bytes of the old schema with its references, and by the steps of the check.
+	Cost *int
+}
+
+func (r Rules) charge(cost int) {
+	if r.Cost != nil {
+		*r.Cost += cost
+	}
 }
 
 // Check returns the reasons why a candidate is incompatible with an old schema, or nil.
@@ -184,6 +193,7 @@ func Check(candidate, old *Schema, rules Rules) []string {
 		return []string{fmt.Sprintf("the new schema is %s and the old schema is %s; "+
 			"keep the schema type or use another subject", candidate.kind, old.kind)}
 	}
+	rules.charge(old.size)
 	var problems []string
 	if rules.Backward {
 		problems = check(candidate, old, rules, compat.NewReport(true))
@@ -199,6 +209,7 @@ func Check(candidate, old *Schema, rules Rules) []string {
 }
 
 func check(reader, writer *Schema, rules Rules, report *compat.Report) []string {
+	budget := report.Steps
 	switch reader.kind {
 	case Avro:
 		avroschema.Check(reader.avro, writer.avro, report)
@@ -207,5 +218,6 @@ func check(reader, writer *Schema, rules Rules, report *compat.Report) []string 
 	default:
 		jsonschema.Check(reader.json, writer.json, rules.Lenient, report)
 	}
+	rules.charge(budget - report.Steps)
 	return report.Problems()
 }
