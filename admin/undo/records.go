@@ -75,7 +75,7 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 }
 
 // tableGaps returns the parts of some ranges that the topic's table has skipped. A table waits at hidden records, so
-// those are the ones below its start.
+// those are the ones below its start. It may also have skipped those that a legal hold has kept past their due time.
 func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topic, ranges []hidden.Range) (
 	gaps []view.TableGap, unknown bool,
 ) {
@@ -85,8 +85,9 @@ func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topi
 		if to := min(r.To, status.Start[r.Partition]); r.From < to {
 			gaps = append(gaps, view.TableGap{Table: status.Table, Partition: r.Partition, From: r.From, To: to})
 		}
+		unknown = unknown || r.LeftMs == 0 && status.Start[r.Partition] < r.To
 	}
-	return gaps, has && status.Start == nil
+	return gaps, has && (unknown || status.Start == nil)
 }
 
 // changeSettings changes settings of a topic as the caller.

@@ -97,7 +97,7 @@ type UndoneRecords struct {
 	// A group coordinator did not respond, so `skipped` may be incomplete.
 	GroupsUnknown bool       `json:"groups_unknown"`
 	TableGaps     []TableGap `json:"table_gaps"`
-	// The topic has a table whose first offsets are not known now, so `table_gaps` may be incomplete.
+	// The table's first offsets are not known now, or held records were already due, so `table_gaps` may be incomplete.
 	TableUnknown bool `json:"table_unknown"`
 }
 

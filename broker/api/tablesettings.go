@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
@@ -23,6 +24,9 @@ func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, 
 	switch {
 	case kafka.IsInternalTopic(topic):
 		return fmt.Errorf("%s is an internal topic and cannot have a table: %w", topic, kafka.InvalidConfig)
+	case startsWithClusterID(export.Table):
+		return fmt.Errorf("the namespace of %s has the form of a cluster id, which is reserved in an object store: choose "+
+			"another name: %w", export.Table, kafka.InvalidConfig)
 	case !h.options.ExportsTables:
 		return fmt.Errorf("%s is not available on a node that is embedded in another program: use `firn serve`, or run "+
 			"`firn export --iceberg --every 1m`: %w", settings.ExportTable, kafka.InvalidConfig)
@@ -42,4 +46,10 @@ func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, 
 		return fmt.Errorf("table %s belongs to %s: choose another name: %w", export.Table, owner, kafka.InvalidConfig)
 	}
 	return nil
+}
+
+// startsWithClusterID reports whether a table could be among a cluster's objects, if the warehouse is its object store.
+func startsWithClusterID(table string) bool {
+	namespace, _, _ := strings.Cut(table, ".")
+	return len(namespace) == 2*len(kafka.UUID{}) && strings.Trim(namespace, "0123456789abcdef") == ""
 }

@@ -116,12 +116,15 @@ func (l Layout) or(before Layout) Layout {
 	}
 }
 
+// ErrOtherTopic starts the error for a destination that belongs to another topic. That topic's name follows.
+var ErrOtherTopic = errors.New("the destination contains topic")
+
 // Accepts tells why a topic in a layout does not belong into the table of a plan.
 func (p *Plan) Accepts(topic string, layout Layout) error {
 	advice := "omit the flag, or export to " + p.elsewhere()
 	switch layout = layout.or(p.Layout); {
 	case topic != p.Topic:
-		return fmt.Errorf("the destination contains topic %s: export %s to %s", p.Topic, topic, p.elsewhere())
+		return fmt.Errorf("%w %s: export %s to %s", ErrOtherTopic, p.Topic, topic, p.elsewhere())
 	case layout.Schema != p.Layout.Schema:
 		return fmt.Errorf("the table was created with --schema %s: %s", p.Layout.Schema, advice)
 	case layout.PartitionBy != p.Layout.PartitionBy:

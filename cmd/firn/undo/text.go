@@ -104,7 +104,7 @@ func (u *undoneRecords) WriteText(w io.Writer) (err error) {
 			span(gap.Partition, gap.From, gap.To)))
 	}
 	if u.TableUnknown {
-		err = errors.Join(err, line(w, "The topic's table lacks these records if it was created after they were hidden."))
+		err = errors.Join(err, line(w, "The topic's table may lack these records; a new table gets them."))
 	}
 	if u.GroupsUnknown {
 		err = errors.Join(err, line(w, "A group coordinator did not respond; more groups may be past these records."))

@@ -102,7 +102,7 @@ function UndoRecords({ topic }: { topic: string }) {
     const groups = [...new Set(undone.skipped.map((range) => range.group))];
     const again = undone.hidden_again.length > 0 ? " Retention will hide some of them again." : "";
     const past = groups.length > 0 ? ` These groups are past them: ${groups.join(", ")}.` : "";
-    const unsure = undone.table_unknown ? " Its table lacks them if it was created after they were hidden." : "";
+    const unsure = undone.table_unknown ? " Its table may lack them." : "";
     const table = undone.table_gaps.length > 0 ? " Its table was created later, and lacks them." : unsure;
     return { done: `Brought back the hidden records of ${topic}.${again}${past}${table}` };
   };

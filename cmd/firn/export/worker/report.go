@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,14 +18,19 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	if report.Complete = !result.AsOf.IsZero(); report.Complete {
 		report.Age = time.Since(result.AsOf)
 	}
+	if errors.Is(failure, export.ErrOtherTopic) { // which this topic's users may not be allowed to describe
+		report.Err = "the table belongs to another topic: choose another name"
+		return report
+	}
 	if failure != nil {
 		report.Err = inSettings(failure.Error())
 	}
 	if len(result.Waiting) > 0 {
 		report.Waiting = fmt.Sprintf("%s were deleted before they were exported: `firn undo records %s` brings them back, "+
-			"and `firn undo drop %[2]s` continues without them", result.Waiting[0], t.job.Table.Topic)
+			"and `firn undo drop %[2]s` continues without them; until then, the table does not catch up while retention "+
+			"removes more", result.Waiting[0], t.job.Table.Topic)
 	}
-	if t.destination != nil && t.destination.Loaded() != nil {
+	if t.destination != nil && t.destination.Loaded() != nil && !errors.Is(failure, errForeign) {
 		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
 	}
 	for _, gap := range result.Gaps {
