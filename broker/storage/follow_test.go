@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -223,5 +224,22 @@ func TestAFollowerDoesNotWaitForATransactionWhoseRecordsAreDeleted(t *testing.T)
 	expect("after another record", err, 5)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestTheHighWatermarkStaysBelowATruncationInProgress(t *testing.T) {
+	var truncating atomic.Pointer[Log]
+	_, _, l := follower(t, Config{}, func(options *ManagerOptions) {
+		options.Policy = FlushOS
+		options.SyncStore = func() error {
+			if l := truncating.Swap(nil); l != nil {
+				l.SetHighWatermark(3) // as a late fetch response does
+			}
+			return nil
+		}
+	})
+	truncating.Store(l)
+	if err := l.StartAs(5, 1); err != nil || l.HighWatermark() != 1 || truncating.Load() != nil {
+		t.Errorf("the log ends at %d with the high watermark %d: %v", l.EndOffset(), l.HighWatermark(), err)
 	}
 }

@@ -179,7 +179,7 @@ func (l *Log) SetHighWatermark(highWatermark int64) int64 {
 	if l.Policy() == FlushGroup {
 		highWatermark = min(highWatermark, l.flushedOffset.Load())
 	}
-	if highWatermark <= l.highWatermark.Load() {
+	if highWatermark <= l.highWatermark.Load() || l.cutting { // a truncation has not lowered the log end yet
 		return l.highWatermark.Load()
 	}
 	l.publishHighWatermark(highWatermark)
