@@ -141,3 +141,26 @@ func TestNoReplicaIsReReplicatedForRecordsPastLocalRetention(t *testing.T) {
 		expectSame(t, c.read("t", 0, start), sent[start:])
 	})
 }
+
+func TestReplicasAreReReplicatedOnlyAfterHiddenRecordsAreRemoved(t *testing.T) {
+	besideController(t, []string{"firn.tier.gc.grace.ms=180000", "firn.tier.undo.ms=180000"}, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "-2", "min.insync.replicas": "2"}))
+		c.batches("t", 0, 0, 600)
+		c.sleep(30 * time.Second)
+		c.moveReplicas("t", 0, 1, 3, 2)
+		c.inSync("t")
+		must(t, c.deleteBelow(100))
+		before := c.partition("t").LeaderEpoch
+		c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		c.sleep(2 * time.Minute)
+		if epoch := c.partition("t").LeaderEpoch; epoch != before {
+			t.Errorf("the leader epoch went from %d to %d while records were hidden", before, epoch)
+		}
+		c.sleep(10 * time.Minute)
+		c.inSync("t")
+		starts, remote := c.localStarts(), c.offsetAt("t", 0, latestTiered)
+		if starts != [3]int64{100, 100, 100} || remote >= 0 {
+			t.Errorf("the local logs start at %v, and the last remote offset is %d", starts, remote)
+		}
+	})
+}

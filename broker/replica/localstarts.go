@@ -87,7 +87,10 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 			return 0, false, err
 		}
 	}
-	s.rereplicateOne(ctx, start)
+	// Above hidden records, an empty log would restart at the remote end, and be re-replicated again and again.
+	if s.HiddenEnd() == 0 {
+		s.rereplicateOne(ctx, start)
+	}
 	return 0, false, nil
 }
 
