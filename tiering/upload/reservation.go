@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // maxReserved bounds the ids of one command. Sixteen make the reservations of a busy partition a small part of its
@@ -83,7 +84,7 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	}
 	now := options.Metadata.ElapsedMs()
 	deadlineMs := now + options.Reservation.Milliseconds()
-	tier, err := r.task.propose(ctx, command.ReserveUploads{
+	tier, err := r.task.proposeReservation(ctx, command.ReserveUploads{
 		Partition: r.task.partition.ID, LeaderEpoch: r.task.partition.Epoch, UploadIDs: ids,
 		ElapsedMs: now, DeadlineMs: deadlineMs,
 	})
@@ -95,6 +96,17 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	deadlineMs = min(deadlineMs, options.Metadata.Image().ElapsedMs+options.Reservation.Milliseconds())
 	r.ids, r.deadlineMs, r.lowest, r.batch, r.used = ids, deadlineMs, tier.End, count, 0
 	return nil
+}
+
+// proposeReservation fails if the ids may have expired before the response arrived, as on a node that was cut off
+// meanwhile. Garbage collection would not find their objects any more.
+func (t *Task) proposeReservation(ctx context.Context, cmd command.ReserveUploads) (image.TierState, error) {
+	started := time.Now()
+	tier, err := t.propose(ctx, cmd)
+	if err == nil && time.Since(started) >= t.options.Reservation {
+		err = errLapsed
+	}
+	return tier, err
 }
 
 // proposeTimeout ends the wait for the metastore. It is long: an unknown outcome costs more than waiting.

@@ -2,7 +2,9 @@ package upload
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -45,4 +47,27 @@ func TestAnExpiredUploadIDIsNotUsedAfterTheClockWasSetBack(t *testing.T) {
 	if id, err := reserved.take(t.Context(), 0, 1); err != nil || clocks.deadlines[id] != 84_000 {
 		t.Errorf("at 80000 ms the id is reserved until %d ms: %v", clocks.deadlines[id], err)
 	}
+}
+
+// lateResponses is the metadata on a node that learns of its commands only after a network fault.
+type lateResponses struct{ *twoClocks }
+
+func (l lateResponses) Propose(ctx context.Context, cmd command.Command) (any, error) {
+	defer time.Sleep(15 * time.Second)
+	return l.twoClocks.Propose(ctx, cmd)
+}
+
+func TestAnUploadIDThatExpiredBeforeItsResponseIsNotUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		task := &Task{options: &Options{
+			Metadata: lateResponses{&twoClocks{deadlines: map[kafka.UUID]int64{}}}, NewUploadID: kafka.NewUUID,
+			Deadline: 2 * time.Second, Reservation: 4 * time.Second,
+		}}
+		task.reserved.init(task)
+		_, segmentErr := task.reserved.take(t.Context(), 0, 1)
+		_, manifestErr := task.reserveRewrite(t.Context(), 0)
+		if !errors.Is(segmentErr, errLapsed) || !errors.Is(manifestErr, errLapsed) {
+			t.Errorf("got %v for a segment and %v for a manifest object", segmentErr, manifestErr)
+		}
+	})
 }

@@ -119,7 +119,7 @@ func (t *Task) whatBecameOf(ctx context.Context, log *storage.Log, reference com
 func (t *Task) reserveRewrite(ctx context.Context, from int64) (kafka.UUID, error) {
 	id := t.options.NewUploadID()
 	now := t.options.Metadata.ElapsedMs()
-	_, err := t.propose(ctx, command.ReserveUploads{
+	_, err := t.proposeReservation(ctx, command.ReserveUploads{
 		Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, UploadIDs: []kafka.UUID{id},
 		ElapsedMs: now, DeadlineMs: now + t.options.Reservation.Milliseconds(), Rewrite: true, From: from,
 	})
