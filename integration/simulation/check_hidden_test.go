@@ -82,7 +82,7 @@ func judgeDueTimes(a *actor, before *image.TierState, c change, wait settings.Un
 	for _, now := range c.Tier.Undo.Ranges() {
 		leftMs := now.DueMs - c.elapsedMs
 		if added := now.End > before.ShownStart(); leftMs > longestWait.Milliseconds() ||
-			c.alwaysHides && (leftMs > wait.MaxMs || added && leftMs < wait.MinMs) {
+			c.alwaysHides && (leftMs > wait.MaxMs || added && !c.loaded && leftMs < wait.MinMs) {
 			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
 		}
 		if dropped := now.DueMs == 0 && a.has("undo-records"); dropped {

@@ -36,6 +36,7 @@ type backup struct {
 type remoteLog struct {
 	placed
 	records []storedRecord
+	undone  bool // all of it was uploaded before an undo, perhaps as a last upload, which waits for no checkpoint
 }
 
 type groupPartition struct {
@@ -83,15 +84,15 @@ func (a *actor) takeBackup() *backup {
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
 		for _, p := range placedIn(img) {
-			if topic, _ := img.Heading(p.topic); p.Tier == nil || p.Tier.Segments == 0 ||
-				topic.Configs["remote.storage.enable"] == "false" {
+			topic, _ := img.Heading(p.topic)
+			if p.Tier == nil || p.Tier.Segments == 0 || topic.Configs["remote.storage.enable"] == "false" {
 				continue
 			}
 			remote, err := a.readRemote(process, p.id, 0)
 			a.must(fmt.Sprint("read the remote part of ", p), err)
 			records, err := remote.records()
 			a.must(fmt.Sprint("read the remote part of ", p), err)
-			b.logs = append(b.logs, remoteLog{p, records})
+			b.logs = append(b.logs, remoteLog{p, records, p.Tier.EndEpoch < topic.FirstEpoch})
 		}
 		return b
 	}
@@ -198,7 +199,9 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		// Settings are as of the checkpoint. If tiered storage was still disabled then, the remote segments are deleted.
 		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.
 		_, deleted := img.Deleted(log.id.ID)
-		if topic, _ := img.Heading(log.topic); !deleted && topic.Configs["remote.storage.enable"] != "false" {
+		topic, _ := img.Heading(log.topic)
+		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
+		if !deleted && !unsaved && topic.Configs["remote.storage.enable"] != "false" {
 			a.expectRestoredLog(log, ends[log.name()])
 		}
 	}

@@ -45,6 +45,7 @@ type change struct {
 	elapsedMs   int64
 	held        bool
 	alwaysHides bool // the topic has always been tiered at feature level 3, with the default limit for undo
+	loaded      bool // the image may be later than the command that changed the partition
 }
 
 // placed is a partition as an image describes it.
@@ -158,7 +159,7 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	for _, p := range changed {
 		topic, _ := img.HeadingByID(p.id.ID)
 		o.queue = append(o.queue, change{
-			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), !o.unusual[topic.ID],
+			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), !o.unusual[topic.ID], delta.Reset,
 		})
 	}
 	if len(delta.PartitionsChanged) > 0 {
