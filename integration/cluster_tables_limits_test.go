@@ -10,24 +10,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestTablesBehindRetentionWaitUntilADropAndSaySo(t *testing.T) {
+func TestTablesBehindRetentionWaitOnceAndThenCatchUp(t *testing.T) {
 	withHistory(t, exportedTo("web.t"), func(c *cluster, _ []*kgo.Record) {
 		c.awaitRows("web.t", 300)
 		c.configure(4, "t", "firn.export.table=")
 		c.batches("t", 0, 300, 200)
-		for start := int64(320); start <= 400; start += 20 { // as retention does, before the last range is due
+		for _, start := range []int64{320, 340} { // as retention does, before the last range is due
 			must(t, c.deleteBelow(start))
 			c.configure(4, "t", exportedTo("web.t")...)
+			c.awaitTable(4, "t", "waiting", "")
 			c.sleep(hiddenFor / 2)
 		}
-		const warning = "does not catch up"
-		got := c.awaitTable(4, "t", "waiting", "")
-		if got.Rows != 0 || got.Missed < 60 || !strings.Contains(got.Reason, warning) {
-			t.Errorf("%+v", got)
-		}
-		c.expectResponse(4, "GET /api/v1/health", 200, warning)
-		c.expectResponse(4, "POST /api/v1/undo/drop/t", 200)
-		c.awaitRows("web.t", 400)
+		c.awaitRows("web.t", 460)
+		c.sleep(2 * time.Second)
+		c.expectResponse(4, "POST /api/v1/undo/records/t", 200, `"table":"web.t","partition":0,"from":320,"to":340`)
 	})
 }
 

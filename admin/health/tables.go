@@ -54,7 +54,7 @@ func (j *judge) tables() {
 	s, the = j.tablesWith(func(t Table) bool { return t.Waiting })
 	j.find("tables_waiting", view.Warning, s, the+" {waits|wait} at deleted records that can still be brought back.",
 		"`firn undo records "+s.topics.first("TOPIC")+"` brings them back. After `firn undo drop "+s.topics.first("TOPIC")+
-			"` the table continues without them. Until then, it does not catch up while retention removes more.")
+			"` the table continues without them.")
 	s, the = j.tablesWith(Table.behind)
 	j.find("tables_behind", view.Warning, s, the+" {is|are up to} "+span(s.longest)+" behind.",
 		"Retention does not wait for a table: raise `retention.ms` until it has caught up. "+describe(s)+" shows its state.")

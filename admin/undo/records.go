@@ -74,18 +74,19 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 	return undone, nil
 }
 
-// tableGaps returns the parts of some ranges that the topic's table has skipped. A table waits at hidden records, so
-// those are the ones below its start. It may also have skipped those that a legal hold has kept past their due time.
+// tableGaps returns the parts of some ranges that the topic's table has skipped. Those are the ones below its
+// start or last gap. Of records that a legal hold has kept past their due time, that is not known.
 func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topic, ranges []hidden.Range) (
 	gaps []view.TableGap, unknown bool,
 ) {
 	gaps = []view.TableGap{}
 	status, has := tables.Describe(ctx, a.Records.Brokers, img, topic)
 	for _, r := range ranges {
-		if to := min(r.To, status.Start[r.Partition]); r.From < to {
+		if to := min(r.To, status.Start[r.Partition]); r.LeftMs == 0 {
+			unknown = true
+		} else if r.From < to {
 			gaps = append(gaps, view.TableGap{Table: status.Table, Partition: r.Partition, From: r.From, To: to})
 		}
-		unknown = unknown || r.LeftMs == 0 && status.Start[r.Partition] < r.To
 	}
 	return gaps, has && (unknown || status.Start == nil)
 }

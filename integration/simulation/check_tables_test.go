@@ -30,9 +30,13 @@ func (l *lake) check(a *actor) {
 	rows := l.rows(a)
 	for i, p := range l.partitions() {
 		for _, waiting := range result.Waiting {
-			if waiting.Partition == p.number {
-				logs[i].end = min(logs[i].end, waiting.From)
+			if waiting.Partition != p.number {
+				continue
 			}
+			if start := a.read(p).start; waiting.From >= start {
+				a.failf("the table waits at %v, but %v starts at offset %d", waiting, p, start)
+			}
+			logs[i].end = min(logs[i].end, waiting.From)
 		}
 		l.judge(a, p, rows[p.number], logs[i])
 	}
@@ -101,6 +105,10 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 		readable[r.Offset] = true
 		p.observe(a, r, &fact{how: "read", at: log.asked})
 	}
+	removed := log.end
+	if gapsAreFinal && p.spec.Tier != nil {
+		removed = max(log.start, p.spec.Tier.ShownStart())
+	}
 	for offset := log.end - 1; offset >= 0; offset-- {
 		f := p.factAt(offset)
 		if f == nil || f.control || f.transaction != nil && f.transaction.committed == "" && !readable[offset] {
@@ -111,8 +119,7 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 			applied = has && at >= offset || replaced[f.key] || !has && (f.tombstone || !readable[offset])
 			replaced[f.key] = true
 		}
-		removed := !gapsAreFinal || p.spec.Tier == nil || offset < max(log.start, p.spec.Tier.ShownStart())
-		if applied || p.mayBeCompacted(offset) || removed && l.inGap(p, offset) {
+		if applied || p.mayBeCompacted(offset) || l.inGap(p, offset, removed) {
 			continue
 		}
 		p.model.suspect(a, func() bool { return lost() || f.transaction != nil && f.transaction.excused() },
@@ -120,8 +127,9 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 	}
 }
 
-func (l *lake) inGap(p *partition, offset int64) bool {
+// inGap reports whether a reported gap has an offset, and starts at a record that is still removed.
+func (l *lake) inGap(p *partition, offset, removed int64) bool {
 	return slices.ContainsFunc(l.gaps, func(gap export.Range) bool {
-		return gap.Partition == p.number && gap.From <= offset && offset < gap.To
+		return gap.Partition == p.number && gap.From <= offset && offset < gap.To && gap.From < removed
 	})
 }

@@ -200,7 +200,8 @@ func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) 
 	return waiting, err
 }
 
-// hiddenIn returns the parts of some gaps that an undo can still bring back, or has brought back since they were found.
+// hiddenIn returns the gaps that an undo can still bring back whole, or has brought back since they were found. Waiting
+// for the rest of a gap would never end while retention hides more, and the table would miss every later record.
 func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range, _ error) {
 	if e.Lineage == nil {
 		return nil, nil
@@ -210,8 +211,8 @@ func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range, _ e
 		if err != nil {
 			return nil, err
 		}
-		if start < gap.To {
-			parts = append(parts, Range{Partition: gap.Partition, From: max(gap.From, start), To: gap.To})
+		if start <= gap.From {
+			parts = append(parts, gap)
 		}
 	}
 	return parts, nil

@@ -340,17 +340,17 @@ func TestATableWaitsAtHiddenRecordsUntilTheyAreBackOrGone(t *testing.T) {
 		w.export()
 		w.add(0, "b", "c", "d")
 		w.add(1, "e")
-		hide := func() { w.logs[0].start, w.hidden = 3, []Range{{From: 2, To: 3}} }
+		hide := func() { w.logs[0].start, w.hidden = 3, []Range{{From: 1, To: 3}} }
 		if w.onRead = hide; !test.whileReading {
 			hide()
 		}
 		result := w.export()
-		same(t, []any{result.Gaps, result.Waiting, result.AsOf.IsZero()}, []any{[]Range{{From: 1, To: 2}}, w.hidden, true})
+		same(t, []any{len(result.Gaps), result.Waiting, result.AsOf.IsZero()}, []any{0, w.hidden, true})
 		same(t, w.rows(), []string{"0/0", "1/0"})
 		w.onRead, w.hidden = nil, nil
 		want := []string{"0/0", "0/3", "1/0"}
 		if test.undone {
-			w.logs[0].start, want = 2, []string{"0/0", "0/2", "0/3", "1/0"}
+			w.logs[0].start, want = 1, []string{"0/0", "0/1", "0/2", "0/3", "1/0"}
 		}
 		same(t, len(w.export().Gaps) == 0, test.undone)
 		same(t, w.rows(), want)

@@ -63,6 +63,7 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		}
 		totals = &counted
 		plan.describe(change, counted)
+		moveStart(change, table, counted.Gaps)
 		return change, nil
 	})
 	if errors.Is(err, errStale) || errors.As(err, new(*UnfinishedError)) { // as after another run's commit

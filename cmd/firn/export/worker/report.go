@@ -27,8 +27,7 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	}
 	if len(result.Waiting) > 0 {
 		report.Waiting = fmt.Sprintf("%s were deleted before they were exported: `firn undo records %s` brings them back, "+
-			"and `firn undo drop %[2]s` continues without them; until then, the table does not catch up while retention "+
-			"removes more", result.Waiting[0], t.job.Table.Topic)
+			"and `firn undo drop %[2]s` continues without them", result.Waiting[0], t.job.Table.Topic)
 	}
 	if t.destination != nil && t.destination.Loaded() != nil && !errors.Is(failure, errForeign) {
 		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
