@@ -16,6 +16,7 @@ type SourceType struct {
 	Type             Type          // JSON if values have various types; empty if it needs no column
 	Short            bool          // a String with few values
 	Precision, Scale int           // of a Decimal, which no column may be able to hold
+	Integer          bool          // a Decimal that is a number in JSON, like the narrower integers that it may replace
 	Unit             time.Duration // that a date or time counts
 	Members          []Member      // of a Struct
 	Element          *SourceType   // of a List, or the value of a Map

@@ -37,6 +37,9 @@ func (t *Tree) AppendJSON(dst []byte, at int) []byte {
 	case Binary:
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), t.Content(at)), '"')
 	case Decimal:
+		if d.Type.Integer {
+			return AppendDecimal(dst, t.Content(at), 0)
+		}
 		return append(AppendDecimal(append(dst, '"'), t.Content(at), d.Type.Scale), '"')
 	case Struct:
 		if d.Type.Tag != "" {

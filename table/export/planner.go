@@ -27,6 +27,8 @@ type Request struct {
 	Jobs       int
 	// InSteps is set if other processes are to write the splits.
 	InSteps bool
+	// NamedRegistry sets that of the Layout if the table has SchemaRegistry, and is ignored otherwise.
+	NamedRegistry bool
 }
 
 // Wanted is what is asked of a partition. From counts only until the partition has a position.
@@ -173,6 +175,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 	}
 	if plan.Layout.Schema == SchemaRegistry {
 		plan.Version = registryVersion
+		plan.Layout.NamedRegistry = plan.Layout.NamedRegistry || request.NamedRegistry
 	}
 	maps.Copy(plan.Next, p.Next)
 	maps.Copy(next, p.Next[id])

@@ -15,9 +15,11 @@ var errRange = errors.New("an int, a boolean or the index of a union or enum is 
 // readAvro decodes a whole key or value.
 func (r *reader) readAvro(t *avroType, input []byte) error {
 	r.begin(input)
-	if t.encoding == avroBytes && t.convert == nil { // which serializers write without a length
-		r.Set(0, t.source, columns.Span(0, len(input)))
-		return nil
+	if t.encoding == avroBytes { // which serializers write without a length
+		if r.Set(0, t.source, columns.Span(0, len(input))); t.convert != nil {
+			t.convert(r, 0)
+		}
+		return r.err
 	}
 	if r.avro(t, 0); r.err == nil && r.position < len(input) {
 		return fmt.Errorf("it has %d trailing bytes", len(input)-r.position)

@@ -44,7 +44,7 @@ func TestManyUnknownIDsTakeFewRequestsAndHideNoSchema(t *testing.T) {
 		}
 	}
 	must(decoder.Decode(&columns.Record{Value: []byte(valid)}))
-	equal(t, tb.Requests.Load(), maxMisses+2)
+	equal(t, tb.Requests.Load(), 3)
 	tb.rejects(t, `{"plain":"JSON"}`, "no schema id")
 }
 
@@ -137,4 +137,19 @@ func FuzzARecordIsOneRowOrADeadLetter(f *testing.F) {
 			equal(t, count, rows.Count)
 		}
 	})
+}
+
+func TestAKeyKeepsItsTextWhenItWidensToUint64(t *testing.T) {
+	var tb table
+	for _, kind := range []string{"uint32", "int64", "uint64", "fixed64"} {
+		key := tb.protobuf(proto3+"message K { "+kind+" id = 1; }").encode(0, `{"id":7}`)
+		equal(t, string(must(tb.decoder().Decode(&columns.Record{Key: []byte(key)})).Record.Key), `{"id":7}`)
+	}
+}
+
+func TestAWholeValueOfBytesHasNoLengthEvenAsADecimal(t *testing.T) {
+	var tb table
+	value := tb.Add(subject, "", decimal(5, 2)) + "\x02\x05"
+	tb.plan(value)
+	equal(t, tb.write(value), "5.17")
 }

@@ -121,7 +121,7 @@ func protoScalar(kind protoreflect.Kind) *columns.SourceType {
 		protoreflect.Fixed32Kind:
 		return sourceType(columns.Long)
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		return &columns.SourceType{Type: columns.Decimal, Precision: uint64Digits}
+		return &columns.SourceType{Type: columns.Decimal, Precision: uint64Digits, Integer: true}
 	case protoreflect.FloatKind:
 		return sourceType(columns.Float)
 	case protoreflect.DoubleKind:

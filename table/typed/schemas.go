@@ -8,16 +8,15 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-const (
-	// maxCachedBytes of schema text are kept compiled: thousands of versions of a wide table. A failure counts as
-	// entryBytes.
-	maxCachedBytes, entryBytes = 32 << 20, 512
-	// maxMisses unknown ids are looked up one by one. Then a list of all ids answers for the rest: binary data that starts
-	// with a zero can look like millions of ids.
-	maxMisses = 100
-)
+// maxCachedBytes of schema text are kept compiled: thousands of versions of a wide table. A failure counts as
+// entryBytes.
+const maxCachedBytes, entryBytes = 32 << 20, 512
 
-// lister is a schema.Source that can list the ids of all its schemas.
+// errEmpty keeps a registry whose topic is deleted, or not yet copied, from making dead letters of all records.
+var errEmpty = fmt.Errorf("%w: it lists no schemas at all; check that the producers use this registry, that its topic "+
+	"is complete, and that you may list its subjects", schema.ErrUnavailable)
+
+// lister is a schema.Source that lists the ids of all its schemas, or fails if the list may be incomplete.
 type lister interface {
 	IDs(ctx context.Context) ([]schema.ID, error)
 }
@@ -27,13 +26,12 @@ type lister interface {
 type Schemas struct {
 	source schema.Source
 
-	turn         chan struct{} // guards the fields below, also during a request, so that many jobs cause one
-	cached       map[schema.ID]lookUp
-	bytes        int
-	misses       int
-	listed       map[schema.ID]bool
-	listsNumbers bool
-	listsGUIDs   bool
+	turn           chan struct{} // guards the fields below, also during a request, so that many jobs cause one
+	cached         map[schema.ID]lookUp
+	bytes          int
+	missed, served bool               // whether the registry has lacked a schema, and returned one
+	listed         map[schema.ID]bool // nil if the ids are unknown
+	listsGUIDs     bool
 }
 
 type lookUp struct {
@@ -63,15 +61,9 @@ func (s *Schemas) get(ctx context.Context, id schema.ID) (*compiled, error) {
 	if known {
 		return found.schema, found.err
 	}
-	if (id.Number != 0 && s.listsNumbers || id.Number == 0 && s.listsGUIDs) && !s.listed[id] {
-		return nil, schema.ErrNotFound
-	}
-	stored, err := s.source.Schema(ctx, id)
+	stored, err := s.fetch(ctx, id)
 	if found.err = err; err == nil {
 		found.schema, found.err = compile(ctx, s.source, stored)
-	} else if errors.Is(err, schema.ErrNotFound) {
-		found.err = schema.ErrNotFound
-		s.countMiss(ctx)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -86,23 +78,42 @@ func (s *Schemas) get(ctx context.Context, id schema.ID) (*compiled, error) {
 	return found.schema, found.err
 }
 
-// countMiss lists all ids when that is due. If the registry cannot, each id still takes one request.
-func (s *Schemas) countMiss(ctx context.Context) {
+// fetch returns a schema, schema.ErrNotFound, or an error that ends the run.
+func (s *Schemas) fetch(ctx context.Context, id schema.ID) (stored schema.Stored, err error) {
+	if len(s.listed) > 0 && (id.Number != 0 || s.listsGUIDs) && !s.listed[id] {
+		return stored, schema.ErrNotFound
+	}
+	switch stored, err = s.source.Schema(ctx, id); {
+	case err == nil:
+		s.served = true
+		return stored, nil
+	case EndsRun(err):
+		return stored, err
+	case !errors.Is(err, schema.ErrNotFound):
+		return stored, fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
+	case !s.missed:
+		s.missed = true
+		s.list(ctx)
+	}
+	if s.listed != nil && len(s.listed) == 0 && !s.served {
+		return stored, errEmpty
+	}
+	return stored, schema.ErrNotFound
+}
+
+// list reads all ids, because binary data that starts with a zero can look like millions of them. If the source cannot
+// list them, each takes one request.
+func (s *Schemas) list(ctx context.Context) {
 	source, lists := s.source.(lister)
-	if s.misses++; s.misses != maxMisses || !lists {
+	if !lists {
 		return
 	}
 	ids, err := source.IDs(ctx)
 	if err != nil {
 		return
 	}
-	s.listed, s.listsNumbers = map[schema.ID]bool{}, true
+	s.listed = map[schema.ID]bool{}
 	for _, id := range ids {
 		s.listed[id], s.listsGUIDs = true, s.listsGUIDs || id.Number == 0
-	}
-	for id, found := range s.cached {
-		if found.err == nil && !s.listed[id] { // the registry lists fewer schemas than it serves
-			s.listsNumbers, s.listsGUIDs = s.listsNumbers && id.Number == 0, false
-		}
 	}
 }

@@ -14,7 +14,7 @@ func (s *session) schemas(ctx context.Context, layout export.Layout) (schema.Sou
 	switch {
 	case s.flags.registry.Named():
 	case layout.NamedRegistry:
-		return nil, errors.New("this export has used --registry, and does not store the URL: add --registry URL")
+		return nil, errors.New("this export has used a registry's URL, and does not store it: add --registry URL")
 	case s.flags.noBroker:
 		return nil, errors.New("--no-broker cannot find the cluster's schema registry: add --registry URL")
 	}
