@@ -1,23 +1,20 @@
 package records
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
 
+	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/textfile"
 )
 
@@ -267,7 +264,7 @@ func bytesOf(raw json.RawMessage, encoding string) ([]byte, error) {
 		}
 		return raw, nil
 	}
-	if half := halfCharacter(raw); half != "" {
+	if half := jsonscan.UnpairedSurrogate(raw); half != "" {
 		return nil, fmt.Errorf("%s is an unpaired surrogate, which is not valid text: encode the bytes as base64", half)
 	}
 	var text string
@@ -275,37 +272,6 @@ func bytesOf(raw json.RawMessage, encoding string) ([]byte, error) {
 		return nil, err
 	}
 	return decodedText(text, encoding)
-}
-
-// halfCharacter returns the first escape in a JSON string that is a surrogate without its other half; empty if there is
-// none. Programs write them for bytes that are no text, and Go's decoder would put a replacement character.
-func halfCharacter(text []byte) string {
-	for {
-		at := bytes.IndexByte(text, '\\')
-		if at < 0 {
-			return ""
-		}
-		text = text[at:]
-		switch unit := escapedUnit(text); {
-		case unit < 0:
-			text = text[2:]
-		case !utf16.IsSurrogate(unit):
-			text = text[6:]
-		case utf16.DecodeRune(unit, escapedUnit(text[6:])) == utf8.RuneError:
-			return string(text[:6])
-		default:
-			text = text[12:]
-		}
-	}
-}
-
-// escapedUnit is the UTF-16 unit that text begins with as \uXXXX; -1 if it does not.
-func escapedUnit(text []byte) rune {
-	if !bytes.HasPrefix(text, []byte(`\u`)) {
-		return -1
-	}
-	unit, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // four digits, or the decoder would have refused them
-	return rune(unit)
 }
 
 func decodedText(text, encoding string) ([]byte, error) {

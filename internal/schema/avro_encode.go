@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 var errTooComplex = errors.New("it is nested too deeply, or matching it to the schema's unions takes too many steps")
@@ -70,6 +72,9 @@ func (t *avroTypes) appendFromJSON(dst, text []byte) ([]byte, error) {
 	var value any
 	if err := decoder.Decode(&value); err != nil {
 		return nil, err
+	}
+	if half := jsonscan.UnpairedSurrogate(text); half != "" {
+		return nil, fmt.Errorf("%s is an unpaired surrogate, which is not valid text", half)
 	}
 	const baseSteps, stepsPerByte = 100_000, 100
 	e := avroEncoding{avroTypes: t, out: dst, steps: baseSteps + stepsPerByte*int64(len(text))}

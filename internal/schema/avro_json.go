@@ -9,6 +9,8 @@ import (
 	"math/big"
 	"slices"
 	"strings"
+	"unicode/utf8"
+	"unique"
 
 	"github.com/twmb/avro"
 )
@@ -31,33 +33,67 @@ var errAvroCutOff = errors.New("it is truncated, or has an invalid length")
 // avroTypes are the types of a schema.
 type avroTypes struct {
 	root       *avro.SchemaNode
-	named      map[string]*avro.SchemaNode // records, enums and fixed types by their full names
-	primitives map[string]*avro.Schema     // read and write the leaves
+	named      map[string]*avro.SchemaNode                // records, enums and fixed types by their full names
+	primitives map[string]*avro.Schema                    // read and write the leaves
+	shapes     map[*avro.SchemaNode]unique.Handle[string] // of records: their sorted field names
+	tags       map[*avro.SchemaNode]string                // of the branches of unions that need one
 }
 
 func newAvroTypes(root *avro.SchemaNode) *avroTypes {
-	t := &avroTypes{root: root, named: map[string]*avro.SchemaNode{}, primitives: map[string]*avro.Schema{}}
+	t := &avroTypes{
+		root: root, named: map[string]*avro.SchemaNode{}, primitives: map[string]*avro.Schema{},
+		shapes: map[*avro.SchemaNode]unique.Handle[string]{}, tags: map[*avro.SchemaNode]string{},
+	}
 	for _, name := range []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"} {
 		t.primitives[name] = avro.MustParse(`"` + name + `"`)
 	}
-	t.collect(root)
+	t.collect(root, "")
 	return t
 }
 
-func (t *avroTypes) collect(node *avro.SchemaNode) {
+func (t *avroTypes) collect(node *avro.SchemaNode, namespace string) {
 	if node == nil {
 		return
 	}
 	if isNamed(node) {
-		t.named[fullName(node)] = node
+		name := fullName(node)
+		t.named[name], namespace = node, name[:max(strings.LastIndexByte(name, '.'), 0)]
 	}
-	t.collect(node.Items)
-	t.collect(node.Values)
+	if node.Type == "record" || node.Type == "error" {
+		t.shapes[node] = shapeOf(node)
+	}
+	t.collect(node.Items, namespace)
+	t.collect(node.Values, namespace)
 	for i := range node.Fields {
-		t.collect(&node.Fields[i].Type)
+		t.collect(&node.Fields[i].Type, namespace)
 	}
 	for i := range node.Branches {
-		t.collect(&node.Branches[i])
+		t.collect(&node.Branches[i], namespace)
+	}
+	t.tagTwins(node.Branches, namespace)
+}
+
+func shapeOf(record *avro.SchemaNode) unique.Handle[string] {
+	names := make([]string, len(record.Fields))
+	for i := range record.Fields {
+		names[i] = record.Fields[i].Name
+	}
+	slices.Sort(names)
+	return unique.Make(strings.Join(names, ","))
+}
+
+// tagTwins tags the records of a union that have the same field names: their JSON would not tell them apart.
+func (t *avroTypes) tagTwins(branches []avro.SchemaNode, namespace string) {
+	counts := map[unique.Handle[string]]int{}
+	for i := range branches {
+		if shape, isRecord := t.shapes[t.resolve(&branches[i], namespace)]; isRecord {
+			counts[shape]++
+		}
+	}
+	for i := range branches {
+		if node := t.resolve(&branches[i], namespace); counts[t.shapes[node]] > 1 {
+			t.tags[&branches[i]] = fullName(node)
+		}
 	}
 }
 
@@ -83,17 +119,17 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 	return cmp.Or(t.named[strings.TrimPrefix(node.Type, ".")], node)
 }
 
-// toJSON converts a value. Unlike Avro's own JSON encoding it omits the tags of unions, and shows a decimal, a UUID and
+// toJSON converts a value. Unlike Avro's own JSON encoding it omits most union tags, and shows a decimal, a UUID and
 // a duration as such. It builds no tree of the value, so the limit of the JSON also bounds memory and time.
-func (t *avroTypes) toJSON(data []byte) ([]byte, error) {
+func (t *avroTypes) toJSON(data []byte) (Decoded, error) {
 	c := avroConversion{avroTypes: t, rest: data, limit: jsonLimit(data)}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}
 	if c.err != nil {
-		return nil, c.err
+		return Decoded{}, c.err
 	}
-	return c.json, nil
+	return Decoded{Kind: Avro, JSON: c.json, Replaced: c.replaced}, nil
 }
 
 // avroConversion is one value on its way to JSON. Its first error ends it.
@@ -101,6 +137,7 @@ type avroConversion struct {
 	*avroTypes
 	rest, json    []byte
 	limit, sorted int64
+	replaced      bool
 	err           error
 }
 
@@ -139,6 +176,9 @@ func (c *avroConversion) choice(count int) (index int64, ok bool) {
 
 // write appends a value of a primitive type.
 func (c *avroConversion) write(primitive string, value any) {
+	if text, isText := value.(string); isText && !utf8.ValidString(text) {
+		c.replaced = true
+	}
 	if c.err == nil {
 		c.json, c.err = c.primitives[primitive].AppendEncodeJSON(c.json, value)
 	}
@@ -175,8 +215,20 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 		c.entries(node.Values, namespace, depth+1)
 	default:
 		if index, ok := c.choice(len(node.Branches)); ok {
-			c.value(&node.Branches[index], namespace, depth+1)
+			c.branch(&node.Branches[index], namespace, depth+1)
 		}
+	}
+}
+
+func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth int) {
+	tag, tagged := c.tags[node]
+	if tagged {
+		c.json = append(c.json, '{')
+		c.write("string", tag)
+		c.json = append(c.json, ':')
+	}
+	if c.value(node, namespace, depth); tagged {
+		c.json = append(c.json, '}')
 	}
 }
 

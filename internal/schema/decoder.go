@@ -45,8 +45,7 @@ func binaryDecoder(parsed *format.Schema) decoder {
 		if types.root.Type == "bytes" { // which serializers write without a length
 			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}
-		text, err := types.toJSON(data)
-		return Decoded{Kind: Avro, JSON: text}, err
+		return types.toJSON(data)
 	}
 }
 

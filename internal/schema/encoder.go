@@ -20,6 +20,9 @@ import (
 	"github.com/firnlog/firn/internal/schema/protoschema"
 )
 
+// ErrNotUTF8 is the error for text that JSON cannot hold.
+var ErrNotUTF8 = errors.New("it is not UTF-8, which JSON requires")
+
 // Encoder converts JSON, in the form that Registry.Decode returns, to the wire format of one schema.
 type Encoder struct {
 	prefix, header []byte // one of them is set
@@ -61,20 +64,24 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if id, framed := leadingNumber(text); framed {
 		return nil, fmt.Errorf("it is not JSON, and appears to be encoded with schema %s already", id)
 	}
-	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8, which JSON requires")
+	data, err := e.EncodeJSON(text)
+	if err == nil || errors.Is(err, ErrNotUTF8) {
+		return data, err
 	}
-	data, err := e.encodeJSON(text)
-	if trimmed := bytes.TrimSpace(text); err != nil && !bytes.ContainsAny(trimmed[:min(len(trimmed), 1)], `"{[`) {
+	if trimmed := bytes.TrimSpace(text); !bytes.ContainsAny(trimmed[:min(len(trimmed), 1)], `"{[`) {
 		quoted, _ := json.Marshal(string(text)) // a string can always be encoded
-		if data, err := e.encodeJSON(quoted); err == nil {
+		if data, err := e.EncodeJSON(quoted); err == nil {
 			return data, nil
 		}
 	}
 	return data, err
 }
 
-func (e *Encoder) encodeJSON(text []byte) ([]byte, error) {
+// EncodeJSON is Encode for a text that is known to be JSON, so that null or a number never becomes a string.
+func (e *Encoder) EncodeJSON(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, ErrNotUTF8
+	}
 	if !jsonscan.Valid(text) {
 		return nil, jsonscan.Fault(text)
 	}

@@ -36,6 +36,8 @@ type Decoded struct {
 	Kind    Kind
 	JSON    []byte
 	Message string // the full name of a Protobuf message
+	// Replaced is set if the JSON has U+FFFD for bytes of a string that are not UTF-8.
+	Replaced bool
 }
 
 // Registry decodes by the schemas of a registry. Its methods may be called from any goroutine.

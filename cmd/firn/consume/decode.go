@@ -129,6 +129,8 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 	decoded, err := f.registry.Decode(d.ctx, frame)
 	if err == nil && decoded.Kind == schema.JSONSchema {
 		decoded.JSON, err = oneLine(decoded.JSON)
+	} else if decoded.Replaced {
+		err = schema.ErrNotUTF8
 	}
 	if err != nil {
 		return data, nil, d.failed(fmt.Errorf("failed to decode the %s of %s partition %d offset %d: %w", f.name,
@@ -144,7 +146,7 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 // oneLine removes the line breaks that a producer may have put into JSON.
 func oneLine(text []byte) ([]byte, error) {
 	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8, which JSON requires")
+		return nil, schema.ErrNotUTF8
 	}
 	var compact bytes.Buffer
 	err := json.Compact(&compact, text)

@@ -181,7 +181,11 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 			return nil, err
 		}
 	}
-	if data, err = chosen.Encode(text); err != nil {
+	encode := chosen.Encode
+	if named != nil {
+		encode = chosen.EncodeJSON
+	}
+	if data, err = encode(text); err != nil {
 		return nil, f.explain(text, err)
 	}
 	// A header from the input would override the new id.

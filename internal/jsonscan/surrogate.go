@@ -1,0 +1,39 @@
+package jsonscan
+
+import (
+	"bytes"
+	"strconv"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// UnpairedSurrogate returns the first escape in valid JSON that is a surrogate without its other half, or "". Programs
+// write them for bytes that are not text, and Go's decoder would substitute a replacement character.
+func UnpairedSurrogate(text []byte) string {
+	for {
+		at := bytes.IndexByte(text, '\\')
+		if at < 0 {
+			return ""
+		}
+		text = text[at:]
+		switch unit := escapedUnit(text); {
+		case unit < 0:
+			text = text[2:]
+		case !utf16.IsSurrogate(unit):
+			text = text[6:]
+		case utf16.DecodeRune(unit, escapedUnit(text[6:])) == utf8.RuneError:
+			return string(text[:6])
+		default:
+			text = text[12:]
+		}
+	}
+}
+
+// escapedUnit is the UTF-16 unit that text begins with as \uXXXX; -1 if it does not.
+func escapedUnit(text []byte) rune {
+	if !bytes.HasPrefix(text, []byte(`\u`)) {
+		return -1
+	}
+	unit, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // four digits, or the decoder would have refused them
+	return rune(unit)
+}
