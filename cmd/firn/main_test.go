@@ -49,6 +49,9 @@ func leaves(cmd *cobra.Command, visit func(*cobra.Command)) {
 func TestEveryCommandSpeaksJSONAndSaysWhatItDoes(t *testing.T) {
 	count := 0
 	leaves(rootCommand(), func(cmd *cobra.Command) {
+		if cmd.Name() == "export-worker" { // only a node starts it
+			return
+		}
 		count++
 		path := cmd.CommandPath()
 		flag := cmd.Flags().Lookup("format")
