@@ -61,3 +61,16 @@ func TestTablesCannotBePlacedInTheClustersOwnPrefix(t *testing.T) {
 		c.rejectsTable(c.admin(), "cluster id", "firn.export.table="+c.inspect(1).Image().ClusterID.Hex()+".claim")
 	})
 }
+
+func TestTablesDoNotSwitchToAnotherRegistry(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.serveRegistry(1)
+		c.begin(1)
+		c.registersAs(1, "n", 1)
+		c.createTopic("t", 1, map[string]string{"firn.export.table": "web.t", "firn.export.schema": "registry"})
+		c.awaitTable(1, "t", "current", "")
+		c.member(1).settings = append(c.member(1).settings, "firn.console.schema.registry.url=http://"+host(1)+":8081")
+		c.restart(1)
+		c.awaitTable(1, "t", "failing", "own registry")
+	})
+}

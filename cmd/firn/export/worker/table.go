@@ -76,6 +76,9 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 	if err = t.permit(ctx); err == nil {
 		err = t.open(ctx)
 	}
+	if err == nil {
+		err = t.checkRegistry(ctx)
+	}
 	if err != nil {
 		return result, err
 	}
@@ -109,6 +112,19 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 			NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry,
 		},
 	})
+}
+
+// checkRegistry keeps a broker setting from switching a table from the cluster's own registry to another one.
+func (t *table) checkRegistry(ctx context.Context) error {
+	if !t.job.Config.NamedRegistry || t.job.Table.Schema != export.SchemaRegistry {
+		return nil
+	}
+	last, _, err := t.destination.Last(ctx)
+	if last != nil && last.Layout.Schema == export.SchemaRegistry && !last.Layout.NamedRegistry {
+		return errors.New("the table has used the cluster's own registry: remove firn.console.schema.registry.url, or " +
+			"name a new table")
+	}
+	return err
 }
 
 // schemas never falls back from a named registry to the cluster's own, where the same ids stand for other schemas.
