@@ -51,7 +51,8 @@ RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsE
 	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
 	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode \
 	CertificatesAreRenewed AUserIsDeletedUnderLoad QU02 PartitionsMoveUnderLoad ReplicasMoveBetweenDirectories \
-	ADamagedReplicaIsReplacedWhile EachNodeShowsTheTopics CN07AnyNodeSearches
+	ADamagedReplicaIsReplacedWhile EachNodeShowsTheTopics CN07AnyNodeSearches \
+	ConcurrentRegistrationsSurvive TablesFollowTheLeader
 # Names of tests, or parts of them, for `make race`.
 TESTS ?= .
 # The packages that have tests behind the tag, but for that of `make faults`; `make test` runs the others.
