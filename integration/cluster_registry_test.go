@@ -183,7 +183,9 @@ func TestAPermanentlyDeletedSchemaStaysDeletedAfterCompaction(t *testing.T) {
 		c.sleep(time.Minute)
 		reader := c.client(kgo.ConsumeTopics(schemasTopic))
 		var left []int64
-		for ctx, cancel := context.WithTimeout(c.context(), 2*time.Second); ctx.Err() == nil; c.t.Cleanup(cancel) {
+		ctx, cancel := context.WithTimeout(c.context(), 2*time.Second)
+		defer cancel()
+		for ctx.Err() == nil {
 			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { left = append(left, r.Offset) })
 		}
 		if reader.Close(); !slices.Equal(left, []int64{0, 2, 3}) {

@@ -91,7 +91,7 @@ func sourceError(err error) error {
 		return nil
 	}
 	if known, ok := errors.AsType[*registry.Error](err); ok {
-		return &schema.ResponseError{Status: known.Status(), Code: int(known.Code), Message: err.Error()}
+		return &schema.ResponseError{Status: known.Status(), Code: known.Code, Message: err.Error()}
 	}
 	return fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
 }

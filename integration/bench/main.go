@@ -107,7 +107,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		"lines to make records of, gzipped")
 	flags.StringVar(&o.firn, "firn", os.Getenv("FIRN_BIN"), "the built firn")
 	flags.StringVar(&o.earlier, "earlier", "", "another firn, to take Kafka's place")
-	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars; empty if no row needs it")
+	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars; empty if not needed")
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
 	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
 	flags.StringVar(&o.spark, "spark", os.Getenv("FIRN_SPARK"), "the environment with PySpark")

@@ -33,7 +33,7 @@ func TestAnotherHostUsesTheRegistryOfTheComposeFile(t *testing.T) {
 	schema := func(args ...string) string {
 		line := append(append(on(clientHost), process.Firn(t), "schema"), args...)
 		command := process.Command{Path: line[0], Args: line[1:], Env: []string{"NO_PROXY=*"}}
-		return string(command.Output(t))
+		return command.Output(t)
 	}
 	file := filepath.Join(t.TempDir(), "order.avsc")
 	must(t, os.WriteFile(file, []byte(`{"type":"record","name":"Order","fields":[]}`), 0o600))

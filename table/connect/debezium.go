@@ -49,7 +49,7 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 			processed(value, time.Nanosecond)
 		}
 	})
-	if e.row = e.row.field("after"); e.row != nil && e.row.Type == "string" {
+	if e.row = e.row.after(); e.row != nil && e.row.Type == "string" {
 		return nil, errTextAfter
 	}
 	if setsRow, err := e.apply(op); !setsRow {

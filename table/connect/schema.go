@@ -187,25 +187,25 @@ func (s *Schema) parameter(name string) (value int, valid bool) {
 	return int(n), err == nil
 }
 
-// field returns the schema of a struct's field, or nil.
-func (s *Schema) field(name string) *Schema {
+// after returns the schema of the new row in Debezium's envelope, or nil.
+func (s *Schema) after() *Schema {
 	if s == nil {
 		return nil
 	}
-	return s.byField[name]
+	return s.byField["after"]
 }
 
 // Share makes a resolved schema safe for use by several decoders.
 func (s *Schema) Share() {
-	if s.declared(); s.field("after") != nil {
-		s.field("after").declared()
+	if s.declared(); s.after() != nil {
+		s.after().declared()
 	}
 }
 
 // RowFields returns the fields of a struct, or those of the row in Debezium's envelope.
 func (s *Schema) RowFields(debezium bool) columns.Schema {
 	if debezium {
-		s = s.field("after")
+		s = s.after()
 	}
 	if s == nil || s.column.Type != columns.Struct {
 		return nil

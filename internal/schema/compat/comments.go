@@ -9,10 +9,10 @@ func BlankComments(text string) (out []byte, nesting int) {
 	var quote byte
 	for i, depth := 0, 0; i < len(out); i++ {
 		switch c := out[i]; {
+		case quote != 0 && c == '\\':
+			i++
 		case quote != 0:
-			if c == '\\' {
-				i++
-			} else if c == quote || c == '\n' {
+			if c == quote || c == '\n' {
 				quote = 0
 			}
 		case c == '"' || c == '\'':

@@ -55,7 +55,10 @@ func (p *printer) options(owner proto.Message) []string {
 	for _, raw := range p.unknown[owner] {
 		options = append(options, optionName(raw)+" = "+optionValue(raw))
 	}
-	return inOrder(p, options, func(option string) string { return option[:strings.Index(option, " = ")] })
+	return inOrder(p, options, func(option string) string {
+		name, _, _ := strings.Cut(option, " = ")
+		return name
+	})
 }
 
 // pseudoOptions returns the attributes of a field that are written like options.

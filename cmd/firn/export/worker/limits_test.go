@@ -31,8 +31,8 @@ func TestScratchFilesLeaveSpaceForTheLogs(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetFreeBytes(free)
 	file, err := scratchFS{disk, "/", leave}.Create("/scratch")
-	size := 0
-	for n := 0; err == nil; size += n {
+	var size, n int
+	for ; err == nil; size += n {
 		n, err = file.WriteAt(make([]byte, 1<<20), int64(size))
 	}
 	if size < free-leave || size > free-leave+spaceCheckBytes {
