@@ -77,7 +77,10 @@ func TestANodeStartsOnTheCopyOfItsHistory(t *testing.T) {
 		n.ok(t, record, "produce later -f json")
 	}
 	waitRemote(t, n.http, "later", 2)
-	before := n.ok(t, "", "consume history -f json")
+	read := func() string { // the order between partitions is not defined
+		return n.ok(t, "", "consume history -f json -p 0") + n.ok(t, "", "consume history -f json -p 1")
+	}
+	before := read()
 	n.stop(t)
 	if rest := n.copy(t, url); rest.Copied < 2 || rest.Present == 0 || rest.Running {
 		t.Errorf("the rest: %+v", rest)
@@ -96,7 +99,7 @@ func TestANodeStartsOnTheCopyOfItsHistory(t *testing.T) {
 
 	n.start(t, "firn.object.store="+url)
 	defer n.stop(t)
-	if after := n.ok(t, "", "consume history -f json"); after != before {
+	if after := read(); after != before {
 		t.Errorf("it reads\n%s\nand read\n%s", after, before)
 	}
 	n.folder = strings.TrimPrefix(url, "file://")
