@@ -32,14 +32,17 @@ func (r *Registry) lookUp(ctx context.Context, id ID) (decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return binaryDecoder(parsed), nil
+	return binaryDecoder(parsed, r.reversible), nil
 }
 
-func binaryDecoder(parsed *format.Schema) decoder {
+func binaryDecoder(parsed *format.Schema, reversible bool) decoder {
 	if parsed.Kind() == format.Protobuf {
 		return protobufDecoder(parsed.Protobuf())
 	}
 	types := newAvroTypes(parsed.Avro().Root())
+	if !reversible {
+		clear(types.tags)
+	}
 	return func(frame Frame) (Decoded, error) {
 		data := frame.Payload
 		if types.root.Type == "bytes" { // which serializers write without a length

@@ -56,7 +56,7 @@ func TestAvroEncodingIsTheInverseOfDecoding(t *testing.T) {
 			t.Errorf("%s as %s: %q, %v; want %q", c.json, c.schema, data, err, c.data)
 		}
 		frame, _ := Unframe(data, nil)
-		if got, err := binaryDecoder(parsed)(frame); !strings.EqualFold(string(got.JSON), cmp.Or(c.decoded, c.json)) {
+		if got, err := binaryDecoder(parsed, true)(frame); !strings.EqualFold(string(got.JSON), cmp.Or(c.decoded, c.json)) {
 			t.Errorf("%s as %s is decoded to %s, %v", c.json, c.schema, got.JSON, err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestMessageIndexesFollowTheID(t *testing.T) {
 			t.Fatalf("%s: %q with header %q, %v", c.id, data, encoder.Header(), err)
 		}
 		frame, _ := Unframe(data, encoder.Header())
-		if got, err := binaryDecoder(parsed)(frame); frame.ID != c.id || got.Message != "shop."+cmp.Or(c.message, "A") {
+		if got, err := binaryDecoder(parsed, true)(frame); frame.ID != c.id || got.Message != "shop."+cmp.Or(c.message, "A") {
 			t.Errorf("%s: decoded %s as %s, %v", c.id, frame.ID, got.Message, err)
 		}
 	}
@@ -134,7 +134,7 @@ func TestParseVersion(t *testing.T) {
 func BenchmarkAvroJSON(b *testing.B) {
 	encoder, parsed := mustEncoder(b, ID{Number: 1}, format.Avro, avroRecord(`{"name":"id","type":"long"},
 		{"name":"note","type":["null","string"]},{"name":"total","type":`+priceType+`}`), "")
-	text, decode := []byte(`{"id":123456789,"note":"leave it at the door","total":123.45}`), binaryDecoder(parsed)
+	text, decode := []byte(`{"id":123456789,"note":"leave it at the door","total":123.45}`), binaryDecoder(parsed, true)
 	data, _ := encoder.Encode(text)
 	frame, _ := Unframe(data, nil)
 	for name, convert := range map[string]func() error{
@@ -149,5 +149,18 @@ func BenchmarkAvroJSON(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyReversibleJSONNamesTheBranchOfAUnion(t *testing.T) {
+	const twins = `[{"type":"record","name":"A","fields":[]},{"type":"record","name":"B","fields":[]}]`
+	parsed, err := format.Parse(format.Avro, twins, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for reversible, want := range map[bool]string{false: `{}`, true: `{"B":{}}`} {
+		if got, err := binaryDecoder(parsed, reversible)(Frame{Payload: []byte{2}}); string(got.JSON) != want {
+			t.Errorf("got %s, want %s: %v", got.JSON, want, err)
+		}
 	}
 }

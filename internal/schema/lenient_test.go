@@ -16,7 +16,7 @@ func (c decoding) check(t *testing.T, kind string, references []format.Reference
 	var got Decoded
 	parsed, err := format.ParseStored(kind, c.schema, references)
 	if err == nil {
-		got, err = binaryDecoder(parsed)(Frame{Payload: []byte(c.data)})
+		got, err = binaryDecoder(parsed, false)(Frame{Payload: []byte(c.data)})
 	}
 	if string(got.JSON) != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
 		t.Errorf("%s: %.500s, %v; want %s", c.name, got.JSON, err, c.want)

@@ -42,8 +42,9 @@ type Decoded struct {
 
 // Registry decodes by the schemas of a registry. Its methods may be called from any goroutine.
 type Registry struct {
-	source Source
-	turn   chan struct{} // holds one during a look-up, so that many readers cause one
+	source     Source
+	reversible bool
+	turn       chan struct{} // holds one during a look-up, so that many readers cause one
 
 	mu       sync.Mutex // guards the fields below; a leaf
 	known    map[ID]decoder
@@ -56,6 +57,14 @@ type Registry struct {
 // New returns a decoder that caches the schemas of a source.
 func New(source Source) *Registry {
 	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]decoder{}, missed: map[ID]error{}}
+}
+
+// NewReversible is New for JSON that may be encoded again. It names the branch of an Avro union whose records have the
+// same fields. The HTTP API has been released without those names.
+func NewReversible(source Source) *Registry {
+	r := New(source)
+	r.reversible = true
+	return r
 }
 
 // Decode converts a key or value to JSON, which may alias it.

@@ -163,7 +163,7 @@ func (d *decoder) connect() error {
 	case err != nil && d.required:
 		return err
 	case err == nil && !d.suggestOnly:
-		d.keys.registry, d.values.registry = schema.New(source), schema.New(source)
+		d.keys.registry, d.values.registry = schema.NewReversible(source), schema.NewReversible(source)
 		return nil
 	case err == nil:
 		fmt.Fprintln(d.notes, "firn: records appear to have a schema, and are printed as stored: add --decode for JSON, "+
