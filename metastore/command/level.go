@@ -23,6 +23,8 @@ const (
 	Level4 = 4
 	// Level5 has the records and RPCs of the schema registry.
 	Level5 = 5
+	// Level6 has the formats and RPCs of read replicas and erasure.
+	Level6 = 6
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
