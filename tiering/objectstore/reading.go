@@ -59,3 +59,13 @@ func (r readOnly) refuse(operation Operation, key string) error {
 
 // errReadOnly is why a store that was opened for reading changes nothing.
 var errReadOnly = errors.New("the store is open read-only")
+
+// ListVersions implements Versions.
+func (r readOnly) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	return VersionsOf(r.Bucket).ListVersions(ctx, prefix, visit)
+}
+
+// DeleteVersion implements Versions.
+func (r readOnly) DeleteVersion(_ context.Context, version Version) error {
+	return r.refuse(OpDelete, version.Key)
+}

@@ -322,9 +322,27 @@ func (m *minioSDK) createBucket(ctx context.Context, region string) error {
 	return m.client.MakeBucket(ctx, m.bucket, minio.MakeBucketOptions{Region: region})
 }
 
-func (m *minioSDK) versioned(ctx context.Context) (bool, error) {
+func (m *minioSDK) versioning(ctx context.Context) (string, error) {
 	found, err := m.client.GetBucketVersioning(ctx, m.bucket)
-	return found.Enabled(), err
+	return found.Status, err
+}
+
+func (m *minioSDK) listVersions(ctx context.Context, prefix string, visit func(Version, bool) bool) error {
+	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}
+	for object := range m.client.ListObjectsIter(ctx, m.bucket, options) {
+		version := Version{Key: object.Key, ID: object.VersionID}
+		if object.IsDeleteMarker {
+			version.Kind = DeleteMarker
+		}
+		if object.Err != nil || !visit(version, object.IsLatest && !object.IsDeleteMarker) {
+			return object.Err
+		}
+	}
+	return ctx.Err() // the library does not report it
+}
+
+func (m *minioSDK) deleteVersion(ctx context.Context, key, id string) error {
+	return m.client.RemoveObject(ctx, m.bucket, key, minio.RemoveObjectOptions{VersionID: id})
 }
 
 func (m *minioSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {
