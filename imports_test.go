@@ -48,7 +48,7 @@ var imports = []importRow{
 	},
 	{packages: "internal/...", never: pebbleAndRaft + " " + buckets},
 
-	{packages: "metastore/command", never: pebbleAndRaft + " time"},
+	{packages: "metastore/command", may: "metastore/image", never: pebbleAndRaft + " time"},
 	{packages: "metastore/image", never: pebbleAndRaft + " time"},
 	{packages: "metastore/state", never: raftLibrary},
 	{packages: "metastore/raftlog", may: "metastore/state"},

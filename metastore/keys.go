@@ -36,6 +36,8 @@ import (
 //	'o' topic group                      offsets that a group had committed to it
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
+//	'x' id                               erasure, without its partitions
+//	'y' id partition(4)                  its range and progress in a partition
 const (
 	keyCluster      = 'c'
 	keyNextProducer = 'n'
@@ -63,6 +65,8 @@ const (
 	keyUndoEnds     = 'e'
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
+	keyErasure      = 'x'
+	keyErased       = 'y'
 )
 
 func brokerKey(id kafka.BrokerID) []byte {

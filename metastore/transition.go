@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,7 +22,7 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, refusal error) {
-	if err := t.checkHold(cmd); err != nil {
+	if err := cmp.Or(t.checkHold(cmd), t.checkErasing(cmd)); err != nil {
 		return nil, err
 	}
 	if err := t.checkRegistry(cmd); err != nil {
@@ -106,6 +107,9 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 		t.topicCollected(cmd)
 		return nil, nil
 	default:
+		if cmd.Type().IsErasure() {
+			return t.applyErasure(cmd)
+		}
 		t.fault = fmt.Errorf("command %s is not handled by the state machine", cmd.Type())
 		return nil, t.fault
 	}

@@ -24,6 +24,10 @@ const (
 	NoLastUpload = false
 	// PackForgetsAborted has `firn tier pack` drop the aborted transactions of an object.
 	PackForgetsAborted = false
+	// EraseKeepsLocal has a follower confirm an erasure without deleting its local segments.
+	EraseKeepsLocal = false
+	// EraseWholeBatch has an erasure remove every record of a batch that has a match.
+	EraseWholeBatch = false
 	// RegistryStaleDecision has the leader of _schemas decide a write without applying its log first.
 	RegistryStaleDecision = false
 	// RegistryNoIDGap has a restored cluster continue directly after the last schema id that the bucket knows.

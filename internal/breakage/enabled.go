@@ -21,6 +21,8 @@ var (
 	ExpireEarly               = chosen == "expire-early"
 	NoLastUpload              = chosen == "no-last-upload"
 	PackForgetsAborted        = chosen == "pack-forgets-aborted"
+	EraseKeepsLocal           = chosen == "erase-keeps-local"
+	EraseWholeBatch           = chosen == "erase-whole-batch"
 	RegistryStaleDecision     = chosen == "registry-stale-decision"
 	RegistryNoIDGap           = chosen == "registry-no-id-gap"
 )

@@ -21,6 +21,7 @@ const (
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
+	ErasureLogs      Kind = 'E' // high watermarks, local batches or a roll, for an erasure; needs feature level 6
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
@@ -83,6 +84,7 @@ func Table() []Spec {
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, ""},
 		{Pack, "Pack", ToBroker, JSON, ""},
+		{ErasureLogs, "ErasureLogs", ToBroker, Gob, ""},
 		{TableStatus, "TableStatus", ToBroker, JSON, ""},
 		{TableRead, "TableRead", ToBroker, Binary, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},

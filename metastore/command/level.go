@@ -46,6 +46,8 @@ func NeedLevel(what string, needed, level int16) error {
 func CheckLevel(cmd Command, level int16) error {
 	needed := int16(0)
 	switch kind := cmd.Type(); {
+	case kind.IsErasure():
+		needed = Level6
 	case kind == TypeSetSickness:
 		needed = Level2
 	case kind >= firstTypeOfLevel3 || carriesPacked(cmd):

@@ -21,6 +21,8 @@ type Image struct {
 	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time
 	Voters         []Voter // that ought to vote on the metadata, by id; none: a node that has always been alone
 
+	Erasures []*Erasure // those that are running and the latest that are done, oldest first
+
 	byName        *radix.Tree // normalised name → *entry
 	byID          *radix.Tree // topic id → *entry
 	deleted       *radix.Tree // topic id → *DeletedTopic

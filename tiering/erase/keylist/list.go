@@ -1,0 +1,86 @@
+package keylist
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+const (
+	// MaxEntries bounds a list, which takes 16 bytes of memory for each entry.
+	MaxEntries = 2_000_000
+	saltBytes  = 16
+	// indexBits of a hash select a range of about 30 entries in the longest list.
+	indexBits = 16
+)
+
+// entry is the first 128 bits of a key's salted SHA-256, or a partition and an offset.
+type entry struct{ high, low uint64 }
+
+func compare(a, b entry) int {
+	if a.high != b.high {
+		return cmp.Compare(a.high, b.high)
+	}
+	return cmp.Compare(a.low, b.low)
+}
+
+// List is an immutable set of keys or offsets.
+type List struct {
+	byOffset bool
+	salt     [saltBytes]byte
+	entries  []entry // sorted and distinct
+	aliases  []entry // sorted and distinct: keys in the form in which a table stores them
+	starts   []int32 // by the first indexBits: the first entry that has at least these
+}
+
+// Len returns the number of distinct keys or offsets.
+func (l *List) Len() int { return len(l.entries) }
+
+// ByOffset reports whether the list has offsets instead of keys.
+func (l *List) ByOffset() bool { return l.byOffset }
+
+func (l *List) index() {
+	l.starts = make([]int32, 1<<indexBits+1)
+	for _, e := range l.entries {
+		l.starts[e.high>>(64-indexBits)+1]++
+	}
+	for i := 1; i < len(l.starts); i++ {
+		l.starts[i] += l.starts[i-1]
+	}
+}
+
+func (l *List) hash(key []byte) entry {
+	var buffer [256]byte
+	sum := sha256.Sum256(append(append(buffer[:0], l.salt[:]...), key...))
+	return entry{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+// Find returns the number, below Len, of the entry that names a record. No key matches a null key.
+func (l *List) Find(partition int32, offset int64, key []byte) (int, bool) {
+	wanted := entry{uint64(partition), uint64(offset)}
+	if !l.byOffset {
+		if key == nil {
+			return 0, false
+		}
+		wanted = l.hash(key)
+	}
+	prefix := wanted.high >> (64 - indexBits)
+	at, found := slices.BinarySearchFunc(l.entries[l.starts[prefix]:l.starts[prefix+1]], wanted, compare)
+	return int(l.starts[prefix]) + at, found
+}
+
+// MayMatch reports whether the list can name a record in the offsets [from, to) of a partition.
+func (l *List) MayMatch(partition int32, from, to int64) bool {
+	if !l.byOffset {
+		return true
+	}
+	at, _ := slices.BinarySearchFunc(l.entries, entry{uint64(partition), uint64(from)}, compare)
+	return at < len(l.entries) && compare(l.entries[at], entry{uint64(partition), uint64(to)}) < 0
+}
+
+// HasAlias reports whether a key is one of the aliases that Read was given.
+func (l *List) HasAlias(key []byte) bool {
+	_, found := slices.BinarySearchFunc(l.aliases, l.hash(key), compare)
+	return found && key != nil
+}

@@ -1,0 +1,124 @@
+package keylist
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+// Format says what each line of a file is.
+type Format string
+
+// The formats.
+const (
+	Text    Format = "text" // a key in UTF-8, with any spaces around it
+	Hex     Format = "hex"
+	Base64  Format = "base64"  // standard or URL-safe, with or without padding
+	Offsets Format = "offsets" // partition:offset
+)
+
+// maxLineBytes holds, in hexadecimal, a key that fills a batch of the default maximum size.
+const maxLineBytes = 2 << 20
+
+// Proof links a receipt to a file. Digest is the SHA-256 of the text of Salt followed by the file's bytes. Only the
+// caller keeps Salt, so the receipt does not help to guess the keys.
+type Proof struct{ Salt, Digest string }
+
+// Alias returns a key in the form in which the topic's table stores it, or nil. It must not keep the key.
+type Alias func(key []byte) ([]byte, error)
+
+// Read reads one key or offset from each line that is not empty. It accepts byte order marks, UTF-16 and CRLF.
+// alias may be nil.
+func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
+	if !slices.Contains([]Format{Text, Hex, Base64, Offsets}, format) {
+		return nil, Proof{}, fmt.Errorf("unknown key encoding %q: use text, hex or base64", format)
+	}
+	l := &List{byOffset: format == Offsets, salt: kafka.NewUUID()}
+	salt, digest := kafka.NewUUID().Hex(), sha256.New()
+	digest.Write([]byte(salt))
+	lines := bufio.NewScanner(textfile.NewReader(io.TeeReader(in, digest)))
+	lines.Buffer(nil, maxLineBytes)
+	number := 1
+	for ; lines.Scan(); number++ {
+		if err := l.add(lines.Bytes(), format, alias); err != nil {
+			return nil, Proof{}, fmt.Errorf("line %d: %w", number, err)
+		}
+	}
+	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		return nil, Proof{}, fmt.Errorf("line %d is longer than %d bytes: put one key on each line", number, maxLineBytes)
+	case err != nil:
+		return nil, Proof{}, err
+	case len(l.entries) == 0:
+		return nil, Proof{}, errors.New("the file is empty: put one key or offset on each line")
+	}
+	slices.SortFunc(l.entries, compare)
+	slices.SortFunc(l.aliases, compare)
+	l.entries, l.aliases = slices.Compact(l.entries), slices.Compact(l.aliases)
+	l.index()
+	return l, Proof{Salt: salt, Digest: hex.EncodeToString(digest.Sum(nil))}, nil
+}
+
+func (l *List) add(line []byte, format Format, alias Alias) error {
+	line = bytes.TrimPrefix(line, []byte("\ufeff")) // of files that were concatenated
+	if format != Text {
+		line = bytes.TrimSpace(line)
+	}
+	switch {
+	case len(line) == 0:
+		return nil
+	case len(l.entries) == MaxEntries:
+		return fmt.Errorf("one erasure takes at most %d keys or offsets: split the file", MaxEntries)
+	case bytes.IndexByte(line, 0) >= 0 || !utf8.Valid(line):
+		return errors.New("the text is not UTF-8: save the file as UTF-8, and use --key-encoding hex for binary keys")
+	case bytes.IndexByte(line, '\r') >= 0:
+		return errors.New("a carriage return is inside the line: end lines with LF or CRLF, or use --key-encoding hex")
+	}
+	parsed, err := l.parse(line, format, alias)
+	l.entries = append(l.entries, parsed)
+	return err
+}
+
+// parse does not pass on the errors of decoders, which quote their input.
+func (l *List) parse(line []byte, format Format, alias Alias) (_ entry, err error) {
+	switch format {
+	case Offsets:
+		left, right, _ := strings.Cut(string(line), ":")
+		partition, leftErr := strconv.ParseUint(strings.TrimSpace(left), 10, 31)
+		offset, rightErr := strconv.ParseUint(strings.TrimSpace(right), 10, 63)
+		if leftErr != nil || rightErr != nil {
+			return entry{}, errors.New("expected partition:offset, such as 0:1234")
+		}
+		return entry{partition, offset}, nil
+	case Hex:
+		line, err = hex.AppendDecode(nil, line)
+	case Base64:
+		encoding := base64.RawStdEncoding
+		if bytes.ContainsAny(line, "-_") {
+			encoding = base64.RawURLEncoding
+		}
+		line, err = encoding.AppendDecode(nil, bytes.TrimRight(line, "="))
+	}
+	if err != nil || len(line) == 0 {
+		return entry{}, fmt.Errorf("the key is not valid %s: check --key-encoding", format)
+	}
+	if alias != nil {
+		var other []byte
+		if other, err = alias(line); other != nil {
+			l.aliases = append(l.aliases, l.hash(other))
+		}
+	}
+	return l.hash(line), err
+}
