@@ -176,6 +176,10 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
 	},
 	{
+		packages: "tiering/attach", may: "metastore/command metastore/controller metastore/image tiering/...",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
 		packages: "tiering/...",
 		may:      "broker/storage broker/record metastore/image metastore/command tiering/...",
 		// Its tests copy real logs, by commits of a real metastore, and have the real cleaner rewrite what they copied.

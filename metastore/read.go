@@ -108,7 +108,9 @@ func (s *Store) Predecessors() ([]kafka.UUID, error) {
 		}
 	}
 	for topic := range img.Headings() {
-		add(topic.Origins)
+		if !topic.Attached() {
+			add(topic.Origins)
+		}
 	}
 	deleted, err := s.DeletedTopics()
 	for _, topic := range deleted {

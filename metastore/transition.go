@@ -22,10 +22,7 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, refusal error) {
-	if err := cmp.Or(t.checkHold(cmd), t.checkErasing(cmd)); err != nil {
-		return nil, err
-	}
-	if err := t.checkRegistry(cmd); err != nil {
+	if err := cmp.Or(t.checkAttached(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd)); err != nil {
 		return nil, err
 	}
 	switch cmd := cmd.(type) {
@@ -60,6 +57,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
 		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
 		return t.applyDecision(cmd)
+	case command.Attach, command.Detach, command.FollowSource:
+		return t.applyAttachment(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
 	default:

@@ -86,6 +86,9 @@ func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 // settings resolves what a topic says about the tier; nil if it is not known. Settings that do not fit any more, which
 // a stricter table could make of them, leave everything where it is: nothing is lost by that.
 func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settings {
+	if topic.Attached() {
+		return nil
+	}
 	cfg, err := settings.ResolveTopic(topic.Configs, m.options.Layers(img).Lookup)
 	if err != nil {
 		m.options.Logger.Error("topic settings are no longer valid; not uploading the topic to tiered storage",
@@ -98,7 +101,7 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
 	return &upload.Settings{
 		Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen, Compacted: cfg.CleanupCompact,
-		Urgent: cfg.RegistryManaged,
+		Urgent: cfg.RegistryManaged, RollMs: cfg.RemoteRollMs,
 	}
 }
 

@@ -23,6 +23,7 @@ const (
 type Partition struct {
 	topicPartition kafka.TopicPartition
 	id             kafka.TopicIDPartition
+	source         kafka.UUID // see image.Topic
 	manager        *Manager
 	counts         *topicCounts // of the topic, shared by its partitions
 

@@ -109,6 +109,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if err != nil {
 		return failed(err), nil
 	}
+	if f.Partition.Attached() {
+		return readAttached(log, f, params, maxBytes)
+	}
 	if params.Follower == nil && f.Partition.mayBeOvertaken(log, f.Offset, f.LastFetchedEpoch) {
 		return failed(ErrIsolated), nil
 	}

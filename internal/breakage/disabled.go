@@ -20,6 +20,10 @@ const (
 	StaleISR = false
 	// ExpireEarly has hidden records removed before they are due.
 	ExpireEarly = false
+	// AttachOnlyAppends has a read replica keep the segments that its source has replaced.
+	AttachOnlyAppends = false
+	// AttachShowsHidden has a read replica serve the records that its source hides.
+	AttachShowsHidden = false
 	// NoLastUpload has a broker report the last upload of a deleted topic as done without uploading anything.
 	NoLastUpload = false
 	// PackForgetsAborted has `firn tier pack` drop the aborted transactions of an object.

@@ -19,6 +19,8 @@ var (
 	TwoMinimums               = chosen == "two-minimums"
 	StaleISR                  = chosen == "stale-isr"
 	ExpireEarly               = chosen == "expire-early"
+	AttachOnlyAppends         = chosen == "attach-only-appends"
+	AttachShowsHidden         = chosen == "attach-shows-hidden"
 	NoLastUpload              = chosen == "no-last-upload"
 	PackForgetsAborted        = chosen == "pack-forgets-aborted"
 	EraseKeepsLocal           = chosen == "erase-keeps-local"

@@ -16,6 +16,7 @@ const (
 	Checkpoint       Kind = 'C' // a broker's part of the next checkpoint
 	BucketMarker     Kind = 'M' // the marker that proves that two nodes use the same bucket
 	Garbage          Kind = 'G' // the objects that await deletion from the bucket
+	Attachments      Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
@@ -79,6 +80,7 @@ func Table() []Spec {
 		{Checkpoint, "Checkpoint", ToController, Binary, "49a8531e"},
 		{BucketMarker, "BucketMarker", ToController, Binary, "49a8531e"},
 		{Garbage, "Garbage", ToController, Binary, "49a8531e"},
+		{Attachments, "Attachments", ToController, JSON, ""},
 		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},

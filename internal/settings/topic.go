@@ -47,6 +47,8 @@ type TopicConfig struct {
 	// RemotePack and UndoMs take effect from feature level 3, which the caller checks. See also UndoOf.
 	RemotePack bool
 	UndoMs     int64
+	// RemoteRollMs lowers firn.tier.roll.ms if it is positive.
+	RemoteRollMs int64
 	// Hold stops everything that would remove records.
 	Hold bool
 	// RegistryManaged lets only the schema registry write.
@@ -132,6 +134,7 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		RemoteLogDeleteOnDisable:    r.boolean("remote.log.delete.on.disable"),
 		RemoteDelete:                r.boolean(remoteDelete),
 		RemotePack:                  r.boolean(RemotePack),
+		RemoteRollMs:                r.long(RemoteRollMs),
 		UndoMs:                      r.long(UndoMs),
 		Hold:                        r.boolean(Hold),
 		RegistryManaged:             r.boolean(RegistryManaged),

@@ -55,6 +55,9 @@ const (
 	TypeUndoDeletion        Type = 46
 	TypeDropDeleted         Type = 47
 	TypeSaveOffsets         Type = 48
+	TypeAttach              Type = 60
+	TypeDetach              Type = 61
+	TypeFollowSource        Type = 62
 	TypeStartErasure        Type = 70
 	TypeReplaceErased       Type = 71
 	TypeErasureProgress     Type = 72
@@ -112,6 +115,9 @@ func (t Type) String() string {
 		TypeUndoDeletion:        "undo_deletion",
 		TypeDropDeleted:         "drop_deleted",
 		TypeSaveOffsets:         "save_offsets",
+		TypeAttach:              "attach",
+		TypeDetach:              "detach",
+		TypeFollowSource:        "follow_source",
 		TypeStartErasure:        "start_erasure",
 		TypeReplaceErased:       "replace_erased",
 		TypeErasureProgress:     "erasure_progress",
@@ -227,6 +233,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAlterVoters(c)
 	case TypeAlterACLs, TypeAlterCredentials, TypeAlterQuotas:
 		return readAccessBody(kind, c)
+	case TypeAttach, TypeDetach, TypeFollowSource:
+		return readAttachBody(kind, c)
 	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
 		return readDeletedBody(kind, c)
 	default:

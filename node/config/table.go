@@ -196,6 +196,8 @@ func tierRows(c *Config) []row {
 		{"firn.tier.scrub.interval.ms", into(&c.Tier.ScrubInterval, milliseconds)},
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
 		{"firn.tier.verify.max.bytes.per.second", into(&c.Tier.VerifyBytesPerSecond, settings.ParseLong)},
+		{settings.Attach, into(&c.Attach, list)},
+		{settings.AttachPollMs, into(&c.Tier.AttachPoll, milliseconds)},
 		{"firn.tier.checkpoint.interval.ms", into(&c.Tier.CheckpointInterval, milliseconds)},
 		{"remote.log.reader.threads", into(&c.Tier.FetchConcurrency, integer)},
 		{"remote.log.reader.max.pending.tasks", into(&c.Tier.FetchQueue, integer)},

@@ -44,7 +44,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			}
 		}
 		for deleted := range img.DeletedTopics() {
-			if newer[deleted.Topic.ID] == nil {
+			if newer[deleted.Topic.ID] == nil && !deleted.Topic.Attached() {
 				result.Dropped = append(result.Dropped, deleted.Topic.ID)
 			}
 		}
@@ -65,7 +65,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 				}
 			}
 		}
-		if described.Tiered() {
+		if described.Tiered() && !topic.Attached() {
 			listed = append(listed, described)
 		}
 	}
