@@ -31,6 +31,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/attach"
 )
 
 // front is the last stage of a node: the listeners for clients and for HTTP, with what they show, and the registration,
@@ -45,6 +46,7 @@ type front struct {
 	survey     *survey.Broker
 	registry   registryListener
 	tables     *tables.Manager
+	configured *attach.Configured
 
 	addresses   []string // of the listeners, once they are open
 	httpAddress string
@@ -59,6 +61,7 @@ type condition interface {
 // newFront makes the servers. Clients reach them once open has returned.
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network, registry: registryListener{schemas: p.schemas}}
+	f.configured = h.configured
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener = f.advertisedRegistry
@@ -128,6 +131,9 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 		return errors.Join(err, f.server.Close(), httpListener.Close(), f.registry.close())
 	}
 	f.base.PublishSettings(ctx, parts)
+	if err := f.attachAtStart(ctx, parts); err != nil {
+		return errors.Join(err, f.server.Close(), httpListener.Close(), f.registry.close())
+	}
 	parts.Run("traffic", f.survey.Run)
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)

@@ -52,6 +52,8 @@ type Dependencies struct {
 	Boot kafka.UUID
 	// Bucket takes the place of what Config.ObjectStore names.
 	Bucket objectstore.Bucket
+	// Sources takes the place of the object stores of attached clusters. It may be nil.
+	Sources func(url string) objectstore.Bucket
 	// Console takes the place of the console's files that are part of the program. It may be nil.
 	Console fs.FS
 	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.

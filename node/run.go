@@ -36,6 +36,9 @@ func (n *Node) run() {
 	parts.Run("packing", p.repacker.Run)
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
+	if !b.Restoring {
+		parts.Run("attachments", h.attachments.Run)
+	}
 	if b.Config.JoinsVoters() && !b.Restoring {
 		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })
 	}

@@ -55,7 +55,7 @@ func New(options Options) *Manager {
 	}
 	cfg, events := options.Config, options.Events
 	m.manifests = manifest.New(manifest.Options{
-		Source: options.Metadata, Bucket: options.Bucket, ClusterID: options.ClusterID,
+		Source: options.Metadata, Bucket: options.Reads, ClusterID: options.ClusterID,
 		CacheBytes: min(manifestCacheBytes, cfg.FetchMemoryBytes/2),
 		Registerer: options.Registerer,
 	})
@@ -72,7 +72,7 @@ func New(options Options) *Manager {
 	})
 	m.reader = fetch.New(fetch.Options{
 		MaxTopicSeries: options.MaxTopicSeries,
-		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Bucket,
+		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Reads,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
 		Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue, Heavy: options.Heavy,
 		MemoryBytes: cfg.FetchMemoryBytes, ReadAheadBytes: cfg.ReadAheadBytes,

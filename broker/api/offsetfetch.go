@@ -98,7 +98,7 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 			return true
 		}
 	}
-	return false
+	return unknownName && len(img.Attachments()) > 0 // an attached topic comes with its source's offsets
 }
 
 // fetchedGroups are the groups of a request, which names one in versions below 8.

@@ -44,6 +44,9 @@ func (t turn) commit(request *kmsg.OffsetCommitRequest, producer *coordinator.Pr
 	if err != nil {
 		return err
 	}
+	if _, err := t.inherit(); err != nil {
+		return err
+	}
 	t.appendOffsets(producer, list, response)
 	return nil
 }

@@ -33,7 +33,8 @@ type Options struct {
 	AwaitTopics func(context.Context) error
 	// Recall gives the offsets of a journal that has lost its log, as far as they are known; nil: none ever are.
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
-	Undo       Undo // nil: the offsets of deleted topics are not saved
+	Undo       Undo    // nil: the offsets of deleted topics are not saved
+	Sources    Sources // nil: no topic is attached
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config

@@ -32,6 +32,7 @@ type Options struct {
 	BrokerID   kafka.BrokerID
 	Metadata   Metadata
 	Saved      SavedOffsets
+	Sources    SourceCommits
 	Peers      Peers
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
@@ -91,7 +92,7 @@ func New(options Options) *Coordinators {
 			c.undo.readAgain()
 			return options.Metadata.WaitReady(ctx)
 		},
-		Recall: c.recall, Undo: c.undo,
+		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources},
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{

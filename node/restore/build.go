@@ -81,6 +81,11 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 			return fmt.Errorf("restore topic %s: %w", r.plan.Topics[i].Name, err)
 		}
 	}
+	for _, a := range r.plan.Attachments {
+		if err := restoreAttachment(ctx, b, a); err != nil {
+			return fmt.Errorf("restore the attachment of cluster %s: %w", a.Cluster.Hex(), err)
+		}
+	}
 	return nil
 }
 

@@ -43,7 +43,7 @@ type Skipped struct {
 // call is the request of rpc.Attachments. Without any field it returns the status of all attachments.
 type call struct {
 	Attach  *Request
-	Ensure  bool    // Attach leaves the pattern and prefix of an existing attachment
+	Ensure  bool    // Attach leaves an existing attachment as it is, except for its URL
 	Detach  *string // a cluster id
 	Refresh *string // a cluster id
 }
@@ -70,6 +70,17 @@ func (c Client) Attach(ctx context.Context, request Request) (Status, error) {
 		return Status{}, err
 	}
 	return all[0], nil
+}
+
+// ensure attaches the cluster in a store with all its topics, unless it is attached already.
+func (c Client) ensure(ctx context.Context, url string) error {
+	for _, a := range c.Controller.Image().Attachments() {
+		if a.URL == url {
+			return nil
+		}
+	}
+	_, err := c.call(ctx, call{Attach: &Request{URL: url}, Ensure: true})
+	return err
 }
 
 // Detach removes the topics of a cluster, which is named by either id of its Status.

@@ -15,6 +15,8 @@ type Checkpoint struct {
 	Groups  []Group // by name
 	Access  Access
 	Deleted []DeletedTopic // by id; they are not among Topics
+	// Attachments are those of a read replica. Their topics are not among Topics.
+	Attachments []Attachment
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string
 

@@ -50,7 +50,7 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 		return shards[id]
 	}
 	for _, topic := range slices.AppendSeq(gatherDeleted(img, at), img.Topics()) {
-		if w.options.Internal != nil && w.options.Internal(topic.Name) {
+		if topic.Attached() || w.options.Internal != nil && w.options.Internal(topic.Name) {
 			continue
 		}
 		if s := at(shardOfTopic(topic.ID)); s != nil {

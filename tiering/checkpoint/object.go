@@ -57,6 +57,8 @@ func (k shardKind) String() string {
 		return "group settings"
 	case shardOfAccess:
 		return "access"
+	case shardOfAttachments:
+		return "attachments"
 	case shardOfDeleted:
 		return "deleted topics"
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -198,6 +199,9 @@ func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 			ref.checksum, got)}
 	}
 	read, err := parseShard(data, cluster, ref.shardID)
+	if _, unparsed := errors.AsType[*command.CorruptError](err); unparsed { // although both checksums match
+		err = fmt.Errorf("%w: %w", err, ErrNewerFormat)
+	}
 	if err != nil {
 		return nil, &CorruptError{Key: key, Err: err}
 	}
@@ -223,6 +227,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 	total := 0
 	for _, s := range shards {
 		c.Access.add(&s.access)
+		c.Attachments = append(c.Attachments, s.attachments...)
 		for _, record := range s.topics {
 			topic := record.topic
 			byID[topic.ID], total = &topic, total+record.partitions

@@ -25,17 +25,21 @@ type partitionRecord struct {
 // shard is the contents of a shard; of what is not of its kind it has nothing.
 type shard struct {
 	shardID
-	topics     []topicRecord
-	partitions []partitionRecord
-	groups     []Group
-	journals   int32 // how many there are; of a shard of offsets
-	access     Access
-	deleted    []DeletedTopic // with nothing of the topic but its id
+	topics      []topicRecord
+	partitions  []partitionRecord
+	groups      []Group
+	journals    int32 // how many there are; of a shard of offsets
+	access      Access
+	attachments []Attachment
+	deleted     []DeletedTopic // with nothing of the topic but its id
 }
 
 // omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
 // known of its groups is out of date.
 func (s *shard) omitted() bool {
+	if s.kind == shardOfAttachments {
+		return len(s.attachments) == 0
+	}
 	if s.kind == shardOfAccess {
 		return s.access.Empty()
 	}
@@ -56,6 +60,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return s.appendGroups(dst)
 	case shardOfAccess:
 		return s.access.append(dst)
+	case shardOfAttachments:
+		return command.AppendList(dst, s.attachments, appendAttachment)
 	case shardOfDeleted:
 		return command.AppendList(dst, s.deleted, appendDeleted)
 	}
@@ -138,10 +144,12 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.groups = readGroups(&c, version)
 	case shardOfAccess:
 		s.access = readAccess(&c)
+	case shardOfAttachments:
+		s.attachments = list(&c, len(kafka.UUID{}), readAttachment)
 	case shardOfDeleted:
 		s.deleted = readDeleted(&c)
 	default:
-		return nil, fmt.Errorf("shard kind %d is not supported by this release", s.kind)
+		return nil, fmt.Errorf("shard kind %d is not supported by this release: %w", s.kind, ErrNewerFormat)
 	}
 	return s, c.Finish()
 }

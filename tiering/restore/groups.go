@@ -10,10 +10,14 @@ import (
 // back to it: a consumer would else wait for offsets that are given to other records. One below the start stays, as the
 // consumer's own rule for lost offsets knows what to do. One whose time is over by now would be gone.
 func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
-	topics := p.topicsByName()
+	topics, attached := p.topicsByName(), p.attachedByName()
 	for _, group := range groups {
 		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs}
 		for _, offset := range group.Offsets {
+			if id, found := attached[offset.Topic]; found && (offset.TopicID == id || offset.TopicID.IsZero()) {
+				restored.Offsets = append(restored.Offsets, offset) // the source has lost nothing
+				continue
+			}
 			topic := topics[offset.Topic]
 			switch {
 			case topic == nil || offset.Partition < 0 || int(offset.Partition) >= len(topic.Partitions):
@@ -50,6 +54,16 @@ func (p *planner) topicsByName() map[string]*Topic {
 	return topics
 }
 
+func (p *planner) attachedByName() map[string]kafka.TopicID {
+	ids := map[string]kafka.TopicID{}
+	for _, a := range p.plan.Attachments {
+		for _, topic := range a.Attached {
+			ids[topic.Name] = topic.ID
+		}
+	}
+	return ids
+}
+
 func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) checkpoint.Offset {
 	partition := &topic.Partitions[offset.Partition]
 	partition.LeaderEpoch = max(partition.LeaderEpoch, offset.LeaderEpoch)
@@ -71,6 +85,11 @@ func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) ch
 
 // finish moves leader epochs and producer ids above everything that was found.
 func (p *planner) finish() {
+	for _, a := range p.plan.Attachments {
+		for i := range a.Attached {
+			a.Attached[i].LeaderEpoch += epochMargin
+		}
+	}
 	next := p.plan.NextProducerID
 	for i := range p.plan.Topics {
 		topic := &p.plan.Topics[i]

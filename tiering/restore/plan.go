@@ -43,6 +43,7 @@ type Plan struct {
 	Deleted        []DeletedTopic // none unless the whole cluster is restored
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
+	Attachments    []checkpoint.Attachment // none unless the whole cluster is restored
 	Clamps         []Clamp
 	NextProducerID int64 // the first one that a new producer may get
 
@@ -145,6 +146,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		return nil, err
 	}
 	if len(options.Topics) == 0 {
+		p.plan.Attachments = read.Attachments
 		if err := p.addDeleted(ctx, read); err != nil {
 			return nil, err
 		}

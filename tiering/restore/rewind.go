@@ -86,7 +86,10 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		}
 		for i := range group.Offsets {
 			offset := &group.Offsets[i]
-			start := topics[offset.Topic].Partitions[offset.Partition].ShownStart()
+			var start int64 // that of an attached topic is not known
+			if topic := topics[offset.Topic]; topic != nil {
+				start = topic.Partitions[offset.Partition].ShownStart()
+			}
 			target, found := older[keyOf(group.Name, offset)]
 			if !found || target.Offset < start { // out of range, a consumer might reset to the end
 				target = checkpoint.Offset{Offset: start, LeaderEpoch: kafka.NoLeaderEpoch}
