@@ -216,8 +216,11 @@ func (t *transition) erasureProgress(cmd command.ErasureProgress) error {
 		return err
 	}
 	tp := kafka.TopicIDPartition{ID: e.TopicID, Partition: cmd.Partition}
-	_, err = t.leads(tp, cmd.LeaderEpoch)
+	partition, err := t.leads(tp, cmd.LeaderEpoch)
 	if err = cmp.Or(err, checkCovered(e, tp)); err == nil {
+		leader := e.Node(partition.Leader)
+		leader.Cause, leader.Blocked = "", false
+		setNode(e, leader)
 		t.changeErased(e, cmd.Partition, func(p *image.ErasedPartition) { p.Next = min(max(p.Next, cmd.Next), p.End) })
 	}
 	return err

@@ -29,6 +29,7 @@ import (
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/repack"
@@ -49,6 +50,7 @@ type partitions struct {
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 	repacker     *repack.Repacker
+	eraser       *erase.Eraser
 	schemas      *schemas.Service
 
 	membership  *membership
@@ -125,6 +127,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})
 	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
+	p.eraser = newEraser(b, h, p)
 	return p
 }
 

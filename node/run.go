@@ -34,6 +34,9 @@ func (n *Node) run() {
 	parts.Run("compaction", p.cleaner.Run)
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
+	if !b.Restoring {
+		parts.Run("erasures", p.eraser.Run)
+	}
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
 	if !b.Restoring {
@@ -55,6 +58,7 @@ func (n *Node) follow() {
 		n.partitions.upkeep.WakeForDue(n.partitions.retention),
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
+		n.partitions.eraser.Apply,
 		n.front.metrics.Apply,
 		n.front.tables.Apply,
 		n.partitions.catchUp.Apply,

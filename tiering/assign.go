@@ -37,6 +37,13 @@ func (m *Manager) assign(img *image.Image, delta image.Delta) {
 		m.assignTopic(img, topic)
 	}
 	m.assignChanged(img, delta.PartitionsChanged)
+	for _, id := range delta.ErasuresChanged {
+		if e, found := img.Erasure(id); found && e.StageIndex == delta.Index {
+			if topic, found := img.TopicByID(e.TopicID); found {
+				m.assignTopic(img, topic)
+			}
+		}
+	}
 	for _, resource := range delta.ConfigsChanged {
 		if !resource.Topic {
 			m.assignAll(img)
@@ -97,6 +104,9 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 	}
 	if !cfg.RemoteStorageEnable {
 		return &upload.Settings{Off: true, Paused: cfg.Hold, Compacted: cfg.CleanupCompact}
+	}
+	if img.Erasing(topic.ID) { // it waits for the uploads
+		cfg.RemoteCopyLagMs, cfg.RemoteCopyLagBytes = 0, 0
 	}
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
 	return &upload.Settings{

@@ -193,6 +193,9 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 		adding: len(spec.Adding), moving: spec.Moving(),
 	}
+	if spec.Tier != nil {
+		next.erasedBelow = min(p.manager.newest().ErasedBelow(p.id), spec.Tier.End)
+	}
 	if previous != nil {
 		next.alwaysInSync = next.inSync && previous.alwaysInSync
 	} else {

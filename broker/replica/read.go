@@ -169,7 +169,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	case isolation == ReadCommitted:
 		upTo = result.LastStableOffset
 	}
-	read, err := m.readLocal(log, storage.ReadRequest{
+	read, err := f.Partition.readUnlessErased(log, storage.ReadRequest{
 		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo,
 	})
 	local := errors.Is(err, vfs.ErrNotResident)

@@ -64,6 +64,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkLevel(b.Meta.Image()); err != nil {
 		return err
 	}
+	if err := r.checkErasures(b.Meta.Image()); err != nil {
+		return err
+	}
 	if err := r.claim(ctx); err != nil {
 		return err
 	}
@@ -86,7 +89,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 			return fmt.Errorf("restore the attachment of cluster %s: %w", a.Cluster.Hex(), err)
 		}
 	}
-	return nil
+	return r.restoreErasures(ctx, b)
 }
 
 // checkTarget tells whether the cluster in the directories can take what is to come.

@@ -65,6 +65,7 @@ const (
 	shardOfGroupConfigs shardKind = 4
 	shardOfAccess       shardKind = 5
 	shardOfDeleted      shardKind = 6
+	shardOfErasures     shardKind = 8
 	shardOfAttachments  shardKind = 7
 )
 

@@ -61,6 +61,8 @@ func (k shardKind) String() string {
 		return "attachments"
 	case shardOfDeleted:
 		return "deleted topics"
+	case shardOfErasures:
+		return "erasures"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

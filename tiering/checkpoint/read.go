@@ -227,6 +227,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 	total := 0
 	for _, s := range shards {
 		c.Access.add(&s.access)
+		c.Erasures = append(c.Erasures, s.erasures...)
 		c.Attachments = append(c.Attachments, s.attachments...)
 		for _, record := range s.topics {
 			topic := record.topic

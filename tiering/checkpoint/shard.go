@@ -32,6 +32,7 @@ type shard struct {
 	access      Access
 	attachments []Attachment
 	deleted     []DeletedTopic // with nothing of the topic but its id
+	erasures    []*image.Erasure
 }
 
 // omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
@@ -42,6 +43,9 @@ func (s *shard) omitted() bool {
 	}
 	if s.kind == shardOfAccess {
 		return s.access.Empty()
+	}
+	if s.kind == shardOfErasures {
+		return len(s.erasures) == 0
 	}
 	if s.kind == shardOfDeleted {
 		return len(s.deleted) == 0
@@ -64,6 +68,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return command.AppendList(dst, s.attachments, appendAttachment)
 	case shardOfDeleted:
 		return command.AppendList(dst, s.deleted, appendDeleted)
+	case shardOfErasures:
+		return command.AppendList(dst, s.erasures, command.AppendErasure)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.topics)))
 	for _, record := range s.topics {
@@ -148,6 +154,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.attachments = list(&c, len(kafka.UUID{}), readAttachment)
 	case shardOfDeleted:
 		s.deleted = readDeleted(&c)
+	case shardOfErasures:
+		s.erasures = readErasures(&c)
 	default:
 		return nil, fmt.Errorf("shard kind %d is not supported by this release: %w", s.kind, ErrNewerFormat)
 	}

@@ -49,8 +49,9 @@ func Describe(img *image.Image, e *image.Erasure) Status {
 }
 
 func (s *Status) wait(blocked bool, cause string) {
+	s.Blocked = s.Blocked || blocked
 	if cause != "" && !slices.Contains(s.Waiting, cause) {
-		s.Waiting, s.Blocked = append(s.Waiting, cause), s.Blocked || blocked
+		s.Waiting = append(s.Waiting, cause)
 	}
 }
 
