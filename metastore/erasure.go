@@ -84,6 +84,9 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 }
 
 func (t *transition) checkOrder(e *image.Erasure, topic *image.Topic) error {
+	if topic.Attached() {
+		return image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+	}
 	if err := settings.CheckErasable(topic.Name, topic.Configs); err != nil {
 		return err
 	}

@@ -108,6 +108,9 @@ func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *imag
 		return nil, nil, fmt.Errorf("topic %q does not exist; `firn undo drop` removes a deleted one for good: %w", name,
 			kafka.UnknownTopicOrPartition)
 	}
+	if topic.Attached() {
+		return nil, nil, image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+	}
 	if err := settings.CheckErasable(name, topic.Configs); err != nil {
 		return nil, nil, err
 	}
