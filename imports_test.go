@@ -130,6 +130,10 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{
+		packages: "admin/erasure", may: screens + " cluster/tables tiering/erase/...",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
+	{
 		packages: "admin/undo", may: screens + " admin/hidden cluster/tables metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
@@ -266,8 +270,8 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/export/...",
-		may: "cluster/tables tiering/segment cmd/firn/cli cmd/firn/consume admin/view " +
-			"table/... tiering/bulk tiering/checkpoint tiering/objectstore",
+		may: "cluster/tables cmd/firn/cli cmd/firn/consume admin/view " +
+			"table/... tiering/bulk tiering/checkpoint tiering/erase/keylist tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
@@ -280,6 +284,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
+	{packages: "cmd/firn/erase", may: "cmd/firn/cli cmd/firn/httpapi admin/view tiering/erase/keylist"},
 	{packages: "cmd/firn/undo", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{

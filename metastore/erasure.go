@@ -39,6 +39,11 @@ func (t *transition) checkErasing(cmd command.Command) error {
 		if cmd.Resource == command.ResourceTopic && !settings.IsTiered(alter(topic.Configs, cmd.Ops)) {
 			action = "disable tiered storage for"
 		}
+		// The key list has decoded keys only for the table that the topic had at the order.
+		before, after := settings.ExportOf(topic.Configs), settings.ExportOf(alter(topic.Configs, cmd.Ops))
+		if after.DecodesKeys() && (after.Schema != before.Schema || after.Mode != before.Mode) {
+			action = "add a table with decoded keys to"
+		}
 	case command.EmptyTier:
 		topic, _ = t.image.HeadingByID(cmd.Partition.ID)
 		action = "remove the remote segments of"

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/erasure"
 	"github.com/firnlog/firn/admin/groups"
 	adminhistory "github.com/firnlog/firn/admin/history"
 	"github.com/firnlog/firn/admin/overview"
@@ -13,6 +14,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
 	"github.com/firnlog/firn/admin/undo"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -66,6 +68,14 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)
+}
+
+// erasureRoutes returns the routes for erasure, and adds erasures to the metrics and health.
+func erasureRoutes(b *base.Base, p *partitions, exports *tables.Manager) []call.Route {
+	erasures := &erasure.API{Metadata: b.Meta, Eraser: p.eraser, Tables: exports, Brokers: p.questions}
+	b.Registerer.MustRegister(erasures.Collectors()...)
+	p.reports.health.Erasures = erasures.Running
+	return erasures.Routes()
 }
 
 func newPins(b *base.Base, h *history, p *partitions, deps Dependencies) *adminhistory.Pins {

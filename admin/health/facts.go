@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -20,6 +21,8 @@ type Facts struct {
 	Silent  map[kafka.BrokerID]string
 	// Rejecting are the brokers on which this node lacks the permission to request a report.
 	Rejecting []kafka.BrokerID
+	// Erasures are those that are not done.
+	Erasures []view.Erasure
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
 	// OwnLevel is the highest feature level that Node supports.

@@ -22,6 +22,8 @@ import (
 type Health struct {
 	Nodes    *survey.Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
+	// Erasures returns those that are running. It may be nil.
+	Erasures func(context.Context) []view.Erasure
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
@@ -54,6 +56,9 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	meta := h.Nodes.Metadata
 	facts := &health.Facts{Node: h.Nodes.Self, BrokerListener: h.BrokerListener, Silent: map[kafka.BrokerID]string{}}
 	var asking sync.WaitGroup
+	if h.Erasures != nil {
+		asking.Go(func() { facts.Erasures = h.Erasures(ctx) })
+	}
 	asking.Go(func() {
 		var err error
 		if facts.Quorum, err = meta.Quorum(ctx); err != nil {

@@ -20,7 +20,9 @@ func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
 func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
 	for topic := range img.Headings() {
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
-			tables = append(tables, Table{Topic: topic.Name, TopicID: topic.ID, Export: export})
+			tables = append(tables, Table{
+				Topic: topic.Name, TopicID: topic.ID, Export: export, Erasure: dueErasure(img, topic, export.Table),
+			})
 		}
 	}
 	return tables

@@ -26,6 +26,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	ReportCall.Serve(conn, m.report)
 	NoteCall.Serve(conn, m.note)
 	PinCall.Serve(conn, m.pin)
+	ErasedCall.Serve(conn, m.erased)
 	serveSchemas(conn, m.options.Schemas)
 	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
 		if len(request) < 4 {

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// KeepCall is the only call from the node to its export process. It keeps a table current until it is cancelled.
+// KeepCall is the call from the node to its export process that keeps a table current until it is cancelled.
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. Those that name a job fail once the node has withdrawn it.
@@ -48,13 +48,15 @@ type Table struct {
 	Topic   string
 	TopicID kafka.TopicID
 	settings.Export
+	Erasure kafka.UUID // that waits for the table, or zero
 }
 
 // Job assigns a table to the export process.
 type Job struct {
-	ID     JobID
-	Table  Table
-	Config Config
+	ID      JobID
+	Table   Table
+	Config  Config
+	Erasure *Erasure // nil unless one waits for the table
 }
 
 // Report is the outcome of one run. Its counts are committed, even if it has failed afterwards.

@@ -46,7 +46,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if x.last, err = e.Table.committed(); err != nil {
 		return 0, err
 	}
-	if err := e.accept(x.last, Request{Topic: request.Topic, TopicID: request.TopicID}); errors.Is(err, ErrOtherTopic) {
+	if err := e.accept(x.last, request); errors.Is(err, ErrOtherTopic) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err

@@ -72,6 +72,19 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 	if err != nil {
 		return err
 	}
+	return c.decode(got, into)
+}
+
+// Upload posts a file, and waits for the response without a timeout.
+func (c Client) Upload(ctx context.Context, path string, file []byte, into any) error {
+	got, err := c.roundTrip(ctx, http.MethodPost, path, file)
+	if err != nil {
+		return err
+	}
+	return c.decode(got, into)
+}
+
+func (c Client) decode(got answer, into any) error {
 	if got.code != http.StatusOK {
 		return c.refusal(got)
 	}
@@ -135,9 +148,13 @@ func (c Client) logsIn() bool {
 }
 
 func (c Client) exchange(ctx context.Context, method, path string, sent []byte) (answer, error) {
-	scheme, address := c.target()
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
+	return c.roundTrip(ctx, method, path, sent)
+}
+
+func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte) (answer, error) {
+	scheme, address := c.target()
 	request, err := http.NewRequestWithContext(ctx, method, scheme+"://"+address+path, bytes.NewReader(sent))
 	if err != nil {
 		return answer{}, fmt.Errorf("--http %s: %w", address, err)

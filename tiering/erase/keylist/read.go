@@ -36,8 +36,42 @@ const maxLineBytes = 2 << 20
 // caller keeps Salt, so the receipt does not help to guess the keys.
 type Proof struct{ Salt, Digest string }
 
-// Alias returns a key in the form in which the topic's table stores it, or nil. It must not keep the key.
-type Alias func(key []byte) ([]byte, error)
+// Alias returns the other forms in which the topic's table stores some keys.
+type Alias func(keys [][]byte) ([][]byte, error)
+
+// aliasBatchBytes of keys are passed to an Alias at a time.
+const aliasBatchBytes = 256 << 10
+
+// aliasBatch collects the keys for the next call of an Alias.
+type aliasBatch struct {
+	alias Alias
+	keys  [][]byte
+	bytes int
+}
+
+func (b *aliasBatch) add(l *List, key []byte) error {
+	if b.alias == nil {
+		return nil
+	}
+	if b.keys, b.bytes = append(b.keys, bytes.Clone(key)), b.bytes+len(key); b.bytes < aliasBatchBytes {
+		return nil
+	}
+	return b.flush(l)
+}
+
+func (b *aliasBatch) flush(l *List) error {
+	if len(b.keys) == 0 {
+		return nil
+	}
+	forms, err := b.alias(b.keys)
+	if b.keys, b.bytes = nil, 0; len(l.aliases)+len(forms) > MaxEntries {
+		return fmt.Errorf("the keys have more than %d forms in the topic's table: split the file", MaxEntries)
+	}
+	for _, form := range forms {
+		l.aliases = append(l.aliases, l.hash(form))
+	}
+	return err
+}
 
 // Read reads one key or offset from each line that is not empty. It accepts byte order marks, UTF-16 and CRLF.
 // alias may be nil.
@@ -50,9 +84,9 @@ func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
 	digest.Write([]byte(salt))
 	lines := bufio.NewScanner(textfile.NewReader(io.TeeReader(in, digest)))
 	lines.Buffer(nil, maxLineBytes)
-	number := 1
+	number, batch := 1, &aliasBatch{alias: alias}
 	for ; lines.Scan(); number++ {
-		if err := l.add(lines.Bytes(), format, alias); err != nil {
+		if err := l.add(lines.Bytes(), format, batch); err != nil {
 			return nil, Proof{}, fmt.Errorf("line %d: %w", number, err)
 		}
 	}
@@ -64,6 +98,9 @@ func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
 	case len(l.entries) == 0:
 		return nil, Proof{}, errors.New("the file is empty: put one key or offset on each line")
 	}
+	if err := batch.flush(l); err != nil {
+		return nil, Proof{}, err
+	}
 	slices.SortFunc(l.entries, compare)
 	slices.SortFunc(l.aliases, compare)
 	l.entries, l.aliases = slices.Compact(l.entries), slices.Compact(l.aliases)
@@ -71,7 +108,7 @@ func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
 	return l, Proof{Salt: salt, Digest: hex.EncodeToString(digest.Sum(nil))}, nil
 }
 
-func (l *List) add(line []byte, format Format, alias Alias) error {
+func (l *List) add(line []byte, format Format, batch *aliasBatch) error {
 	line = bytes.TrimPrefix(line, []byte("\ufeff")) // of files that were concatenated
 	if format != Text {
 		line = bytes.TrimSpace(line)
@@ -86,13 +123,13 @@ func (l *List) add(line []byte, format Format, alias Alias) error {
 	case bytes.IndexByte(line, '\r') >= 0:
 		return errors.New("a carriage return is inside the line: end lines with LF or CRLF, or use --key-encoding hex")
 	}
-	parsed, err := l.parse(line, format, alias)
+	parsed, err := l.parse(line, format, batch)
 	l.entries = append(l.entries, parsed)
 	return err
 }
 
 // parse does not pass on the errors of decoders, which quote their input.
-func (l *List) parse(line []byte, format Format, alias Alias) (_ entry, err error) {
+func (l *List) parse(line []byte, format Format, batch *aliasBatch) (_ entry, err error) {
 	switch format {
 	case Offsets:
 		left, right, _ := strings.Cut(string(line), ":")
@@ -114,11 +151,5 @@ func (l *List) parse(line []byte, format Format, alias Alias) (_ entry, err erro
 	if err != nil || len(line) == 0 {
 		return entry{}, fmt.Errorf("the key is not valid %s: check --key-encoding", format)
 	}
-	if alias != nil {
-		var other []byte
-		if other, err = alias(line); other != nil {
-			l.aliases = append(l.aliases, l.hash(other))
-		}
-	}
-	return l.hash(line), err
+	return l.hash(line), batch.add(l, line)
 }
