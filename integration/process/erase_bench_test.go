@@ -37,7 +37,7 @@ func BenchmarkErasure(b *testing.B) {
 			}
 			orFail(b, client.Flush(b.Context()))
 			Eventually(b, "the topic is uploaded", func(context.Context) bool {
-				return strings.Contains(node.CLI("tier", "status", "t", "-f", "json").Output(b), fmt.Sprint(`"remote_end": `, records))
+				return strings.Contains(node.CLI("tier", "status", "t", "-f", "json").Output(b), fmt.Sprint(`"end": `, records))
 			})
 			started := time.Now()
 			Command{Path: Firn(b), Env: s3.Environment(), Args: []string{

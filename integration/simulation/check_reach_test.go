@@ -85,6 +85,7 @@ func rarePaths() []rarePath {
 		{name: restoreRewound},
 		{name: tableWaited},
 		{name: tableRolledBack},
+		{name: tableErased},
 		{name: recordsUndone},
 		{name: undoUnderRetention},
 		{name: recordsDropped},

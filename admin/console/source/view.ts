@@ -115,6 +115,57 @@ export type PartitionCompaction = {
   records_read: number;
   records_kept: number;
 };
+export const PathErasures = "/api/v1/erasures";
+export const ErasureDone = "done";
+
+export type Erasures = {
+  erasures: Erasure[];
+};
+
+export type Erasure = {
+  id: string;
+  topic: string;
+  state: string;
+  principal: string;
+  ordered_at: number;
+  by_offset: boolean;
+  entries: number;
+  records: number;
+  objects: number;
+  percent: number;
+  waiting: string[];
+  blocked: boolean;
+  receipt: (ErasureReceipt | null);
+  salt?: string;
+  notes?: string[];
+};
+
+export type ErasureReceipt = {
+  object: string;
+  finished_at: number;
+  input_digest: string;
+  table: string;
+  table_rows: number;
+  brokers: ErasureConfirmation[];
+  unreached: string[];
+};
+
+export type ErasureConfirmation = {
+  broker: number;
+  at: number;
+};
+
+export type ErasureEstimate = {
+  topic: string;
+  by_offset: boolean;
+  entries: number;
+  unmatched: number;
+  records: number;
+  objects: number;
+  bytes: number;
+  notes: string[];
+  obstacles: string[];
+};
 export const PathGroups = "/api/v1/groups";
 
 export type Groups = {
