@@ -18,7 +18,7 @@ import (
 
 func TestEraseCommand(t *testing.T) {
 	t.Parallel()
-	node := Serve(t, Options{})
+	node := Serve(t, Options{Set: []string{shortGrace}})
 	node.CreateTopic("t", 1, "remote.storage.enable=true")
 	node.CreateTopic("local", 1)
 	client := node.Client(kgo.DefaultProduceTopic("t"))

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,7 +21,9 @@ import (
 
 var eraseRounds = flag.Int("erase-rounds", 1, "how many persons are erased; from the second on, a node is killed in every state")
 
-// erasureProof is a cluster whose topic "people" has a table with decoded keys.
+const shortGrace = "firn.tier.gc.grace.ms=1000"
+
+// erasureProof is a cluster whose topic "people" has an upsert table with decoded keys.
 type erasureProof struct {
 	*work
 	s3      *S3
@@ -36,16 +39,20 @@ func connectKey(name string) string { return `{"schema":{"type":"string"},"paylo
 
 func TestErasureLeavesNoMarkerInAnyFile(t *testing.T) {
 	t.Parallel()
+	if _, err := exec.LookPath("kcat"); err != nil {
+		Missing(t, "kcat", err)
+	}
 	s3 := ServeVersionedS3(t, testBucket)
 	store := s3.URL(testBucket, s3Folder)
 	cluster := serveClusterWith(t, 3, s3.Environment(), append(replicaSettings(), "firn.object.store="+store,
-		"remote.log.manager.task.interval.ms=200", "firn.tier.checkpoint.interval.ms=1000"))
+		"remote.log.manager.task.interval.ms=200", "firn.tier.checkpoint.interval.ms=1000", shortGrace))
 	p := &erasureProof{work: &work{t: t, cluster: cluster, topics: []string{"people"}}, s3: s3}
 	p.client = cluster.Nodes[0].Client(kgo.SeedBrokers(cluster.Addresses()...))
 	cluster.Nodes[0].createReplicated("people", 2, 3, "internal.segment.bytes=100000", "retention.ms=-1", "local.retention.ms=-2",
-		"firn.export.table=crm.people", "firn.export.schema=connect", "firn.export.interval.ms=1000")
+		"firn.export.schema=connect", "firn.export.mode=upsert", "firn.export.interval.ms=1000")
 	p.awaitInSync()
 	p.produce()
+	cluster.Nodes[0].CLI("topic", "alter", "people", "-c", "firn.export.table=crm.people").Output(t)
 	p.awaitTable()
 	p.replica = Serve(t, Options{Env: s3.Environment(), Set: []string{"firn.attach=" + store, "firn.attach.poll.ms=200"}})
 	Eventually(t, "the read replica serves the marker", func(context.Context) bool {
@@ -82,7 +89,7 @@ func (p *erasureProof) produce() {
 		client := p.cluster.Nodes[0].Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec))
 		var records []*kgo.Record
 		for i := range 2000 + *eraseRounds {
-			name := fmt.Sprint("person", i)
+			name := fmt.Sprint("person", partition, "-", i)
 			if i%25 == 24 {
 				name = markerOf(i / 25 % *eraseRounds)
 			} else if i >= 2000 {
@@ -105,7 +112,7 @@ func (p *erasureProof) produce() {
 }
 
 func (p *erasureProof) read(node *Node) []string {
-	kcat := Command{Path: Program(p.t, "FIRN_KCAT", "kcat"), Args: []string{"-C", "-e", "-q", "-b", node.Kafka, "-t", "people", "-f", `%p %o %T %k %s\n`}}
+	kcat := Command{Path: "kcat", Args: []string{"-C", "-e", "-q", "-b", node.Kafka, "-t", "people", "-f", `%p %o %T %k %s\n`}}
 	return slices.Sorted(strings.Lines(kcat.Run(p.t).Stdout))
 }
 
@@ -118,7 +125,13 @@ func (p *erasureProof) checkRecords(name string, node *Node) {
 
 func (p *erasureProof) awaitTable() {
 	p.t.Helper()
-	rows := strings.Count(strings.Join(p.lines, ""), `"struct"`)
+	keys := map[string]bool{}
+	for _, line := range p.lines {
+		if !strings.Contains(line, "torn") {
+			keys[strings.Fields(line)[3]] = true
+		}
+	}
+	rows := len(keys)
 	Eventually(p.t, fmt.Sprintf("the table has %d rows", rows), func(context.Context) bool {
 		_, metadata := p.cluster.Nodes[0].Get("/iceberg/v1/namespaces/crm/tables/people")
 		return strings.Contains(metadata, fmt.Sprintf(`"total-records":"%d"`, rows))
@@ -169,9 +182,8 @@ func (p *erasureProof) erase(person int) {
 		})
 	}
 	p.awaitInSync()
-	all := strings.Join(p.lines, "")
-	records, rows := strings.Count(all, connectKey(markerOf(person))), strings.Count(all, `"name":"`+markerOf(person))
-	if r := status.Receipt; status.Records != int64(records) || r.TableRows != int64(rows) || len(r.Brokers) != 3 {
-		p.t.Errorf("%d records with the receipt %+v, want %d records and %d rows", status.Records, r, records, rows)
+	records := strings.Count(strings.Join(p.lines, ""), connectKey(markerOf(person)))
+	if r := status.Receipt; status.Records != int64(records) || r.TableRows != 1 || len(r.Brokers) != 3 {
+		p.t.Errorf("%d records with the receipt %+v, want %d records and 1 row", status.Records, r, records)
 	}
 }

@@ -67,3 +67,21 @@ func TestPurgeLeavesOnlyCurrentObjects(t *testing.T) {
 		}
 	}
 }
+
+func TestPurgeReadsAllPagesOfVersions(t *testing.T) {
+	s3 := ServeVersionedS3(t, testBucket)
+	setS3Environment(t, s3)
+	store, err := openBucket(t, s3.URL(testBucket, s3Folder), io.Discard)
+	orFail(t, err)
+	s3.put(t, s3Folder+"/t/-live", "kept") // so a page of 1000 ends between a marker and its version
+	var keys []string
+	for i := range 510 {
+		keys = append(keys, fmt.Sprint("t/", i))
+		s3.put(t, s3Folder+"/"+keys[i], "secret")
+	}
+	orFail(t, store.Delete(t.Context(), keys...))
+	deleted, err := objectstore.Purge(t.Context(), store, "t/", nil)
+	if left := filesWith(t, "secret", s3.Dir, s3.Versions); deleted != 2*len(keys) || err != nil || len(left) > 0 {
+		t.Errorf("deleted %d versions, and left %v: %v", deleted, left, err)
+	}
+}
