@@ -2,6 +2,7 @@ package export
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -206,5 +207,33 @@ func TestTableKeysAreTheDecodedKeys(t *testing.T) {
 	registry.FailAt = registry.Requests.Load() + 3
 	if _, err := TableKeys(t.Context(), Layout{Schema: SchemaRegistry}, registry, "t", [][]byte{[]byte(framed)}); !errors.Is(err, schema.ErrUnavailable) {
 		t.Errorf("without the registry: %v", err)
+	}
+}
+
+// asService is a catalog that may give several tables the same location.
+type asService struct{ iceberg.Catalog }
+
+func (s asService) Load(ctx context.Context) (*iceberg.Table, error) {
+	table, err := s.Catalog.Load(ctx)
+	if err == nil {
+		table.InDirectory = false
+	}
+	return table, err
+}
+
+func TestErasureLeavesTheFilesOfOtherTablesAndEngines(t *testing.T) {
+	w := newSecretWorld(t, ModeAppend)
+	w.wrap = func(catalog iceberg.Catalog) iceberg.Catalog { return asService{catalog} }
+	w.write()
+	others := []string{"metadata/firn-0123456789ab-1-m0", dataPrefix(strings.Repeat("a", 32)) + "0.parquet", "data/00000-0.parquet"}
+	for _, key := range others {
+		must(t, w.table().Storage.Write(t.Context(), key, []byte("theirs")))
+	}
+	_, err := w.erase(w.bucket, w.order())
+	must(t, err)
+	w.checkErased()
+	for _, key := range others {
+		_, err := w.bucket.Stat(t.Context(), key)
+		must(t, err)
 	}
 }
