@@ -31,7 +31,7 @@ func TestEraseCommand(t *testing.T) {
 		orFail(t, os.WriteFile(path, []byte(file), 0o600))
 		got := node.CLI(strings.Fields("erase " + strings.ReplaceAll(args, "FILE", path))...).Run(t)
 		if output := got.Stdout + got.Stderr; got.Status != status || !strings.Contains(output, want) || strings.Contains(output, "zoë") {
-			t.Errorf("%s with %q: got %+v, want status %d and %q", args, file, got, status, want)
+			t.Errorf("%s with %.40q: got %+v, want status %d and %q", args, file, got, status, want)
 		}
 		return got.Stdout
 	}
@@ -46,7 +46,7 @@ func TestEraseCommand(t *testing.T) {
 	erase("t --offsets FILE", "zoë\n", 1, "partition:offset")
 	erase("t --keys FILE --offsets FILE", "", 2, "either")
 	erase("local --keys FILE", "zoë\n", 1, "remote.storage.enable")
-	erase("missing --keys FILE", "zoë\n", 1, "missing")
+	erase("missing --keys FILE", strings.Repeat(strings.Repeat("k", 999)+"\n", 20_000), 1, `topic "missing"`)
 	erase("status 1234", "", 1, "no erasure has the id")
 	erase("status", "", 0, "no erasures")
 

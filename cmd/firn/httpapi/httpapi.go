@@ -26,6 +26,8 @@ const (
 	timeout = 20 * time.Second
 	// maxAnswerBytes bounds what an answer may take: a million objects and more.
 	maxAnswerBytes = 1 << 30
+	// largeBodyBytes are sent only once the listener reads them. Otherwise a rejection resets the connection.
+	largeBodyBytes = 64 << 10
 )
 
 var (
@@ -159,6 +161,9 @@ func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte)
 	if err != nil {
 		return answer{}, fmt.Errorf("--http %s: %w", address, err)
 	}
+	if len(sent) > largeBodyBytes {
+		request.Header.Set("Expect", "100-continue")
+	}
 	if c.Cluster != "" {
 		request.Header.Set(httpaddr.ClusterHeader, c.Cluster)
 	}
@@ -171,7 +176,7 @@ func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte)
 	}
 	config := keystore.ForHost(c.TLS, request.URL.Hostname())
 	client := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, // nothing is left open
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: config, ExpectContinueTimeout: timeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(request)

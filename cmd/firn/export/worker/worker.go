@@ -38,7 +38,7 @@ type worker struct {
 	Options
 	node      *duplex.Conn
 	backfills *limit.Gate
-	jobs sync.Map // by topic id: a channel that is closed when its running job has ended
+	jobs      sync.Map // by topic id: a channel that is closed when its running job has ended
 }
 
 // New returns the process's end of the connection to its node. Running that does the work.
