@@ -97,11 +97,11 @@ func (m *Manager) note(ctx context.Context, note Note) (none struct{}, err error
 	if err != nil {
 		return none, err
 	}
-	level := slog.LevelInfo
+	level, event := slog.LevelInfo, "table export adjusted its plan"
 	if note.Warning {
-		level = slog.LevelWarn
+		level, event = slog.LevelWarn, "table export continued after a problem"
 	}
-	m.options.Logger.Log(ctx, level, "table export", "topic", table.Topic, "table", table.Table, "note", note.Text)
+	m.options.Logger.Log(ctx, level, event, "topic", table.Topic, "table", table.Table, "note", note.Text)
 	return none, nil
 }
 
