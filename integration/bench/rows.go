@@ -25,7 +25,7 @@ func table() []entry {
 		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		besideRows(),
+		attachRows(), besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)
