@@ -119,6 +119,10 @@ var imports = []importRow{
 			"tiering/marker tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{
+		packages: "admin/attachments", may: screens + " tiering/attach", testsMay: "metastore/command",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
 	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/topics", may: screens + " compaction cluster/tables metastore/command", never: pebbleAndRaft + " " + buckets + " os"},

@@ -59,6 +59,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
 			Place: placement{room: b.Logs.RoomForLogs}.Place,
 		}).Routes(),
+		p.reports.attached.Routes(),
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,

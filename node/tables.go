@@ -35,7 +35,7 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 		Permit:  func(ctx context.Context) error { return mayExport(ctx, b, h) },
 		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,
 		Pin:     pins.PinForTable,
-		Schemas: schemaSource(b, p, deps.Network),
+		Schemas: tableSchemas(b, p, deps.Network),
 		Confirm: func(ctx context.Context, confirmation command.ConfirmTable) error {
 			_, err := b.Meta.Propose(ctx, confirmation)
 			return err

@@ -29,6 +29,8 @@ type Facts struct {
 	OwnLevel int16
 	// Cordoned brokers are being emptied.
 	Cordoned []kafka.BrokerID
+	// Attachments are as the controller reports them.
+	Attachments []view.Attachment
 }
 
 // Report is what a node knows of itself. It goes between nodes as JSON, so its fields keep their names.

@@ -28,6 +28,8 @@ type Health struct {
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
 	OwnLevel int16
+	// Attachments describes the attached clusters.
+	Attachments func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
 	gathering singleflight.Group // callers who come together share the questions
 }
@@ -65,6 +67,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 			facts.Quorum.Leader = kafka.NoBroker
 		}
 	})
+	asking.Go(func() { facts.Attachments = h.Attachments(ctx, func(string) bool { return true }) })
 	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()
 	facts.Now, facts.Image = time.Now(), meta.Image()

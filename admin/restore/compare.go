@@ -31,7 +31,7 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 		}
 	}
 	for topic := range img.Topics() {
-		if topic.Internal || !counts(topic.Name) {
+		if topic.Internal || topic.Attached() || !counts(topic.Name) {
 			continue
 		}
 		back, fate := planned[topic.ID], "restored"

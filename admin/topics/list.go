@@ -93,6 +93,7 @@ func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *
 func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
 	sum := view.TopicRow{
 		Name: topic.Name, Internal: topic.Internal, Partitions: len(topic.Partitions), Rate: logs.Rate(topic.ID),
+		Attached: topic.Attached(),
 	}
 	for i, p := range topic.Partitions {
 		if i == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -67,6 +68,9 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 	} else {
 		resp.Topics = h.askedTopics(c, img, request, failed)
 	}
+	if brokerinfo.Asked(&request.UnknownTags) {
+		markAttached(img, resp.Topics)
+	}
 	if unlisted := h.unlisted(img, conn); len(unlisted) > 0 {
 		for i := range resp.Topics {
 			markUnlisted(resp.Topics[i].Partitions, unlisted, request.Version)
@@ -83,6 +87,16 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 		}
 	}
 	return resp
+}
+
+// markAttached adds their source to attached topics.
+func markAttached(img *image.Image, topics []kmsg.MetadataResponseTopic) {
+	for i := range topics {
+		topic, _ := img.HeadingByID(topics[i].TopicID)
+		if attachment, found := img.Attachment(topic.Source); found && topics[i].ErrorCode == 0 {
+			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
+		}
+	}
 }
 
 // askedTopics answers for each topic that is asked for, once, however often and by whatever it is named.

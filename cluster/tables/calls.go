@@ -57,7 +57,8 @@ func (m *Manager) permit(ctx context.Context, job JobID) (none struct{}, err err
 	if err != nil {
 		return none, err
 	}
-	_, hasSchemas := m.options.Image().Heading(settings.RegistryTopic)
+	img := m.options.Image()
+	_, hasSchemas := img.SchemasTopic(img.SchemasOf(table.Topic))
 	if table.Schema == "registry" && !hasSchemas && !m.options.Config.NamedRegistry { // all would be dead letters
 		return none, errors.New("the cluster has no schemas: register one, or set firn.console.schema.registry.url")
 	}

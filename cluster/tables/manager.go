@@ -37,7 +37,7 @@ type Options struct {
 	Launch  Launcher // nil on an embedded node
 	Rand    *rand.Rand
 	Heavy   *heavy.Budget
-	Schemas schema.Source
+	Schemas func(Table) schema.Source
 	// Permit returns why this cluster must not write to its tables now, or nil.
 	Permit func(ctx context.Context) error
 	// Kafka serves a request of KafkaCall, and Pin one of PinCall.

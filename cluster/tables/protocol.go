@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -30,7 +31,7 @@ const (
 // JobID identifies one assignment of a table to the export process.
 type JobID uint64
 
-// Config is the same for all tables of a node.
+// Config is the same for all tables of a node, except those of attached topics.
 type Config struct {
 	// Warehouse is a URL. It may be empty with a Catalog.
 	Warehouse, Catalog string
@@ -49,6 +50,17 @@ type Table struct {
 	TopicID kafka.TopicID
 	settings.Export
 	Erasure kafka.UUID // that waits for the table, or zero
+	// Source and SourceStore are the cluster and the object store of an attached topic. SourceSchemas says that its
+	// schemas are attached, too.
+	Source        kafka.UUID
+	SourceStore   string
+	SourceSchemas bool
+}
+
+// of returns the configuration for one table.
+func (c Config) of(table Table) Config {
+	c.Store, c.NamedRegistry = cmp.Or(table.SourceStore, c.Store), c.NamedRegistry && !table.SourceSchemas
+	return c
 }
 
 // Job assigns a table to the export process.

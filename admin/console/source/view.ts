@@ -87,6 +87,51 @@ export type Denial = {
   api: string;
   reason: string;
 };
+export const PathAttachments = "/api/v1/attachments";
+export const AttachmentFollowing = "following";
+export const AttachmentFailing = "failing";
+export const AttachmentOutdated = "upgrade_needed";
+export const AttachmentUnknown = "unknown";
+
+export type NewAttachment = {
+  url: string;
+  cluster?: string;
+  pattern?: string;
+  prefix?: string;
+};
+
+export type Attachments = {
+  attachments: Attachment[];
+  change: Action;
+};
+
+export type Attachment = {
+  cluster: string;
+  following: string;
+  url: string;
+  pattern: string;
+  prefix: string;
+  state: string;
+  reason?: string;
+  checkpoint_at: number;
+  polled_at: number;
+  topics: number;
+  partitions: number;
+  bytes: number;
+  schemas: boolean;
+  skipped: SkippedTopic[];
+};
+
+export type SkippedTopic = {
+  topic: string;
+  reason: string;
+  conflict: boolean;
+};
+
+export type TopicSource = {
+  cluster: string;
+  topic: string;
+};
 export const PathCompaction = "/api/v1/compaction";
 
 export type TopicCompaction = {
@@ -502,6 +547,7 @@ export type Packing = {
 export const PathPins = "/api/v1/pins";
 export const FormatPacked = "packed";
 export const FormatHidden = "hidden";
+export const FormatAttached = "attached";
 
 export type PinRequest = {
   topic: string;
@@ -524,6 +570,7 @@ export type Pin = {
   origins: string[];
   store?: string;
   partitions: PinPartition[];
+  attached?: boolean;
 };
 
 export type PinPartition = {
@@ -682,6 +729,7 @@ export type TierStatus = {
   broker: number;
   partitions: TierPartition[];
   storage_class?: string;
+  attachments?: Attachment[];
 };
 
 export type TierPartition = {
@@ -701,6 +749,7 @@ export type TierPartition = {
   leader: number;
   leader_epoch: number;
   upload_lag_bytes: number;
+  attached?: boolean;
 };
 
 export type TierObjects = {
@@ -750,6 +799,7 @@ export type TopicRow = {
   remote_bytes: number;
   group_count: number;
   groups: GroupLag[];
+  attached?: boolean;
 };
 
 export type GroupLag = {
@@ -773,6 +823,7 @@ export type Topic = {
   silent: number[];
   actions: TopicActions;
   table?: (TopicTable | null);
+  source?: (TopicSource | null);
 };
 
 export type TopicActions = {

@@ -7,6 +7,7 @@ import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Meter, Prose, Time, utc } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
+import { Attachments } from "./attachments";
 import { Erasures } from "./erasures";
 
 export function History() {
@@ -28,6 +29,7 @@ export function History() {
             <TopicTable history={history} />
             <Erasures />
             <Requests history={history} />
+            <Attachments />
             <Verification may={history.actions.verify} />
           </>
         )}

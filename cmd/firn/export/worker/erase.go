@@ -54,5 +54,6 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 
 func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) ([][]byte, error) {
 	layout := export.Layout{Schema: request.Table.Schema, Mode: request.Table.Mode}
-	return export.TableKeys(ctx, layout, tables.Schemas{Node: w.node}, request.Table.Topic, request.Keys)
+	schemas := tables.Schemas{Node: w.node, Table: request.Table}
+	return export.TableKeys(ctx, layout, schemas, request.Table.Topic, request.Keys)
 }

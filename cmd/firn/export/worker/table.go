@@ -135,7 +135,7 @@ func (t *table) schemas(_ context.Context, layout export.Layout) (schema.Source,
 	if layout.NamedRegistry && !t.job.Config.NamedRegistry {
 		return nil, errors.New("the table has used a registry's URL: set firn.console.schema.registry.url on every broker")
 	}
-	return tables.Schemas{Node: t.node}, nil
+	return tables.Schemas{Node: t.node, Table: t.job.Table}, nil
 }
 
 // permitted asks the node before each commit: a restore may have superseded the cluster during a long run.
