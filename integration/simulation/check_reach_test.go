@@ -41,6 +41,8 @@ func rarePaths() []rarePath {
 		{name: "a replica was re-replicated to disable tiered storage", logs: "re-replicating a log that lacks records"},
 		{name: "a part of a manifest was sealed", logs: "sealed manifest object"},
 		{name: "small objects were merged", logs: "merged small remote segments"},
+		{name: replicaServed},
+		{name: replicaCrashed},
 		{name: "a merge failed", logs: "failed to merge small remote segments"},
 		{name: "a compaction was overtaken", logs: "abandoned compaction because the log changed"},
 		{name: "a deleted topic left the bucket", logs: "deleted all objects of a deleted topic"},

@@ -20,6 +20,7 @@ func workloads() []part {
 		{name: "alter-topics", chance: 0.6, begin: alterTopics},
 		{name: "delete-records", chance: 0.25, begin: deleteRecords},
 		{name: "undo-records", chance: 0.5, needs: []string{"tiered-storage"}, begin: undoRecords},
+		{name: "read-replica", chance: 0.2, needs: []string{"tiered-storage"}, begin: readReplica},
 		{name: "tables", chance: 0.2, begin: tables},
 		{name: "legal-hold", chance: 0.25, begin: legalHold},
 		{name: "add-partitions", chance: 0.2, begin: addPartitions},

@@ -81,6 +81,9 @@ func (f *follower) poll(ctx context.Context, why reason) error {
 	}
 	f.polls++
 	f.quiet++
+	if why == afterMiss {
+		f.revision = 0
+	}
 	f.rolled = f.rolled && why != requested && f.quiet != quietPolls && a.Checkpoint != ""
 	err := f.update(ctx, a, why == afterMiss || f.polls%claimPolls == 0)
 	if ctx.Err() == nil && !errors.Is(err, command.ErrTierMoved) && !errors.Is(err, errNoBroker) {

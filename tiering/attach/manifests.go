@@ -3,6 +3,7 @@ package attach
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/firnlog/firn/internal/breakage"
@@ -10,6 +11,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // changedManifests returns the manifests that differ from the metadata's.
@@ -28,9 +31,8 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 			for _, entry := range p.forward[tp] {
 				forward = append(forward, entry.WithOrigin(len(p.origins(topic))-1))
 			}
-			// Only the cluster that is followed can confirm what was found beyond its checkpoints.
-			current := heading.OriginID(kafka.UUID{}, newest(before.Items).Origin()) == p.read.Root.ClusterID
-			switch next := nextManifest(before, &topic.Partitions[i], forward, current); {
+			keepEnd := before.End > topic.Partitions[i].End && p.hasEnd(ctx, heading, before)
+			switch next := nextManifest(before, &topic.Partitions[i], forward, keepEnd); {
 			case next.Start != before.Start || next.End != before.End || next.LeaderEpoch != before.LeaderEpoch ||
 				!slices.Equal(next.Items, before.Items):
 				changed = append(changed, next)
@@ -42,6 +44,17 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 	all := slices.Concat(changed, withoutEpochs)
 	p.readEpochs(ctx, all)
 	return all[:len(changed)+len(slices.DeleteFunc(all[len(changed):], lacksEpochs))], nil
+}
+
+// hasEnd reports whether the newest segment of a manifest is still valid although the checkpoint lacks it. It is not
+// if the source has deleted it, or was restored without it.
+func (p *pass) hasEnd(ctx context.Context, topic image.Heading, m command.AttachedManifest) bool {
+	cluster := p.read.Root.ClusterID
+	if len(m.Items) == 0 || topic.OriginID(kafka.UUID{}, newest(m.Items).Origin()) != cluster {
+		return false
+	}
+	_, err := p.bucket.Stat(ctx, segment.KeyOfItem(cluster, m.Partition, m.Items[len(m.Items)-1]).String())
+	return !errors.Is(err, objectstore.ErrNotFound)
 }
 
 // served returns the manifest that the metadata has of a partition. Its End is −1 if there is none.
