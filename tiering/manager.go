@@ -30,6 +30,7 @@ type Manager struct {
 	// parkedChanged has room for one: there may be something to do for a parked log. lastRandom is for their retries.
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
+	sweepNow      chan struct{} // has room for one: a source may have erased cached records
 
 	mu sync.RWMutex // guards the fields below
 	// wanted is which tasks ought to run; Run brings it about.
@@ -51,6 +52,7 @@ func New(options Options) *Manager {
 		tasks:   map[kafka.TopicPartition]*upload.Task{},
 
 		parkedChanged: make(chan struct{}, 1),
+		sweepNow:      make(chan struct{}, 1),
 		lastRandom:    rand.New(rand.NewPCG(options.Random.Uint64(), options.Random.Uint64())),
 	}
 	cfg, events := options.Config, options.Events
@@ -253,6 +255,12 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 	}
 	if len(delta.TopicsDeleted)+len(delta.DeletedChanged) > 0 || delta.ControllerChanged || delta.Reset {
 		m.collector.Wake()
+	}
+	if delta.AttachmentsChanged {
+		select {
+		case m.sweepNow <- struct{}{}:
+		default:
+		}
 	}
 	if !changed {
 		return

@@ -23,10 +23,11 @@ func (m *Manager) sweepCache(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			checked = m.sweep(ctx, checked)
+		case <-m.sweepNow:
 		case <-ctx.Done():
 			return
 		}
+		checked = m.sweep(ctx, checked)
 	}
 }
 

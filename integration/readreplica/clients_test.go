@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ func (h *host) client(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(h.name + ":9092"), kgo.Dialer(h.dial), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithDecompressor(machine.Decompressor()),
-		kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(), kgo.FetchMaxWait(500 * time.Millisecond),
 	}, options...)...)
 	h.must(err)
 	h.Cleanup(client.Close)
@@ -51,7 +52,7 @@ func (h *host) post(path, body string) {
 // create creates a topic. Only firn.remote.roll.ms makes its records reach the bucket within a test.
 func (h *host) create(topic string, partitions int32, settings ...string) {
 	h.Helper()
-	values := map[string]*string{"firn.remote.roll.ms": new("1000")}
+	values := map[string]*string{"firn.remote.roll.ms": new("1000"), "remote.storage.enable": new(strconv.FormatBool(h == h.source))}
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
 		values[key] = &value

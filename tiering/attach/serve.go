@@ -26,8 +26,16 @@ const (
 	findTimeout = 20 * time.Second
 )
 
+// codedError carries a Kafka code without its description, which would be about disks or malformed requests.
+type codedError struct {
+	error
+	code kafka.Errno
+}
+
+func (e codedError) Unwrap() []error { return []error{e.code, e.error} }
+
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", fmt.Errorf(format, args...), kafka.InvalidRequest)
+	return codedError{fmt.Errorf(format, args...), kafka.InvalidRequest}
 }
 
 func (s *Service) serve(ctx context.Context, request call) (all []Status, err error) {
@@ -87,7 +95,7 @@ func (s *Service) attach(ctx context.Context, request Request, ensure bool) ([]S
 	switch cluster, err = s.find(ctx, img, request.URL, cluster); {
 	case errors.Is(err, objectstore.ErrUnavailable), errors.Is(err, checkpoint.ErrNone),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return nil, fmt.Errorf("%w: %w", err, kafka.KafkaStorageError)
+		return nil, codedError{err, kafka.KafkaStorageError}
 	case err != nil:
 		return nil, invalid("%w", err)
 	}
