@@ -42,9 +42,11 @@ func TestErasureLeavesNoCopyAndKeepsAllOtherRecords(t *testing.T) {
 		e.configure(4, "t", "file.delete.delay.ms=3600000")
 		e.moveReplicas("t", 0, 1, 2, 4)
 		e.awaitReplicas("t", 0, 1, 2, 4)
-		for range 3 {
-			e.everything("t", 0)
-			e.sleep(5 * time.Second)
+		e.createOn([]int{1}, "filler", tiered(map[string]string{"internal.segment.bytes": "1100000"}))
+		e.produce(e.client(), numbered("filler", 0, 0, 110, 100_000)...)
+		for _, topic := range []string{"t", "filler", "t"} { // the disk cache keeps what is downloaded twice
+			e.sleep(10 * time.Second)
+			e.everything(topic, 0)
 		}
 		for _, kind := range []string{".seg", "-stray/", "-delete/", ".chunk"} {
 			if found := fmt.Sprint(e.copies()); !strings.Contains(found, kind) {
@@ -62,7 +64,7 @@ func TestErasureLeavesNoCopyAndKeepsAllOtherRecords(t *testing.T) {
 		if again := e.progress().Receipt; !reflect.DeepEqual(receipt, again) {
 			t.Errorf("after a restart, the receipt is %+v", again)
 		}
-	}, "firn.tier.fetch.memory.bytes=16777216")
+	}, "firn.tier.fetch.memory.bytes=8388608", "firn.tier.read.ahead.bytes=0")
 }
 
 func TestErasureKeepsLaterRecordsAndOverridesTheUploadLag(t *testing.T) {
@@ -232,6 +234,7 @@ func TestErasureNamesWhatBlocksIt(t *testing.T) {
 func TestErasureRacesWithOtherRewritesAndANewLeader(t *testing.T) {
 	for name, rival := range map[string]func(e *erasing){
 		"merge": func(e *erasing) {
+			e.configure(4, "t", "internal.segment.bytes=1000000")
 			change := []kadm.AlterConfig{{Name: "firn.tier.merge.bytes", Value: new("1048576")}}
 			must(e.t, try(e.admin().AlterBrokerConfigs(e.context(), change)).orFail(e.t)[0].Err)
 		},

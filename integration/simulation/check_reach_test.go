@@ -43,6 +43,8 @@ func rarePaths() []rarePath {
 		{name: "small objects were merged", logs: "merged small remote segments"},
 		{name: replicaServed},
 		{name: replicaCrashed},
+		{name: erasedInStorm},
+		{name: erasedAfterBackup},
 		{name: "a merge failed", logs: "failed to merge small remote segments"},
 		{name: "a compaction was overtaken", logs: "abandoned compaction because the log changed"},
 		{name: "a deleted topic left the bucket", logs: "deleted all objects of a deleted topic"},

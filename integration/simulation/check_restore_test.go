@@ -240,7 +240,9 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	defer client.Close()
 	read := contents{start: restored.Start}
-	shown := slices.DeleteFunc(slices.Clone(log.records), func(r storedRecord) bool { return r.offset < restored.Start })
+	shown := slices.DeleteFunc(slices.Clone(log.records), func(r storedRecord) bool {
+		return r.offset < restored.Start || a.mayBeErased(log.id, r)
+	})
 	for wanted := shown; len(wanted) > 0; {
 		ctx, cancel := request()
 		fetches := client.PollFetches(ctx)

@@ -28,6 +28,7 @@ func workloads() []part {
 		{name: "temporary-topics", chance: 0.2, begin: temporaryTopics},
 		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
 		{name: "undo-topics", chance: 0.35, needs: []string{"tiered-storage"}, begin: undoTopics},
+		{name: "erasure", chance: 0.3, needs: []string{"tiered-storage"}, begin: eraseRecords},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
 		{name: "schemas", chance: 0.2, begin: schemaRegistry},
 	}
