@@ -41,13 +41,14 @@ func TestErasureLeavesNoCopyAndKeepsAllOtherRecords(t *testing.T) {
 		must(t, vfs.WriteFileAtomic(files, path.Join(stray, "00000000000000000000.log"), e.logOf(2, "t", 0)))
 		e.configure(4, "t", "file.delete.delay.ms=3600000")
 		e.moveReplicas("t", 0, 1, 2, 4)
-		e.awaitReplicas("t", 0, 1, 2, 4)
-		e.createOn([]int{1}, "filler", tiered(map[string]string{"internal.segment.bytes": "1100000"}))
-		e.produce(e.client(), numbered("filler", 0, 0, 110, 100_000)...)
-		for _, topic := range []string{"t", "filler", "t"} { // the disk cache keeps what is downloaded twice
-			e.sleep(10 * time.Second)
-			e.everything(topic, 0)
+		first := e.segmentKeys()[0]
+		intact := e.object(first)
+		for _, data := range [][]byte{append([]byte("damage"), intact[6:]...), intact} { // the second download is cached
+			e.putObject(first, data)
+			e.fetchAt(1, "", 0)
+			e.sleep(5 * time.Second)
 		}
+		e.everything("t", 0)
 		for _, kind := range []string{".seg", "-stray/", "-delete/", ".chunk"} {
 			if found := fmt.Sprint(e.copies()); !strings.Contains(found, kind) {
 				t.Errorf("the search finds no %s before the erasure: %s", kind, found)
@@ -64,14 +65,15 @@ func TestErasureLeavesNoCopyAndKeepsAllOtherRecords(t *testing.T) {
 		if again := e.progress().Receipt; !reflect.DeepEqual(receipt, again) {
 			t.Errorf("after a restart, the receipt is %+v", again)
 		}
-	}, "firn.tier.fetch.memory.bytes=8388608", "firn.tier.read.ahead.bytes=0")
+	}, "firn.tier.cache.bytes=104857600")
 }
 
 func TestErasureKeepsLaterRecordsAndOverridesTheUploadLag(t *testing.T) {
 	whileErasing(t, map[string]string{"remote.copy.lag.ms": "-1", "remote.copy.lag.bytes": "-1"}, func(e *erasing) {
-		e.holdUp(1, segmentPuts(), 2*time.Second)
+		uploading := e.holdUp(1, segmentPuts(), 2*time.Second)
 		e.order()
-		later := &kgo.Record{Topic: "t", Key: []byte(erasedKey), Value: []byte("later")}
+		uploading()
+		later := &kgo.Record{Topic: "t", Key: []byte(erasedKey), Value: []byte("later"), Timestamp: e.kept[0].Timestamp}
 		e.produce(e.client(), later) // into the followers' active segments, which then end above the remote end
 		e.kept = append(e.kept, later)
 		e.awaitStage(image.ErasureDone)
@@ -106,11 +108,12 @@ func TestErasureWaitsForABrokerThatIsDown(t *testing.T) {
 
 func TestErasureHidesALocalSegmentThatCannotBeDeletedYet(t *testing.T) {
 	whileErasing(t, nil, func(e *erasing) {
-		e.holdUp(1, segmentPuts(), 2*time.Second)
+		uploading := e.holdUp(1, segmentPuts(), 2*time.Second)
 		e.order()
+		uploading()
 		open := e.client(kgo.TransactionalID("open"))
 		must(t, open.BeginTransaction())
-		e.produce(open, numbered("t", 0, 400, 1, 10)...) // it cannot be uploaded
+		e.produce(open, &kgo.Record{Topic: "t", Timestamp: e.kept[0].Timestamp}) // it cannot be uploaded
 		e.awaitStage(image.ErasureDropping)
 		e.stop(1)
 		e.sleep(time.Second)

@@ -47,7 +47,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 		return err
 	}
 	for next, savedAt := p.covered.Next, time.Now(); ; {
-		tree, entries, err := p.window(ctx, next)
+		tree, entries, err := p.window(ctx, next, end)
 		switch {
 		case err != nil:
 			return err
@@ -72,8 +72,9 @@ func (p *pass) run(ctx context.Context) (err error) {
 	}
 }
 
-// window returns the next remote segments from an offset.
-func (p *pass) window(ctx context.Context, from int64) (*manifest.Tree, []command.SegmentEntry, error) {
+// window returns the next remote segments from an offset. Until the bucket reaches end, it leaves out the last one,
+// which would keep an empty batch without need.
+func (p *pass) window(ctx context.Context, from, end int64) (*manifest.Tree, []command.SegmentEntry, error) {
 	img := p.options.Metadata.Image()
 	switch now, found := img.PartitionByID(p.tp); {
 	case !found || now.Epoch != p.leader.Epoch:
@@ -83,7 +84,11 @@ func (p *pass) window(ctx context.Context, from int64) (*manifest.Tree, []comman
 	case now.Tier == nil:
 		return nil, nil, p.leader.awaitUpload(p.covered.End)
 	}
-	return p.segments(ctx, p.tp, from, p.covered.End)
+	tree, entries, err := p.segments(ctx, p.tp, from, p.covered.End)
+	if last := len(entries) - 1; last >= 0 && tree.End < end && entries[last].EndOffset == tree.End {
+		entries = entries[:last]
+	}
+	return tree, entries, err
 }
 
 // segments returns the first remote segments that reach into a range, hidden ones included.

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 )
 
 const (
-	// MaxEntries bounds a list, which takes 16 bytes of memory for each entry.
+	// MaxEntries bounds a list, which takes about 20 bytes of memory for each entry.
 	MaxEntries = 2_000_000
 	saltBytes  = 16
-	// indexBits of a hash select a range of about 30 entries in the longest list.
-	indexBits = 16
 )
 
 // entry is the first 128 bits of a key's salted SHA-256, or a partition and an offset.
@@ -31,7 +30,8 @@ type List struct {
 	salt     [saltBytes]byte
 	entries  []entry // sorted and distinct
 	aliases  []entry // sorted and distinct: keys in the form in which a table stores them
-	starts   []int32 // by the first indexBits: the first entry that has at least these
+	starts   []int32 // by high>>shift: the first entry with at least that prefix
+	shift    int     // leaves about one hash for each prefix
 }
 
 // Len returns the number of distinct keys or offsets.
@@ -41,9 +41,10 @@ func (l *List) Len() int { return len(l.entries) }
 func (l *List) ByOffset() bool { return l.byOffset }
 
 func (l *List) index() {
-	l.starts = make([]int32, 1<<indexBits+1)
+	l.shift = bits.LeadingZeros64(uint64(len(l.entries)))
+	l.starts = make([]int32, 1<<(64-l.shift)+1)
 	for _, e := range l.entries {
-		l.starts[e.high>>(64-indexBits)+1]++
+		l.starts[e.high>>l.shift+1]++
 	}
 	for i := 1; i < len(l.starts); i++ {
 		l.starts[i] += l.starts[i-1]
@@ -65,7 +66,7 @@ func (l *List) Find(partition int32, offset int64, key []byte) (int, bool) {
 		}
 		wanted = l.hash(key)
 	}
-	prefix := wanted.high >> (64 - indexBits)
+	prefix := wanted.high >> l.shift
 	at, found := slices.BinarySearchFunc(l.entries[l.starts[prefix]:l.starts[prefix+1]], wanted, compare)
 	return int(l.starts[prefix]) + at, found
 }
