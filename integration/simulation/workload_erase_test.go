@@ -59,12 +59,12 @@ func (h *history) mayLackKey(key string, offset int64) bool {
 	return false
 }
 
+// versionedBucket keeps deleted objects as old versions. As a feature, it runs before any workload takes the bucket.
+func versionedBucket(a *actor) { a.bucket = objectstore.NewVersionedMemory() }
+
 // eraseRecords erases keys and offsets that the other workloads write, also in topics that are deleted and brought
 // back. The ledgers allow exactly these records to be missing.
 func eraseRecords(a *actor) {
-	if a.random.IntN(2) == 0 {
-		a.bucket = objectstore.NewVersionedMemory()
-	}
 	a.work(func(a *actor) {
 		for started := 0; started < 6 && !a.over(); {
 			time.Sleep(upTo(a.random, 8*a.session))
