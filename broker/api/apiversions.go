@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 // apiVersions serves ApiVersions v0–v4. It is the first request on a connection, of a client that does not know us: a
@@ -31,24 +32,32 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 		req.Conn.SetSoftware(wire.Software{Name: request.ClientSoftwareName, Version: request.ClientSoftwareVersion})
 	}
 	h.tellFeatures(resp, req.Version)
-	for _, served := range wire.APIs() {
-		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
-			ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max,
-		})
-	}
+	resp.ApiKeys = advertised(h.level())
 	return now(req, resp)
 }
 
-// featureLevels are the feature levels (KIP-584) that v3 and later carry, all of them at their highest.
-// metadata.version is the one that goes with the versions of the APIs: 4.2-IV1. Clients take the others as a promise of
-// what coordinators do. kraft.version says nothing here.
-var featureLevels = [...]struct {
+// kafkaFeature is one of Kafka's features (KIP-584). It is finalized at its highest level.
+type kafkaFeature struct {
 	name     string
 	min, max int16
-}{
-	{"metadata.version", 29, 29},
-	{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
-	{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join by themselves (KIP-890)
+}
+
+// kafkaFeatures returns Kafka's features as a cluster at a level of firn.version has them. metadata.version is the one
+// that goes with the versions of the APIs: 4.2-IV1. Clients take the others as a promise of what coordinators do.
+// kraft.version does not apply.
+func kafkaFeatures(level int16) []kafkaFeature {
+	features := []kafkaFeature{
+		{"metadata.version", 29, 29},
+		{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
+		{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join implicitly (KIP-890)
+	}
+	if level < command.Level7 {
+		return features
+	}
+	return append(features,
+		kafkaFeature{"share.version", 0, 2},   // 1: share groups (KIP-932); 2: dead letters (KIP-1191)
+		kafkaFeature{"streams.version", 0, 1}, // 1: streams groups (KIP-1071)
+	)
 }
 
 // tellFeatures lists the levels: Kafka's, and ours where they are finalized. Below v4 it must not say that a feature is
@@ -66,14 +75,14 @@ func (h *Handlers) tellFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, level)
 		}
 	}
-	for _, level := range featureLevels {
-		add(level.name, level.min, level.max, level.max)
-	}
 	img := h.options.Metadata.Image()
+	for _, feature := range kafkaFeatures(img.FeatureLevel(command.Feature)) {
+		add(feature.name, feature.min, feature.max, feature.max)
+	}
 	for _, own := range h.options.Features {
 		add(own.Name, own.Min, own.Max, img.FeatureLevel(own.Name))
 	}
-	resp.FinalizedFeaturesEpoch = 0 // Kafka's never change while a broker runs
+	resp.FinalizedFeaturesEpoch = 0 // Kafka's change only with ours
 	if len(img.Features()) > 0 {
 		resp.FinalizedFeaturesEpoch = int64(img.Index) // clients take the answer with the highest epoch
 	}

@@ -94,6 +94,7 @@ func neededRights(key, version int16) (rights []string, known bool) {
 func TestS16EveryRouteNeedsItsRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, nil)
+		n.raiseLevel(command.Level7)
 		n.secure()
 		codes := map[string]kafka.Errno{"TOPIC": 29, "GROUP": 30, "CLUSTER": 31, "TRANSACTIONAL_ID": 53}
 		for _, key := range slices.Sorted(maps.Keys(n.handlers.routes)) {

@@ -11,7 +11,7 @@ func (h *Handlers) table() map[int16]route {
 	for key, handle := range h.guarded(h.controllerRoutes()) {
 		routes[key] = h.atController(handle)
 	}
-	return routes
+	return h.gated(routes)
 }
 
 // controllerRoutes are the APIs that change the cluster: whatever broker is asked, the controller carries them out.

@@ -25,6 +25,8 @@ const (
 	Level5 = 5
 	// Level6 has the formats and RPCs of read replicas and erasure.
 	Level6 = 6
+	// Level7 has the records and APIs of share groups and streams groups.
+	Level7 = 7
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
