@@ -14,6 +14,8 @@ type Type string
 const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer" // KIP-848
+	Share    Type = "share"    // KIP-932
+	Streams  Type = "streams"  // KIP-1071
 )
 
 // Group is the state machine of one group of either protocol, as far as the coordinator treats them alike. What only
