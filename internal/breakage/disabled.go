@@ -18,6 +18,10 @@ const (
 	TwoMinimums = false
 	// StaleISR has a broker be in sync by what it had before its last start (KIP-903).
 	StaleISR = false
+	// ShareEarlyResponse has a leader confirm the acknowledgements of a share group before they are committed.
+	ShareEarlyResponse = false
+	// ShareNoFence has a coordinator accept the share state of a leader that has been replaced.
+	ShareNoFence = false
 	// ExpireEarly has hidden records removed before they are due.
 	ExpireEarly = false
 	// NoLastUpload has a broker report the last upload of a deleted topic as done without uploading anything.

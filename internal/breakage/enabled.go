@@ -18,6 +18,8 @@ var (
 	EpochTwice                = chosen == "epoch-twice"
 	TwoMinimums               = chosen == "two-minimums"
 	StaleISR                  = chosen == "stale-isr"
+	ShareEarlyResponse        = chosen == "share-early-response"
+	ShareNoFence              = chosen == "share-no-fence"
 	ExpireEarly               = chosen == "expire-early"
 	NoLastUpload              = chosen == "no-last-upload"
 	PackForgetsAborted        = chosen == "pack-forgets-aborted"

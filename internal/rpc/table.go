@@ -23,6 +23,7 @@ const (
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
+	DeadLetters      Kind = 'q' // appends the dead letters of a share group; needs feature level 7
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
@@ -85,6 +86,7 @@ func Table() []Spec {
 		{Pack, "Pack", ToBroker, JSON, ""},
 		{TableStatus, "TableStatus", ToBroker, JSON, ""},
 		{TableRead, "TableRead", ToBroker, Binary, ""},
+		{DeadLetters, "DeadLetters", ToBroker, Gob, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
 		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
 		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},

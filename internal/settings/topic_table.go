@@ -188,6 +188,7 @@ func topicOtherRows() []row {
 			"Replicas (partition:broker, or *) whose traffic the leader throttles."},
 		{"follower.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,
 			"Replicas (partition:broker, or *) whose traffic the follower throttles."},
-		{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, nil, NoEffect, ""},
+		{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, nil, Acts,
+			"Whether share groups may write dead letters to the topic."},
 	}
 }

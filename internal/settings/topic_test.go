@@ -212,8 +212,7 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		"unclean.leader.election.enable": "true", "segment.bytes": "2000000", "firn.remote.delete": "false",
 		RemotePack: "false", Hold: "true", RegistryManaged: "true",
 		"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "0:1",
-		// Nothing reads this.
-		"errors.deadletterqueue.group.enable": "",
+		DeadLetters: "true",
 	}
 	defaults, err := ResolveTopic(nil, NoBroker)
 	if err != nil {

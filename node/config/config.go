@@ -90,6 +90,8 @@ type Config struct {
 	GroupIntervals GroupIntervals
 	// Transactions is how transactions are kept (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
+	// Delivery is how partition leaders serve share groups.
+	Delivery Delivery
 	// VerifyTransactions has the coordinator asked before a transaction may begin in a partition
 	// (transaction.partition.verification.enable, true).
 	VerifyTransactions bool
