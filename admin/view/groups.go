@@ -24,7 +24,8 @@ type GroupRow struct {
 // Group describes a group, its members and its offsets.
 type Group struct {
 	Summary     GroupRow         `json:"summary"`
-	Coordinator int32            `json:"coordinator"` // broker id
+	Share       *ShareGroup      `json:"share,omitempty"` // only for a share group
+	Coordinator int32            `json:"coordinator"`     // broker id
 	Assignor    string           `json:"assignor"`
 	Members     []GroupMember    `json:"members"`
 	Partitions  []GroupPartition `json:"partitions"`

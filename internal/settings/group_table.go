@@ -24,7 +24,6 @@ type groupRow struct {
 // groupRows are the settings of GroupConfig in Kafka 4.4.
 func groupRows() []groupRow {
 	const (
-		noShares  = "Accepted as in Kafka, but has no effect because share groups are not supported."
 		noStreams = "Accepted as in Kafka, but has no effect because streams groups are not supported."
 		here      = "Assignors run on the group's coordinator and are never offloaded."
 	)
@@ -43,9 +42,12 @@ func groupRows() []groupRow {
 		{"consumer.assignor.offload.enable", Boolean, "true", of("consumer", "assignor.offload.enable"), "", "", nil,
 			NoEffect, here},
 
-		bounded("share", "session.timeout.ms", "45000", 1, NoEffect, noShares),
-		bounded("share", "heartbeat.interval.ms", "5000", 1, NoEffect, noShares),
-		bounded("share", "assignment.interval.ms", "1000", 0, NoEffect, noShares),
+		bounded("share", "session.timeout.ms", "45000", 1, Acts,
+			"Session timeout in milliseconds for members of share groups."),
+		bounded("share", "heartbeat.interval.ms", "5000", 1, Acts,
+			"Heartbeat interval in milliseconds for members of share groups."),
+		bounded("share", "assignment.interval.ms", "1000", 0, NoEffect,
+			"Share groups are assigned immediately, because nothing is revoked."),
 		bounded("share", "record.lock.duration.ms", "30000", 1000, Acts,
 			"Milliseconds for which a member of a share group holds a record without acknowledging it."),
 		bounded("share", "delivery.count.limit", "5", 2, Acts,
@@ -59,7 +61,7 @@ func groupRows() []groupRow {
 		{"share.renew.acknowledge.enable", Boolean, "true", "", "", "", nil, Acts,
 			"Whether members of a share group may renew their locks (KIP-1222)."},
 		{"share.assignor.offload.enable", Boolean, "true", of("share", "assignor.offload.enable"), "", "", nil, NoEffect,
-			noShares},
+			here},
 		{"errors.deadletterqueue.topic.name", String, "", "", "", "", deadLetterTopic, Acts,
 			"Topic for the records that a share group rejects or gives up on (KIP-1191)."},
 		{"errors.deadletterqueue.copy.record.enable", Boolean, "false", "", "", "", nil, Acts,
