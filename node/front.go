@@ -183,7 +183,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Joiner:   p.coordinators.Joiner(),
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
-		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas,
+		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas, LeaderLogs: p.reports.leaders.Logs,
 		InternalTopics:           coordination.InternalTopics(b.Config.OffsetsTopic, b.Config.TransactionTopic),
 		DefaultPartitions:        b.Config.Topics.DefaultPartitions,
 		DefaultReplicationFactor: b.Config.Topics.DefaultReplicationFactor,

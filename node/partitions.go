@@ -101,7 +101,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 			live, _ := b.At(img)
 			return live.GroupIntervals
 		},
-		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec,
+		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec, ShareIntervals: b.Config.ShareIntervals,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Recommitted:  h.checkpoints.HurryOffsets,
 		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,

@@ -56,6 +56,8 @@ type Options struct {
 	Routes func(rejected bool) *image.Image
 	// Questions answers other brokers; nil: no question is known.
 	Questions Questions
+	// LeaderLogs returns the logs of partitions that other brokers lead, as far as they respond. It may be nil.
+	LeaderLogs func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
 	// Quotas measures what clients take; nil: nobody is limited.
 	Quotas *quota.Quotas
 	// ProducerIDs hands out ids for InitProducerId.

@@ -50,6 +50,10 @@ func rights() map[int16]right {
 	set(cluster(access.Alter), wire.KeyAlterPartitionAssignments, wire.KeyAlterReplicaLogDirs, wire.KeyElectLeaders,
 		wire.KeyUnregisterBroker, wire.KeyUpdateFeatures, wire.KeyAddRaftVoter, wire.KeyRemoveRaftVoter,
 		wire.KeyCreateACLs, wire.KeyDeleteACLs, wire.KeyAlterUserSCRAMCredentials)
+	set(right{open: true}, wire.KeyShareGroupHeartbeat, wire.KeyShareGroupDescribe, wire.KeyDescribeShareGroupOffsets,
+		wire.KeyAlterShareGroupOffsets, wire.KeyDeleteShareGroupOffsets) // their handlers check groups and topics
+	set(cluster(access.ClusterAction), wire.KeyInitializeShareGroupState, wire.KeyReadShareGroupState,
+		wire.KeyWriteShareGroupState, wire.KeyDeleteShareGroupState, wire.KeyReadShareGroupStateSummary)
 	set(cluster(access.DescribeConfigs), wire.KeyDescribeClientQuotas, wire.KeyListConfigResources)
 	set(cluster(access.AlterConfigs), wire.KeyAlterClientQuotas)
 	set(cluster(access.Alter, access.ClusterAction), wire.KeyWriteTxnMarkers)

@@ -75,6 +75,17 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyConsumerGroupHeartbeat:     h.consumerGroupHeartbeat,
 		wire.KeyConsumerGroupDescribe:      h.consumerGroupDescribe,
 
+		wire.KeyShareGroupHeartbeat:        h.shareGroupHeartbeat,
+		wire.KeyShareGroupDescribe:         h.shareGroupDescribe,
+		wire.KeyInitializeShareGroupState:  h.unusedShareGroupState,
+		wire.KeyReadShareGroupState:        h.readShareGroupState,
+		wire.KeyWriteShareGroupState:       h.writeShareGroupState,
+		wire.KeyDeleteShareGroupState:      h.unusedShareGroupState,
+		wire.KeyReadShareGroupStateSummary: h.unusedShareGroupState,
+		wire.KeyDescribeShareGroupOffsets:  h.describeShareGroupOffsets,
+		wire.KeyAlterShareGroupOffsets:     h.alterShareGroupOffsets,
+		wire.KeyDeleteShareGroupOffsets:    h.deleteShareGroupOffsets,
+
 		wire.KeyDescribeACLs:                 h.describeACLs,
 		wire.KeySASLAuthenticate:             h.saslAuthenticate,
 		wire.KeyCreateDelegationToken:        h.createDelegationToken,

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/firnlog/firn/broker/coordinator"
@@ -21,9 +22,8 @@ func (c *Coordinator) EachActive(visit func(Active)) error {
 		if len(activeGroups(shard, offsets)) == 0 {
 			return nil
 		}
-		if err := c.eachCommitted(shard, func(one Committed) {
-			offsets[one.Group] = append(offsets[one.Group], one)
-		}); err != nil {
+		add := func(one Committed) { offsets[one.Group] = append(offsets[one.Group], one) }
+		if err := errors.Join(c.eachCommitted(shard, add), c.eachShareStart(shard, add)); err != nil {
 			return err
 		}
 		for _, active := range activeGroups(shard, offsets) {

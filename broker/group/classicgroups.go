@@ -24,6 +24,9 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+		if t.slot.isShare() {
+			return machine.Step{}, kafka.InconsistentGroupProtocol
+		}
 		join := classic.Join{Waiter: t.waiter, Request: request, Client: client, NewID: kafka.NewUUID().String()}
 		switch group := t.slot.group.(type) {
 		case *classic.Group:

@@ -31,7 +31,7 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 		if existing, ok := t.slot.group.(*consumer.Group); ok {
 			return existing.Heartbeat(t.now, h)
 		}
-		if request.MemberEpoch != 0 {
+		if request.MemberEpoch != 0 || t.slot.isShare() {
 			return machine.Step{}, noConsumerGroup(request.Group)
 		}
 		group := consumer.New(request.Group, settings, c.options.Cluster)

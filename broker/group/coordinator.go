@@ -29,6 +29,8 @@ type Options struct {
 	// Cluster tells of the topics that there are now, in metadata as new as the journals that are led, and of the
 	// settings of groups.
 	Cluster consumer.Cluster
+	// ShareIntervals returns the session timeout and heartbeat interval of a share group.
+	ShareIntervals func(group string) consumer.Intervals
 	// AwaitTopics returns once Cluster has all topics that were acknowledged anywhere when it was asked.
 	AwaitTopics func(context.Context) error
 	// Recall gives the offsets of a journal that has lost its log, as far as they are known; nil: none ever are.

@@ -217,6 +217,9 @@ func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id str
 // commitSaved appends saved offsets, except where the group has committed to the topic since.
 func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 	var list []coordinator.Record
+	if s.isShare() { // the name has been reused
+		return nil
+	}
 	for i := range offsets {
 		key := keyOf(&offsets[i])
 		if _, appended := s.appended[string(key.Encode())]; appended {

@@ -266,6 +266,27 @@ var layouts = map[int16][]field{
 		nullableStr(0).since(1), nullableStr(0),
 		array(unsafe.Sizeof(kmsg.ConsumerGroupHeartbeatRequestTopic{}), fixed(sizeUUID), int32Array()).orNull(0),
 	},
+	KeyShareGroupHeartbeat: {str(), str(), fixed(sizeInt32), nullableStr(0), stringArray().orNull(0)},
+	KeyShareGroupDescribe:  {stringArray(), fixed(sizeBool)},
+	KeyInitializeShareGroupState: shareStateLayout(
+		unsafe.Sizeof(kmsg.InitializeShareGroupStateRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64)),
+	KeyReadShareGroupState: shareStateLayout(
+		unsafe.Sizeof(kmsg.ReadShareGroupStateRequestTopicPartition{}), fixed(sizeInt32)),
+	KeyWriteShareGroupState: shareStateLayout(unsafe.Sizeof(kmsg.WriteShareGroupStateRequestTopicPartition{}),
+		fixed(sizeInt32), fixed(sizeInt32), fixed(sizeInt64), fixed(sizeInt32).since(1),
+		array(unsafe.Sizeof(kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{}),
+			fixed(sizeInt64), fixed(sizeInt64), fixed(sizeInt8), fixed(sizeInt16))),
+	KeyDeleteShareGroupState: shareStateLayout(unsafe.Sizeof(kmsg.DeleteShareGroupStateRequestTopicPartition{})),
+	KeyReadShareGroupStateSummary: shareStateLayout(
+		unsafe.Sizeof(kmsg.ReadShareGroupStateSummaryRequestTopicPartition{}), fixed(sizeInt32)),
+	KeyDescribeShareGroupOffsets: {
+		array(unsafe.Sizeof(kmsg.DescribeShareGroupOffsetsRequestGroup{}), str(), topicsWithPartitions().orNull(0)),
+	},
+	KeyAlterShareGroupOffsets: {
+		str(), array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopic{}), str(),
+			array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64))),
+	},
+	KeyDeleteShareGroupOffsets: {str(), array(unsafe.Sizeof(kmsg.DeleteShareGroupOffsetsRequestTopic{}), str())},
 	KeyAddPartitionsToTxn: {
 		array(unsafe.Sizeof(kmsg.AddPartitionsToTxnRequestTransaction{}), str(), fixed(sizeInt64), fixed(sizeInt16),
 			fixed(sizeBool), topicsWithPartitions()).since(4),
@@ -334,6 +355,13 @@ func offsetCommitLayout() []field {
 				fixed(sizeInt64).since(1).upTo(1), fixed(sizeInt32).since(6), nullableStr(0)),
 		),
 	}
+}
+
+// shareStateLayout is that of the requests about share group state, which differ only in the fields after a partition's
+// number. kmsg's types for their topics are alike.
+func shareStateLayout(partitionMemory uintptr, fields ...field) []field {
+	partitions := array(partitionMemory, append([]field{fixed(sizeInt32)}, fields...)...)
+	return []field{str(), array(unsafe.Sizeof(kmsg.ReadShareGroupStateRequestTopic{}), fixed(sizeUUID), partitions)}
 }
 
 // aclFilter says which ACLs are meant: resource type and name, kind of pattern, principal, host, operation, permission.

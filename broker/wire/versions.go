@@ -69,6 +69,17 @@ const (
 	KeyConsumerGroupHeartbeat int16 = 68
 	KeyConsumerGroupDescribe  int16 = 69
 
+	KeyShareGroupHeartbeat        int16 = 76
+	KeyShareGroupDescribe         int16 = 77
+	KeyInitializeShareGroupState  int16 = 83
+	KeyReadShareGroupState        int16 = 84
+	KeyWriteShareGroupState       int16 = 85
+	KeyDeleteShareGroupState      int16 = 86
+	KeyReadShareGroupStateSummary int16 = 87
+	KeyDescribeShareGroupOffsets  int16 = 90
+	KeyAlterShareGroupOffsets     int16 = 91
+	KeyDeleteShareGroupOffsets    int16 = 92
+
 	KeyAddPartitionsToTxn   int16 = 24
 	KeyAddOffsetsToTxn      int16 = 25
 	KeyEndTxn               int16 = 26
@@ -162,8 +173,18 @@ var served = [...]API{
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 1, 0, 0, maxListRequest},
 	{KeyListConfigResources, "ListConfigResources", 0, 1, 0, 0, maxSmallRequest},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0, maxListRequest},
+	{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 0, maxListRequest},
+	{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 0, maxListRequest},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 1, 0, 0, maxSmallRequest},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0, maxSmallRequest},
+	{KeyInitializeShareGroupState, "InitializeShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyReadShareGroupState, "ReadShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyWriteShareGroupState, "WriteShareGroupState", 0, 1, 0, 0, maxListRequest},
+	{KeyDeleteShareGroupState, "DeleteShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyReadShareGroupStateSummary, "ReadShareGroupStateSummary", 0, 1, 0, 0, maxListRequest},
+	{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 1, 0, 0, maxListRequest},
+	{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0, maxListRequest},
+	{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0, maxListRequest},
 }
 
 // APIs returns the served APIs sorted by key: what ApiVersions advertises.

@@ -29,7 +29,7 @@ const (
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
 	SurveyLogs       Kind = 'a' // offsets, sizes, uploads and timestamps of the logs that a broker leads
 	SurveyGroups     Kind = 'h' // the groups that a broker coordinates
-	SurveyShares     Kind = 'q' // the records that a share group holds on a broker; needs feature level 7
+	SurveyShares     Kind = 'j' // the records that a share group holds on a broker; needs feature level 7
 	SurveyTimestamps Kind = 'c' // the timestamps at some offsets
 	SurveyNode       Kind = 'd' // a broker's disks and traffic
 	SurveyQuotas     Kind = 'e' // the use of client quotas

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -55,7 +56,7 @@ func (s State) CheckWriter(epoch int32, leaderEpoch kafka.LeaderEpoch) error {
 	switch {
 	case epoch != s.Epoch || len(s.Lineage) == 0:
 		return kafka.FencedStateEpoch
-	case leaderEpoch != s.LeaderEpoch:
+	case leaderEpoch != s.LeaderEpoch && !breakage.ShareNoFence:
 		return kafka.FencedLeaderEpoch
 	}
 	return nil

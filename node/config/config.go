@@ -88,6 +88,8 @@ type Config struct {
 	Groups group.Config
 	// GroupIntervals are those of groups of the consumer protocol (group.consumer.*).
 	GroupIntervals GroupIntervals
+	// ShareIntervals are those of share groups (group.share.*).
+	ShareIntervals GroupIntervals
 	// Transactions is how transactions are kept (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
 	// Delivery is how partition leaders serve share groups.

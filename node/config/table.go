@@ -13,7 +13,7 @@ import (
 // listeners and their protocols, have no row: reader.config reads them, and they cannot be altered while a node runs.
 func rows(c *Config) []row {
 	return slices.Concat(nodeRows(c), serverRows(c), logRows(c), topicRows(c), replicationRows(c), groupRows(c),
-		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c), deliveryRows(&c.Delivery))
+		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c), deliveryRows(&c.Delivery), shareGroupRows(c))
 }
 
 func nodeRows(c *Config) []row {

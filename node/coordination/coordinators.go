@@ -39,6 +39,8 @@ type Options struct {
 	Intervals  func(*image.Image) config.GroupIntervals
 	Groups     group.Config
 	GroupCodec record.Codec // of the journals of groups (offsets.topic.compression.codec)
+	// ShareIntervals are the defaults and bounds for share groups.
+	ShareIntervals config.GroupIntervals
 	// Checkpoint reads what the bucket has of the cluster; nil without an error if that is nothing.
 	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
 	// Recommitted is called when groups have their offsets again after an undo, which no checkpoint of theirs has yet.
@@ -91,6 +93,9 @@ func New(options Options) *Coordinators {
 			c.undo.readAgain()
 			return options.Metadata.WaitReady(ctx)
 		},
+		ShareIntervals: func(group string) consumer.Intervals {
+			return config.IntervalsOfShareGroup(options.ShareIntervals, options.Metadata.Image().GroupConfig(group))
+		},
 		Recall: c.recall, Undo: c.undo,
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
@@ -112,7 +117,7 @@ func New(options Options) *Coordinators {
 // Apply follows the metadata. It is called after the partitions have followed the same image.
 func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	c.applyGroupSettings(img, delta)
-	if c.undo.apply(img, delta) {
+	if c.undo.apply(img, delta) || dropsDeletedTopic(img, delta) {
 		defer c.Groups.TopicsDeleted() // once the groups see the topic
 	}
 	if delta.ACLsChanged {

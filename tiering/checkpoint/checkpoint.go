@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -124,6 +125,8 @@ type Group struct {
 	Name    string
 	Configs map[string]string // of the group itself
 	Offsets []Offset          // by topic and partition
+	// Shares are the states of a share group, by topic id and partition. Some may belong to deleted topics.
+	Shares []sharestate.Partition
 }
 
 // Offset is a committed offset.

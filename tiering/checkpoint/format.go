@@ -30,6 +30,7 @@ import (
 //	  kind 2, groups: list of (name, settings, list of (topic, topic id, partition, offset, leader epoch, metadata,
 //	          time at which it expires, or 0))
 //	  kind 3, offsets: number of journals (uvarint), groups as in kind 2, without their settings
+//	          and, only if there are share groups, for each group a list of (topic id, partition, state as a string)
 //	  kind 4, settings of groups: groups as in kind 2, without offsets
 //	  kind 5, access: list of ACLs, list of SCRAM credentials, list of quotas
 //	  kind 6, deleted topics: list of (id, deleted at, wait, kept 1, list of (done 1, unsure 1, aborted), list of (group,

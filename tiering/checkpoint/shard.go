@@ -51,7 +51,7 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 	dst = append(dst, cluster[:]...)
 	switch s.kind {
 	case shardOfOffsets:
-		return s.appendGroups(binary.AppendUvarint(dst, uint64(s.journals)))
+		return s.appendShares(s.appendGroups(binary.AppendUvarint(dst, uint64(s.journals))))
 	case shardOfGroups, shardOfGroupConfigs:
 		return s.appendGroups(dst)
 	case shardOfAccess:
@@ -134,6 +134,7 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 	case shardOfOffsets:
 		s.journals = readJournals(&c, s.number)
 		s.groups = readGroups(&c, version)
+		s.readShares(&c)
 	case shardOfGroups, shardOfGroupConfigs:
 		s.groups = readGroups(&c, version)
 	case shardOfAccess:

@@ -10,9 +10,9 @@ import (
 // back to it: a consumer would else wait for offsets that are given to other records. One below the start stays, as the
 // consumer's own rule for lost offsets knows what to do. One whose time is over by now would be gone.
 func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
-	topics := p.topicsByName()
+	topics, byID := p.topicsByName(), p.topicsByID()
 	for _, group := range groups {
-		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs}
+		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs, Shares: p.cutShares(group, byID)}
 		for _, offset := range group.Offsets {
 			topic := topics[offset.Topic]
 			switch {
@@ -27,7 +27,7 @@ func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 			}
 			restored.Offsets = append(restored.Offsets, p.clamp(group.Name, topic, offset))
 		}
-		if len(restored.Offsets) > 0 || len(restored.Configs) > 0 {
+		if len(restored.Offsets) > 0 || len(restored.Configs) > 0 || len(restored.Shares) > 0 {
 			p.plan.Groups = append(p.plan.Groups, restored)
 		}
 	}

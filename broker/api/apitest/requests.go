@@ -29,6 +29,7 @@ func (n Names) Request(key int16) kmsg.Request {
 	n.ofRecords(request)
 	n.ofTopics(request)
 	n.ofGroups(request)
+	n.ofShareGroups(request)
 	n.ofTransactions(request)
 	n.ofCluster(request)
 	return request
