@@ -85,11 +85,16 @@ var imports = []importRow{
 			"metastore/image metastore/command",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "broker/share/window", never: pebbleAndRaft + " net os sync log/slog"},
+	{
+		packages: "broker/share", may: "broker/share/window broker/record broker/replica broker/storage metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	{packages: "broker/fetcher", may: "broker/replica broker/storage broker/wire", never: pebbleAndRaft + " net os"},
 	{
 		packages: "broker/api",
 		may: "broker/quota broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
-			"broker/auth/... metastore/image metastore/command",
+			"broker/auth/... broker/share/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
 		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
@@ -115,7 +120,7 @@ var imports = []importRow{
 	{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
-			"admin/health admin/metrics broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
+			"admin/health admin/metrics broker/share broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
 			"tiering/marker tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},

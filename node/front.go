@@ -39,6 +39,7 @@ type front struct {
 	base       *base.Base
 	membership *membership
 	network    network.Network
+	handlers   *api.Handlers
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
@@ -64,6 +65,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.RegistryListener = f.advertisedRegistry
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
+	f.handlers = handlers
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -180,7 +182,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
-		Joiner:   p.coordinators.Joiner(),
+		Joiner: p.coordinators.Joiner(), Shares: p.shares,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
 		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas, LeaderLogs: p.reports.leaders.Logs,

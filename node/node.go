@@ -174,6 +174,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
 	n.partitions.schemas = newSchemas(n.base, n.history, n.partitions)
+	n.partitions.shares = n.newShares(n.base, n.partitions)
 	n.partitions.checkSelf(n.base, func() { n.front.server.Disconnect() })
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)

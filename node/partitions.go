@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/cluster/peers"
@@ -44,6 +45,7 @@ type partitions struct {
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
+	shares       *share.Manager
 	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner

@@ -58,7 +58,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			MetadataDir: cfg.MetadataDir, ReserveBytes: cfg.Log.ReserveBytes, CheckpointInterval: cfg.Tier.CheckpointInterval,
 			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
 			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
-			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
+			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self, Shares: p.shares,
 			Registry: func() *health.Registry { return registryHealth(b, p) },
 		},
 	}

@@ -42,6 +42,8 @@ type Report struct {
 
 	// IgnoredSettings are in its configuration, and are unknown or name a check that firn does not make.
 	IgnoredSettings []string `json:",omitempty"`
+	// Delivery has the problems of share groups.
+	Delivery Delivery `json:",omitzero"`
 	// Registry is nil if the node has no schema registry listener.
 	Registry *Registry `json:",omitempty"`
 

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/compaction"
@@ -52,6 +53,7 @@ type Watch struct {
 	FS          vfs.FS
 	Logs        *storage.Manager
 	Self        func() health.Self
+	Shares      *share.Manager
 	Replicas    *replica.Manager
 	Fetcher     *fetcher.Fetcher
 	Unloaded    func() []kafka.TopicPartition // of the coordinators

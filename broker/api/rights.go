@@ -37,6 +37,7 @@ func rights() map[int16]right {
 		wire.KeyDescribeDelegationToken)
 	// The handlers of these ask for each topic, group or transactional id that they act on or tell of.
 	set(right{open: true}, wire.KeyProduce, wire.KeyFetch, wire.KeyListOffsets, wire.KeyOffsetForLeaderEpoch,
+		wire.KeyShareFetch, wire.KeyShareAcknowledge,
 		wire.KeyMetadata, wire.KeyDescribeTopicPartitions, wire.KeyDescribeCluster, wire.KeyDescribeProducers,
 		wire.KeyCreateTopics, wire.KeyDeleteTopics, wire.KeyCreatePartitions, wire.KeyDeleteRecords,
 		wire.KeyDescribeConfigs, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs,

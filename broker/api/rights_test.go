@@ -67,8 +67,8 @@ func neededRights(key, version int16) (rights []string, known bool) {
 		"ALTER TOPIC t":                          "CreatePartitions",
 		"DESCRIBE_CONFIGS TOPIC t":               "DescribeConfigs",
 		"ALTER_CONFIGS TOPIC t":                  "AlterConfigs IncrementalAlterConfigs",
-		"READ GROUP g":                           "AlterShareGroupOffsets JoinGroup SyncGroup Heartbeat LeaveGroup",
-		"READ GROUP g,READ TOPIC t":              "OffsetCommit",
+		"READ GROUP g":                           "AlterShareGroupOffsets JoinGroup SyncGroup Heartbeat LeaveGroup ShareAcknowledge",
+		"READ GROUP g,READ TOPIC t":              "OffsetCommit ShareFetch",
 		"READ GROUP g,DESCRIBE TOPIC t":          "ShareGroupHeartbeat ConsumerGroupHeartbeat",
 		"DESCRIBE GROUP g":                       "ShareGroupDescribe DescribeShareGroupOffsets FindCoordinator DescribeGroups ConsumerGroupDescribe OffsetFetch",
 		"DELETE GROUP g":                         "DeleteShareGroupOffsets DeleteGroups OffsetDelete", // the topics of offsets are answered by a coordinator only

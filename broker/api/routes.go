@@ -38,6 +38,8 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 	return map[int16]route{
 		wire.KeyProduce:                    h.produce,
 		wire.KeyFetch:                      h.fetch,
+		wire.KeyShareFetch:                 h.shareFetch,
+		wire.KeyShareAcknowledge:           h.shareAcknowledge,
 		wire.KeyListOffsets:                h.listOffsets,
 		wire.KeyMetadata:                   h.metadata,
 		wire.KeyFindCoordinator:            h.findCoordinator,

@@ -116,6 +116,8 @@ var layouts = map[int16][]field{
 		array(unsafe.Sizeof(kmsg.DeleteTopicsRequestTopic{}), nullableStr(6), fixed(sizeUUID)).since(6),
 		fixed(sizeInt32),
 	},
+	KeyShareFetch:       shareFetchLayout(),
+	KeyShareAcknowledge: shareAcknowledgeLayout(),
 	KeyDeleteRecords: {
 		array(unsafe.Sizeof(kmsg.DeleteRecordsRequestTopic{}), str(),
 			array(unsafe.Sizeof(kmsg.DeleteRecordsRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64)),

@@ -80,6 +80,9 @@ const (
 	KeyAlterShareGroupOffsets     int16 = 91
 	KeyDeleteShareGroupOffsets    int16 = 92
 
+	KeyShareFetch       int16 = 78
+	KeyShareAcknowledge int16 = 79
+
 	KeyAddPartitionsToTxn   int16 = 24
 	KeyAddOffsetsToTxn      int16 = 25
 	KeyEndTxn               int16 = 26
@@ -175,6 +178,8 @@ var served = [...]API{
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0, maxListRequest},
 	{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 0, maxListRequest},
 	{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 0, maxListRequest},
+	{KeyShareFetch, "ShareFetch", 1, 2, 1, 0, maxListRequest},
+	{KeyShareAcknowledge, "ShareAcknowledge", 1, 2, 1, 0, maxListRequest},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 1, 0, 0, maxSmallRequest},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0, maxSmallRequest},
 	{KeyInitializeShareGroupState, "InitializeShareGroupState", 0, 0, 0, 0, maxListRequest},

@@ -58,6 +58,12 @@ func (n Names) ofRecords(request kmsg.Request) {
 		topic := add(&r.Topics)
 		r.ReplicaID, topic.Topic, topic.TopicID = -1, n.Topic, n.TopicID
 		add(&topic.Partitions).PartitionMaxBytes = 1 << 10
+	case *kmsg.ShareFetchRequest:
+		topic := add(&r.Topics)
+		r.GroupID, r.MemberID, topic.TopicID = &n.Group, kmsg.StringPtr(member), n.TopicID
+		add(&topic.Partitions)
+	case *kmsg.ShareAcknowledgeRequest:
+		r.GroupID, r.MemberID = &n.Group, kmsg.StringPtr(member)
 	case *kmsg.ListOffsetsRequest:
 		topic := add(&r.Topics)
 		r.ReplicaID, topic.Topic = -1, n.Topic
