@@ -83,6 +83,7 @@ func rarePaths() []rarePath {
 		{name: leaksSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
+		{name: deadLetterFound},
 		{name: tableWaited},
 		{name: tableRolledBack},
 		{name: recordsUndone},

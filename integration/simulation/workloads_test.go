@@ -17,6 +17,7 @@ func workloads() []part {
 		{name: "offset-commits", chance: 0.4, begin: offsetCommits},
 		{name: "classic-group", chance: 0.25, begin: classicGroup},
 		{name: "consumer-group", chance: 0.25, begin: consumerGroup},
+		{name: "share-group", chance: 0.35, begin: shareGroup},
 		{name: "alter-topics", chance: 0.6, begin: alterTopics},
 		{name: "delete-records", chance: 0.25, begin: deleteRecords},
 		{name: "undo-records", chance: 0.5, needs: []string{"tiered-storage"}, begin: undoRecords},
