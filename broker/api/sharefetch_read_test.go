@@ -121,7 +121,7 @@ func TestShareFetchWaitsForAColdDisk(t *testing.T) {
 func TestShareIsolationLevels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := newTransactionalNode(t)
-		q := newQueue(n, n.createTopic("a", 1))
+		q := newQueue(n, n.createTopic("a", 1, "segment.ms", "9000000000000")) // a read ends with its segment
 		q.rules.ReadCommitted = true
 		end := func(commit bool) { n.end("a", kmsg.WriteTxnMarkersRequestMarker{ProducerID: 5, Committed: commit}, 0) }
 		for i := range int32(3) {
