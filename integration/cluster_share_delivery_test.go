@@ -31,7 +31,7 @@ type shareWorkers struct {
 	stop func()
 
 	mu              sync.Mutex
-	seen, confirmed map[string]bool
+	seen, confirmed map[string]time.Time
 	active          map[int]bool
 }
 
@@ -40,7 +40,7 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 	var running sync.WaitGroup
 	w := &shareWorkers{
 		c: c, stop: func() { cancel(); running.Wait() },
-		seen: map[string]bool{}, confirmed: map[string]bool{}, active: map[int]bool{},
+		seen: map[string]time.Time{}, confirmed: map[string]time.Time{}, active: map[int]bool{},
 	}
 	for number := range count {
 		failed := false
@@ -57,7 +57,9 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 				records := client.PollFetches(ctx).Records()
 				w.mu.Lock()
 				for _, r := range records {
-					if w.seen[string(r.Value)], w.active[number] = true, true; w.confirmed[string(r.Value)] {
+					acquired := r.AcquisitionDeadline().Add(-30 * time.Second) // the client may have buffered it since
+					w.seen[string(r.Value)], w.active[number] = acquired, true
+					if at, found := w.confirmed[string(r.Value)]; found && acquired.After(at) {
 						c.t.Errorf("offset %d is delivered again", r.Offset)
 					}
 				}
@@ -71,7 +73,7 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 				w.mu.Lock()
 				for _, r := range records {
 					if err == nil && !failed && decide(r) != kgo.AckRelease {
-						w.confirmed[string(r.Value)] = true
+						w.confirmed[string(r.Value)] = time.Now()
 					}
 				}
 				w.mu.Unlock()
@@ -83,7 +85,7 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 
 func acceptRecord(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }
 
-func (w *shareWorkers) await(records map[string]bool, count int) {
+func (w *shareWorkers) await(records map[string]time.Time, count int) {
 	w.c.t.Helper()
 	w.c.within(3*time.Minute, fmt.Sprint("the workers have ", count, " records"), func() bool {
 		w.mu.Lock()

@@ -15,6 +15,13 @@ func changed() map[string]string {
 	return map[string]string{
 		"advertised.listeners": "PLAINTEXT://h:1", "auto.create.topics.enable": "false", "broker.id": "2",
 		"auto.leader.rebalance.enable": "false", "leader.imbalance.check.interval.seconds": "5",
+		"errors.deadletterqueue.auto.create.topics.enable": "true", "errors.deadletterqueue.topic.name.prefix": "dead.",
+		"group.share.delivery.count.limit": "6", "group.share.min.delivery.count.limit": "3", "group.share.max.delivery.count.limit": "9",
+		"group.share.partition.max.record.locks": "500", "group.share.min.partition.max.record.locks": "200", "group.share.max.partition.max.record.locks": "3000",
+		"group.share.record.lock.duration.ms": "20000", "group.share.min.record.lock.duration.ms": "2000", "group.share.max.record.lock.duration.ms": "40000",
+		"group.share.heartbeat.interval.ms": "6000", "group.share.min.heartbeat.interval.ms": "5", "group.share.max.heartbeat.interval.ms": "9000",
+		"group.share.session.timeout.ms": "50000", "group.share.min.session.timeout.ms": "9000", "group.share.max.session.timeout.ms": "50000",
+		"group.share.max.size": "5", "group.share.max.share.sessions": "5", "share.coordinator.write.timeout.ms": "5",
 		"broker.heartbeat.interval.ms": "5", "broker.rack": "r", "broker.session.timeout.ms": "5000", "compression.gzip.level": "5", "compression.lz4.level": "5", "compression.type": "zstd",
 		"compression.zstd.level": "5", "connections.max.idle.ms": "5000", "controller.listener.names": "PLAINTEXT",
 		"controller.quorum.bootstrap.servers": "a:1,b:1", "controller.quorum.voters": "1@a:1,2@b:1",
