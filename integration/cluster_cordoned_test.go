@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // cordon sets a broker's cordoned.log.dirs, and lets the controller learn of it.
@@ -39,6 +40,10 @@ func TestCordonedLogDirectoriesGetNoNewReplicas(t *testing.T) {
 					}
 				}
 				place(secondDirectory, "a", "b")
+				dirs := c.answers(c.clientOf(last).SeedBrokers()[0], kmsg.NewPtrDescribeLogDirsRequest())
+				for _, dir := range dirs.(*kmsg.DescribeLogDirsResponse).Dirs {
+					expectEqual(t, "whether "+dir.Dir+" is cordoned", dir.IsCordoned, dir.Dir == firstDirectory)
+				}
 				if err := c.moveTo(last, firstDirectory, "a", 0); !errors.Is(err, kerr.InvalidReplicaAssignment) {
 					t.Errorf("a move to a cordoned directory: %v", err)
 				}

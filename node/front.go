@@ -23,6 +23,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -204,6 +205,7 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 	var dirs []api.LogDirectory
 	for _, dir := range b.Logs.Directories() {
 		described := api.LogDirectory{ID: dir.ID, Path: dir.Path, Err: dir.Err, TotalBytes: -1, UsableBytes: -1}
+		described.Cordoned = settings.IsCordoned(b.Live().CordonedLogDirs, dir.Path)
 		if absolute, err := filepath.Abs(dir.Path); err == nil {
 			described.Path = absolute // as Kafka answers it
 		}

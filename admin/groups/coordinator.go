@@ -36,6 +36,7 @@ type described struct {
 	members                     []view.GroupMember
 	owners                      map[kafka.TopicPartition]string // ids of members
 	committed                   offsets
+	streams                     *view.StreamsGroup
 }
 
 // coordinatorOf finds the coordinator of a group on which the caller needs a right. It does not ask by FindCoordinator,
@@ -69,6 +70,9 @@ func describe(ctx context.Context, c *call.Caller, img *image.Image, name string
 	}
 	if err = g.describeClassic(ctx, c); errors.Is(err, kafka.GroupIDNotFound) {
 		err = g.describeConsumer(ctx, c)
+	}
+	if errors.Is(err, kafka.GroupIDNotFound) {
+		err = g.describeStreams(ctx, c, img)
 	}
 	if err == nil {
 		err = g.fetchOffsets(ctx, c)

@@ -43,7 +43,7 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 	deletion := c.Change(access.Delete, acl.Group(g.name))
 	return view.Group{
 		Summary: rows[0].GroupRow, Coordinator: int32(g.coordinator), Assignor: g.assignor, Members: g.members,
-		Partitions: rows[0].partitions, Silent: look.Silent(),
+		Partitions: rows[0].partitions, Silent: look.Silent(), Streams: g.streams,
 		Actions: view.GroupActions{
 			Reset: g.ifEmpty(c.Change(access.Read, acl.Group(g.name))), DeleteOffsets: deletion, Delete: g.ifEmpty(deletion),
 		},

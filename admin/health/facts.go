@@ -56,6 +56,8 @@ type Report struct {
 	Verified Verified
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
 	StuckGroups, Rebalancing []Trouble
+	// StreamsNotReady are the streams groups whose topics do not fit their topology.
+	StreamsNotReady []Trouble `json:",omitempty"`
 
 	// MetadataAge is the time since it last heard from the controller; 0 while it is in contact.
 	MetadataAge time.Duration

@@ -31,6 +31,8 @@ type Group struct {
 	Partitions  []GroupPartition `json:"partitions"`
 	Silent      []int32          `json:"silent"` // brokers that did not respond
 	Actions     GroupActions     `json:"actions"`
+	// Streams is set for a streams group.
+	Streams *StreamsGroup `json:"streams,omitempty"`
 }
 
 // GroupActions lists the operations that the caller can perform on a group.

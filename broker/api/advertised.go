@@ -29,11 +29,28 @@ func advertised(level int16) []kmsg.ApiVersionsResponseApiKey {
 		if level < levelOfAPI(served.Key) {
 			continue
 		}
+		if level < command.Level7 {
+			served.Max = maxOfKafka42(served)
+		}
 		keys = append(keys, kmsg.ApiVersionsResponseApiKey{
 			ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max,
 		})
 	}
 	return keys
+}
+
+// maxOfKafka42 returns the highest version that is advertised below level 7, where a cluster may have older brokers.
+// Clients infer one release for the whole cluster from the versions.
+func maxOfKafka42(api wire.API) int16 {
+	switch api.Key {
+	case wire.KeyApiVersions, wire.KeyDescribeLogDirs:
+		return 4
+	case wire.KeyTxnOffsetCommit:
+		return 5
+	case wire.KeyDeleteGroups:
+		return 2
+	}
+	return api.Max
 }
 
 // gated makes routes reject requests while the cluster is below the feature level of their API.

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// apiVersions serves ApiVersions v0–v4. It is the first request on a connection, of a client that does not know us: a
+// apiVersions serves ApiVersions v0–v5. It is the first request on a connection, of a client that does not know us: a
 // version above ours is answered in version 0, with the range that we do speak and nothing else.
 func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply {
 	resp := kmsg.NewPtrApiVersionsResponse()
@@ -31,9 +31,23 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 		}
 		req.Conn.SetSoftware(wire.Software{Name: request.ClientSoftwareName, Version: request.ClientSoftwareVersion})
 	}
+	if resp.ErrorCode = int16(h.checkDestination(request)); resp.ErrorCode != 0 {
+		return now(req, resp)
+	}
 	h.tellFeatures(resp, req.Version)
 	resp.ApiKeys = advertised(h.level())
 	return now(req, resp)
+}
+
+// checkDestination tells a client to bootstrap again if it meant to reach another node or cluster (KIP-1242).
+func (h *Handlers) checkDestination(request *kmsg.ApiVersionsRequest) kafka.Errno {
+	switch named := request.ClusterID != nil; {
+	case named != (request.NodeID != -1):
+		return kafka.InvalidRequest
+	case named && (kafka.BrokerID(request.NodeID) != h.options.BrokerID || h.checkCluster(request.ClusterID) != nil):
+		return kafka.RebootstrapRequired
+	}
+	return kafka.None
 }
 
 // kafkaFeature is one of Kafka's features (KIP-584). It is finalized at its highest level.
@@ -43,17 +57,18 @@ type kafkaFeature struct {
 }
 
 // kafkaFeatures returns Kafka's features as a cluster at a level of firn.version has them. metadata.version is the one
-// that goes with the versions of the APIs: 4.2-IV1. Clients take the others as a promise of what coordinators do.
+// that goes with the versions of the APIs. Clients take the others as a promise of what coordinators do.
 // kraft.version does not apply.
 func kafkaFeatures(level int16) []kafkaFeature {
 	features := []kafkaFeature{
-		{"metadata.version", 29, 29},
+		{"metadata.version", 29, 29},  // Kafka 4.2
 		{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
 		{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join implicitly (KIP-890)
 	}
 	if level < command.Level7 {
 		return features
 	}
+	features[0].min, features[0].max = 33, 33 // Kafka 4.4
 	return append(features,
 		kafkaFeature{"share.version", 0, 2},   // 1: share groups (KIP-932); 2: dead letters (KIP-1191)
 		kafkaFeature{"streams.version", 0, 1}, // 1: streams groups (KIP-1071)

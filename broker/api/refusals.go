@@ -68,6 +68,8 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 			})
 		}
 		return response
+	case *kmsg.StreamsGroupDescribeRequest:
+		return refuseStreamsGroups(request, err)
 	case *kmsg.AlterConfigsRequest:
 		response := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {

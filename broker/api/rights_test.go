@@ -67,10 +67,10 @@ func neededRights(key, version int16) (rights []string, known bool) {
 		"ALTER TOPIC t":                          "CreatePartitions",
 		"DESCRIBE_CONFIGS TOPIC t":               "DescribeConfigs",
 		"ALTER_CONFIGS TOPIC t":                  "AlterConfigs IncrementalAlterConfigs",
-		"READ GROUP g":                           "AlterShareGroupOffsets JoinGroup SyncGroup Heartbeat LeaveGroup ShareAcknowledge",
+		"READ GROUP g":                           "AlterShareGroupOffsets JoinGroup SyncGroup Heartbeat LeaveGroup ShareAcknowledge StreamsGroupTopologyDescriptionUpdate",
 		"READ GROUP g,READ TOPIC t":              "OffsetCommit ShareFetch",
-		"READ GROUP g,DESCRIBE TOPIC t":          "ShareGroupHeartbeat ConsumerGroupHeartbeat",
-		"DESCRIBE GROUP g":                       "ShareGroupDescribe DescribeShareGroupOffsets FindCoordinator DescribeGroups ConsumerGroupDescribe OffsetFetch",
+		"READ GROUP g,DESCRIBE TOPIC t":          "ShareGroupHeartbeat ConsumerGroupHeartbeat StreamsGroupHeartbeat",
+		"DESCRIBE GROUP g":                       "ShareGroupDescribe DescribeShareGroupOffsets FindCoordinator DescribeGroups ConsumerGroupDescribe StreamsGroupDescribe OffsetFetch",
 		"DELETE GROUP g":                         "DeleteShareGroupOffsets DeleteGroups OffsetDelete", // the topics of offsets are answered by a coordinator only
 		"WRITE TRANSACTIONAL_ID x":               "InitProducerID EndTxn",
 		"WRITE TRANSACTIONAL_ID x,WRITE TOPIC t": "AddPartitionsToTxn",
@@ -79,7 +79,7 @@ func neededRights(key, version int16) (rights []string, known bool) {
 		"DESCRIBE TRANSACTIONAL_ID x":                        "DescribeTransactions",
 		"CLUSTER_ACTION CLUSTER":                             "InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState ReadShareGroupStateSummary WriteTxnMarkers",
 		"DESCRIBE CLUSTER":                                   "DescribeLogDirs DescribeQuorum ListPartitionReassignments DescribeACLs DescribeUserSCRAMCredentials",
-		"ALTER CLUSTER":                                      "AlterPartitionAssignments AlterReplicaLogDirs ElectLeaders UnregisterBroker UpdateFeatures AddRaftVoter RemoveRaftVoter CreateACLs DeleteACLs AlterUserSCRAMCredentials",
+		"ALTER CLUSTER":                                      "AlterPartitionAssignments AlterReplicaLogDirs ElectLeaders UnregisterBroker UnregisterController UpdateFeatures AddRaftVoter RemoveRaftVoter CreateACLs DeleteACLs AlterUserSCRAMCredentials",
 		"DESCRIBE_CONFIGS CLUSTER":                           "DescribeClientQuotas ListConfigResources",
 		"ALTER_CONFIGS CLUSTER":                              "AlterClientQuotas",
 	} {

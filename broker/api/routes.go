@@ -31,6 +31,7 @@ func (h *Handlers) controllerRoutes() map[int16]route {
 		wire.KeyUpdateFeatures:            h.updateFeatures,
 		wire.KeyAddRaftVoter:              h.addRaftVoter,
 		wire.KeyRemoveRaftVoter:           h.removeRaftVoter,
+		wire.KeyUnregisterController:      h.unregisterController,
 	}
 }
 
@@ -66,6 +67,9 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyDescribeTopicPartitions:    h.describeTopicPartitions,
 		wire.KeyOffsetCommit:               h.offsetCommit,
 		wire.KeyOffsetFetch:                h.offsetFetch,
+		wire.KeyStreamsGroupHeartbeat:      h.streamsGroupHeartbeat,
+		wire.KeyStreamsGroupDescribe:       h.streamsGroupDescribe,
+		wire.KeyUpdateTopologyDescription:  h.updateTopologyDescription,
 		wire.KeyJoinGroup:                  h.joinGroup,
 		wire.KeyHeartbeat:                  h.heartbeat,
 		wire.KeyLeaveGroup:                 h.leaveGroup,

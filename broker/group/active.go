@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/streams"
 )
 
 // Active is a group that has members.
@@ -12,6 +13,8 @@ type Active struct {
 	Group   string
 	Stable  bool        // it does not rebalance
 	Offsets []Committed // in the topics that its members read
+	// NotReady is set for a streams group whose topics do not fit its topology.
+	NotReady bool
 }
 
 // EachActive visits the groups with members of the journals that this broker serves, in no order. A journal without
@@ -45,7 +48,7 @@ func activeGroups(shard *coordinator.Shard, offsets map[string][]Committed) (all
 		}
 		if summary := s.group.Summary(); summary.Members > 0 {
 			all = append(all, Active{
-				Group: id, Stable: summary.State == "Stable",
+				Group: id, Stable: summary.State == "Stable", NotReady: summary.State == streams.NotReady,
 				Offsets: slices.DeleteFunc(offsets[id], func(one Committed) bool {
 					return summary.Subscribed == nil || !summary.Subscribed(one.Topic)
 				}),

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/group/classic"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -35,6 +36,10 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 			if !group.Summary().Empty {
 				return group.Join(t.now, join)
 			}
+		case *streams.Group:
+			if !group.Summary().Empty {
+				return machine.Step{}, kafka.InconsistentGroupProtocol
+			}
 		}
 		if request.MemberID != "" {
 			return machine.Step{}, kafka.UnknownMemberID
@@ -43,8 +48,8 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 	})
 }
 
-// joinFirst makes a classic group for its first member, in the place of nothing or of an empty group of the consumer
-// protocol.
+// joinFirst makes a classic group for its first member, in the place of nothing or of an empty consumer or streams
+// group.
 func (t turn) joinFirst(join classic.Join, refuse refusal) machine.Step {
 	group := classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now)
 	step := group.Join(t.now, join)

@@ -54,7 +54,7 @@ func (t turn) checkCommit(by machine.Committer) (machine.PartitionCheck, error) 
 		switch {
 		case by.Generation < 0:
 			t.put(t.slot, classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now))
-		case !by.Transactional && by.Version >= groupNotFoundFrom:
+		case by.Version >= groupNotFoundFrom:
 			return nil, kafka.GroupIDNotFound
 		default:
 			return nil, kafka.IllegalGeneration

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -26,6 +27,8 @@ type Answer = coordinator.Promise[kmsg.Response]
 // Options are what a Coordinator is made of.
 type Options struct {
 	Store coordinator.Store
+	// StreamsSettings returns the current settings of a streams group.
+	StreamsSettings func(group string) streams.Settings
 	// Cluster tells of the topics that there are now, in metadata as new as the journals that are led, and of the
 	// settings of groups.
 	Cluster consumer.Cluster

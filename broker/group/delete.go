@@ -36,7 +36,7 @@ func (c *Coordinator) DeleteOffsets(request *kmsg.OffsetDeleteRequest) *Answer {
 			return machine.Step{}, kafka.GroupIDNotFound
 		}
 		summary := group.Summary()
-		if !summary.Empty && summary.ProtocolType != consumerProtocol {
+		if !summary.Empty && summary.ProtocolType != consumerProtocol && summary.Type != machine.Streams {
 			return machine.Step{}, kafka.NonEmptyGroup
 		}
 		response := kmsg.NewPtrOffsetDeleteResponse()

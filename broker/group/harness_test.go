@@ -240,7 +240,7 @@ func (h *harness) setNewest(newest func() error) { h.newest.Store(&newest) }
 
 func (h *harness) start() {
 	h.coordinator = New(Options{
-		Store: h.store, Logger: h.logger(), Undo: h.undo,
+		Store: h.store, Logger: h.logger(), Undo: h.undo, StreamsSettings: h.streamsSettings,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return &h.topics },
 			Intervals: func(string) consumer.Intervals { return h.intervals },

@@ -29,6 +29,7 @@ type protocol struct {
 // protocols returns all types of groups except the classic one.
 func protocols() []protocol {
 	return []protocol{
+		streamsProtocol(),
 		shareProtocol(),
 		{
 			machine.Consumer, records.ConsumerMetadata, records.ConsumerMember,

@@ -20,6 +20,7 @@ const (
 	kindArray
 	kindNullableArray
 	kindNullableStructure // one byte: −1 is null
+	kindStructure
 )
 
 // anyVersion is the upper bound of a field that no version has dropped so far.
@@ -71,6 +72,11 @@ func plainArray(memory int, element field) field {
 	return field{kind: kindArray, until: anyVersion, elements: []field{element}, elementMemory: memory, plain: true}
 }
 
+// structure is a structure that is embedded in another.
+func structure(fields ...field) field {
+	return field{kind: kindStructure, until: anyVersion, elements: fields}
+}
+
 // nullableStructure is a structure that may be null; memory is what kmsg allocates for it.
 func nullableStructure(memory uintptr, fields ...field) field {
 	return field{kind: kindNullableStructure, until: anyVersion, elements: fields, elementMemory: int(memory)}
@@ -109,7 +115,7 @@ var layouts = map[int16][]field{
 	KeyFindCoordinator: {
 		str().upTo(3), fixed(sizeInt8).since(1), stringArray().since(4),
 	},
-	KeyApiVersions:  {str().since(3), str().since(3)},
+	KeyApiVersions:  {str().since(3), str().since(3), nullableStr(5).since(5), fixed(sizeInt32).since(5)},
 	KeyCreateTopics: createTopicsLayout(),
 	KeyDeleteTopics: {
 		stringArray().upTo(5),
@@ -288,7 +294,11 @@ var layouts = map[int16][]field{
 		str(), array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopic{}), str(),
 			array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64))),
 	},
-	KeyDeleteShareGroupOffsets: {str(), array(unsafe.Sizeof(kmsg.DeleteShareGroupOffsetsRequestTopic{}), str())},
+	KeyDeleteShareGroupOffsets:   {str(), array(unsafe.Sizeof(kmsg.DeleteShareGroupOffsetsRequestTopic{}), str())},
+	KeyStreamsGroupHeartbeat:     streamsHeartbeatLayout(),
+	KeyStreamsGroupDescribe:      {stringArray(), fixed(sizeBool), fixed(sizeBool).since(1)},
+	KeyUpdateTopologyDescription: topologyDescriptionLayout(),
+	KeyUnregisterController:      {fixed(sizeInt32)},
 	KeyAddPartitionsToTxn: {
 		array(unsafe.Sizeof(kmsg.AddPartitionsToTxnRequestTransaction{}), str(), fixed(sizeInt64), fixed(sizeInt16),
 			fixed(sizeBool), topicsWithPartitions()).since(4),
@@ -377,7 +387,7 @@ func aclFilter() []field {
 func txnOffsetCommitLayout() []field {
 	return []field{
 		str(), str(), fixed(sizeInt64), fixed(sizeInt16), fixed(sizeInt32).since(3), str().since(3), nullableStr(3).since(3),
-		array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopic{}), str(),
+		array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopic{}), str().upTo(5), fixed(sizeUUID).since(6),
 			array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64),
 				fixed(sizeInt32).since(2), nullableStr(0)),
 		),

@@ -58,7 +58,7 @@ func unsupported(api string) string { return `(?s)The node does not support ` + 
 func toolCommands() []toolCommand {
 	return slices.Concat(topicCommands(), recordCommands(), offsetCommands(), laterTopicCommands(), topicConfigCommands(),
 		brokerConfigCommands(), otherConfigCommands(), clusterCommands(), quorumCommands(), partitionCommands(),
-		transactionCommands(), groupCommands(), shareCommands(), securityCommands())
+		transactionCommands(), groupCommands(), streamsCommands(), shareCommands(), securityCommands())
 }
 
 func topicCommands() []toolCommand {
@@ -254,8 +254,8 @@ func clusterCommands() []toolCommand {
 			lacks: "(the only broker cannot be unregistered)"},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 7\s+` +
 			`FinalizedVersionLevel: 7\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
-			`Feature: metadata\.version\s+SupportedMinVersion: 4\.2-IV1\s+SupportedMaxVersion: 4\.2-IV1\s+` +
-			`FinalizedVersionLevel: 4\.2-IV1\s+Epoch: \d+\n` +
+			`Feature: metadata\.version\s+SupportedMinVersion: 4\.4-IV2\s+SupportedMaxVersion: 4\.4-IV2\s+` +
+			`FinalizedVersionLevel: 4\.4-IV2\s+Epoch: \d+\n` +
 			`Feature: share\.version .* FinalizedVersionLevel: 2 .*\nFeature: streams\.version .* FinalizedVersionLevel: 1 .*\n` +
 			`Feature: transaction\.version .* FinalizedVersionLevel: 2 .*\n$`},
 		{tool: features, command: "version-mapping", wants: `^metadata\.version=33 `},
@@ -335,6 +335,24 @@ func transactionCommands() []toolCommand {
 			more:  "--files DATA/log/__transaction_state-16/00000000000000000000.log",
 			wants: `payload: .*"transactionStatus":"CompleteCommit"`},
 	}
+}
+
+// streamsCommands run against a node of their own.
+func streamsCommands() []toolCommand {
+	const live, stopped = "--group live", "--group stopped"
+	commands := []toolCommand{
+		{command: "--list --state", wants: `\nwaiting +NotReady`},
+		{command: "--describe", more: live, wants: `\nlive +in +0 +1 *\n`},
+		{command: "--describe --state", more: live, wants: `\nlive .* Stable +1 *\n`},
+		{command: "--describe --members", more: live, wants: `(?s)\nlive +m +process-m .*ACTIVE: 0:\[0\]; 1:\[0\]`},
+		{command: "--reset-offsets --execute", more: stopped + " --input-topic in --to-latest", wants: `\nstopped +in +0 +2`},
+		{command: "--delete-offsets", more: stopped + " --input-topic in", wants: `\nin +0 +Successful`},
+		{command: "--delete --delete-all-internal-topics", more: stopped, wants: `\('stopped'\) was successful`},
+	}
+	for i := range commands {
+		commands[i].tool, commands[i].process = "kafka-streams-groups", true
+	}
+	return commands
 }
 
 func groupCommands() []toolCommand {

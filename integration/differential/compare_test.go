@@ -211,7 +211,7 @@ func (p *peer) text(path string, v reflect.Value) string {
 		return either(plain == port, "own", plain)
 	case "ClusterID", "Dir":
 		return either(plain != "", "some", "none")
-	case "ErrorMessage", "Message":
+	case "ErrorMessage", "Message", "StatusDetail":
 		return either(plain != "", "present", "empty")
 	case "Timestamp":
 		return p.relative(v.Int())

@@ -120,7 +120,10 @@ const (
 	DuplicateVoter                     Errno = 126
 	VoterNotFound                      Errno = 127
 	InvalidRegularExpression           Errno = 128
+	RebootstrapRequired                Errno = 129
+	StreamsInvalidTopology             Errno = 130
 	ShareSessionLimitReached           Errno = 133
+	ControllerIDNotRegistered          Errno = 136
 )
 
 // Error prints the protocol's name of the code and what it means.

@@ -24,8 +24,7 @@ type groupRow struct {
 // groupRows are the settings of GroupConfig in Kafka 4.4.
 func groupRows() []groupRow {
 	const (
-		noStreams = "Accepted as in Kafka, but has no effect because streams groups are not supported."
-		here      = "Assignors run on the group's coordinator and are never offloaded."
+		here = "Assignors run on the group's coordinator and are never offloaded."
 	)
 	of := func(kind, name string) string { return "group." + kind + "." + name }
 	bounded := func(kind, name, standard string, least int64, effect Effect, doc string) groupRow {
@@ -67,24 +66,32 @@ func groupRows() []groupRow {
 		{"errors.deadletterqueue.copy.record.enable", Boolean, "false", "", "", "", nil, Acts,
 			"Whether a dead letter includes the record's key and value."},
 
-		bounded("streams", "session.timeout.ms", "45000", 1, NoEffect, noStreams),
-		bounded("streams", "heartbeat.interval.ms", "5000", 1, NoEffect, noStreams),
-		bounded("streams", "assignment.interval.ms", "1000", 0, NoEffect, noStreams),
+		bounded("streams", "session.timeout.ms", "45000", 1, Acts,
+			"Session timeout in milliseconds for members of streams groups."),
+		bounded("streams", "heartbeat.interval.ms", "5000", 1, Acts,
+			"Heartbeat interval in milliseconds for members of streams groups."),
+		bounded("streams", "assignment.interval.ms", "1000", 0, Acts,
+			"Minimum milliseconds between two assignments of a streams group."),
 		{"streams.num.standby.replicas", Int, "0", of("streams", "num.standby.replicas"), "",
-			of("streams", "max.standby.replicas"), atLeast(0), NoEffect, noStreams},
+			of("streams", "max.standby.replicas"), atLeast(0), Acts,
+			"Number of standby replicas of each stateful task of a streams group."},
 		{"streams.num.warmup.replicas", Int, "2", of("streams", "num.warmup.replicas"), "",
-			of("streams", "max.warmup.replicas"), atLeast(0), NoEffect, noStreams},
+			of("streams", "max.warmup.replicas"), atLeast(0), NoEffect,
+			"The sticky assignor assigns no warm-up tasks."},
 		{"streams.task.offset.interval.ms", Int, "60000", of("streams", "task.offset.interval.ms"),
-			of("streams", "min.task.offset.interval.ms"), "", atLeast(1), NoEffect, noStreams},
+			of("streams", "min.task.offset.interval.ms"), "", atLeast(1), Acts,
+			"Milliseconds between two reports of task offsets by a member of a streams group."},
 		{"streams.initial.rebalance.delay.ms", Int, "3000", of("streams", "initial.rebalance.delay.ms"), "", "",
-			atLeast(0), NoEffect, noStreams},
+			atLeast(0), Acts,
+			"Milliseconds that an empty streams group waits for more members."},
 		{"streams.acceptable.recovery.lag", Long, "10000", of("streams", "acceptable.recovery.lag"), "", "", atLeast(0),
-			NoEffect, noStreams},
+			Acts, "Changelog lag up to which members of a streams group consider a task caught up."},
 		{"streams.rack.aware.assignment.tags", List, "", of("streams", "rack.aware.assignment.tags"), "", "", noRepetition,
-			NoEffect, noStreams},
-		{"streams.assignor.name", String, null, of("streams", "assignors"), "", "", nil, NoEffect, noStreams},
+			Acts, "Members of a streams group that lack these client tags get a warning. The assignor ignores tags."},
+		{"streams.assignor.name", String, null, of("streams", "assignors"), "", "", nil, NoEffect,
+			"Streams groups always use the sticky assignor."},
 		{"streams.assignor.offload.enable", Boolean, "true", of("streams", "assignor.offload.enable"), "", "", nil, NoEffect,
-			noStreams},
+			here},
 	}
 }
 

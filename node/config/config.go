@@ -90,6 +90,8 @@ type Config struct {
 	GroupIntervals GroupIntervals
 	// ShareIntervals are those of share groups (group.share.*).
 	ShareIntervals GroupIntervals
+	// StreamsGroups are the settings of streams groups (group.streams.*).
+	StreamsGroups StreamsGroups
 	// Transactions is how transactions are kept (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
 	// Delivery is how partition leaders serve share groups.

@@ -137,7 +137,7 @@ func groupRows(c *Config) []row {
 		{"offsets.topic.compression.codec", into(&c.OffsetsTopic.Codec, codec)},
 	}
 	all := consumer.Intervals{Session: longest, Heartbeat: longest, Assignment: longest}
-	return slices.Concat(own,
+	return slices.Concat(own, streamsRows(&c.StreamsGroups),
 		intervalRows("group.consumer.", &c.GroupIntervals.Default, consumer.Intervals{}, all),
 		intervalRows("group.consumer.min.", &c.GroupIntervals.Min, consumer.Intervals{}, all),
 		intervalRows("group.consumer.max.", &c.GroupIntervals.Max, consumer.Intervals{}, all))

@@ -47,6 +47,8 @@ type Options struct {
 	Recommitted  func()
 	Transactions txn.Config
 	ProducerIDs  *txn.ProducerIDs
+	// StreamsGroups returns the settings of streams groups as of an image.
+	StreamsGroups func(*image.Image) config.StreamsGroups
 	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
 	Verifies func() bool
 	Now      func() time.Time // the wall clock
@@ -84,7 +86,7 @@ func New(options Options) *Coordinators {
 	c.topics.Store(&topics{img})
 	c.groupIntervals.Store(c.intervalsAt(img))
 	c.Groups = group.New(group.Options{
-		Store: store{options.Views},
+		Store: store{options.Views}, StreamsSettings: c.streamsSettings,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return c.topics.Load() },
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },

@@ -32,6 +32,7 @@ func (n Names) Request(key int16) kmsg.Request {
 	n.ofShareGroups(request)
 	n.ofTransactions(request)
 	n.ofCluster(request)
+	n.ofStreams(request)
 	return request
 }
 
@@ -162,6 +163,7 @@ func (n Names) ofTransactions(request kmsg.Request) {
 	case *kmsg.TxnOffsetCommitRequest:
 		topic := add(&r.Topics)
 		r.TransactionalID, r.ProducerID, r.Group, topic.Topic = n.TransactionalID, producer, n.Group, n.Topic
+		topic.TopicID = n.TopicID
 		add(&topic.Partitions)
 	case *kmsg.EndTxnRequest:
 		r.TransactionalID, r.ProducerID = n.TransactionalID, producer
@@ -199,6 +201,8 @@ func (n Names) ofCluster(request kmsg.Request) {
 		dir.Dir, topic.Topic, topic.Partitions = "/nowhere", n.Topic, []int32{0}
 	case *kmsg.UnregisterBrokerRequest:
 		r.BrokerID = absentNode
+	case *kmsg.UnregisterControllerRequest:
+		r.ControllerID = absentNode
 	case *kmsg.AddRaftVoterRequest:
 		r.VoterID, r.ClusterID = absentNode, kmsg.StringPtr("another")
 	case *kmsg.RemoveRaftVoterRequest:

@@ -127,16 +127,10 @@ func (g *Group) index(before, next *member) {
 // count adds to, or takes from, the numbers of members that subscribe to something.
 func (g *Group) count(m *member, by int) {
 	for _, name := range m.subscription.Topics {
-		addTo(g.names, name, by)
+		membership.Count(g.names, name, by)
 	}
 	if regex := m.regex(); regex != "" {
-		addTo(g.regexs, regex, by)
-	}
-}
-
-func addTo(counts map[string]int, key string, by int) {
-	if counts[key] += by; counts[key] == 0 {
-		delete(counts, key)
+		membership.Count(g.regexs, regex, by)
 	}
 }
 

@@ -211,9 +211,12 @@ func (c *change) update(before, after *member, sight machine.Sight) error {
 
 // hash is equal for equal topics: those that the group reads, with their partitions. Topics that do not exist count as
 // well as none.
-func (g *Group) hash(topics Topics) int64 {
+func (g *Group) hash(topics Topics) int64 { return HashTopics(topics, g.topicNames()) }
+
+// HashTopics returns a hash of the ids and partition counts of those named topics that exist.
+func HashTopics(topics Topics, names []string) int64 {
 	h := fnv.New64a()
-	for _, name := range g.topicNames() {
+	for _, name := range names {
 		if topic, ok := topics.Named(name); ok {
 			fmt.Fprintf(h, "%s %s %d\n", topic.Name, topic.ID, topic.Partitions)
 		}

@@ -119,3 +119,10 @@ func CheckEpoch(member string, claimed, current, previous int32, ownsOnlyAssigne
 func CommitsFromOutside(by machine.Committer, members int) bool {
 	return by.Generation < 0 && (members == 0 || by.Transactional && by.MemberID == "" && by.InstanceID == nil)
 }
+
+// Count adds to a counter in an index of the members, and deletes a counter that becomes 0.
+func Count[K comparable](counts map[K]int, key K, by int) {
+	if counts[key] += by; counts[key] == 0 {
+		delete(counts, key)
+	}
+}

@@ -44,6 +44,8 @@ func (k Key) Append(dst []byte) []byte {
 		dst = kbin.AppendInt32(kbin.AppendString(dst, k.Topic), k.Partition)
 	case ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember:
 		dst = kbin.AppendString(dst, k.Member)
+	case StreamsMember, StreamsTargetMember, StreamsCurrentMember:
+		dst = kbin.AppendString(dst, k.Member)
 	case ConsumerRegularExpression:
 		dst = kbin.AppendString(dst, k.Regex)
 	case ShareMember, ShareTargetMember, ShareCurrentMember:
@@ -70,6 +72,8 @@ func ParseKey(encoded []byte) (Key, error) {
 		key.Topic, key.Partition = b.String(), b.Int32()
 	case ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember:
 		key.Member = b.String()
+	case StreamsMember, StreamsTargetMember, StreamsCurrentMember:
+		key.Member = b.String()
 	case ConsumerRegularExpression:
 		key.Regex = b.String()
 	case ShareMember, ShareTargetMember, ShareCurrentMember:
@@ -81,7 +85,8 @@ func ParseKey(encoded []byte) (Key, error) {
 }
 
 func (k Kind) known() bool {
-	return k >= LegacyOffsetCommit && k <= ConsumerCurrentMember || k == ConsumerRegularExpression || k.ofShareGroup()
+	return k >= LegacyOffsetCommit && k <= ConsumerCurrentMember || k == ConsumerRegularExpression ||
+		k.ofStreams() || k.ofShareGroup()
 }
 
 // Prefix is what the keys of all records of a kind begin with.

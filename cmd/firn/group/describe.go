@@ -39,6 +39,7 @@ type groupDescription struct {
 	Lag         int64            `json:"lag"` // the sum over the partitions
 	Members     []groupMember    `json:"members"`
 	Partitions  []groupPartition `json:"partitions"`
+	Status      []string         `json:"status,omitempty"` // why a streams group does not run its tasks
 }
 
 type groupMember struct {
@@ -48,6 +49,7 @@ type groupMember struct {
 	ClientID   string             `json:"client_id"`
 	Host       string             `json:"host"`
 	Assignment map[string][]int32 `json:"assignment"`
+	Tasks      *memberTasks       `json:"tasks,omitempty"` // of a streams group
 }
 
 func describeCommand() *cobra.Command {
@@ -99,6 +101,9 @@ func describeGroup(client *cli.Session, name string) (groupDescription, error) {
 	}
 	if err == nil && described.State == stateDead {
 		err = kerr.GroupIDNotFound
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		described, err = describeStreamsGroup(client, name, err)
 	}
 	if err != nil {
 		return described, fmt.Errorf("group %s: %w", name, err)

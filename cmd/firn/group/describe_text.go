@@ -25,6 +25,9 @@ func (g *groupDescription) WriteText(w io.Writer) error {
 	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d\n", cli.Printable(g.Group),
 		cli.Printable(g.Type), g.State, cli.OrDash(cli.Printable(g.Assignor)), g.Coordinator,
 		cli.Counted(len(g.Members), "member"), g.Lag)
+	for _, status := range g.Status {
+		fmt.Fprintln(w, cli.Printable(status))
+	}
 	if len(g.Members) > 0 {
 		fmt.Fprintln(w)
 		if err := g.writeMembers(w); err != nil {
@@ -39,6 +42,9 @@ func (g *groupDescription) WriteText(w io.Writer) error {
 }
 
 func (g *groupDescription) writeMembers(w io.Writer) error {
+	if g.Type == typeStreams {
+		return g.writeTasks(w)
+	}
 	rows := make([][]string, 0, len(g.Members))
 	for _, member := range g.Members {
 		instance := "-"

@@ -9,6 +9,7 @@ import { Meter, Prose, TopicLink, utc } from "../parts/text";
 import { address, href, type Query } from "../route";
 import * as view from "../view";
 import { examples, parseWhen } from "../when";
+import { StreamsTasks } from "./group_streams";
 import { State } from "./groups";
 
 export function Group({ name }: { name: string }) {
@@ -45,7 +46,8 @@ export function Group({ name }: { name: string }) {
   );
 }
 
-function Details({ group: { summary, partitions, members, coordinator, assignor } }: { group: view.Group }) {
+function Details({ group }: { group: view.Group }) {
+  const { summary, partitions, members, coordinator, assignor } = group;
   const most = partitions.reduce((lag, p) => Math.max(lag, Number(p.lag)), 0);
   const clients = new Map(members.map((member) => [member.id, `${visible(member.client_id)} at ${member.host}`]));
   const next = (p: view.GroupPartition) =>
@@ -61,6 +63,7 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
           Coordinator: `broker ${coordinator}`,
         }}
       />
+      {group.streams && <StreamsTasks streams={group.streams} clients={clients} />}
       <Section title="Partitions">
         <Table
           label="Partitions"
