@@ -290,7 +290,7 @@ func restoredLog(topic *plan.Topic, index int32, config storage.Config, director
 func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
 	directories := b.ServingDirectories()
 	created := command.NewTopic{
-		ID: kafka.NewUUID(), Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
+		ID: r.newTopicID(topic.ID), Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
 	}
 	for i := range topic.Partitions {
 		created.Partitions = append(created.Partitions, command.NewPartition{

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/node/config"
@@ -84,7 +86,7 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 		group.Go(func() error {
 			err := commitGroup(ctx, admin, expiring, one)
 			if err == nil && len(one.Shares) > 0 {
-				err = restoreShares(ctx, admin, n, one)
+				err = r.restoreShares(ctx, admin, n, one)
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -100,11 +102,25 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 	return group.Wait()
 }
 
+// newTopicID returns the id of a topic that comes back empty, and remembers it for the share groups.
+func (r *restoration) newTopicID(old kafka.TopicID) kafka.TopicID {
+	if r.newIDs == nil {
+		r.newIDs = map[kafka.TopicID]kafka.TopicID{}
+	}
+	r.newIDs[old] = kafka.NewUUID()
+	return r.newIDs[old]
+}
+
 // restoreShares stores the states of a share group. No request can carry them, so only the wait for the coordinator
 // goes through the client.
-func restoreShares(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group) error {
+func (r *restoration) restoreShares(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group,
+) error {
 	if _, err := admin.FetchOffsets(ctx, group.Name); err != nil {
 		return err
+	}
+	group.Shares = slices.Clone(group.Shares)
+	for i, share := range group.Shares {
+		group.Shares[i].ID = cmp.Or(r.newIDs[share.ID], share.ID)
 	}
 	return node.RestoreShareGroup(ctx, n, group)
 }

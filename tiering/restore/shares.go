@@ -42,7 +42,7 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 			})
 		}
 		if share.State = share.Cut(partition.End); partition.End == 0 {
-			share.Start = 0 // also if it was undecided
+			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch} // its leader epochs may restart too
 		}
 		restored = append(restored, share)
 	}
