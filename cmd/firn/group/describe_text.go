@@ -72,7 +72,7 @@ func (g *groupDescription) writePartitions(w io.Writer) error {
 		row := []string{p.Topic, strconv.Itoa(int(p.Partition)), cli.OffsetText(p.Committed), cli.OffsetText(p.Start),
 			cli.OffsetText(p.End), cli.OffsetText(p.Lag), member}
 		if noted {
-			row = append(row, beyondNote(p.BeyondEnd))
+			row = append(row, g.beyondNote(p.BeyondEnd))
 		}
 		rows = append(rows, row)
 	}
@@ -80,9 +80,12 @@ func (g *groupDescription) writePartitions(w io.Writer) error {
 }
 
 // beyondNote says what a lag of 0 hides.
-func beyondNote(beyondEnd bool) string {
+func (g *groupDescription) beyondNote(beyondEnd bool) string {
 	if !beyondEnd {
 		return ""
+	}
+	if g.Type == typeShare {
+		return "beyond the end: the next fetch moves it back"
 	}
 	return "beyond the end: consumers will start according to auto.offset.reset"
 }

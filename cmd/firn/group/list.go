@@ -37,7 +37,7 @@ func listCommand() *cobra.Command {
 	types := cmd.Flags().StringSlice("type", nil, "list only groups of one of these types: classic, consumer, …")
 	cli.CompleteFlag(cmd, "state", "Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning",
 		"Reconciling", "NotReady", "Dead")
-	cli.CompleteFlag(cmd, "type", typeClassic, typeConsumer, typeStreams)
+	cli.CompleteFlag(cmd, "type", typeClassic, typeConsumer, typeShare, typeStreams)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*groupList, error) {
 		client, err := brokers.Connect(cmd.Context())
 		if err != nil {
