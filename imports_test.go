@@ -143,7 +143,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/groups admin/security", may: screens,
+		packages: "admin/groups admin/security", may: screens + " metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{

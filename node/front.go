@@ -83,10 +83,10 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	}
 	f.metrics = adminmetrics.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
 	deps.Registry.MustRegister(f.metrics,
-		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, p.reports.leaders, b.Config.Metrics.MaxPartitions),
 		adminmetrics.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	deps.Registry.MustRegister(lagCollectors(b, p))
 	f.survey = newSurvey(b, h, p, deps)
 	var inSync func() error
 	if isBroker(&b.Config) {

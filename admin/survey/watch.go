@@ -193,6 +193,9 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 		}
 		for _, one := range active.Offsets {
 			at := position{active.Group, one.TopicPartition, one.Offset}
+			if one.Share != nil { // records that are finished behind a slow one are progress too
+				at.offset = one.Share.End() - one.Share.Lag(0, one.Share.End())
+			}
 			if committed[at] = true; w.committed[at] {
 				unmoved = append(unmoved, at)
 			}

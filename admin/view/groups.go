@@ -14,7 +14,7 @@ type Groups struct {
 type GroupRow struct {
 	Name       string  `json:"name"`
 	State      string  `json:"state"`       // Kafka's group state, such as `Stable` or `Empty`
-	Type       string  `json:"type"`        // `classic` or `consumer`
+	Type       string  `json:"type"`        // `classic`, `consumer`, `share` or `streams`
 	Members    int     `json:"members"`     // -1 without Describe on the group
 	Topics     int     `json:"topics"`      // number of topics with committed offsets
 	Lag        int64   `json:"lag,string"`  // in offsets; -1 without Describe on the group

@@ -135,6 +135,7 @@ export type GroupRow = {
 
 export type Group = {
   summary: GroupRow;
+  share?: (ShareGroup | null);
   coordinator: number;
   assignor: string;
   members: GroupMember[];
@@ -605,6 +606,17 @@ export type Page = {
 
 export type Done = {
   done: string;
+};
+
+export type ShareGroup = {
+  partitions: SharePartition[];
+  held: number[];
+};
+
+export type SharePartition = {
+  members: number;
+  held: number;
+  deliveries: number;
 };
 
 export type TopicTable = {

@@ -11,6 +11,7 @@ import * as view from "../view";
 import { examples, parseWhen } from "../when";
 import { StreamsTasks } from "./group_streams";
 import { State } from "./groups";
+import { Queue } from "./queue";
 
 export function Group({ name }: { name: string }) {
   const asked = useDocument<view.Group>(address(view.PathGroups, [name]), refreshMs);
@@ -20,7 +21,7 @@ export function Group({ name }: { name: string }) {
     <DeleteDialog noun="group" path={view.PathGroups} name={name} then="#/groups">
       <p>
         Deletes the group's committed offsets for {counted(topics.length, "topic")}. Consumers that rejoin start
-        according to their <code>auto.offset.reset</code>.
+        according to their <code>{asked.data?.share && "share."}auto.offset.reset</code>.
       </p>
     </DeleteDialog>
   );
@@ -41,7 +42,7 @@ export function Group({ name }: { name: string }) {
   );
   return (
     <Screen title={visible(name)} within="groups" actions={actions}>
-      <Loaded asked={asked}>{(group) => <Details group={group} />}</Loaded>
+      <Loaded asked={asked}>{(group) => (group.share ? <Queue group={group} /> : <Details group={group} />)}</Loaded>
     </Screen>
   );
 }
