@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -43,15 +42,11 @@ var toolClasses = map[string]string{
 
 // Why commands do not do what they are asked to.
 const (
-	forShares   = "(share groups are not supported)"
 	noTokens    = "(delegation tokens are not supported)"
 	noACLs      = "(only without an authorizer; see [security](#security))"
 	fixedLevels = "(the release fixes Kafka's feature levels)"
 	noMetrics   = "(client metrics are not supported)"
 )
-
-// unsupported is what a client says of an API that is not advertised.
-func unsupported(api string) string { return `(?s)The node does not support ` + api }
 
 // toolCommands are the cells of the table tool × command, in the order in which they are run: some need what those
 // before them have done.
@@ -398,18 +393,29 @@ func groupCommands() []toolCommand {
 }
 
 func shareCommands() []toolCommand {
-	const history = "--topic history "
-	var all []toolCommand
-	for _, c := range []toolCommand{
-		{tool: "kafka-share-groups", command: "--describe", more: "--group g", wants: unsupported("SHARE_GROUP_DESCRIBE")},
-		{tool: "kafka-share-consumer-perf-test", command: "--num-records 10", more: history + "--timeout 2000"},
-		{tool: "kafka-verifiable-share-consumer", command: "--group-id g", more: history + "--max-messages 10"},
-		{tool: "kafka-console-share-consumer", command: "--group g", more: history + "--timeout-ms 200"},
-	} {
-		c.wants, c.lacks = cmp.Or(c.wants, unsupported("SHARE_GROUP_HEARTBEAT")), forShares
-		all = append(all, c)
+	const tool, reader = "kafka-share-groups", "kafka-console-consumer"
+	const history, queue = "--topic history ", "--group queue "
+	const offsets, formatter = "--topic __consumer_offsets --from-beginning --timeout-ms 1000",
+		"--formatter org.apache.kafka.tools.consumer."
+	return []toolCommand{
+		{tool: tool, command: "--reset-offsets --execute", more: queue + history + "--topic flights --to-earliest",
+			wants: `\nqueue +history +0 +0 *\n`},
+		{tool: tool, command: "--describe", more: queue, wants: `\nqueue +history +0 +0 +3 *\n`},
+		{tool: "kafka-console-share-consumer", command: "--group queue", wants: `Processed a total of 3 messages\n$`,
+			more: history + "--max-messages 3 --formatter-property print.value=false"},
+		{tool: tool, command: "--describe --offsets", more: queue, wants: `\nqueue +history +0 +3 +0 *\n`},
+		{tool: "kafka-share-consumer-perf-test", command: "--num-records 10", more: queue + "--topic flights",
+			wants: `start\.time, .*\n.*, [1-9]\d+, \d+\n`},
+		{tool: "kafka-verifiable-share-consumer", command: "--group-id verified", wants: `"name":"records_consumed"`,
+			more: history + "--max-messages 3 --offset-reset-strategy earliest"},
+		{tool: tool, command: "--list --state", wants: `\nqueue +Empty *\n`},
+		{tool: tool, command: "--describe --members", more: queue, wants: `'queue' has no `},
+		{tool: tool, command: "--describe --state", more: queue, wants: `\nqueue +.*\(1\) +Empty +0 *\n`},
+		{tool: reader, command: formatter + "ShareGroupMessageFormatter", more: offsets,
+			wants: `(?s)"groupId":"queue".*"subscribedTopicNames":\["history"\].*"memberEpoch":2,.*TimeoutException\nProcessed`},
+		{tool: tool, command: "--delete-offsets", more: queue + history, wants: `\nhistory +Successful`},
+		{tool: tool, command: "--delete", more: queue, wants: `'queue'.* was successful`},
 	}
-	return all
 }
 
 func securityCommands() []toolCommand {
