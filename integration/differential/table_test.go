@@ -91,6 +91,8 @@ func recordDifferences() []difference {
 	const duplicates = "firn responds to each entry; Kafka uses only the last"
 	return []difference{
 		{"Produce/*", "Topics[*].Partitions[*].ErrorMessage", "null", "present", wordsHelp},
+		{"ShareFetch/*", "ErrorMessage", "null", "present", wordsHelp},
+		{"ShareAcknowledge/*", "*ErrorMessage", "null", "present", wordsHelp},
 		{"Produce/malformed/bytes behind it", "answer", "present", "connection closed",
 			"firn accepts no records from a request with trailing bytes"},
 		{"Produce/damaged batches/no records", "answer", "no answer", "present", bugOfKafka},

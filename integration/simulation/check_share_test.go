@@ -1,11 +1,17 @@
 package simulation
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const deadLetterFound = "a share group wrote a dead letter"
@@ -15,6 +21,7 @@ const deadLetterFound = "a share group wrote a dead letter"
 type queueLedger struct {
 	partition, letters *partition
 	committedOnly      bool
+	paused             atomic.Bool     // the members let a backlog grow
 	accepted           map[queued]bool // whether confirmed or not
 	confirmed          map[queued]confirmation
 }
@@ -106,4 +113,15 @@ func (q *queueLedger) deadOffsets(a *actor) map[string]bool {
 		}
 	}
 	return dead
+}
+
+// shareStarts adds the start offsets of the share group. Partitions in which it has not started count as offset 0.
+func shareStarts(ctx context.Context, admin *kadm.Client, offsets map[groupPartition]int64) error {
+	described, err := admin.DescribeShareGroupOffsets(ctx, shareGroupName)
+	for topic, partitions := range described[shareGroupName].Offsets {
+		for number, p := range partitions {
+			offsets[groupPartition{shareGroupName, kafka.TopicPartition{Topic: topic, Partition: number}}] = max(p.StartOffset, 0)
+		}
+	}
+	return cmp.Or(err, described[shareGroupName].Err)
 }

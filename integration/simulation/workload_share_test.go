@@ -23,17 +23,16 @@ func shareGroup(a *actor) {
 		setting("group.share.record.lock.duration.ms", oneOf(a.random, 1000, 4000)),
 		setting("group.share.delivery.count.limit", oneOf(a.random, 2, 5)))
 	committedOnly := a.random.IntN(2) == 0
-	queues := []*queueLedger{newQueueLedger(committedOnly), newQueueLedger(committedOnly)}
+	a.queues = []*queueLedger{newQueueLedger(committedOnly), newQueueLedger(committedOnly)}
 	a.on(preparing, func(a *actor) {
 		configureShareGroup(a, committedOnly)
 		letters := a.createTopic(deadLetterTopic, 1, 3, "errors.deadletterqueue.group.enable=true", "retention.ms=-1",
 			"remote.storage.enable=false", "min.insync.replicas=2")
-		shared := a.sharedPartitions()
-		for i, drawn := range a.random.Perm(len(shared))[:len(queues)] {
-			queues[i].partition, queues[i].letters = shared[drawn], letters.partitions[0]
+		for i, p := range a.queuePartitions() {
+			a.queues[i].partition, a.queues[i].letters = p, letters.partitions[0]
 		}
 	})
-	for _, q := range queues {
+	for _, q := range a.queues {
 		a.work(func(a *actor) {
 			var members sync.WaitGroup
 			for _, pause := range []time.Duration{400 * time.Millisecond, 3 * time.Second} {
@@ -45,6 +44,12 @@ func shareGroup(a *actor) {
 			}
 		})
 	}
+}
+
+// queuePartitions includes the last topic, which is the one for unclean elections if there is one.
+func (s *simulation) queuePartitions() []*partition {
+	topics := s.sharedTopics()
+	return []*partition{topics[0].partitions[0], topics[len(topics)-1].partitions[0]}
 }
 
 func (s *simulation) hasShareGroups() bool {
@@ -82,7 +87,12 @@ func (q *queueLedger) consume(a *actor, pause time.Duration) {
 		m := q.newMember(a)
 		m.subscribe()
 		for leave := time.Now().Add(upTo(a.random, 40*time.Second)); time.Now().Before(leave) && !a.over(); {
-			m.poll(false)
+			if !q.paused.Load() {
+				m.poll(false)
+			}
+			if a.random.IntN(5) == 0 {
+				clear(m.client.routes) // so that members disagree about the leader
+			}
 			time.Sleep(upTo(a.random, pause))
 		}
 		m.client.Close()
@@ -151,6 +161,15 @@ func (m *shareMember) acknowledgements(acceptAll bool) (one kmsg.ShareFetchReque
 }
 
 func (m *shareMember) poll(draining bool) {
+	records := int32(100)
+	if !draining {
+		records = oneOf[int32](m.a.random, 0, 1, 3, 20)
+	}
+	m.exchange(draining, records)
+}
+
+// exchange acknowledges the held records and fetches more.
+func (m *shareMember) exchange(draining bool, maxRecords int32) {
 	a, p := m.a, m.partition
 	route, err := m.client.route(p)
 	if err != nil {
@@ -159,11 +178,11 @@ func (m *shareMember) poll(draining bool) {
 	one, finished := m.acknowledgements(draining)
 	asked := kmsg.ShareFetchRequest{
 		GroupID: kmsg.StringPtr(shareGroupName), MemberID: &m.id, ShareSessionEpoch: m.epoch, MaxWaitMillis: 200,
-		MaxBytes: 1 << 20, MaxRecords: 100, BatchSize: 5, ShareAcquireMode: oneOf[int8](a.random, 0, 1),
+		MaxBytes: 1 << 20, MaxRecords: maxRecords, BatchSize: 5, ShareAcquireMode: oneOf[int8](a.random, 0, 1),
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: p.topic.id, Partitions: []kmsg.ShareFetchRequestTopicPartition{one}}},
 	}
 	if !draining {
-		asked.MaxRecords, asked.MaxBytes = oneOf[int32](a.random, 0, 1, 3, 20), oneOf[int32](a.random, 500, 1<<20)
+		asked.MaxBytes = oneOf[int32](a.random, 500, 1<<20)
 	}
 	ctx, cancel := request()
 	defer cancel()
