@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,7 +43,7 @@ func TestCordonedLogDirectoriesGetNoNewReplicas(t *testing.T) {
 				place(secondDirectory, "a", "b")
 				dirs := c.answers(c.clientOf(last).SeedBrokers()[0], kmsg.NewPtrDescribeLogDirsRequest())
 				for _, dir := range dirs.(*kmsg.DescribeLogDirsResponse).Dirs {
-					expectEqual(t, "whether "+dir.Dir+" is cordoned", dir.IsCordoned, dir.Dir == firstDirectory)
+					expectEqual(t, "whether "+dir.Dir+" is cordoned", dir.IsCordoned, strings.HasSuffix(dir.Dir, firstDirectory))
 				}
 				if err := c.moveTo(last, firstDirectory, "a", 0); !errors.Is(err, kerr.InvalidReplicaAssignment) {
 					t.Errorf("a move to a cordoned directory: %v", err)

@@ -95,7 +95,7 @@ func TestAStreamsGroupThroughFailOverAndRestore(t *testing.T) {
 		c.createTopic("in", 2, tiered(nil))
 		c.batches("in", 0, 0, 5)
 		c.runThreads(14, a, b)
-		c.expectHealth(1)
+		c.expectHealth(1, "single_replicas") // of the source topic
 		a.send(&kmsg.OffsetCommitRequest{Group: "app", MemberID: "a", Generation: a.epoch, Topics: []kmsg.OffsetCommitRequestTopic{{
 			Topic: "in", TopicID: try(c.admin().ListTopics(c.context(), "in")).orFail(t)["in"].ID,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}},
