@@ -142,6 +142,7 @@ export type Group = {
   partitions: GroupPartition[];
   silent: number[];
   actions: GroupActions;
+  streams?: (StreamsGroup | null);
 };
 
 export type GroupActions = {
@@ -617,6 +618,19 @@ export type SharePartition = {
   members: number;
   held: number;
   deliveries: number;
+};
+
+export type StreamsGroup = {
+  status: string[];
+  threads: StreamsThread[];
+};
+
+export type StreamsThread = {
+  member: string;
+  process: string;
+  endpoint: string;
+  active: string[];
+  standby: string[];
 };
 
 export type TopicTable = {
