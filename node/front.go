@@ -24,6 +24,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -41,6 +42,7 @@ type front struct {
 	base       *base.Base
 	membership *membership
 	network    network.Network
+	handlers   *api.Handlers
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
@@ -68,6 +70,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.RegistryListener = f.advertisedRegistry
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
+	f.handlers = handlers
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -84,10 +87,10 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	}
 	f.metrics = adminmetrics.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
 	deps.Registry.MustRegister(f.metrics,
-		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, p.reports.leaders, b.Config.Metrics.MaxPartitions),
 		adminmetrics.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	deps.Registry.MustRegister(lagCollectors(b, p))
 	f.survey = newSurvey(b, h, p, deps)
 	var inSync func() error
 	if isBroker(&b.Config) {
@@ -187,10 +190,10 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
-		Joiner:   p.coordinators.Joiner(),
+		Joiner: p.coordinators.Joiner(), Shares: p.shares,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
-		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas,
+		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas, LeaderLogs: p.reports.leaders.Logs,
 		InternalTopics:           coordination.InternalTopics(b.Config.OffsetsTopic, b.Config.TransactionTopic),
 		DefaultPartitions:        b.Config.Topics.DefaultPartitions,
 		DefaultReplicationFactor: b.Config.Topics.DefaultReplicationFactor,
@@ -209,6 +212,7 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 	var dirs []api.LogDirectory
 	for _, dir := range b.Logs.Directories() {
 		described := api.LogDirectory{ID: dir.ID, Path: dir.Path, Err: dir.Err, TotalBytes: -1, UsableBytes: -1}
+		described.Cordoned = settings.IsCordoned(b.Live().CordonedLogDirs, dir.Path)
 		if absolute, err := filepath.Abs(dir.Path); err == nil {
 			described.Path = absolute // as Kafka answers it
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/cluster/peers"
@@ -45,6 +46,7 @@ type partitions struct {
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
+	shares       *share.Manager
 	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner
@@ -99,11 +101,15 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
 		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
+		StreamsGroups: func(img *image.Image) config.StreamsGroups {
+			live, _ := b.At(img)
+			return live.StreamsGroups
+		},
 		Intervals: func(img *image.Image) config.GroupIntervals {
 			live, _ := b.At(img)
 			return live.GroupIntervals
 		},
-		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec,
+		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec, ShareIntervals: b.Config.ShareIntervals,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Recommitted:  h.checkpoints.HurryOffsets,
 		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,

@@ -47,6 +47,8 @@ type Report struct {
 
 	// IgnoredSettings are in its configuration, and are unknown or name a check that firn does not make.
 	IgnoredSettings []string `json:",omitempty"`
+	// Delivery has the problems of share groups.
+	Delivery Delivery `json:",omitzero"`
 	// Registry is nil if the node has no schema registry listener.
 	Registry *Registry `json:",omitempty"`
 
@@ -59,6 +61,8 @@ type Report struct {
 	Verified Verified
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
 	StuckGroups, Rebalancing []Trouble
+	// StreamsNotReady are the streams groups whose topics do not fit their topology.
+	StreamsNotReady []Trouble `json:",omitempty"`
 
 	// MetadataAge is the time since it last heard from the controller; 0 while it is in contact.
 	MetadataAge time.Duration

@@ -90,8 +90,14 @@ type Config struct {
 	Groups group.Config
 	// GroupIntervals are those of groups of the consumer protocol (group.consumer.*).
 	GroupIntervals GroupIntervals
+	// ShareIntervals are those of share groups (group.share.*).
+	ShareIntervals GroupIntervals
+	// StreamsGroups are the settings of streams groups (group.streams.*).
+	StreamsGroups StreamsGroups
 	// Transactions is how transactions are kept (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
+	// Delivery is how partition leaders serve share groups.
+	Delivery Delivery
 	// VerifyTransactions has the coordinator asked before a transaction may begin in a partition
 	// (transaction.partition.verification.enable, true).
 	VerifyTransactions bool

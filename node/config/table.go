@@ -13,7 +13,7 @@ import (
 // listeners and their protocols, have no row: reader.config reads them, and they cannot be altered while a node runs.
 func rows(c *Config) []row {
 	return slices.Concat(nodeRows(c), serverRows(c), logRows(c), topicRows(c), replicationRows(c), groupRows(c),
-		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c))
+		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c), deliveryRows(&c.Delivery), shareGroupRows(c))
 }
 
 func nodeRows(c *Config) []row {
@@ -137,7 +137,7 @@ func groupRows(c *Config) []row {
 		{"offsets.topic.compression.codec", into(&c.OffsetsTopic.Codec, codec)},
 	}
 	all := consumer.Intervals{Session: longest, Heartbeat: longest, Assignment: longest}
-	return slices.Concat(own,
+	return slices.Concat(own, streamsRows(&c.StreamsGroups),
 		intervalRows("group.consumer.", &c.GroupIntervals.Default, consumer.Intervals{}, all),
 		intervalRows("group.consumer.min.", &c.GroupIntervals.Min, consumer.Intervals{}, all),
 		intervalRows("group.consumer.max.", &c.GroupIntervals.Max, consumer.Intervals{}, all))

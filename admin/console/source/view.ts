@@ -231,12 +231,14 @@ export type GroupRow = {
 
 export type Group = {
   summary: GroupRow;
+  share?: (ShareGroup | null);
   coordinator: number;
   assignor: string;
   members: GroupMember[];
   partitions: GroupPartition[];
   silent: number[];
   actions: GroupActions;
+  streams?: (StreamsGroup | null);
 };
 
 export type GroupActions = {
@@ -703,6 +705,30 @@ export type Page = {
 
 export type Done = {
   done: string;
+};
+
+export type ShareGroup = {
+  partitions: SharePartition[];
+  held: number[];
+};
+
+export type SharePartition = {
+  members: number;
+  held: number;
+  deliveries: number;
+};
+
+export type StreamsGroup = {
+  status: string[];
+  threads: StreamsThread[];
+};
+
+export type StreamsThread = {
+  member: string;
+  process: string;
+  endpoint: string;
+  active: string[];
+  standby: string[];
 };
 
 export type TopicTable = {
