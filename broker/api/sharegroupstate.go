@@ -88,7 +88,7 @@ func refuseShareGroups(request kmsg.Request, err error) kmsg.Response {
 			topic := kmsg.ReadShareGroupStateSummaryResponseTopic{TopicID: asked.TopicID}
 			for _, p := range asked.Partitions {
 				topic.Partitions = append(topic.Partitions, kmsg.ReadShareGroupStateSummaryResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: code, ErrorMessage: message,
+					Partition: p.Partition, ErrorCode: code, ErrorMessage: message, DeliveryCompleteCount: -1,
 				})
 			}
 			response.Topics = append(response.Topics, topic)

@@ -91,6 +91,9 @@ func recordDifferences() []difference {
 	const duplicates = "firn responds to each entry; Kafka uses only the last"
 	return []difference{
 		{"Produce/*", "Topics[*].Partitions[*].ErrorMessage", "null", "present", wordsHelp},
+		{"*/malformed/*", "*[__share_group_state*]", "present", "absent", "firn keeps share state in `__consumer_offsets`"},
+		{"*ShareGroupOffsets/malformed/*", "ErrorMessage", "present", "null", "firn returns only the error code"},
+		{"ShareGroupHeartbeat/malformed/*", "ErrorMessage", "null", "present", wordsHelp},
 		{"ShareFetch/*", "ErrorMessage", "null", "present", wordsHelp},
 		{"ShareAcknowledge/*", "*ErrorMessage", "null", "present", wordsHelp},
 		{"Produce/malformed/bytes behind it", "answer", "present", "connection closed",
