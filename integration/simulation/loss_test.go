@@ -3,6 +3,7 @@ package simulation
 import (
 	"math"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -19,9 +20,37 @@ type lossHistory struct {
 	flushed      map[kafka.BrokerID]int64   // as last sampled
 	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
 	lookalikes   []tornLookalike
+	unflushed    unflushedCommits
 
 	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
 	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone
+}
+
+// unflushedCommits follows the records that were committed without waiting for the leader's disk. A leader whose ISR
+// has shrunk to itself can still lose them, until its flush completes.
+type unflushedCommits struct {
+	end     int64
+	growing bool // at the previous sample
+}
+
+func (u *unflushedCommits) sample(highWatermark int64, leaderFlushesFirst bool) {
+	if u.growing || !leaderFlushesFirst {
+		u.end = highWatermark
+	}
+	u.growing = !leaderFlushesFirst
+}
+
+func TestOnlyRecordsCommittedBeforeTheISRShrankMayBeUnflushed(t *testing.T) {
+	var u unflushedCommits
+	for _, step := range []struct {
+		highWatermark int64
+		flushesFirst  bool
+		want          int64
+	}{{5, true, 0}, {10, false, 10}, {12, true, 12}, {20, true, 12}} {
+		if u.sample(step.highWatermark, step.flushesFirst); u.end != step.want {
+			t.Errorf("%+v: got %d", step, u.end)
+		}
+	}
 }
 
 // excuse permits the loss of the records from an offset on that were committed before the loss had settled.
@@ -65,7 +94,8 @@ func (a *actor) noteDamage(kind lossKind, n *node) {
 		}
 		d := &damage{kind: kind}
 		if kind != lostDisk {
-			if seen := m.observed[n]; seen != nil && flushesBeforeCommit(seen.image, h.id, id) {
+			seen := m.observed[n]
+			if seen != nil && flushesBeforeCommit(seen.image, h.id, id) && h.flushed[id] >= h.unflushed.end {
 				continue
 			}
 			d.durable = h.flushed[id]
@@ -269,6 +299,9 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica, s
 		}
 		if r.Leader == id {
 			oldest = min(oldest, r.LeaderEpoch)
+		}
+		if r.Err == nil && r.Leader == id && h.spec.Leader == id {
+			h.unflushed.sample(r.HighWatermark, flushesBeforeCommit(h.model.newest, h.id, id))
 		}
 	}
 	for i, l := range h.lookalikes {
