@@ -160,7 +160,38 @@ func (r *recovery) loadEpochs(start int64) error {
 			l.epochsStale = min(l.epochsStale, found.StartOffset)
 		}
 	}
+	if err := r.findEarlierEpochs(start); err != nil {
+		return err
+	}
 	if l.epochs.cutStart(start) {
+		l.epochsStale = epochsAllStale
+	}
+	return nil
+}
+
+// findEarlierEpochs reads the epochs between the log start offset and the first entry from the batches. The epoch file
+// starts later if a crash has lost a new log start offset. A log with remote segments asks the bucket instead.
+func (r *recovery) findEarlierEpochs(start int64) error {
+	l := r.log
+	begin := l.epochsBegin()
+	if r.clean || begin <= start || start < l.remoteEnd() {
+		return nil
+	}
+	var earlier leaderEpochs
+	for _, s := range r.opened[:r.scanned] {
+		if s.baseOffset >= begin {
+			break
+		}
+		err := s.reach().walk(s.baseOffset, func(scan *batchScan, header record.Batch, _ *record.EndMarker) {
+			if earlier.assign(header.LeaderEpoch(), header.BaseOffset()); header.LastOffset() >= begin {
+				scan.end = scan.position
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if l.epochs.prepend(earlier.entries, begin) {
 		l.epochsStale = epochsAllStale
 	}
 	return nil
