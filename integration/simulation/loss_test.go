@@ -222,6 +222,19 @@ func (h *history) followComparison(before *image.Partition) {
 	}
 }
 
+// followRemoval notices a reassignment that leaves only replicas that have lost power, before the controller knows of
+// that. Unless its flush policy is os, their leader must flush first.
+func (h *history) followRemoval(before *image.Partition) {
+	leader, found := h.model.newest.Broker(h.spec.Leader)
+	removed := func(id kafka.BrokerID) bool { return !slices.Contains(h.spec.Replicas, id) }
+	if !found || command.Flush(leader.Flush) != command.FlushNever || !slices.ContainsFunc(before.ISR, removed) {
+		return
+	}
+	if from, lost := h.lostEverywhere(h.spec.Leader); lost {
+		h.permitLoss(from, h.spec.Epoch)
+	}
+}
+
 // permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
 func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
 	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || !h.model.hadLowerLevel) {
@@ -254,6 +267,7 @@ func (h *history) followLeadership(before *image.Partition) {
 		h.followComparison(before)
 	}
 	h.followLookalikes(before)
+	h.followRemoval(before)
 	for id, d := range h.damaged {
 		inSync := slices.Contains(spec.ISR, id)
 		registered, ok := m.newest.Broker(id)
