@@ -119,3 +119,19 @@ func TestRecoveryKeepsTheStartOfAnEpochWhoseFirstBatchesAreCompacted(t *testing.
 		t.Fatal(err)
 	}
 }
+
+func TestACrashThatLosesANewLogStartOffsetKeepsTheFirstEpochs(t *testing.T) {
+	d := verified(t)
+	m, l := d.open(t, Config{SegmentBytes: 1200, IndexIntervalBytes: 100})
+	want, saved := l.Epochs(), maps.Clone(d.store.values)
+	l.publishHighWatermark(l.EndOffset())
+	if err := errors.Join(l.MoveLogStart(30), l.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if got := epochsAfterKill(t, &disk{fs: d.fs, store: &memoryStore{values: saved}}); !slices.Equal(got, want) {
+		t.Errorf("the epochs are %v, want %v", got, want)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
