@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -31,20 +30,17 @@ const maxListings = 5
 const maxRootBytes = 16 << 20
 
 // readWorkers is how many objects are read at a time.
-const readWorkers = 8
+const readWorkers = 32
 
 // Clusters lists the clusters that have anything in the bucket. It takes a request for each.
 func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, error) {
 	var clusters []kafka.UUID
 	for after := ""; ; {
-		var next string
-		err := bucket.List(ctx, "", after, func(object objectstore.ObjectInfo) error {
-			next, _, _ = strings.Cut(object.Key, "/")
-			return fs.SkipAll
-		})
+		key, err := objectstore.FirstKey(ctx, bucket, after)
 		if err != nil {
 			return nil, fmt.Errorf("list the clusters: %w", err)
 		}
+		next, _, _ := strings.Cut(key, "/")
 		if next == "" {
 			return clusters, nil
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 )
 
 // OpenForReading makes the store that a URL names for somebody who only reads, and may do no more. Nothing is made,
@@ -18,8 +17,8 @@ func OpenForReading(ctx context.Context, text string, deps Dependencies) (*Store
 	}
 	store.rights = "list the bucket and read its objects"
 	store.Bucket = readOnly{store.Bucket, store.place}
-	err = store.noteSkew(store.List(ctx, "", "", func(ObjectInfo) error { return fs.SkipAll }))
-	if err != nil {
+	_, err = FirstKey(ctx, store, "")
+	if err = store.noteSkew(err); err != nil {
 		err = fmt.Errorf("read the object store %s: %w%s", store.place, err, store.advice(err))
 		return nil, errors.Join(err, store.Close())
 	}

@@ -193,8 +193,12 @@ func decodeKey(key *string, encoding types.EncodingType) (string, error) {
 }
 
 func (a *awsSDK) listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error) {
-	output, err := a.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &a.bucket, Prefix: &prefix,
-		StartAfter: orNil(after), ContinuationToken: orNil(cursor), EncodingType: types.EncodingTypeUrl})
+	input := &s3.ListObjectsV2Input{Bucket: &a.bucket, Prefix: &prefix,
+		StartAfter: orNil(after), ContinuationToken: orNil(cursor), EncodingType: types.EncodingTypeUrl}
+	if size := pageSize(ctx); size > 0 {
+		input.MaxKeys = new(int32(size))
+	}
+	output, err := a.client.ListObjectsV2(ctx, input)
 	if err != nil {
 		return objectPage{}, err
 	}

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -214,13 +215,13 @@ const keysPerPage = 1000
 
 // listObjects goes on by the last key: the library keeps a store's own cursors to itself.
 func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error) {
-	owner := false
+	owner, size := false, cmp.Or(pageSize(ctx), keysPerPage)
 	var page objectPage
 	if cursor != "" {
 		after = cursor
 	}
 	for object := range m.client.ListObjectsIter(ctx, m.bucket, minio.ListObjectsOptions{
-		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: keysPerPage, FetchOwner: &owner,
+		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: size, FetchOwner: &owner,
 	}) {
 		if said := m.answer(object.Err); said.status == 0 && said.code == "NotImplemented" {
 			return objectPage{more: true}, nil // that is what the library calls a store that does not say where
@@ -229,7 +230,7 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 			return objectPage{}, object.Err
 		}
 		page.objects = append(page.objects, ObjectInfo{Key: object.Key, Size: object.Size})
-		if len(page.objects) == keysPerPage {
+		if len(page.objects) == size {
 			page.more, page.cursor = true, object.Key
 			break
 		}
