@@ -165,12 +165,19 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 		return create
 	}
 	img := h.options.Metadata.Image()
+	var suspended map[string]bool
 	for i := range request.Topics {
 		name := request.Topics[i].Topic
 		if name == nil || kafka.IsInternalTopic(*name) || *name == metadataTopicName || image.CheckTopicName(*name) != nil {
 			continue
 		}
 		if _, exists := img.Topic(*name); exists || !c.SeesTopic(*name) {
+			continue
+		}
+		if suspended == nil {
+			suspended = suspendedNames(img)
+		}
+		if suspended[*name] {
 			continue
 		}
 		if err := c.needTopicOr(access.Create, access.Create, *name); err != nil {
@@ -182,6 +189,18 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 		create.Topics = append(create.Topics, topic)
 	}
 	return create
+}
+
+// suspendedNames returns the attached topics that their source may bring back. Their consumers keep requesting them,
+// and a topic that was created for that reason would block the name.
+func suspendedNames(img *image.Image) map[string]bool {
+	names := map[string]bool{}
+	for deleted := range img.DeletedTopics() {
+		if deleted.Topic.Attached() {
+			names[deleted.Topic.Name] = true
+		}
+	}
+	return names
 }
 
 func (h *Handlers) createsTopics(request *kmsg.MetadataRequest) bool {

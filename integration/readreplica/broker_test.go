@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -24,6 +25,8 @@ func TestWritesAreRejectedAtOnceWithTheSourcesName(t *testing.T) {
 		w.rejected(fmt.Errorf("%s: %w", deleted.ErrMessage, deleted.Err), kerr.PolicyViolation, source)
 		added, _ := admin.CreatePartitions(w.ctx(), 1, "orders")
 		w.rejected(fmt.Errorf("%s: %w", added["orders"].ErrMessage, added.Error()), kerr.PolicyViolation, source)
+		validated, _ := admin.ValidateCreatePartitions(w.ctx(), 1, "orders")
+		w.rejected(validated.Error(), kerr.PolicyViolation, "")
 		cut, _ := admin.DeleteRecords(w.ctx(), at("orders", 0, 1))
 		w.rejected(cut.Error(), kerr.PolicyViolation, "")
 		w.equal("a client has retried", time.Since(begun) > time.Second, false)
@@ -158,5 +161,23 @@ func TestAGroupBeginsAtTheSourcesCommitAndIsThenTheReplicas(t *testing.T) {
 		w.must(err)
 		settle()
 		w.equal("a group that the source has deleted", r.committed("watched"), "[]")
+	})
+}
+
+func TestTheOnlyBrokerReturnsWithAnEmptyDisk(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		controller := w.member(1)
+		controller.settings = append(controller.settings, "process.roles=controller", "listeners=CONTROLLER://r1:9093")
+		controller.start()
+		broker := w.member(2).start()
+		settle()
+		w.equal("records", broker.read("orders"), "0:a")
+		broker.stop()
+		broker.disks = machine.NewDisks()
+		broker.start()
+		settle()
+		w.equal("leader", broker.partition().Leader, 2)
+		w.equal("records afterwards", broker.read("orders"), "0:a")
 	})
 }

@@ -220,3 +220,39 @@ func TestAnIdleReplicaSendsAtMostTenRequestsAMinute(t *testing.T) {
 		w.equal("partitions", r.status().PartitionCount, 50)
 	})
 }
+
+func TestAConsumerDoesNotRecreateATopicThatTheSourceHasDeleted(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		r := w.replica("auto.create.topics.enable=true")
+		w.source.deleteTopic("orders")
+		settle()
+		r.client(kgo.ConsumeTopics("orders", "own"), kgo.AllowAutoTopicCreation())
+		time.Sleep(time.Second)
+		w.equal("topics", r.topics(), "[own]")
+		w.source.post(view.PathUndoTopic+"/orders", "{}")
+		settle()
+		w.equal("records after the undo", r.read("orders"), "0:a")
+	})
+}
+
+func TestANameConflictCostsNoRequests(t *testing.T) {
+	run(t, func(w *world) {
+		w.source.create("taken", 1)
+		w.orders("a")
+		w.source.own.SetRules(refuse("/meta/"))
+		w.upload("b")
+		w.source.stop()
+		r := w.replica("firn.attach=", "firn.attach.poll.ms=10000")
+		r.create("taken", 1)
+		_, err := r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
+		w.must(err)
+		settle()
+		before := w.requests.Load()
+		time.Sleep(time.Minute)
+		if sent := w.requests.Load() - before; sent > 10 {
+			w.Errorf("%d requests in a minute", sent)
+		}
+		w.equal("records", r.read("orders"), "0:a 1:b")
+	})
+}

@@ -101,6 +101,9 @@ func (r *restoration) checkTarget(img *image.Image) error {
 	}
 	for i := range r.plan.Topics {
 		topic := &r.plan.Topics[i]
+		if err := checkDetached(img, append([]kafka.UUID{r.plan.Cluster}, topic.Origins...)); err != nil {
+			return err
+		}
 		if _, exists := img.Topic(topic.Name); exists {
 			return fmt.Errorf("topic %s already exists on this node: delete it first, or restore into other directories",
 				topic.Name)

@@ -42,6 +42,7 @@ type follower struct {
 	reader   checkpoint.Follower
 	read     *checkpoint.Checkpoint // the newest one that could be read
 	revision uint64                 // of the attachment, if it has all of read; otherwise 0
+	applied  *checkpoint.Checkpoint // by the last pass, unless a read has missed an object since
 	polls    int
 	quiet    int   // polls since read has changed
 	rolled   bool  // there is no need to roll forward
@@ -82,7 +83,7 @@ func (f *follower) poll(ctx context.Context, why reason) error {
 	f.polls++
 	f.quiet++
 	if why == afterMiss {
-		f.revision = 0
+		f.revision, f.applied = 0, nil
 	}
 	f.rolled = f.rolled && why != requested && f.quiet != quietPolls && a.Checkpoint != ""
 	err := f.update(ctx, a, why == afterMiss || f.polls%claimPolls == 0)
@@ -112,6 +113,7 @@ func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool)
 	if err != nil {
 		return err
 	}
+	p.repeated = f.rolled && f.applied == read
 	if !f.rolled {
 		if f.rollErr = p.rollForward(ctx); f.rollErr != nil {
 			f.quiet = 0 // listing all partitions costs too much to repeat at every poll
@@ -120,7 +122,7 @@ func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool)
 	if err := p.apply(ctx); err != nil {
 		return err
 	}
-	if f.rolled = true; p.added {
+	if f.rolled, f.applied = true, read; p.added {
 		f.quiet = 0
 	}
 	if !p.unfinished {

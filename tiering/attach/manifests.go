@@ -31,7 +31,7 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 			for _, entry := range p.forward[tp] {
 				forward = append(forward, entry.WithOrigin(len(p.origins(topic))-1))
 			}
-			keepEnd := before.End > topic.Partitions[i].End && p.hasEnd(ctx, heading, before)
+			keepEnd := before.End > topic.Partitions[i].End && (p.repeated || p.hasEnd(ctx, heading, before))
 			switch next := nextManifest(before, &topic.Partitions[i], forward, keepEnd); {
 			case next.Start != before.Start || next.End != before.End || next.LeaderEpoch != before.LeaderEpoch ||
 				!slices.Equal(next.Items, before.Items):

@@ -25,6 +25,7 @@ type pass struct {
 	read       *checkpoint.Checkpoint
 	wanted     []*checkpoint.Topic
 	forward    map[kafka.TopicIDPartition][]command.SegmentEntry // uploaded after the checkpoint
+	repeated   bool                                              // an earlier pass has applied the checkpoint
 
 	revision   uint64 // of the attachment
 	skipped    []Skipped

@@ -12,7 +12,7 @@ import (
 )
 
 // gone returns the command for the topics that are not wanted any more, or under another name. One that the source
-// still has, or can bring back, is only suspended.
+// still has, or can bring back, is only suspended. That includes one that a successor has not restored yet.
 func (p *pass) gone(img *image.Image) (cmd command.FollowSource) {
 	names := map[kafka.TopicID]string{} // empty if the topic is not wanted
 	for i := range p.read.Topics {
@@ -26,7 +26,7 @@ func (p *pass) gone(img *image.Image) (cmd command.FollowSource) {
 	}
 	live, suspended := img.AttachedTopics(p.attachment.Cluster)
 	for i, topic := range slices.Concat(live, suspended) {
-		if name, exists := names[topic.ID]; !exists {
+		if name, exists := names[topic.ID]; !exists && slices.Contains(topic.Origins, p.read.Root.ClusterID) {
 			cmd.Removed = append(cmd.Removed, topic.ID)
 		} else if i < len(live) && name != topic.Name {
 			cmd.Suspended = append(cmd.Suspended, topic.ID)
