@@ -1,6 +1,8 @@
 package group
 
 import (
+	"sync"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/group/share"
@@ -55,11 +57,15 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 	refuse := func(err error) kmsg.Response { return ReadShareStateRefused(request, errorCode(err)) }
 	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
 		changes, response := t.stateChanges(kafka.UnknownTopicOrPartition), ReadShareStateRefused(request, kafka.None)
+		sourceStarts := sync.OnceValues(t.sourceStarts)
 		for i, topic := range request.Topics {
 			for j, p := range topic.Partitions {
 				tp, result := kafka.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}, &response.Topics[i].Partitions[j]
 				state, err := changes.apply(tp, func(state sharestate.State) (sharestate.State, error) {
 					log, err := sharestate.LogOf(&p.UnknownTags)
+					if err == nil && log.Attached {
+						state, err = inheritStart(state, tp, sourceStarts)
+					}
 					if err != nil {
 						return state, err
 					}
@@ -79,6 +85,35 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 		}
 		return response, changes.store(t)
 	})
+}
+
+type startOffsets = map[kafka.TopicIDPartition]int64
+
+// sourceStarts returns the group's offsets at the sources of the attached topics.
+func (t turn) sourceStarts() (startOffsets, error) {
+	starts, sources := startOffsets{}, t.coordinator.options.Sources
+	if sources == nil {
+		return starts, nil
+	}
+	commits, err := sources.Commits(t.slot.id)
+	for _, commit := range commits {
+		starts[kafka.TopicIDPartition{ID: commit.TopicID, Partition: commit.Partition}] = commit.Offset
+	}
+	return starts, err
+}
+
+// inheritStart gives a state that was never opened or reset the group's offset at the source, if there is one.
+func inheritStart(state sharestate.State, tp kafka.TopicIDPartition, sourceStarts func() (startOffsets, error)) (
+	sharestate.State, error,
+) {
+	if state.Start != sharestate.Undecided || state.LeaderEpoch != kafka.NoLeaderEpoch {
+		return state, nil
+	}
+	starts, err := sourceStarts()
+	if start, found := starts[tp]; found && start >= 0 {
+		state.Start = start
+	}
+	return state, err
 }
 
 // WriteShareState serves WriteShareGroupState, which merges a leader's changes (sharestate.State.Merge).

@@ -39,11 +39,21 @@ func (q Queue) Bounds(isolation Isolation) (start, end int64, err error) {
 
 // Lineage returns the log's leader epochs, by which the coordinator finds state that refers to other records.
 func (q Queue) Lineage() (sharestate.Log, error) {
-	lineage := sharestate.Log{End: q.log.EndOffset()}
+	lineage := sharestate.Log{End: q.log.EndOffset(), Attached: q.Attached()}
 	for _, entry := range q.log.Epochs() {
 		lineage.Epochs = append(lineage.Epochs, sharestate.EpochStart{Epoch: entry.Epoch, Offset: entry.StartOffset})
 	}
 	return lineage, q.Err()
+}
+
+// ErasureIndex changes whenever an erasure of the topic advances. Earlier reads may then have erased records.
+func (q Queue) ErasureIndex() (index uint64) {
+	for _, e := range q.manager.newest().Erasures {
+		if e.TopicID == q.id.ID {
+			index = max(index, e.StageIndex)
+		}
+	}
+	return index
 }
 
 // Read returns at least one batch from an offset on. A result without records means that there is none below its high

@@ -28,6 +28,7 @@ type history struct {
 	extent              *extent
 	err                 error // of the last read, until a fetch has reported it
 	loadedAt, keepUntil time.Duration
+	erasureIndex        uint64 // of the queue, before the read
 }
 
 // drop needs mu. Releasing may close a file, so it does not happen under that lock.
@@ -72,10 +73,13 @@ func (h *history) has(offset int64, isolation replica.Isolation) bool {
 }
 
 func (p *partition) loaded(offset int64, isolation replica.Isolation) *extent {
+	erasureIndex := p.queue.ErasureIndex()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.history {
-		if h := &p.history[i]; h.has(offset, isolation) {
+		if h := &p.history[i]; h.erasureIndex != erasureIndex {
+			p.drop(h)
+		} else if h.has(offset, isolation) {
 			h.keepUntil = min(p.manager.now()+keepIdle, h.loadedAt+keepAtMost)
 			h.extent.references.Add(1)
 			return h.extent
@@ -85,10 +89,11 @@ func (p *partition) loaded(offset int64, isolation replica.Isolation) *extent {
 }
 
 func (p *partition) keep(h *history, offset int64, isolation replica.Isolation) {
+	erasureIndex := p.queue.ErasureIndex()
 	e, err := p.load(window.Wanted{Start: offset, End: math.MaxInt64}, isolation)
 	p.update(func() {
 		now := p.manager.now()
-		*h, e = history{extent: e, err: err, loadedAt: now, keepUntil: now + keepIdle}, nil
+		*h, e = history{extent: e, err: err, loadedAt: now, keepUntil: now + keepIdle, erasureIndex: erasureIndex}, nil
 	})
 	e.release() // if the partition is closed
 }

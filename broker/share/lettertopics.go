@@ -72,6 +72,9 @@ func (t *LetterTopics) find(name string, source int32) (Target, error) {
 	if !exists {
 		return Target{}, fmt.Errorf("the topic does not exist, so %w", ErrUnusableTopic)
 	}
+	if topic.Attached() {
+		return Target{}, fmt.Errorf("the topic is attached from another cluster and read-only, so %w", ErrUnusableTopic)
+	}
 	config, err := settings.ResolveTopic(topic.Configs, t.Layers(img).Lookup)
 	if err == nil && (!config.DeadLetters || kafka.IsInternalTopic(name)) {
 		err = fmt.Errorf("the topic lacks %s=true, so %w", settings.DeadLetters, ErrUnusableTopic)

@@ -54,7 +54,7 @@ type Tags interface {
 
 // SetLog adds the leader's log to a request.
 func SetLog(tags Tags, log Log) {
-	tags.Set(logTag, appendEpochs(appendVarints(nil, log.End), log.Epochs))
+	tags.Set(logTag, kbin.AppendBool(appendEpochs(appendVarints(nil, log.End), log.Epochs), log.Attached))
 }
 
 // LogOf returns the log of a request. Without the tagged field, it returns one that cuts nothing.
@@ -63,7 +63,7 @@ func LogOf(tags Tags) (Log, error) {
 	tags.Each(func(key uint32, value []byte) {
 		if key == logTag {
 			b := kbin.Reader{Src: value}
-			log = Log{End: b.Varlong(), Epochs: readEpochs(&b)}
+			log = Log{End: b.Varlong(), Epochs: readEpochs(&b), Attached: b.Bool()}
 			valid = b.Ok() && log.End >= 0
 		}
 	})

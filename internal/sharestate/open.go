@@ -20,6 +20,9 @@ type EpochStart struct {
 type Log struct {
 	End    int64
 	Epochs []EpochStart // ascending; without any, a state is only cut at End
+	// Attached says that the epochs are those of a read replica's source. The replica's leader epoch is at least that of
+	// every record that it serves, but its own elections leave no trace in the log.
+	Attached bool
 }
 
 // Open hands the state to a leader, which fences earlier ones. It cuts the state where the leader's log differs from
@@ -45,6 +48,9 @@ func (s State) divergence(log Log) int64 {
 		return log.End
 	}
 	end, _ := log.endOf(s.LeaderEpoch)
+	if log.Attached {
+		return end
+	}
 	for _, own := range slices.Backward(s.Lineage) {
 		epochEnd, missing := log.endOf(own.Epoch)
 		if end = min(end, epochEnd); !missing {

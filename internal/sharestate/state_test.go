@@ -90,14 +90,16 @@ func TestOpenCutsWhereTheLogsDiverge(t *testing.T) {
 		log  Log
 		want int64
 	}{
-		"clean election":        {Log{200, []EpochStart{{1, 0}, {3, 50}, {5, 80}, {7, 120}}}, 100},
-		"older epochs expired":  {Log{200, []EpochStart{{5, 85}, {7, 120}}}, 100},
-		"own epoch expired":     {Log{200, []EpochStart{{7, 150}}}, 100},
-		"unclean election":      {Log{200, []EpochStart{{1, 0}, {3, 50}, {5, 80}, {7, 95}}}, 95},
-		"epoch never seen":      {Log{200, []EpochStart{{1, 0}, {3, 50}, {7, 120}}}, 80},
-		"two epochs never seen": {Log{200, []EpochStart{{1, 0}, {7, 120}}}, 50},
-		"foreign epoch between": {Log{200, []EpochStart{{1, 0}, {3, 50}, {4, 60}, {7, 120}}}, 60},
-		"log lost":              {Log{200, []EpochStart{{7, 0}}}, 0},
+		"clean election":        {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {5, 80}, {7, 120}}}, 100},
+		"older epochs expired":  {Log{End: 200, Epochs: []EpochStart{{5, 85}, {7, 120}}}, 100},
+		"own epoch expired":     {Log{End: 200, Epochs: []EpochStart{{7, 150}}}, 100},
+		"unclean election":      {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {5, 80}, {7, 95}}}, 95},
+		"epoch never seen":      {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {7, 120}}}, 80},
+		"two epochs never seen": {Log{End: 200, Epochs: []EpochStart{{1, 0}, {7, 120}}}, 50},
+		"foreign epoch between": {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {4, 60}, {7, 120}}}, 60},
+		"log lost":              {Log{End: 200, Epochs: []EpochStart{{7, 0}}}, 0},
+		"replica's election":    {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {4, 85}}, Attached: true}, 100},
+		"source restored":       {Log{End: 200, Epochs: []EpochStart{{1, 0}, {3, 50}, {7, 60}}, Attached: true}, 60},
 		"no epochs":             {Log{End: 70}, 70},
 	} {
 		var tags kmsg.Tags

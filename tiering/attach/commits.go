@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// changedCommits returns what turns the known commits into those of a checkpoint's groups in some topics.
+// changedCommits returns what turns the known commits into those of a checkpoint's groups in some topics. The start
+// offsets of share groups count as commits.
 func changedCommits(known []command.SourceCommits, groups []checkpoint.Group, topics []*checkpoint.Topic) (
 	changed []command.SourceCommits,
 ) {
@@ -18,10 +19,18 @@ func changedCommits(known []command.SourceCommits, groups []checkpoint.Group, to
 		topic kafka.TopicID
 	}
 	ids, offsets := map[string]kafka.TopicID{}, map[key][]command.SavedOffset{}
+	wanted := map[kafka.TopicID]bool{}
 	for _, topic := range topics {
-		ids[topic.Name] = topic.ID
+		ids[topic.Name], wanted[topic.ID] = topic.ID, true
 	}
 	for _, group := range groups {
+		for _, share := range group.Shares {
+			if k := (key{group.Name, share.ID}); wanted[share.ID] && share.Start >= 0 {
+				offsets[k] = append(offsets[k], command.SavedOffset{
+					Partition: share.Partition, Offset: share.Start, LeaderEpoch: kafka.NoLeaderEpoch,
+				})
+			}
+		}
 		for _, o := range group.Offsets {
 			id, attached := ids[o.Topic]
 			if !attached || !o.TopicID.IsZero() && o.TopicID != id || kafka.IsImportPosition(group.Name) {

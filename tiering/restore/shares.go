@@ -8,10 +8,10 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// plannedTopic is a topic of the plan, which may stay deleted.
+// plannedTopic is a topic of the plan, which may stay deleted. Of an attached one, the offsets are not known.
 type plannedTopic struct {
 	*Topic
-	deleted bool
+	deleted, attached bool
 }
 
 func (p *planner) topicsByID() map[kafka.TopicID]plannedTopic {
@@ -22,6 +22,11 @@ func (p *planner) topicsByID() map[kafka.TopicID]plannedTopic {
 	for i := range p.plan.Deleted {
 		topics[p.plan.Deleted[i].Topic.ID] = plannedTopic{Topic: &p.plan.Deleted[i].Topic, deleted: true}
 	}
+	for _, a := range p.plan.Attachments {
+		for _, topic := range a.Attached {
+			topics[topic.ID] = plannedTopic{Topic: &Topic{Name: topic.Name}, attached: true}
+		}
+	}
 	return topics
 }
 
@@ -31,6 +36,10 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 	var restored []sharestate.Partition
 	for _, share := range group.Shares {
 		topic, found := topics[share.ID]
+		if topic.attached { // the source has lost nothing
+			restored = append(restored, share)
+			continue
+		}
 		if !found || share.Partition < 0 || int(share.Partition) >= len(topic.Partitions) {
 			continue
 		}
@@ -68,7 +77,9 @@ func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 			topic := topics[share.ID]
 			target, found := older[key{group.Name, share.TopicIDPartition}]
 			if !found || target.Start == sharestate.Undecided {
-				target = share.Cut(topic.Partitions[share.Partition].ShownStart())
+				if target = share.Cut(0); !topic.attached {
+					target = share.Cut(topic.Partitions[share.Partition].ShownStart())
+				}
 			}
 			if target = target.Cut(share.End()); target.Start > share.Start { // the group was reset since
 				target = share.Cut(share.Start)

@@ -59,6 +59,7 @@ func (g *Group) Store(updates Updates) (steps []machine.Step) {
 					g.states[tp] = *state
 				} else {
 					delete(g.states, tp)
+					g.initialized = -1 // an attached topic can return with the same id, within one epoch
 				}
 			}
 		}})
