@@ -24,12 +24,18 @@ type brokerRole struct {
 	temporary map[step][]string
 	// caughtUp has the erasures that ended without this broker, and whose copies it has deleted since its start.
 	caughtUp map[kafka.UUID]bool
+	// spared has the stray logs without a match, so that a retry does not read them again.
+	spared map[strayLog]bool
 }
 
 func (b *brokerRole) due(img *image.Image) (due []*image.Erasure) {
 	maps.DeleteFunc(b.temporary, func(s step, _ []string) bool {
 		e, found := img.Erasure(s.id)
 		return !found || e.Stage != s.stage
+	})
+	maps.DeleteFunc(b.spared, func(s strayLog, _ bool) bool {
+		e, found := img.Erasure(s.erasure)
+		return !found || !isRunning(e)
 	})
 	if _, registered := img.Broker(b.options.NodeID); !registered {
 		return nil
@@ -58,7 +64,8 @@ func (b *brokerRole) work(ctx context.Context, e *image.Erasure) error {
 			topics = append(topics, namesake.ID)
 		}
 	}
-	err = cmp.Or(b.dropSegments(ctx, img, e), b.options.Logs.PurgeLeftovers(leftovers(img, e, topics)),
+	purge := storage.Purge{Below: leftovers(img, e, topics), Spare: b.spare(ctx, e)}
+	err = cmp.Or(b.dropSegments(ctx, img, e), b.options.Logs.PurgeLeftovers(purge),
 		b.options.Tier.PurgeCaches(ctx, topics))
 	if err == nil {
 		err = b.awaitTemporary(step{e.ID, e.Stage})
@@ -81,7 +88,7 @@ func leftovers(img *image.Image, e *image.Erasure, topics []kafka.TopicID) func(
 		named := (dir.HasName(e.Topic) || dir.HasName(nameOf(img, e))) && !img.Retains(dir.TopicID)
 		own := dir.TopicID == e.TopicID || named && dir.TopicID.IsZero()
 		// An unused log from before the order may also have lost records above the end offset.
-		old := dir.Unused && e.Stage == image.ErasureDropping && !e.ByOffset
+		old := dir.Unused && isRunning(e) && !e.ByOffset
 		switch partition := int(dir.TopicPartition.Partition); {
 		case old && (own || named), !own && slices.Contains(topics, dir.TopicID):
 			return math.MaxInt64
@@ -130,7 +137,7 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 // dropCovered deletes the segments of one log. If it waits for an upload, it returns up to which offset.
 func dropCovered(log *storage.Log, tier *image.TierState, covered image.ErasedPartition) (uploadTo int64, err error) {
 	end := coveredEnd(log, covered)
-	if end <= log.LocalLogStartOffset() {
+	if !hasSegmentBelow(log, end) {
 		return 0, nil
 	}
 	if err := errors.Join(log.Err(), seal(log, end)); err != nil {
@@ -143,12 +150,21 @@ func dropCovered(log *storage.Log, tier *image.TierState, covered image.ErasedPa
 	}
 	border, committed := segments[first].BaseOffset, log.HighWatermark()
 	switch _, err := log.MoveLocalStart(min(border, tier.End, committed), "erasure"); {
-	case err != nil || end <= log.LocalLogStartOffset():
+	case err != nil || !hasSegmentBelow(log, end):
 		return 0, err
 	case committed < border:
 		return 0, waitingFor("the records below offset %d to be committed", border)
 	}
 	return border, waitingFor("the upload of the records below offset %d", border)
+}
+
+// hasSegmentBelow ignores the log start offset, because the first segment can have records below it.
+func hasSegmentBelow(log *storage.Log, offset int64) bool {
+	segments := log.Segments()
+	if len(segments) == 0 { // it is closed
+		return log.LocalLogStartOffset() < offset
+	}
+	return segments[0].BaseOffset < offset
 }
 
 // awaitTemporary waits for the uploads and rewrites that may have read a copy before it was deleted.

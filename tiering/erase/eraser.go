@@ -80,7 +80,9 @@ func New(options Options) *Eraser {
 	// Each role has its own loop, so that neither a long pass nor a hung disk delays the others.
 	for _, role := range []role{
 		&leaderRole{Eraser: r, clean: map[kafka.UUID]*cleanSet{}},
-		&brokerRole{Eraser: r, temporary: map[step][]string{}, caughtUp: map[kafka.UUID]bool{}},
+		&brokerRole{
+			Eraser: r, temporary: map[step][]string{}, caughtUp: map[kafka.UUID]bool{}, spared: map[strayLog]bool{},
+		},
 		controllerRole{r},
 	} {
 		r.loops = append(r.loops, &loop{Eraser: r, role: role, wake: make(chan struct{}, 1)})

@@ -30,10 +30,14 @@ func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, par
 		return err
 	}
 	for _, object := range orphans {
+		if !t.list.MayMatch(partition, 0, object.Key.EndOffset) { // its first batch can start below its range
+			continue
+		}
 		t.lost = object.Key.ClusterID != c.options.Metadata.Image().ClusterID
 		matches, err := c.hasMatch(ctx, t, object)
 		var damaged *rewrite.DamagedError
-		if errors.As(err, &damaged) && !slices.Contains(reserved, object.Key.UploadID) {
+		if errors.As(err, &damaged) && !slices.Contains(reserved, object.Key.UploadID) &&
+			!errors.Is(damaged.Err, objectstore.ErrArchived) { // an archived object is intact, and can be read later
 			matches, err = !errors.Is(damaged.Err, objectstore.ErrNotFound), nil
 		}
 		if matches {
