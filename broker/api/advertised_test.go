@@ -57,6 +57,10 @@ func TestAClientThatReachesTheWrongNodeMustBootstrapAgain(t *testing.T) {
 	to := func(cluster *string, node int32) kmsg.Request {
 		return &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", ClusterID: cluster, NodeID: node}
 	}
+	n.raiseLevel(command.Level6) // clients send version 5 before they know that it is not advertised
+	n.expect(to(own, node+1))
+	n.expect(to(new("other"), node))
+	n.raiseLevel(command.Level7)
 	n.expect(to(nil, -1))
 	n.expect(to(own, node))
 	n.expect(to(own, node+1), kafka.RebootstrapRequired)

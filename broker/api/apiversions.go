@@ -39,9 +39,11 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	return now(req, resp)
 }
 
-// checkDestination tells a client to bootstrap again if it meant to reach another node or cluster (KIP-1242).
+// checkDestination tells a client to bootstrap again if it meant to reach another node or cluster (KIP-1242). Clients
+// send version 5 before they know the versions, so it also arrives below level 7.
 func (h *Handlers) checkDestination(request *kmsg.ApiVersionsRequest) kafka.Errno {
 	switch named := request.ClusterID != nil; {
+	case h.level() < command.Level7:
 	case named != (request.NodeID != -1):
 		return kafka.InvalidRequest
 	case named && (kafka.BrokerID(request.NodeID) != h.options.BrokerID || h.checkCluster(request.ClusterID) != nil):

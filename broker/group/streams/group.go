@@ -116,7 +116,8 @@ func (g *Group) Expiry() machine.Expiry {
 }
 
 // CheckCommit implements machine.Group. With an earlier epoch, a member may commit for the tasks that it has had active
-// since then (KAFKA-19779).
+// since then (KAFKA-19779). In its first epoch it may not commit for the tasks of others, because a removed member that
+// rejoins before the next assignment gets its former epoch again.
 func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
 	if membership.CommitsFromOutside(by, len(g.members)) {
 		return nil, nil
@@ -129,7 +130,7 @@ func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.Partitio
 		return nil, kafka.UnsupportedVersion
 	case by.Generation > m.epoch || by.Generation < 0:
 		return nil, kafka.StaleMemberEpoch
-	case by.Generation == m.epoch:
+	case by.Generation == m.epoch && m.previousEpoch != membership.JoinEpoch:
 		return nil, nil
 	}
 	return func(topic string, _ kafka.TopicID, partition int32) error {
@@ -141,10 +142,11 @@ func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.Partitio
 			}
 			return ok && since <= by.Generation
 		}
-		if !g.topology.AnyReader(topic, hadTask) {
-			return kafka.StaleMemberEpoch
+		isActive := func(subtopology string) bool { return g.running[taskOf(subtopology, partition)] > 0 }
+		if g.topology.AnyReader(topic, hadTask) || by.Generation == m.epoch && !g.topology.AnyReader(topic, isActive) {
+			return nil
 		}
-		return nil
+		return kafka.StaleMemberEpoch
 	}, nil
 }
 

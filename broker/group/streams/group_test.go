@@ -126,6 +126,38 @@ func TestInvalidHeartbeatsChangeNothing(t *testing.T) {
 	w.rejects(a, kafka.InvalidRequest, func(r *request) { r.ActiveTasks[0].SubtopologyID = "1" })
 }
 
+func TestTaskOffsetsWithAnOverlongIDAreRejected(t *testing.T) {
+	w, a := newWorld(t, 1), &thread{id: "a"}
+	offsets := []kmsg.TaskOffset{{SubtopologyID: strings.Repeat("0", topology.MaxIDBytes+1)}}
+	w.rejects(a, kafka.InvalidRequest, func(r *request) { r.TaskOffsets = offsets })
+	w.rejects(a, kafka.InvalidRequest, func(r *request) { r.TaskEndOffsets = offsets })
+}
+
+func TestARemovedMemberThatRejoinsCannotCommitForItsFormerTasks(t *testing.T) {
+	w := newWorld(t, 2)
+	a, b := pair()
+	w.settle(a, b)
+	w.settings.Assignment = time.Minute
+	former := machine.Committer{MemberID: "b", Generation: b.epoch, Transactional: true}
+	w.sleep(30 * time.Second)
+	w.beat(a)
+	w.sleep(20 * time.Second)
+	w.rejects(b, kafka.UnknownMemberID)
+	b.reset()
+	w.expect(b, "[] [] status 5") // in its former epoch, because the next assignment has to wait
+	standIn := &thread{id: "B"}   // the assignor prefers the lower id
+	w.beat(standIn)
+	w.sleep(10 * time.Second)
+	w.expect(standIn, "[1] []")
+	check, err := w.group.CheckCommit(w.now, former)
+	if check != nil {
+		err = check("in", kafka.TopicID{}, 1)
+	}
+	if kafka.CodeOf(err) != kafka.StaleMemberEpoch {
+		t.Errorf("a commit for the task of another member: %v", err)
+	}
+}
+
 func TestOnlyAnEmptyGroupChangesItsTopology(t *testing.T) {
 	w := newWorld(t, 2)
 	a, b := pair()

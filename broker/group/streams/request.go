@@ -70,13 +70,19 @@ func checkFields(request *kmsg.StreamsGroupHeartbeatRequest) error {
 }
 
 func checkSizes(request *kmsg.StreamsGroupHeartbeatRequest) error {
-	owned := 0
+	owned, longestID := 0, 0
 	for _, list := range reportedTasks(request) {
 		for _, one := range list {
-			if owned += len(one.Partitions); len(one.SubtopologyID) > topology.MaxIDBytes {
-				return membership.Invalid(fmt.Sprintf("a subtopology id is longer than %d bytes", topology.MaxIDBytes))
-			}
+			owned, longestID = owned+len(one.Partitions), max(longestID, len(one.SubtopologyID))
 		}
+	}
+	for _, list := range [][]kmsg.TaskOffset{request.TaskOffsets, request.TaskEndOffsets} {
+		for _, one := range list {
+			longestID = max(longestID, len(one.SubtopologyID))
+		}
+	}
+	if longestID > topology.MaxIDBytes {
+		return membership.Invalid(fmt.Sprintf("a subtopology id is longer than %d bytes", topology.MaxIDBytes))
 	}
 	if most := max(owned, len(request.TaskOffsets), len(request.TaskEndOffsets)); most > topology.MaxTasks {
 		return membership.Invalid(fmt.Sprintf("the member reports %d tasks, above the limit of %d", most, topology.MaxTasks))

@@ -73,7 +73,9 @@ func (t *Topology) Layout(existing func(topic string) int32) *Layout {
 		tasks := largestInput(s, counts)
 		l.Tasks[s.SubtopologyID], total = tasks, total+int64(tasks)
 		for _, topic := range s.StateChangelogTopics {
-			counts[topic.Topic] = max(counts[topic.Topic], tasks)
+			if !t.Reads(topic.Topic) { // an optimized table uses its input as its changelog
+				counts[topic.Topic] = max(counts[topic.Topic], tasks)
+			}
 		}
 	}
 	if total > MaxTasks {

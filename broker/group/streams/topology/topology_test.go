@@ -82,6 +82,19 @@ func TestLayout(t *testing.T) {
 	}
 }
 
+// With topology.optimization, a table's source topic is also listed as its changelog.
+func TestASourceTopicThatIsAChangelogKeepsItsPartitionCount(t *testing.T) {
+	existing := map[string]int32{"table": 2, "events": 6}
+	topology, err := New(parse("table events +table"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := topology.Layout(func(name string) int32 { return existing[name] })
+	if !l.Ready() || l.Tasks["0"] != 6 || l.Partitions["table"] != 2 {
+		t.Errorf("got %+v", l)
+	}
+}
+
 func TestInvalidTopologiesAreRejected(t *testing.T) {
 	modified := func(modify func(*sent, *records.Subtopology)) *sent {
 		topology := parse("a =; b")
