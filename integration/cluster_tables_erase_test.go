@@ -53,3 +53,25 @@ func TestTablesLoseErasedRowsThatTheTopicNoLongerHas(t *testing.T) {
 		c.expectResponse(4, "GET /metrics", 200, "firn_erasures_running 0")
 	})
 }
+
+func TestTablesReportErasedKeysThatCannotBeDecoded(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.serveRegistry(1)
+		c.begin(1)
+		c.registersAs(1, "n", 1)
+		c.createTopic("t", 1, map[string]string{
+			"remote.storage.enable": "true", "firn.export.table": "web.t", "firn.export.schema": "registry",
+		})
+		c.awaitTable(1, "t", "current", "")
+		const want = "keys without a known schema id: 1"
+		for _, path := range []string{view.PathErasureDryRun, view.PathErase} {
+			if status, body := c.send(1, "POST", path+"/t?format=hex", "000000006302"); status != 200 || !strings.Contains(body, want) {
+				t.Fatal(path, status, body)
+			}
+		}
+		c.within(30*time.Minute, "the receipt counts the key", func() bool {
+			_, body := c.get(1, view.PathErasures)
+			return strings.Contains(body, want)
+		})
+	})
+}

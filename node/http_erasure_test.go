@@ -39,6 +39,7 @@ func TestErasureNeedsDeleteOnTheTopicAndAlterOnTheCluster(t *testing.T) {
 		}
 		allowDelete("operator")
 		expect("operator", order+"?dry_run=true", http.StatusBadRequest, "no parameter")
+		expect("operator", order+"?format=text;dry_run=true", http.StatusBadRequest, "no parameter")
 		expect("operator", order+"?format=hex", http.StatusBadRequest, "line 1")
 		n.audited()
 		expect("operator", order, http.StatusOK, `"principal":"User:operator"`)

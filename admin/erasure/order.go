@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/url"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
@@ -12,6 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -91,20 +94,36 @@ func (a *API) read(r *http.Request, c *call.Caller) (request erase.Request, salt
 	if err != nil {
 		return request, "", err
 	}
-	query := r.URL.Query()
+	query, err := url.ParseQuery(r.URL.RawQuery)
 	format := cmp.Or(keylist.Format(query.Get("format")), keylist.Text)
-	if query.Del("format"); len(query) > 0 { // it may be meant to ask for a dry run
+	if query.Del("format"); err != nil || len(query) > 0 { // it may be meant to ask for a dry run
 		return request, "", call.Refuse(http.StatusBadRequest, "this route takes no parameter but format")
 	}
 	var proof keylist.Proof
-	err = a.Tables.WithKeyDecoder(r.Context(), topic, func(decode func([][]byte) ([][]byte, error)) (err error) {
+	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
 		if request.List, proof, err = keylist.Read(r.Body, format, decode); err != nil {
 			return call.Refuse(http.StatusBadRequest, "%w", err)
 		}
 		return nil
-	})
+	}
+	if request.Unreached, err = a.Tables.WithKeyDecoder(r.Context(), topic, hash); err != nil {
+		return request, "", err
+	}
+	now, _ := a.Metadata.Image().Heading(topic.Name)
+	if now.ID != topic.ID || settings.ExportOf(now.Configs) != settings.ExportOf(topic.Configs) {
+		return request, "", call.Refuse(http.StatusConflict, "the topic or its table changed during the upload: retry")
+	}
 	request.Topic, request.Principal, request.Digest = topic.Name, c.Who.Principal, proof.Digest
-	return request, proof.Salt, err
+	return request, proof.Salt, nil
+}
+
+// notes says what a request may miss.
+func notes(request erase.Request) []string {
+	list := request.List.Notes()
+	for _, copies := range request.Unreached {
+		list = append(list, "Rows may remain in "+copies+". Erase such keys again as the table shows them.")
+	}
+	return list
 }
 
 func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
@@ -119,7 +138,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 		return view.Erasure{}, err
 	}
 	shown := show(status)
-	shown.Salt, shown.Notes = salt, erase.Notes(a.Metadata.Image(), status.TopicID)
+	shown.Salt, shown.Notes = salt, slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID))
 	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
 	return shown, nil
 }
@@ -130,6 +149,7 @@ func (a *API) dryRun(r *http.Request, c *call.Caller) (view.ErasureEstimate, err
 		return view.ErasureEstimate{}, err
 	}
 	found, err := a.Eraser.DryRun(r.Context(), request)
+	found.Notes = slices.Concat(notes(request), found.Notes)
 	return view.ErasureEstimate{
 		Topic: request.Topic, ByOffset: request.List.ByOffset(), Entries: found.Entries, Unmatched: found.Unmatched,
 		Records: found.Records, Objects: found.Objects, Bytes: found.Bytes,

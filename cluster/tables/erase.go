@@ -18,7 +18,7 @@ const (
 	// ErasedCall tells the node that a job's table has none of the records of its erasure any more.
 	ErasedCall duplex.Method[Erased, struct{}] = 11
 	// DecodeKeysCall asks the export process for the forms that some keys have in a table.
-	DecodeKeysCall duplex.Method[Keys, [][]byte] = 12
+	DecodeKeysCall duplex.Method[Keys, DecodedKeys] = 12
 )
 
 // Erasure is what the export process needs of an image.Erasure.
@@ -27,6 +27,7 @@ type Erasure struct {
 	ID        string
 	KeyList   string
 	Ends      []int64 // by partition
+	Epochs    map[int32]int32
 	OrderedAt int64
 }
 
@@ -40,6 +41,13 @@ type Erased struct {
 type Keys struct {
 	Table Table
 	Keys  [][]byte
+}
+
+// DecodedKeys is the response of DecodeKeysCall.
+type DecodedKeys struct {
+	Forms [][]byte
+	// Unknown counts the keys that name no schema of the registry, so the table may have them in other forms.
+	Unknown int
 }
 
 // dueErasure returns the id of the oldest erasure that waits for a topic's table, or zero.
@@ -58,8 +66,9 @@ func erasureOf(img *image.Image, id kafka.UUID) *Erasure {
 		return nil
 	}
 	erasure := &Erasure{ID: id.Hex() + "-" + img.ClusterID.Hex(), KeyList: e.KeyList, OrderedAt: e.OrderedAt}
-	for _, p := range e.Partitions {
-		erasure.Ends = append(erasure.Ends, p.End)
+	erasure.Epochs = map[int32]int32{}
+	for i, p := range e.Partitions {
+		erasure.Ends, erasure.Epochs[int32(i)] = append(erasure.Ends, p.End), int32(p.Epoch)
 	}
 	return erasure
 }
@@ -78,20 +87,21 @@ func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err
 }
 
 // WithKeyDecoder calls use with a function that returns the forms that keys have in a topic's table. That takes an
-// export process of its own. The function is nil unless the topic has a table that decodes keys.
+// export process of its own. The function is nil unless the topic has a table that decodes keys. The result
+// describes the rows that those forms may miss.
 func (m *Manager) WithKeyDecoder(ctx context.Context, topic *image.Topic,
 	use func(decode func(keys [][]byte) ([][]byte, error)) error,
-) error {
+) (unreached []string, _ error) {
 	table := Table{Topic: topic.Name, TopicID: topic.ID, Export: settings.ExportOf(topic.Configs)}
 	if !table.DecodesKeys() {
-		return use(nil)
+		return nil, use(nil)
 	}
 	if m.options.Launch == nil {
-		return errEmbedded
+		return nil, errEmbedded
 	}
 	stream, wait, err := m.options.Launch()
 	if err != nil {
-		return fmt.Errorf("start the export process: %w", err)
+		return nil, fmt.Errorf("start the export process: %w", err)
 	}
 	conn := duplex.New(stream)
 	serveSchemas(conn, m.options.Schemas)
@@ -102,13 +112,19 @@ func (m *Manager) WithKeyDecoder(ctx context.Context, topic *image.Topic,
 		return wait()
 	})
 	var failure error
-	err = use(func(keys [][]byte) (forms [][]byte, _ error) {
-		forms, failure = DecodeKeysCall.Call(ctx, conn, Keys{table, keys})
-		return forms, failure
+	unknown := 0
+	err = use(func(keys [][]byte) ([][]byte, error) {
+		decoded, err := DecodeKeysCall.Call(ctx, conn, Keys{table, keys})
+		unknown, failure = unknown+decoded.Unknown, err
+		return decoded.Forms, err
 	})
 	disconnect()
 	if died := running.Wait(); failure != nil {
-		return fmt.Errorf("decode the keys for table %s: %w", table.Table, cmp.Or(died, failure))
+		return nil, fmt.Errorf("decode the keys for table %s: %w", table.Table, cmp.Or(died, failure))
 	}
-	return err
+	if unknown > 0 {
+		unreached = []string{fmt.Sprintf("table %s, if it decoded a key with a schema that is deleted or is not the first "+
+			"type of a version of %s-key (keys without a known schema id: %d)", table.Table, topic.Name, unknown)}
+	}
+	return unreached, err
 }

@@ -23,6 +23,8 @@ type Erasure struct {
 	// Ends are the high watermarks at OrderedMs, in Unix milliseconds, by partition. Later records stay.
 	Ends      []int64
 	OrderedMs int64
+	// Epochs are the leader epochs at OrderedMs, by partition.
+	Epochs map[int32]int32
 	// Selects reports whether a record is meant. The key is as the topic has it, or as TableKeys returns it.
 	Selects func(partition int32, offset int64, key []byte) bool
 }
@@ -31,8 +33,9 @@ type Erasure struct {
 type erasing struct {
 	*Export
 	Erasure
-	last *Plan
-	lost Marks
+	last      *Plan
+	lost      Marks
+	epochEnds map[int32]EpochEnd // of Epochs
 }
 
 // Erase removes records from the table of a request's topic: their rows and dead letters, all earlier snapshots,
@@ -83,12 +86,18 @@ func lostEnds(table *iceberg.Table, diverged []Range) (ends Marks) {
 func (x *erasing) findLost(ctx context.Context) error {
 	diverged, _, err := x.divergences(ctx, x.last.Table.Next)
 	x.lost = lostEnds(x.Table.loaded, diverged)
+	if err == nil && x.Lineage != nil {
+		x.epochEnds, err = x.Lineage.EpochEnds(ctx, x.Epochs)
+	}
 	return err
 }
 
 // erases reports whether a record is to be removed. One that the log has lost can be older than the erasure although
-// its offset is above the end.
+// its offset is above the end, and one that reuses a lost offset can be newer although it is below.
 func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte) bool {
+	if end, known := x.epochEnds[partition]; known && offset >= end.Offset && timestampMs >= x.OrderedMs {
+		return false
+	}
 	older := partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||
 		offset < x.lost[partition].Offset && timestampMs < x.OrderedMs
 	return older && x.Selects(partition, offset, key)
@@ -128,7 +137,7 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 		return found, nil
 	}
 	var schema columns.Schema
-	for _, part := range []columns.Part{columns.Partition, columns.Offset, columns.Key, columns.Time} {
+	for _, part := range []columns.Part{columns.Partition, columns.Offset, columns.Key, columns.Time, columns.Headers} {
 		column := *x.last.Columns.Of(part)
 		column.Required = false
 		schema = append(schema, column)
@@ -144,6 +153,7 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 		}
 	}
 	var cells [4]rewrite.Scalar
+	scratch := columns.NewRows(schema, "")
 	for row := range file.Rows {
 		for leaf := range cells {
 			if cells[leaf], err = r.Scalar(row, leaf); err != nil {
@@ -151,7 +161,16 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 			}
 		}
 		partition, offset, key, micros := cells[0], cells[1], cells[2], cells[3]
-		if !offset.Null && x.erases(int32(partition.Number), offset.Number, micros.Number/1000, key.Bytes) {
+		var other []byte
+		if x.last.Layout.Schema == SchemaRegistry {
+			if other, err = qualifiedKey(r, row, key.Bytes, scratch); err != nil {
+				return nil, err
+			}
+		}
+		erases := func(key []byte) bool {
+			return x.erases(int32(partition.Number), offset.Number, micros.Number/1000, key)
+		}
+		if !offset.Null && (erases(key.Bytes) || other != nil && erases(other)) {
 			found.Add(row)
 		}
 	}
@@ -185,7 +204,7 @@ func (t *Table) abandon(ctx context.Context) (paths []string, err error) {
 		return nil, err
 	}
 	// The name of a plan's file does not tell its table, and a catalog may give several tables the same location.
-	shared = !t.loaded.InDirectory && (shared || slices.ContainsFunc(metadata, t.loaded.NamedByOther))
+	shared = !t.loaded.InDirectory && (shared || slices.ContainsFunc(metadata, t.loaded.MayBeOfOther))
 	for _, key := range slices.Concat(data, metadata, work) {
 		if plan := planOfKey(key); t.loaded.Named(key) || plan != "" && (!shared || own[plan]) {
 			paths = append(paths, t.loaded.Storage.Path(key))

@@ -55,6 +55,7 @@ func (w *keyedWorld) order() Erasure {
 		log.batches = slices.DeleteFunc(slices.Clone(log.batches), func(b record.Batch) bool { return bytes.Contains(b, []byte(secret)) })
 		erasure.Ends = append(erasure.Ends, log.end)
 	}
+	erasure.Epochs = map[int32]int32{0: w.epochs[len(w.epochs)-1].epoch}
 	delete(w.model, secret)
 	return erasure
 }
@@ -193,19 +194,20 @@ func TestTableKeysAreTheDecodedKeys(t *testing.T) {
 	registry := new(typedtest.Registry)
 	framed := registry.Avro("t-key", typedtest.Record(`{"name":"id","type":"int"}`))(fields{"id": 7})
 	for _, test := range []struct{ schema, key, want string }{
-		{SchemaRegistry, framed, `[{"id":7}]`},
-		{SchemaRegistry, framed[5:], `[{"id":7}]`}, // with the id in a header
-		{SchemaRegistry, "plain text", `[]`},
-		{SchemaConnect, `{"schema":{"type":"int32"},"payload":7}`, `[7]`},
-		{SchemaRaw, framed, `[]`},
+		{SchemaRegistry, framed, `[{"id":7}] 0`},
+		{SchemaRegistry, framed[5:], "[\xff1\xff" + `{"id":7}] 1`}, // with the id in a header
+		{SchemaRegistry, "plain text", `[] 1`},
+		{SchemaRegistry, typedtest.Prefix(9) + framed[5:], `[] 1`},
+		{SchemaConnect, `{"schema":{"type":"int32"},"payload":7}`, `[7] 0`},
+		{SchemaRaw, framed, `[] 0`},
 	} {
-		forms, err := TableKeys(t.Context(), Layout{Schema: test.schema}, registry, "t", [][]byte{[]byte(test.key)})
-		if got := fmt.Sprintf("%s", forms); got != test.want || err != nil {
+		forms, unknown, err := TableKeys(t.Context(), Layout{Schema: test.schema}, registry, "t", [][]byte{[]byte(test.key)})
+		if got := fmt.Sprintf("%s %d", forms, unknown); got != test.want || err != nil {
 			t.Errorf("%q: got %s, %v", test, got, err)
 		}
 	}
 	registry.FailAt = registry.Requests.Load() + 3
-	if _, err := TableKeys(t.Context(), Layout{Schema: SchemaRegistry}, registry, "t", [][]byte{[]byte(framed)}); !errors.Is(err, schema.ErrUnavailable) {
+	if _, _, err := TableKeys(t.Context(), Layout{Schema: SchemaRegistry}, registry, "t", [][]byte{[]byte(framed)}); !errors.Is(err, schema.ErrUnavailable) {
 		t.Errorf("without the registry: %v", err)
 	}
 }
@@ -222,18 +224,73 @@ func (s asService) Load(ctx context.Context) (*iceberg.Table, error) {
 }
 
 func TestErasureLeavesTheFilesOfOtherTablesAndEngines(t *testing.T) {
-	w := newSecretWorld(t, ModeAppend)
-	w.wrap = func(catalog iceberg.Catalog) iceberg.Catalog { return asService{catalog} }
-	w.write()
-	others := []string{"metadata/firn-0123456789ab-1-m0", dataPrefix(strings.Repeat("a", 32)) + "0.parquet", "data/00000-0.parquet"}
-	for _, key := range others {
-		must(t, w.table().Storage.Write(t.Context(), key, []byte("theirs")))
-	}
-	_, err := w.erase(w.bucket, w.order())
-	must(t, err)
-	w.checkErased()
-	for _, key := range others {
-		_, err := w.bucket.Stat(t.Context(), key)
+	// Another engine may have rewritten all manifests of the other table.
+	for _, manifest := range []string{"metadata/firn-0123456789ab-1-m0", "metadata/optimized-m-1.avro"} {
+		w := newSecretWorld(t, ModeAppend)
+		w.wrap = func(catalog iceberg.Catalog) iceberg.Catalog { return asService{catalog} }
+		w.write()
+		others := []string{manifest, dataPrefix(strings.Repeat("a", 32)) + "0.parquet", "data/00000-0.parquet"}
+		content, err := w.table().Storage.Read(t.Context(), strings.TrimPrefix(w.table().Current().ManifestList, "s3://lake/t/"))
 		must(t, err)
+		for _, key := range others {
+			must(t, w.table().Storage.Write(t.Context(), key, content))
+		}
+		_, err = w.erase(w.bucket, w.order())
+		must(t, err)
+		w.checkErased()
+		for _, key := range others {
+			_, err := w.bucket.Stat(t.Context(), key)
+			must(t, err)
+		}
+	}
+}
+
+func TestErasureSparesTheRowsThatReuseLostOffsets(t *testing.T) {
+	w := newKeyedWorld(t, 1)
+	w.request.Layout.Mode = ModeAppend
+	w.put(0, "kept", "v")
+	w.put(0, secret, "v")
+	w.export()
+	erasure := w.order()
+	erasure.Selects = func(_ int32, offset int64, _ []byte) bool { return offset == 1 }
+	w.elect(1, 1)
+	w.put(0, "later", "v")
+	w.export()
+	_, err := w.erase(w.bucket, erasure)
+	must(t, err)
+	w.checkState()
+}
+
+func TestErasureDecodesAKeyOnlyWithTheSchemaOfItsRow(t *testing.T) {
+	w := newKeyedWorld(t, 1)
+	w.request.Layout.Mode = ModeAppend
+	registry := w.useRegistry()
+	const a, b = `{"name":"a","type":"int"}`, `{"name":"b","type":"int"}`
+	first := registry.Avro("t-key", typedtest.Record(a+","+b))
+	registry.Avro("t-key", typedtest.Record(b+","+a))
+	guid := schema.ID{GUID: [16]byte{3: 1}}
+	registry.Stored[0].GUID = guid.String()
+	value := []byte(registry.Avro("t-value", typedtest.Record(a))(fields{"a": 0}))
+	ordered, other := []byte(first(fields{"a": 1, "b": 2})), []byte(first(fields{"a": 2, "b": 1}))
+	byNumber := record.Header{Key: schema.KeyHeader, Value: ordered[:5]}
+	w.batch(0, record.PlainProducer(), func(b *record.Builder) {
+		b.Append(0, other, value)
+		b.Append(0, other[5:], value, byNumber)
+		b.Append(0, ordered[5:], value, record.Header{Key: "null"}, byNumber)
+		b.Append(0, ordered[5:], value, record.Header{Key: schema.KeyHeader, Value: append([]byte{1}, guid.GUID[:]...)})
+	})
+	w.export()
+	forms, _, err := TableKeys(t.Context(), w.request.Layout, registry, "t", [][]byte{ordered[5:]})
+	must(t, err)
+	erasure, erased := w.order(), []int64{}
+	erasure.Selects = func(_ int32, offset int64, key []byte) bool {
+		found := slices.ContainsFunc(forms, func(form []byte) bool { return bytes.Equal(form, key) })
+		if found {
+			erased = append(erased, offset)
+		}
+		return found
+	}
+	if rows, err := w.erase(w.bucket, erasure); err != nil || rows != 2 || !slices.Equal(erased, []int64{2, 3}) {
+		t.Errorf("erased %d rows at %v: %v", rows, erased, err)
 	}
 }

@@ -32,9 +32,9 @@ func (m *Metadata) NamePrefix() string { return m.ownPrefix() + strconv.FormatIn
 // Named reports whether a file has a NamePrefix of this table.
 func (m *Metadata) Named(file string) bool { return strings.HasPrefix(path.Base(file), m.ownPrefix()) }
 
-// NamedByOther reports whether a file has the NamePrefix of another table.
-func (m *Metadata) NamedByOther(file string) bool {
-	return strings.HasPrefix(path.Base(file), "firn-") && !m.Named(file)
+// MayBeOfOther reports whether a file has the NamePrefix of another table, or is a manifest without one.
+func (m *Metadata) MayBeOfOther(file string) bool {
+	return (strings.HasPrefix(path.Base(file), "firn-") || path.Ext(file) == ".avro") && !m.Named(file)
 }
 
 // namedBefore reports whether a file has a NamePrefix of this table with an earlier time.

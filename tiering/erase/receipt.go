@@ -63,6 +63,8 @@ func newReceipt(e *image.Erasure) *Receipt {
 	}
 	if e.TableErased {
 		r.Table = e.Table
+		r.Unreached = append(r.Unreached, "rows without an offset in table "+e.Table+", its files outside data/, and "+
+			"unreferenced files that may belong to another engine or table")
 	} else if e.Table != "" {
 		r.Unreached = append(r.Unreached, "table "+e.Table+", which the cluster no longer maintains")
 	}

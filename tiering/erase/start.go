@@ -20,6 +20,8 @@ type Request struct {
 	List      *keylist.List
 	Principal string
 	Digest    string // keylist.Proof.Digest
+	// Unreached are copies that the list may miss, for the receipt.
+	Unreached []string
 }
 
 // retryFor outlasts a leader election.
@@ -40,6 +42,7 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	order := image.Erasure{
 		ID: kafka.NewUUID(), TopicID: topic.ID, Principal: request.Principal, OrderedAt: r.options.Now().UnixMilli(),
 		ByOffset: request.List.ByOffset(), Entries: int64(request.List.Len()), Digest: request.Digest,
+		Unreached: request.Unreached,
 	}
 	order.KeyList = listKey(img.ClusterID, order.OrderedAt, order.ID)
 	if err := r.put(ctx, order.KeyList, request.List.Encode()); err != nil {

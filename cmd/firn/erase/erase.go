@@ -41,14 +41,25 @@ func Command() *cobra.Command {
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	f, set := &flags{server: cli.AddHTTPFlag(cmd)}, cmd.Flags()
-	set.StringVar(&f.keys, "keys", "", "`FILE` with one key on each line; - is standard input")
+	set.Func("keys", "`FILE` with one key on each line; - is standard input", once(&f.keys))
 	set.StringVar(&f.encoding, "key-encoding", "text", "`ENCODING` of the keys in the file: text, hex or base64")
-	set.StringVar(&f.offsets, "offsets", "", "`FILE` with one PARTITION:OFFSET on each line; - is standard input")
+	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
 	set.BoolVar(&f.dryRun, "dry-run", false, "count the records and check the bucket's permissions, but erase nothing")
 	set.BoolVar(&f.wait, "wait", false, "wait until the erasure is done, and print its receipt")
 	cli.CompleteFlag(cmd, "key-encoding", "text", "hex", "base64")
 	cmd.AddCommand(statusCommand())
 	return cli.PrintEither(cmd, func([]string) bool { return f.dryRun }, f.order, f.estimate)
+}
+
+// once sets a file name, and rejects a second one, which would silently replace it.
+func once(name *string) func(string) error {
+	return func(value string) error {
+		if *name != "" {
+			return errors.New("an erasure takes one file: concatenate them")
+		}
+		*name = value
+		return nil
+	}
 }
 
 // input returns the name and format of the file.

@@ -32,6 +32,7 @@ type List struct {
 	aliases  []entry // sorted and distinct: keys in the form in which a table stores them
 	starts   []int32 // by high>>shift: the first entry with at least that prefix
 	shift    int     // leaves about one hash for each prefix
+	padded   int     // text keys with quotes or invisible characters at an end; not stored
 }
 
 // Len returns the number of distinct keys or offsets.

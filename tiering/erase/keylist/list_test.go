@@ -45,6 +45,7 @@ func TestErrorsNameTheLineButNotTheKey(t *testing.T) {
 		{Hex, "00\nsecret", "line 2"}, {Base64, "secret!", "base64"}, {Offsets, "secret", "partition:offset"},
 		{Offsets, "0:-1", "partition:offset"}, {Text, "secret\xe9", "UTF-8"}, {Text, "s\x00e\x00", "UTF-8"},
 		{Text, "secret\rother\r", "carriage return"}, {Text, "\n\r\n", "empty"}, {"rot13", "secret", "unknown"},
+		{Text, "secret\n \t\n", "only white space"}, {Text, "\xff\xfes\x00e", "U+FFFD"}, {Text, "secret\ufffd", "U+FFFD"},
 		{Text, strings.Repeat("secret", maxLineBytes/5), "longer"},
 		{Offsets, strings.Repeat("0:0\n", MaxEntries+1), "split the file"},
 	} {
@@ -93,6 +94,14 @@ func TestAStoredListStaysReadableAndDamageIsDetected(t *testing.T) {
 		_, flipErr := Decode(damaged)
 		if _, cutErr := Decode(stored[:i]); flipErr == nil || cutErr == nil {
 			t.Errorf("damage at byte %d is accepted", i)
+		}
+	}
+}
+
+func TestPaddedKeysAreNoted(t *testing.T) {
+	for file, want := range map[string]string{"a b\r\n{\"é\":1}": "[]", "a \n\"b\"\nc\u00a0\n\u200bd\ne;\nf": ": 5."} {
+		if l, _, err := Read(strings.NewReader(file), Text, nil); err != nil || !strings.Contains(fmt.Sprint(l.Notes()), want) {
+			t.Errorf("the notes of %q lack %q: %v", file, want, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -122,10 +123,27 @@ func (l *List) add(line []byte, format Format, batch *aliasBatch) error {
 		return errors.New("the text is not UTF-8: save the file as UTF-8, and use --key-encoding hex for binary keys")
 	case bytes.IndexByte(line, '\r') >= 0:
 		return errors.New("a carriage return is inside the line: end lines with LF or CRLF, or use --key-encoding hex")
+	case bytes.ContainsRune(line, utf8.RuneError):
+		return errors.New("the text has U+FFFD, a sign of a wrong encoding: save it again, or use --key-encoding hex")
+	case len(bytes.TrimSpace(line)) == 0:
+		return errors.New("the line has only white space: remove it, or use --key-encoding hex for such a key")
+	case format == Text && len(bytes.TrimFunc(line, isPadding)) < len(line):
+		l.padded++
 	}
 	parsed, err := l.parse(line, format, batch)
 	l.entries = append(l.entries, parsed)
 	return err
+}
+
+func isPadding(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(` "',;`, r) }
+
+// Notes returns warnings about the file that Read has read.
+func (l *List) Notes() []string {
+	if l.padded == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Lines that start or end with a space, quote, separator or invisible character: %d. "+
+		"That character is part of the key, so records without it are not erased.", l.padded)}
 }
 
 // parse does not pass on the errors of decoders, which quote their input.

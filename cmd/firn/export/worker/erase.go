@@ -40,7 +40,7 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 		return err
 	}
 	rows, err := r.export.Erase(ctx, request, export.Erasure{
-		ID: order.ID, Ends: order.Ends, OrderedMs: order.OrderedAt,
+		ID: order.ID, Ends: order.Ends, Epochs: order.Epochs, OrderedMs: order.OrderedAt,
 		Selects: func(partition int32, offset int64, key []byte) bool {
 			_, found := list.Find(partition, offset, key)
 			return found || r.job.Table.DecodesKeys() && list.HasAlias(key)
@@ -52,8 +52,9 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 	return err
 }
 
-func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) ([][]byte, error) {
+func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) (tables.DecodedKeys, error) {
 	layout := export.Layout{Schema: request.Table.Schema, Mode: request.Table.Mode}
 	schemas := tables.Schemas{Node: w.node, Table: request.Table}
-	return export.TableKeys(ctx, layout, schemas, request.Table.Topic, request.Keys)
+	forms, unknown, err := export.TableKeys(ctx, layout, schemas, request.Table.Topic, request.Keys)
+	return tables.DecodedKeys{Forms: forms, Unknown: unknown}, err
 }
