@@ -72,6 +72,10 @@ type Eraser struct {
 	needed   chan struct{} // has room for one: the metadata has an erasure
 	counting chan struct{} // held by a dry run, which bounds their memory
 	loops    []*loop
+
+	// A request can outlast Run, after which the node closes its state database.
+	stopMu  sync.RWMutex
+	stopped bool
 }
 
 // New returns an Eraser, and registers its RPC.
@@ -114,6 +118,11 @@ func signal(wake chan<- struct{}) {
 
 // Run works on erasures until ctx ends.
 func (r *Eraser) Run(ctx context.Context) error {
+	defer func() {
+		r.stopMu.Lock()
+		defer r.stopMu.Unlock()
+		r.stopped = true
+	}()
 	select {
 	case <-r.needed:
 	case <-ctx.Done():
@@ -147,6 +156,11 @@ func (r *Eraser) current(ctx context.Context) (*image.Image, error) {
 
 // checkpointed fails unless a number of checkpoints have reached an index of the metadata log.
 func (r *Eraser) checkpointed(index uint64, needed int) error {
+	r.stopMu.RLock()
+	defer r.stopMu.RUnlock()
+	if r.stopped {
+		return context.Canceled
+	}
 	checkpoints, err := r.options.Garbage.Checkpoints()
 	if err == nil && (len(checkpoints) < needed || checkpoints[len(checkpoints)-needed].Index < index) {
 		return waitingFor("a checkpoint")
