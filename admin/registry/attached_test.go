@@ -2,6 +2,7 @@ package registry
 
 import (
 	"errors"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func TestEachRequestGetsTheSchemasOfOneCluster(t *testing.T) {
 		{two, second, "", "{}"},
 		{one, second + "/schemas/ids/1", "", "is not attached"},
 	} {
-		request, response := httptest.NewRequest("GET", c.path, nil), httptest.NewRecorder()
+		request, response := httptest.NewRequest(http.MethodGet, c.path, nil), httptest.NewRecorder()
 		request.Header.Set(schema.TopicHeader, c.topic)
 		New(nil, nil).WithAttached(storesOf(t, c.img)).Serve(response, request, nil)
 		if !strings.Contains(response.Body.String(), c.want) {

@@ -98,7 +98,7 @@ func (c *Call) enter(connection context.Context) (err error) {
 	c.items = c.session.items(&c.request)
 	c.ctx, c.cancel = context.WithCancel(connection) //nolint:gosec,nolintlint // run cancels it
 	if c.request.Fetch != nil {
-		m.watch(c.session, connection)
+		m.watch(connection, c.session)
 		c.session.stopFetch()
 		c.session.stopFetch = c.cancel
 	}

@@ -87,7 +87,7 @@ func (m *Manager) openSession(r *Request) (*session, error) {
 }
 
 // watch ends a session with a connection, unless it has moved to another by then. The caller holds mu.
-func (m *Manager) watch(s *session, connection context.Context) {
+func (m *Manager) watch(connection context.Context, s *session) {
 	if s.connection == connection {
 		return
 	}
@@ -97,7 +97,7 @@ func (m *Manager) watch(s *session, connection context.Context) {
 }
 
 // end closes a session and releases its records. lost is the connection that has closed, or nil.
-func (m *Manager) end(s *session, lost context.Context) {
+func (m *Manager) end(s *session, lost context.Context) { //nolint:revive // lost only identifies a connection
 	m.mu.Lock()
 	if s.ended || lost != nil && (s.connection != lost || m.draining) {
 		m.mu.Unlock()

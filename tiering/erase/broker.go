@@ -121,8 +121,9 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 		}
 		uploadTo, err := dropCovered(log, spec.Tier, e.Partitions[partition])
 		if uploadTo > 0 && spec.Leader != kafka.NoBroker {
-			seals := append(requests[spec.Leader].Seal, position{partition, uploadTo})
-			requests[spec.Leader] = logsRequest{Topic: e.TopicID, Seal: seals}
+			request := requests[spec.Leader]
+			request.Topic, request.Seal = e.TopicID, append(request.Seal, position{partition, uploadTo})
+			requests[spec.Leader] = request
 		}
 		if err != nil {
 			worst = worse(worst, fmt.Errorf("partition %d: %w", partition, err))

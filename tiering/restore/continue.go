@@ -62,11 +62,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			return nil, err
 		}
 		if since := newer[topic.ID]; since != nil {
-			for i := range min(len(since.Partitions), len(described.Partitions)) {
-				if since.Partitions[i].Tiered {
-					described.Partitions[i] = since.Partitions[i]
-				}
-			}
+			takeTiered(described.Partitions, since.Partitions)
 		}
 		if described.Tiered() && !topic.Attached() {
 			listed = append(listed, described)
@@ -77,6 +73,15 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	}
 	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
 	return result, err
+}
+
+// takeTiered replaces the partitions that are tiered in a newer description.
+func takeTiered(partitions, newer []checkpoint.Partition) {
+	for i := range min(len(newer), len(partitions)) {
+		if newer[i].Tiered {
+			partitions[i] = newer[i]
+		}
+	}
 }
 
 func continued(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, source manifest.Source,

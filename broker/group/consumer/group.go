@@ -221,7 +221,7 @@ func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
 
 // Tombstones remove the group from the journal, its members included.
 func (g *Group) Tombstones() []coordinator.Record {
-	c := &change{Group: g}
+	c := &change{}
 	memberIDs := sortedKeys(g.members)
 	for _, kind := range []records.Kind{records.ConsumerCurrentMember, records.ConsumerTargetMember} {
 		for _, id := range memberIDs {

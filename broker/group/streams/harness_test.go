@@ -192,10 +192,12 @@ func (w *world) expectState(want string) {
 
 // snapshot prints what a group stores and derives from that.
 func snapshot(g *Group) string {
-	text := fmt.Sprintln(g.metadata, g.assignment, g.target, g.static, g.running, g.inProcess, g.topology.Encoded())
+	text := fmt.Sprintln(g.metadata, g.assignment, g.target, g.static, g.running, g.inProcess,
+		string(g.topology.Encoded()))
 	for _, id := range g.memberIDs() {
 		m := g.members[id]
-		text += fmt.Sprintln(id, m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking, m.metadata.Append(nil))
+		text += fmt.Sprintln(id, m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking,
+			string(m.metadata.Append(nil)))
 	}
 	return text
 }
