@@ -31,8 +31,7 @@ func loadImage(db *state.DB) (*image.Image, error) {
 	img.Index = index
 	l := loader{image: img, metadata: db.Space(state.SpaceMetadata), tier: db.Space(state.SpaceTier)}
 	for _, load := range []func() error{
-		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess, l.loadErasures,
-		l.loadAttachments,
+		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess,
 	} {
 		if err := load(); err != nil {
 			return nil, fmt.Errorf("load the metadata: %w", err)

@@ -64,7 +64,7 @@ func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *surve
 				continue
 			}
 			log := logs.Of(topic.ID, at.Partition)
-			lag := group.Lag(at, log)
+			lag := log.Lag(at.Offset)
 			if kafka.IsImportPosition(group.Name) {
 				lag = -1
 			}

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +10,6 @@ import (
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -22,7 +20,6 @@ type Options struct {
 	NodeID    kafka.BrokerID
 	Replicas  *replica.Manager
 	Groups    *group.Coordinator
-	Shares    *share.Manager
 	Manifests *manifest.Manifests
 	Quotas    *quota.Quotas
 	Audit     *audit.Log
@@ -44,7 +41,6 @@ func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 	b := &Broker{options: options, began: time.Now()}
 	logsRPC.Serve(brokers, b.logs)
 	groupsRPC.Serve(brokers, b.groups)
-	sharesRPC.Serve(brokers, b.share)
 	stampsRPC.Serve(brokers, b.stamps)
 	sealRPC.Serve(brokers, b.seal)
 	nodeRPC.Serve(brokers, b.node)
@@ -67,27 +63,19 @@ func (b *Broker) node(context.Context, bool) (Node, error) {
 }
 
 func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, error) {
-	offsets, shares := map[string][]Place{}, map[string]ShareStates{}
-	add := func(one group.Committed) {
-		if one.Offset < 0 || question.Topic != "" && one.Topic != question.Topic {
-			return
+	offsets := map[string][]Place{}
+	err := b.options.Groups.EachOffset(func(one group.Committed) {
+		if one.Offset >= 0 && (question.Topic == "" || one.Topic == question.Topic) {
+			offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
 		}
-		offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
-		if one.Share != nil {
-			if shares[one.Group] == nil {
-				shares[one.Group] = ShareStates{}
-			}
-			shares[one.Group][one.TopicPartition] = *one.Share
-		}
-	}
-	err := errors.Join(b.options.Groups.EachOffset(add), group.ShareGroups{Coordinator: b.options.Groups}.EachOffset(add))
+	})
 	if err != nil {
 		return nil, err
 	}
 	var groups []Group
 	if _, loading := b.options.Groups.Runtime().Shards(); question.Bare && !loading { // else List says so
 		for name, places := range offsets {
-			groups = append(groups, Group{Name: name, Offsets: places, Shares: shares[name]})
+			groups = append(groups, Group{Name: name, Offsets: places})
 		}
 		return groups, nil
 	}
@@ -103,7 +91,7 @@ func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, er
 		if question.Topic == "" || offsets[one.Group] != nil {
 			groups = append(groups, Group{
 				Name: one.Group, State: one.GroupState, Type: one.GroupType, Members: members[one.Group],
-				Offsets: offsets[one.Group], Shares: shares[one.Group],
+				Offsets: offsets[one.Group],
 			})
 		}
 	}

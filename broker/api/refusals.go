@@ -21,9 +21,7 @@ func refused(req *wire.Request, request kmsg.Request, err error) wire.Reply {
 
 // refusal puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
 func refusal(request kmsg.Request, err error) kmsg.Response {
-	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{
-		refuseResources, refusePartitions, refuseAccess, refuseShareGroups,
-	} {
+	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{refuseResources, refusePartitions, refuseAccess} {
 		if response := refuse(request, err); response != nil {
 			return response
 		}
@@ -68,8 +66,6 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 			})
 		}
 		return response
-	case *kmsg.StreamsGroupDescribeRequest:
-		return refuseStreamsGroups(request, err)
 	case *kmsg.AlterConfigsRequest:
 		response := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {

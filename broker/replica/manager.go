@@ -258,9 +258,7 @@ func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
 	for _, p := range m.Partitions() {
 		// The image may skip a deletion and its undo.
-		topic, ok := next.HeadingByID(p.id.ID)
-		reattached := p.Attached() && (topic.Name != p.topicPartition.Topic || topic.Source != p.source)
-		if !ok || p.LeaderEpoch() < topic.FirstEpoch || reattached {
+		if topic, ok := next.HeadingByID(p.id.ID); !ok || p.LeaderEpoch() < topic.FirstEpoch {
 			gone = append(gone, p)
 		}
 	}

@@ -82,8 +82,6 @@ func (w *bodyWalker) walkField(f *field) {
 		w.walkArray(f, null)
 	case kindNullableStructure:
 		w.walkNullableStructure(f)
-	case kindStructure:
-		w.walkStructure(f.elements)
 	}
 }
 

@@ -22,11 +22,10 @@ func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
 		// These share one warm Kafka, which the others stop.
-		produceRows(), steadyRows(), consumeRows(), shareRows(), endToEndRows(), clientRows(), rdkafkaRows(),
-		coordinatorRows(),
+		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		attachRows(), besideRows(),
+		besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)

@@ -65,13 +65,7 @@ func IntervalsOfGroup(
 	all GroupIntervals, own map[string]string, unfit func(setting string, err error),
 ) consumer.Intervals {
 	intervals := all.Default
-	overlay(intervalRows("consumer.", &intervals, all.Min, all.Max), own, unfit)
-	return intervals
-}
-
-// overlay applies a group's own settings to their fields.
-func overlay(fields []row, own map[string]string, unfit func(setting string, err error)) {
-	for _, row := range fields {
+	for _, row := range intervalRows("consumer.", &intervals, all.Min, all.Max) {
 		value, ok := own[row.name]
 		if !ok {
 			continue
@@ -80,4 +74,5 @@ func overlay(fields []row, own map[string]string, unfit func(setting string, err
 			unfit(row.name, err)
 		}
 	}
+	return intervals
 }

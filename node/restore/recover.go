@@ -133,12 +133,9 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return report, err
 	}
-	found, err := report.findHistory(ctx, parts, left, cfg, deps)
+	added, err := report.findHistory(ctx, parts, left, cfg, deps)
 	if err == nil {
-		err = report.lose(left, options.Lost, found.Added)
-	}
-	if err == nil {
-		err = recoverErasures(left, found)
+		err = report.lose(left, options.Lost, added)
 	}
 	if err != nil || !options.Execute {
 		return report, err
@@ -244,12 +241,12 @@ func controllerAddress(cfg config.Config) (string, error) {
 	return listener.Advertised.String(), nil
 }
 
-// findHistory has the metadata list what the bucket has of each partition.
+// findHistory has the metadata list what the bucket has of each partition. Added are topics that the log does not know.
 func (r *RecoverReport) findHistory(
 	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
-) (*plan.Continued, error) {
+) (added []plan.Topic, err error) {
 	if !cfg.Tier.Enabled {
-		return &plan.Continued{}, nil
+		return nil, nil
 	}
 	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
 	if err != nil {
@@ -267,7 +264,7 @@ func (r *RecoverReport) findHistory(
 			}
 		}
 	}
-	return found, recoverDeleted(left, found)
+	return found.Added, recoverDeleted(left, found)
 }
 
 func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic, partition int32) error {

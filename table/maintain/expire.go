@@ -29,16 +29,12 @@ type note struct {
 	Snapshots []*iceberg.Snapshot `json:"snapshots"`
 }
 
-func (o Options) tooOld(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
-	var needed int64
-	if o.Needed != nil {
-		needed = o.Needed(t)
-	}
-	return planExpiry(t.Metadata, time.Now().UnixMilli(), needed)
-}
-
 func (r *run) planExpiry(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
-	expired, err := r.expiring(t)
+	var needed int64
+	if r.Needed != nil {
+		needed = r.Needed(t)
+	}
+	expired, err := planExpiry(t.Metadata, time.Now().UnixMilli(), needed)
 	return expired[max(0, len(expired)-maxExpiredPerCommit):], err
 }
 

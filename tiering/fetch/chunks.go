@@ -33,14 +33,13 @@ func (id chunkID) cached() cache.ID { return cache.ID{Upload: id.upload, Index: 
 
 // chunk is a part of an object's data, in memory, in a file of the cache, or on its way.
 type chunk struct {
-	id     chunkID
-	origin cache.Origin
-	size   int64
-	asked  time.Time
-	ready  chan struct{} // closed when the next three are set
-	data   []byte
-	file   *cache.Handle // instead of data
-	err    error
+	id    chunkID
+	size  int64
+	asked time.Time
+	ready chan struct{} // closed when the next three are set
+	data  []byte
+	file  *cache.Handle // instead of data
+	err   error
 
 	// The fields below are guarded by chunks.mu.
 
@@ -214,7 +213,6 @@ func (c *chunks) forgetAbandoned(now time.Time) {
 func (c *chunks) load(o *object, index int64, urgent bool) *chunk {
 	next := &chunk{
 		id: chunkID{o.entry.UploadID, index}, size: o.chunkSize(index), asked: time.Now(), ready: make(chan struct{}),
-		origin: cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset},
 	}
 	c.known[next.id] = next
 	if file := c.reader.options.Cache.Get(next.id.cached()); file != nil {
@@ -268,7 +266,7 @@ func (c *chunks) fetch(o *object, next *chunk, ticket *ticket) {
 		keep.Cancel()
 		return
 	}
-	if keep.Fill(data, next.origin) {
+	if keep.Fill(data, cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset}) {
 		c.written(next)
 	}
 	c.release(next)

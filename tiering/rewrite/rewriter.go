@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
-	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -57,7 +56,6 @@ type Rewriter struct {
 	options    Options
 	codec      *segment.Codec
 	restorable restorable
-	buffers    sync.Pool // of *[]byte, for scans
 }
 
 // New makes a Rewriter.

@@ -47,11 +47,7 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 			return storage.ErrSegmentsChanged
 		}
 		cmd.Version = tier.Version
-		proposal := command.Command(cmd)
-		if s.command != nil {
-			proposal = s.command(cmd)
-		}
-		_, err = l.options.Metadata.Propose(ctx, proposal)
+		_, err = l.options.Metadata.Propose(ctx, cmd)
 		if err == nil {
 			return nil
 		}

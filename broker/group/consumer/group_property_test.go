@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/group/machine"
-	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -107,9 +106,9 @@ func (w *world) drawSubscription(c *client) {
 }
 
 func (w *world) leave(c *client) {
-	epoch := membership.LeaveEpoch
+	epoch := leaveEpoch
 	if c.instance != nil && rapid.Bool().Draw(w.t, "returns") {
-		epoch = membership.StaticLeaveEpoch
+		epoch = staticLeaveEpoch
 	}
 	w.send(c, &kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: epoch, RebalanceTimeoutMillis: -1}, true)
 	w.clients = slices.DeleteFunc(w.clients, func(other *client) bool { return other == c })
@@ -167,7 +166,7 @@ func (w *world) send(c *client, request *kmsg.ConsumerGroupHeartbeatRequest, los
 	*kmsg.ConsumerGroupHeartbeatResponse, error,
 ) {
 	request.Version, request.Group, request.MemberID, request.InstanceID = 1, "g", c.id, c.instance
-	if request.MemberEpoch == membership.JoinEpoch {
+	if request.MemberEpoch == joinEpoch {
 		request.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	h := Heartbeat{Waiter: w.waiter(), Request: request, Client: machine.Client{ID: "c", Host: "/h"}}
@@ -189,7 +188,7 @@ func (w *world) check() {
 	holders := map[kafka.TopicIDPartition]string{}
 	for _, c := range w.clients {
 		m, ok := g.members[c.id]
-		if !ok || m.epoch == membership.StaticLeaveEpoch {
+		if !ok || m.epoch == staticLeaveEpoch {
 			continue
 		}
 		for tp := range c.held {

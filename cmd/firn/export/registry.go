@@ -18,9 +18,5 @@ func (s *session) schemas(ctx context.Context, layout export.Layout) (schema.Sou
 	case s.flags.noBroker:
 		return nil, errors.New("--no-broker cannot find the cluster's schema registry: add --registry URL")
 	}
-	client, err := s.flags.registry.Open(ctx, s.client)
-	if err != nil {
-		return nil, err
-	}
-	return client.ForTopic(s.topic), nil
+	return s.flags.registry.Open(ctx, s.client)
 }

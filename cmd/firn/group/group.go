@@ -19,7 +19,6 @@ func Command() *cobra.Command {
 		listCommand(),
 		describeCommand(),
 		seekCommand(),
-		configCommand(),
 		deleteCommand(),
 		offsetDeleteCommand(),
 	)

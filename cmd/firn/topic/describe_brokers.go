@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/brokerinfo"
 )
@@ -23,8 +22,6 @@ type brokerStates struct {
 	responding []int32                 // in order
 	silent     []int32                 // listed in the metadata, and not responding
 	stale      map[int32]time.Duration // the age of the metadata of those that have lost the controller
-
-	sources map[string]*view.TopicSource // of the attached topics in their metadata
 }
 
 // probeBrokers contacts all brokers at once.
@@ -118,7 +115,6 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	brokerinfo.Ask(&request.UnknownTags)
 	response, err := client.AskSeeds(request)
 	if err != nil {
 		return nil, nil, err
@@ -130,7 +126,6 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 		}
 	}
 	topics := kadm.TopicDetails{}
-	states.sources = map[string]*view.TopicSource{}
 	for _, topic := range response.(*kmsg.MetadataResponse).Topics {
 		if topic.Topic == nil {
 			continue
@@ -146,9 +141,6 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 			}
 		}
 		topics[detail.Topic] = detail
-		if source, found := brokerinfo.SourceIn(&topic); found {
-			states.sources[detail.Topic] = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.Topic}
-		}
 	}
 	return topics, states, nil
 }
