@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"maps"
+	"path"
 	"slices"
 	"testing"
 
@@ -130,6 +131,18 @@ func TestACrashThatLosesANewLogStartOffsetKeepsTheFirstEpochs(t *testing.T) {
 	}
 	if got := epochsAfterKill(t, &disk{fs: d.fs, store: &memoryStore{values: saved}}); !slices.Equal(got, want) {
 		t.Errorf("the epochs are %v, want %v", got, want)
+	}
+
+	file, err := d.fs.OpenReadWrite(path.Join(scenarioFolder, "00000000000000000000"+logSuffix))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = file.WriteAt([]byte{7}, 109+16) // the format version of the second batch
+	if err := errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got := epochsAfterKill(t, &disk{fs: d.fs, store: &memoryStore{values: saved}}); !slices.Equal(got, l.Epochs()) {
+		t.Errorf("with a corrupt first segment the epochs are %v, want %v", got, l.Epochs())
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)

@@ -160,9 +160,7 @@ func (r *recovery) loadEpochs(start int64) error {
 			l.epochsStale = min(l.epochsStale, found.StartOffset)
 		}
 	}
-	if err := r.findEarlierEpochs(start); err != nil {
-		return err
-	}
+	r.findEarlierEpochs(start)
 	if l.epochs.cutStart(start) {
 		l.epochsStale = epochsAllStale
 	}
@@ -171,30 +169,20 @@ func (r *recovery) loadEpochs(start int64) error {
 
 // findEarlierEpochs reads the epochs between the log start offset and the first entry from the batches. The epoch file
 // starts later if a crash has lost a new log start offset. A log with remote segments asks the bucket instead.
-func (r *recovery) findEarlierEpochs(start int64) error {
+func (r *recovery) findEarlierEpochs(start int64) {
 	l := r.log
 	begin := l.epochsBegin()
 	if r.clean || begin <= start || start < l.remoteEnd() {
-		return nil
+		return
 	}
 	var earlier leaderEpochs
-	for _, s := range r.opened[:r.scanned] {
-		if s.baseOffset >= begin {
-			break
-		}
-		err := s.reach().walk(s.baseOffset, func(scan *batchScan, header record.Batch, _ *record.EndMarker) {
-			if earlier.assign(header.LeaderEpoch(), header.BaseOffset()); header.LastOffset() >= begin {
-				scan.end = scan.position
-			}
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if l.epochs.prepend(earlier.entries, begin) {
+	if err := l.correctByBatches(&earlier, begin); err != nil {
+		// These records were being deleted, so they must not keep the others offline.
+		l.env.logger.Warn("failed to read the leader epochs of the oldest records; opening the log without those epochs",
+			"partition", l.topicPartition.String(), "below_offset", begin, "err", err)
+	} else if l.epochs.prepend(earlier.entries, begin) {
 		l.epochsStale = epochsAllStale
 	}
-	return nil
 }
 
 // readEpochs reads what a clean stop has left with the state database, else the epoch file. A file that is missing or
