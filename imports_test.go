@@ -48,7 +48,7 @@ var imports = []importRow{
 	},
 	{packages: "internal/...", never: pebbleAndRaft + " " + buckets},
 
-	{packages: "metastore/command", never: pebbleAndRaft + " time"},
+	{packages: "metastore/command", may: "metastore/image", never: pebbleAndRaft + " time"},
 	{packages: "metastore/image", never: pebbleAndRaft + " time"},
 	{packages: "metastore/state", never: raftLibrary},
 	{packages: "metastore/raftlog", may: "metastore/state"},
@@ -85,11 +85,16 @@ var imports = []importRow{
 			"metastore/image metastore/command",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "broker/share/window", never: pebbleAndRaft + " net os sync log/slog"},
+	{
+		packages: "broker/share", may: "broker/share/window broker/record broker/replica broker/storage metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	{packages: "broker/fetcher", may: "broker/replica broker/storage broker/wire", never: pebbleAndRaft + " net os"},
 	{
 		packages: "broker/api",
 		may: "broker/quota broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
-			"broker/auth/... metastore/image metastore/command",
+			"broker/auth/... broker/share/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
 		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
@@ -115,9 +120,13 @@ var imports = []importRow{
 	{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
-			"admin/health admin/metrics broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
+			"admin/health admin/metrics broker/share broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
 			"tiering/marker tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
+		packages: "admin/attachments", may: screens + " tiering/attach", testsMay: "metastore/command",
+		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
@@ -130,6 +139,10 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{
+		packages: "admin/erasure", may: screens + " cluster/tables tiering/erase/...",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
+	{
 		packages: "admin/undo", may: screens + " admin/hidden cluster/tables metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
@@ -138,7 +151,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/groups admin/security", may: screens,
+		packages: "admin/groups admin/security", may: screens + " metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
@@ -174,6 +187,10 @@ var imports = []importRow{
 		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
 		testsMay: "integration/bench/bare",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
+	},
+	{
+		packages: "tiering/attach", may: "metastore/command metastore/controller metastore/image tiering/...",
+		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
 		packages: "tiering/...",
@@ -262,8 +279,8 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/export/...",
-		may: "cluster/tables tiering/segment cmd/firn/cli cmd/firn/consume admin/view " +
-			"table/... tiering/bulk tiering/checkpoint tiering/objectstore",
+		may: "cluster/tables cmd/firn/cli cmd/firn/consume admin/view " +
+			"table/... tiering/bulk tiering/checkpoint tiering/erase/keylist tiering/objectstore",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
@@ -276,6 +293,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
+	{packages: "cmd/firn/erase", may: "cmd/firn/cli cmd/firn/httpapi admin/view tiering/erase/keylist"},
 	{packages: "cmd/firn/undo", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // cordon sets a broker's cordoned.log.dirs, and lets the controller learn of it.
@@ -39,6 +41,10 @@ func TestCordonedLogDirectoriesGetNoNewReplicas(t *testing.T) {
 					}
 				}
 				place(secondDirectory, "a", "b")
+				dirs := c.answers(c.clientOf(last).SeedBrokers()[0], kmsg.NewPtrDescribeLogDirsRequest())
+				for _, dir := range dirs.(*kmsg.DescribeLogDirsResponse).Dirs {
+					expectEqual(t, "whether "+dir.Dir+" is cordoned", dir.IsCordoned, strings.HasSuffix(dir.Dir, firstDirectory))
+				}
 				if err := c.moveTo(last, firstDirectory, "a", 0); !errors.Is(err, kerr.InvalidReplicaAssignment) {
 					t.Errorf("a move to a cordoned directory: %v", err)
 				}

@@ -168,10 +168,10 @@ var aboutTopics = []func(topic string, id [16]byte, partition int32) kmsg.Reques
 			{Topic: topic, TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition}}},
 		}}
 	},
-	func(topic string, _ [16]byte, partition int32) kmsg.Request {
+	func(topic string, id [16]byte, partition int32) kmsg.Request {
 		return &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g", Generation: -1,
 			Topics: []kmsg.TxnOffsetCommitRequestTopic{
-				{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition}}},
+				{Topic: topic, TopicID: id, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition}}},
 			}}
 	},
 	func(topic string, _ [16]byte, partition int32) kmsg.Request {

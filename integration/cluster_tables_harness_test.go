@@ -20,7 +20,6 @@ import (
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // exports are the export workers of a cluster. The tables sick.hangs and sick.fails cannot be opened.
@@ -45,7 +44,7 @@ func (e *exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 			}
 			return &catalog.Handle{Catalog: tableIn(deps.Bucket, name)}, nil
 		},
-		OpenBucket: func(context.Context, string) (segment.Getter, func() error, error) {
+		OpenBucket: func(context.Context, string) (objectstore.Bucket, func() error, error) {
 			return countedGetter{deps.Bucket, &e.bucketReads}, func() error { return nil }, nil
 		},
 	})

@@ -16,7 +16,7 @@ func TestF13WhatABrokerWithoutSecurityAnswers(t *testing.T) {
 		admin := s.admin()
 		brokers := try(admin.ApiVersions(s.context())).orFail(t)
 		for _, broker := range brokers {
-			if guess := broker.VersionGuess(); guess != "at least v3.9" { // the newest that this client can tell
+			if guess := broker.VersionGuess(); guess != "v4.4" {
 				t.Errorf("a client takes the broker for Kafka %s", guess)
 			}
 		}

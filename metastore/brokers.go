@@ -101,6 +101,7 @@ func (t *transition) unregisterBroker(cmd command.UnregisterBroker) error {
 	if !broker.Fenced {
 		return fmt.Errorf("broker %d is running: stop it first: %w", cmd.ID, kafka.InvalidRequest)
 	}
+	t.noteUnregistered(cmd.ID)
 	t.image = t.image.WithoutBroker(cmd.ID)
 	t.batch.Delete(state.SpaceMetadata, brokerKey(cmd.ID))
 	t.delta.BrokersChanged = append(t.delta.BrokersChanged, cmd.ID)

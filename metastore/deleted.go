@@ -45,6 +45,9 @@ func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, el
 			Leader: kafka.NoBroker, Epoch: before.Epoch, PartitionEpoch: before.PartitionEpoch, Tier: before.Tier,
 		}
 		p.ISR, deleted.Uploads[i].Unsure = lastUploaders(before)
+		if topic.Attached() {
+			p.ISR, deleted.Uploads[i] = nil, image.LastUpload{Done: true}
+		}
 		if p.Tier == nil {
 			p.Tier = &image.TierState{LeaderEpoch: p.Epoch, Version: 1}
 		}
@@ -93,10 +96,12 @@ func (t *transition) storeDeletedPartition(tp kafka.TopicIDPartition, p *image.P
 func (t *transition) storeDeleted(deleted *image.DeletedTopic, elapsedMs int64) {
 	topic := deleted.Topic
 	t.batch.Set(state.SpaceTier, topicKey(keyUndo, topic.ID), encodeUndo(deleted))
-	t.batch.Set(state.SpaceTier, topicKey(keyDeletedTopic, topic.ID), encodeDeletedTopic(command.DeletedTopic{
-		ID: topic.ID, Name: topic.Name, Partitions: int32(len(topic.Partitions)), ElapsedMs: elapsedMs,
-		Index: deleted.Index, Origins: topic.Origins, Kept: true,
-	}))
+	if !topic.Attached() { // the collector never learns of a source's objects
+		t.batch.Set(state.SpaceTier, topicKey(keyDeletedTopic, topic.ID), encodeDeletedTopic(command.DeletedTopic{
+			ID: topic.ID, Name: topic.Name, Partitions: int32(len(topic.Partitions)), ElapsedMs: elapsedMs,
+			Index: deleted.Index, Origins: topic.Origins, Kept: true,
+		}))
+	}
 	t.image = t.image.WithDeleted(deleted)
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, topic.ID)
 }

@@ -22,6 +22,7 @@ import (
 //	'a' ACL                    ACL
 //	's' user mechanism(1)      SCRAM credential
 //	'q' entity key(1)          quota
+//	'A' cluster                attachment
 //
 // Keys of the tier space (state.SpaceTier):
 //
@@ -34,8 +35,11 @@ import (
 //	'u' topic                            deleted topic that can be brought back; it keeps all its other keys
 //	'f' topic partition(4)               its last upload
 //	'o' topic group                      offsets that a group had committed to it
+//	'G' cluster group topic              offsets that a group has committed at an attached cluster
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
+//	'x' id                               erasure, without its partitions
+//	'y' id partition(4)                  its range and progress in a partition
 const (
 	keyCluster      = 'c'
 	keyNextProducer = 'n'
@@ -50,6 +54,7 @@ const (
 	keyACL          = 'a'
 	keyCredential   = 's'
 	keyQuota        = 'q'
+	keyAttachment   = 'A'
 
 	keyTier         = 's'
 	keyHead         = 'h'
@@ -61,8 +66,11 @@ const (
 	keyLastUpload   = 'f'
 	keySavedOffsets = 'o'
 	keyUndoEnds     = 'e'
+	keySourceGroup  = 'G'
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
+	keyErasure      = 'x'
+	keyErased       = 'y'
 )
 
 func brokerKey(id kafka.BrokerID) []byte {

@@ -31,7 +31,8 @@ func loadImage(db *state.DB) (*image.Image, error) {
 	img.Index = index
 	l := loader{image: img, metadata: db.Space(state.SpaceMetadata), tier: db.Space(state.SpaceTier)}
 	for _, load := range []func() error{
-		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess,
+		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess, l.loadErasures,
+		l.loadAttachments,
 	} {
 		if err := load(); err != nil {
 			return nil, fmt.Errorf("load the metadata: %w", err)

@@ -84,6 +84,11 @@ func (s *Store) Uncollected() (newest uint64, err error) {
 			newest = max(newest, piece.Index)
 		}
 	}
+	for _, e := range s.Image().Erasures {
+		if e.Stage == image.ErasureCollecting || e.Stage == image.ErasureFinishing { // these stages delete objects
+			newest = max(newest, e.StageIndex)
+		}
+	}
 	topics, err := s.DeletedTopics()
 	for _, topic := range topics {
 		newest = max(newest, topic.Index)
@@ -103,7 +108,9 @@ func (s *Store) Predecessors() ([]kafka.UUID, error) {
 		}
 	}
 	for topic := range img.Headings() {
-		add(topic.Origins)
+		if !topic.Attached() {
+			add(topic.Origins)
+		}
 	}
 	deleted, err := s.DeletedTopics()
 	for _, topic := range deleted {

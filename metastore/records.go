@@ -17,6 +17,7 @@ const (
 	recordVersion2 = 2
 	recordVersion3 = 3
 	recordVersion4 = 4
+	recordVersion5 = 5
 )
 
 // parseRecord reads a value of the first version with read, which takes the fields behind the version.
@@ -142,6 +143,8 @@ func imageEndpoints(endpoints []command.Endpoint) []image.Endpoint {
 func encodeTopic(topic *image.Topic) []byte {
 	version := byte(recordVersion2)
 	switch {
+	case topic.Attached():
+		version = recordVersion5
 	case topic.FirstEpoch != 0:
 		version = recordVersion4
 	case topic.ReplicationFactor != 0:
@@ -158,11 +161,14 @@ func encodeTopic(topic *image.Topic) []byte {
 	if version > recordVersion3 {
 		dst = command.AppendList(binary.AppendVarint(dst, int64(topic.FirstEpoch)), topic.FormerNames, command.AppendString)
 	}
+	if version > recordVersion4 {
+		dst = append(dst, topic.Source[:]...)
+	}
 	return dst
 }
 
 func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
-	return parseVersions("a topic", value, recordVersion4, func(c *command.Cursor, version uint8) *image.Topic {
+	return parseVersions("a topic", value, recordVersion5, func(c *command.Cursor, version uint8) *image.Topic {
 		topic := &image.Topic{ID: id, Name: c.String(), Internal: c.Bool(), Configs: c.Configs()}
 		if version > recordVersion {
 			topic.Origins = c.UUIDs()
@@ -176,6 +182,9 @@ func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
 				topic.FormerNames = append(topic.FormerNames, c.String())
 			}
 		}
+		if version > recordVersion4 {
+			topic.Source = c.UUID()
+		}
 		return topic
 	})
 }
@@ -186,6 +195,9 @@ func encodePartition(partition *image.Partition) []byte {
 	if partition.MinISR != 0 || partition.Unheard != 0 ||
 		len(partition.Eligible)+len(partition.Witnesses)+len(partition.Adding)+len(partition.Removing) > 0 {
 		version = recordVersion2
+	}
+	if len(partition.SourceEpochs) > 0 {
+		version = recordVersion3
 	}
 	dst := []byte{version}
 	dst = binary.AppendVarint(dst, int64(partition.Leader))
@@ -202,11 +214,15 @@ func encodePartition(partition *image.Partition) []byte {
 	dst = command.AppendWitnesses(dst, partition.Witnesses, partition.Restarted)
 	dst = binary.AppendUvarint(dst, partition.Unheard)
 	dst = command.AppendBrokers(dst, partition.Adding)
-	return command.AppendBrokers(dst, partition.Removing)
+	dst = command.AppendBrokers(dst, partition.Removing)
+	if version == recordVersion2 {
+		return dst
+	}
+	return command.AppendEpochStarts(dst, partition.SourceEpochs)
 }
 
 func parsePartitionRecord(value []byte) (image.Partition, error) {
-	return parseVersions("a partition", value, recordVersion2, func(c *command.Cursor, version uint8) image.Partition {
+	return parseVersions("a partition", value, recordVersion3, func(c *command.Cursor, version uint8) image.Partition {
 		partition := image.Partition{
 			Leader:         c.Broker(),
 			Epoch:          c.LeaderEpoch(),
@@ -220,6 +236,9 @@ func parsePartitionRecord(value []byte) (image.Partition, error) {
 			partition.Witnesses, partition.Restarted = c.Witnesses()
 			partition.Unheard = c.Uvarint()
 			partition.Adding, partition.Removing = c.Brokers(), c.Brokers()
+		}
+		if version > recordVersion2 {
+			partition.SourceEpochs = c.EpochStarts()
 		}
 		return partition
 	})

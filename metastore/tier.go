@@ -16,8 +16,11 @@ import (
 // leads finds a partition and checks that the proposer leads it in its current epoch: what a former leader wants, or
 // one that this node has not heard of yet, is refused whatever it is.
 func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (*image.Partition, error) {
-	if _, found := t.image.HeadingByID(tp.ID); !found {
+	switch topic, found := t.image.HeadingByID(tp.ID); {
+	case !found:
 		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
+	case topic.Attached():
+		return nil, image.ReadOnlyError(topic, kafka.PolicyViolation)
 	}
 	partition, found := t.image.PartitionByID(tp)
 	switch {

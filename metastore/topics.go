@@ -57,7 +57,8 @@ func (t *transition) checkNewTopic(name string, id kafka.TopicID) error {
 
 // isDeleted tells whether the id belongs to a deleted topic that still has objects: its keys must not be used again.
 func (t *transition) isDeleted(id kafka.TopicID) bool {
-	return t.get(topicKey(keyDeletedTopic, id)) != nil
+	_, undoable := t.image.Deleted(id)
+	return undoable || t.get(topicKey(keyDeletedTopic, id)) != nil
 }
 
 // isKept tells whether the id belongs to a deleted topic whose objects are not garbage.
@@ -165,6 +166,9 @@ func (t *transition) removeTopicKeys(id kafka.TopicID) {
 func (t *transition) dropTier(topic *image.Topic, elapsedMs int64, keep bool) {
 	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage, keySavedOffsets, keyUndoEnds} {
 		t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(kind, topic.ID)))
+	}
+	if topic.Attached() { // its objects belong to the source
+		return
 	}
 	marker := command.DeletedTopic{
 		ID: topic.ID, Name: topic.Name, Partitions: int32(len(topic.Partitions)), ElapsedMs: elapsedMs,

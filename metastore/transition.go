@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,10 +22,7 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, refusal error) {
-	if err := t.checkHold(cmd); err != nil {
-		return nil, err
-	}
-	if err := t.checkRegistry(cmd); err != nil {
+	if err := cmp.Or(t.checkAttached(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd)); err != nil {
 		return nil, err
 	}
 	switch cmd := cmd.(type) {
@@ -59,6 +57,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
 		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
 		return t.applyDecision(cmd)
+	case command.Attach, command.Detach, command.FollowSource:
+		return t.applyAttachment(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
 	default:
@@ -106,6 +106,9 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 		t.topicCollected(cmd)
 		return nil, nil
 	default:
+		if cmd.Type().IsErasure() {
+			return t.applyErasure(cmd)
+		}
 		t.fault = fmt.Errorf("command %s is not handled by the state machine", cmd.Type())
 		return nil, t.fault
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/erasure"
 	"github.com/firnlog/firn/admin/groups"
 	adminhistory "github.com/firnlog/firn/admin/history"
 	"github.com/firnlog/firn/admin/overview"
@@ -13,6 +14,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
 	"github.com/firnlog/firn/admin/undo"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -21,7 +23,7 @@ import (
 func newSurvey(b *base.Base, h *history, p *partitions, deps Dependencies) *survey.Broker {
 	return survey.NewBroker(survey.Options{
 		NodeID: b.Config.NodeID, Replicas: p.replicas, Groups: p.coordinators.Groups, Manifests: h.tier.Manifests(),
-		Quotas: p.quotas, Audit: b.Audit,
+		Quotas: p.quotas, Audit: b.Audit, Shares: p.shares,
 		Disks: func() (total, free int64) {
 			for _, dir := range logDirectories(b) {
 				total, free = total+max(dir.TotalBytes, 0), free+max(dir.UsableBytes, 0)
@@ -57,6 +59,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
 			Place: placement{room: b.Logs.RoomForLogs}.Place,
 		}).Routes(),
+		p.reports.attached.Routes(),
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
@@ -66,6 +69,14 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)
+}
+
+// erasureRoutes returns the routes for erasure, and adds erasures to the metrics and health.
+func erasureRoutes(b *base.Base, p *partitions, exports *tables.Manager) []call.Route {
+	erasures := &erasure.API{Metadata: b.Meta, Eraser: p.eraser, Tables: exports, Brokers: p.questions}
+	b.Registerer.MustRegister(erasures.Collectors()...)
+	p.reports.health.Erasures = erasures.Running
+	return erasures.Routes()
 }
 
 func newPins(b *base.Base, h *history, p *partitions, deps Dependencies) *adminhistory.Pins {

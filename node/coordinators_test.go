@@ -149,10 +149,14 @@ func transactThen(ctx context.Context, t *testing.T, memory *network.Memory, id 
 			t.Fatal(err)
 		}
 	}
+	topics, err := kadm.NewClient(producer).ListTopics(ctx, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
 	offsets := kmsg.NewPtrTxnOffsetCommitRequest()
 	offsets.TransactionalID, offsets.Group, offsets.ProducerID, offsets.ProducerEpoch = id, "group of "+id, producerID, epoch
 	offsets.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
-		Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 1, Offset: 7, LeaderEpoch: -1}},
+		Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 1, Offset: 7, LeaderEpoch: -1}},
 	}}
 	for code := int16(kafka.CoordinatorLoadInProgress); code != 0; {
 		answer, err := offsets.RequestWith(ctx, producer)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -31,6 +33,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/attach"
 )
 
 // front is the last stage of a node: the listeners for clients and for HTTP, with what they show, and the registration,
@@ -39,12 +42,14 @@ type front struct {
 	base       *base.Base
 	membership *membership
 	network    network.Network
+	handlers   *api.Handlers
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
 	survey     *survey.Broker
 	registry   registryListener
 	tables     *tables.Manager
+	configured *attach.Configured
 
 	addresses   []string // of the listeners, once they are open
 	httpAddress string
@@ -59,11 +64,13 @@ type condition interface {
 // newFront makes the servers. Clients reach them once open has returned.
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network, registry: registryListener{schemas: p.schemas}}
+	f.configured = h.configured
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener = f.advertisedRegistry
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
+	f.handlers = handlers
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -80,10 +87,10 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	}
 	f.metrics = adminmetrics.NewNodeCollector(b.Config.NodeID, b.Meta.Image, state)
 	deps.Registry.MustRegister(f.metrics,
-		adminmetrics.NewCollector(p.coordinators.Groups, p.replicas, p.reports.leaders, b.Config.Metrics.MaxPartitions),
 		adminmetrics.NewTopicCollector(b.Config.NodeID, b.Meta.Image, p.replicas, b.Config.Metrics.MaxPartitions),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	deps.Registry.MustRegister(lagCollectors(b, p))
 	f.survey = newSurvey(b, h, p, deps)
 	var inSync func() error
 	if isBroker(&b.Config) {
@@ -93,7 +100,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta,
 		Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
-		Routes: append(apiRoutes(b, h, p, deps), messageRoutes(b, p, deps.Network)...),
+		Routes: slices.Concat(apiRoutes(b, h, p, deps), erasureRoutes(b, p, f.tables), messageRoutes(b, p, deps.Network)),
 		Kafka:  api.NewOnBehalf(handlers, p.questions),
 	})
 	return f
@@ -128,6 +135,9 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 		return errors.Join(err, f.server.Close(), httpListener.Close(), f.registry.close())
 	}
 	f.base.PublishSettings(ctx, parts)
+	if err := f.attachAtStart(ctx, parts); err != nil {
+		return errors.Join(err, f.server.Close(), httpListener.Close(), f.registry.close())
+	}
 	parts.Run("traffic", f.survey.Run)
 	parts.Run("HTTP", func(ctx context.Context) error { return f.admin.Run(ctx, httpListener) })
 	parts.Run("server", f.server.Run)
@@ -180,10 +190,10 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
-		Joiner:   p.coordinators.Joiner(),
+		Joiner: p.coordinators.Joiner(), Shares: p.shares,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
-		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas,
+		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas, LeaderLogs: p.reports.leaders.Logs,
 		InternalTopics:           coordination.InternalTopics(b.Config.OffsetsTopic, b.Config.TransactionTopic),
 		DefaultPartitions:        b.Config.Topics.DefaultPartitions,
 		DefaultReplicationFactor: b.Config.Topics.DefaultReplicationFactor,
@@ -202,6 +212,7 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 	var dirs []api.LogDirectory
 	for _, dir := range b.Logs.Directories() {
 		described := api.LogDirectory{ID: dir.ID, Path: dir.Path, Err: dir.Err, TotalBytes: -1, UsableBytes: -1}
+		described.Cordoned = settings.IsCordoned(b.Live().CordonedLogDirs, dir.Path)
 		if absolute, err := filepath.Abs(dir.Path); err == nil {
 			described.Path = absolute // as Kafka answers it
 		}

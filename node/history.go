@@ -21,6 +21,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering"
+	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -40,6 +41,9 @@ type history struct {
 	checkpoints *checkpoint.Writer
 	claim       *checkpoint.Claim
 	tier        *tiering.Manager
+	reads       *attach.Stores
+	attachments *attach.Service
+	configured  *attach.Configured
 	verifier    *verify.Verifier
 	rewriter    *rewrite.Rewriter // shows the log cleaner the bucket
 	proof       *marker.Proof     // that the other nodes have the same bucket
@@ -64,13 +68,15 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
 	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
+	h.reads, h.attachments = newAttachments(parts, b, bucket, deps)
+	h.configured = attach.NewConfigured(b.Logger, b.Meta, tier.AttachPoll)
 	packer := newPacker(b)
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Parked: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
-		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer,
+		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
 	})
 	h.verifier = verify.New(verify.Options{

@@ -36,6 +36,7 @@ func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
 		return []any{
 			c.Server.ConnectionLimits, c.Log.ProducerIDExpiration, uploadLimits(c.Tier), c.Tier.FetchConcurrency,
 			c.Tier.FetchMaxWait, c.Tier.ListOffsetsTimeout, c.Cleaner, c.GroupIntervals.Default, c.VerifyTransactions,
+			c.StreamsGroups.Default, c.Delivery,
 			c.Followers.Threads, c.Tier.MergeBytes, c.Quotas.LeaderRate, c.Quotas.FollowerRate, c.Quotas.RemoteRate,
 			c.Log.MoveBytesPerSecond, c.Rebalance, c.CordonedLogDirs,
 		}

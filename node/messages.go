@@ -17,12 +17,11 @@ func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Rout
 	options := messages.Options{
 		Image: b.Meta.Image, Heavy: b.Heavy, BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
 	}
-	if source := schemaSource(b, p, via); len(b.Config.Messages.Registry.URLs) > 0 {
+	if source := namedRegistry(b, via); source != nil {
 		options.Registry = schema.New(source)
-	} else {
-		options.OwnRegistry, options.SeesSubject = ownDecoder(b, source), adminregistry.SeesSubject
 	}
-	schemas := &adminregistry.Console{Store: p.schemas, Image: b.Meta.Image, Withheld: options.Withheld}
+	schemas := &adminregistry.Console{Stores: schemaStores(b, p.schemas), Withheld: options.Withheld}
+	options.OwnRegistry = ownDecoders(schemas.Stores)
 	return append(messages.Routes(options), schemas.Routes()...)
 }
 

@@ -52,6 +52,8 @@ type Dependencies struct {
 	Boot kafka.UUID
 	// Bucket takes the place of what Config.ObjectStore names.
 	Bucket objectstore.Bucket
+	// Sources takes the place of the object stores of attached clusters. It may be nil.
+	Sources func(url string) objectstore.Bucket
 	// Console takes the place of the console's files that are part of the program. It may be nil.
 	Console fs.FS
 	// Reload has key stores and trust stores read again at once, and not only every 10 seconds. It may be nil.
@@ -174,6 +176,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
 	n.partitions.schemas = newSchemas(n.base, n.history, n.partitions)
+	n.partitions.shares = n.newShares(n.base, n.partitions)
 	n.partitions.checkSelf(n.base, func() { n.front.server.Disconnect() })
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/cluster/peers"
@@ -29,6 +30,7 @@ import (
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/repack"
@@ -44,11 +46,13 @@ type partitions struct {
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
+	shares       *share.Manager
 	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 	repacker     *repack.Repacker
+	eraser       *erase.Eraser
 	schemas      *schemas.Service
 
 	membership  *membership
@@ -96,12 +100,16 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	})
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
-		Saved: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
+		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
+		StreamsGroups: func(img *image.Image) config.StreamsGroups {
+			live, _ := b.At(img)
+			return live.StreamsGroups
+		},
 		Intervals: func(img *image.Image) config.GroupIntervals {
 			live, _ := b.At(img)
 			return live.GroupIntervals
 		},
-		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec,
+		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec, ShareIntervals: b.Config.ShareIntervals,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Recommitted:  h.checkpoints.HurryOffsets,
 		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,
@@ -125,6 +133,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})
 	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
+	p.eraser = newEraser(b, h, p)
 	return p
 }
 

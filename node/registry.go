@@ -73,6 +73,7 @@ func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
 		Logger: b.Logger, NodeID: b.Config.NodeID, Access: access, Metadata: b.Meta,
 		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener, advertised), Sites: b.Config.HTTPHosts,
 		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)).
+			WithAttached(schemaStores(b, r.schemas)).
 			WithIdentity(func() string { return b.Meta.Image().ClusterID.String() }, survey.BuildVersion()),
 	})
 	parts.Run("schemas", r.schemas.Run)

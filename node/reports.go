@@ -3,22 +3,26 @@ package node
 import (
 	"context"
 
+	"github.com/firnlog/firn/admin/attachments"
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/admin/hidden"
 	adminhistory "github.com/firnlog/firn/admin/history"
 	"github.com/firnlog/firn/admin/overview"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/topics"
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // reports are the parts of the HTTP API that other nodes call, too.
 type reports struct {
 	leaders    *survey.Leaders
+	attached   *attachments.API
 	tier       *adminhistory.Tier
 	pack       *adminhistory.Pack
 	compaction topics.Compaction
@@ -31,14 +35,22 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	cfg := &b.Config
 	nodes := &survey.Nodes{Self: cfg.NodeID, Brokers: p.questions, Metadata: b.Meta}
 	leaders := &survey.Leaders{
-		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions, Local: b.Logs.Log,
+		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Peers: p.peers, Brokers: p.questions,
+		Local: func(tp kafka.TopicPartition) (*storage.Log, error) {
+			if partition, err := p.replicas.Partition(tp); err == nil && partition.Attached() {
+				return partition.Log()
+			}
+			return b.Logs.Log(tp)
+		},
 	}
 	_, class := objectstore.SplitClass(cfg.ObjectStore)
+	attached := &attachments.API{Client: attach.Client{Controller: b.Meta}, Pending: h.configured.Pending}
+	b.Registerer.MustRegister(attached.Collector())
 	r := reports{
-		leaders: leaders,
+		leaders: leaders, attached: attached,
 		tier: &adminhistory.Tier{
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
-			Leaders: leaders, Items: b.Meta.Items, StorageClass: class,
+			Leaders: leaders, Items: b.Meta.Items, StorageClass: class, Attachments: attached.Describe,
 		},
 		pack:       &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
 		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
@@ -50,7 +62,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		health: &overview.Health{
 			Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
-			OwnLevel: b.KnownLevel(),
+			OwnLevel: b.KnownLevel(), Attachments: attached.Describe,
 		},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,
@@ -58,7 +70,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			MetadataDir: cfg.MetadataDir, ReserveBytes: cfg.Log.ReserveBytes, CheckpointInterval: cfg.Tier.CheckpointInterval,
 			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
 			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
-			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self,
+			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self, Shares: p.shares,
 			Registry: func() *health.Registry { return registryHealth(b, p) },
 		},
 	}

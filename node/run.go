@@ -34,8 +34,14 @@ func (n *Node) run() {
 	parts.Run("compaction", p.cleaner.Run)
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
+	if !b.Restoring {
+		parts.Run("erasures", p.eraser.Run)
+	}
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
+	if !b.Restoring {
+		parts.Run("attachments", h.attachments.Run)
+	}
 	if b.Config.JoinsVoters() && !b.Restoring {
 		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })
 	}
@@ -52,6 +58,7 @@ func (n *Node) follow() {
 		n.partitions.upkeep.WakeForDue(n.partitions.retention),
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
+		n.partitions.eraser.Apply,
 		n.front.metrics.Apply,
 		n.front.tables.Apply,
 		n.partitions.catchUp.Apply,

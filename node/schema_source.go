@@ -1,47 +1,72 @@
 package node
 
 import (
+	"maps"
 	"net"
 	"strconv"
 	"sync"
 
+	"github.com/firnlog/firn/admin/call"
 	adminregistry "github.com/firnlog/firn/admin/registry"
+	"github.com/firnlog/firn/cluster/schemas"
+	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/node/base"
 )
 
-// schemaSource returns the registry of firn.console.schema.registry.url, or else the cluster's own with all
-// permissions.
-func schemaSource(b *base.Base, p *partitions, via network.Network) schema.Source {
+func schemaStores(b *base.Base, own *schemas.Service) *adminregistry.Stores {
+	return &adminregistry.Stores{Image: b.Meta.Image, Of: func(id kafka.UUID) adminregistry.Store { return own.Of(id) }}
+}
+
+// namedRegistry returns the registry of firn.console.schema.registry.url, or nil.
+func namedRegistry(b *base.Base, via network.Network) schema.Source {
 	if named := b.Config.Messages.Registry; len(named.URLs) > 0 {
 		return schema.NewClient(via, named, schema.Access{LoginAdvice: "check firn.console.schema.registry.user.info"})
 	}
-	return adminregistry.NewSource(p.schemas)
+	return nil
 }
 
-// ownDecoder returns a function that returns the decoder for the cluster's own schemas, or nil if there are none. A
-// recreated _schemas topic may use the same ids for other schemas, so it gets a new decoder.
-func ownDecoder(b *base.Base, source schema.Source) func() *schema.Registry {
-	var (
-		mu      sync.Mutex
-		topicID kafka.TopicID
-		decoder *schema.Registry
-	)
-	return func() *schema.Registry {
-		topic, found := b.Meta.Image().Topic(settings.RegistryTopic)
-		if !found {
-			return nil
+// tableSchemas returns a function that returns the schemas for a table, with all permissions.
+func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.Table) schema.Source {
+	named, stores := namedRegistry(b, via), schemaStores(b, p.schemas)
+	return func(table tables.Table) schema.Source {
+		switch {
+		case named != nil && !table.SourceSchemas:
+			return named
+		case table.Source.IsZero():
+			return stores.Source(b.Meta.Image().DefaultSchemas())
 		}
+		return stores.Source(table.Source)
+	}
+}
+
+// ownDecoders returns the function for messages.Options.OwnRegistry. Decoders are kept by the id of the topic with
+// their schemas, because a recreated one may use the same ids for other schemas.
+func ownDecoders(stores *adminregistry.Stores) func(*call.Caller, string) (*schema.Registry, func(string) bool) {
+	type key struct{ source, topic kafka.UUID }
+	var mu sync.Mutex
+	decoders := map[key]*schema.Registry{}
+	return func(c *call.Caller, name string) (*schema.Registry, func(string) bool) {
+		img := stores.Image()
+		id := img.SchemasOf(name)
+		topic, found := img.SchemasTopic(id)
+		if !found {
+			return nil, nil
+		}
+		source, sees := stores.Source(id), stores.Sees(id, c)
 		mu.Lock()
 		defer mu.Unlock()
-		if topic.ID != topicID {
-			topicID, decoder = topic.ID, schema.New(source)
+		if decoders[key{id, topic.ID}] == nil {
+			maps.DeleteFunc(decoders, func(old key, _ *schema.Registry) bool {
+				_, exists := img.HeadingByID(old.topic)
+				return !exists
+			})
+			decoders[key{id, topic.ID}] = schema.New(source)
 		}
-		return decoder
+		return decoders[key{id, topic.ID}], sees
 	}
 }
 

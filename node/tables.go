@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -34,7 +35,11 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 		Permit:  func(ctx context.Context) error { return mayExport(ctx, b, h) },
 		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,
 		Pin:     pins.PinForTable,
-		Schemas: schemaSource(b, p, deps.Network),
+		Schemas: tableSchemas(b, p, deps.Network),
+		Confirm: func(ctx context.Context, confirmation command.ConfirmTable) error {
+			_, err := b.Meta.Propose(ctx, confirmation)
+			return err
+		},
 	})
 	tables.StatusRPC.Serve(p.questions, manager.Status)
 	b.Registerer.MustRegister(tables.NewCollector(manager))

@@ -37,6 +37,13 @@ func (m *Manager) assign(img *image.Image, delta image.Delta) {
 		m.assignTopic(img, topic)
 	}
 	m.assignChanged(img, delta.PartitionsChanged)
+	for _, id := range delta.ErasuresChanged {
+		if e, found := img.Erasure(id); found && e.StageIndex == delta.Index {
+			if topic, found := img.TopicByID(e.TopicID); found {
+				m.assignTopic(img, topic)
+			}
+		}
+	}
 	for _, resource := range delta.ConfigsChanged {
 		if !resource.Topic {
 			m.assignAll(img)
@@ -86,6 +93,9 @@ func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 // settings resolves what a topic says about the tier; nil if it is not known. Settings that do not fit any more, which
 // a stricter table could make of them, leave everything where it is: nothing is lost by that.
 func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settings {
+	if topic.Attached() {
+		return nil
+	}
 	cfg, err := settings.ResolveTopic(topic.Configs, m.options.Layers(img).Lookup)
 	if err != nil {
 		m.options.Logger.Error("topic settings are no longer valid; not uploading the topic to tiered storage",
@@ -95,10 +105,13 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 	if !cfg.RemoteStorageEnable {
 		return &upload.Settings{Off: true, Paused: cfg.Hold, Compacted: cfg.CleanupCompact}
 	}
+	if img.Erasing(topic.ID) { // it waits for the uploads
+		cfg.RemoteCopyLagMs, cfg.RemoteCopyLagBytes = 0, 0
+	}
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
 	return &upload.Settings{
 		Hold: upload.HoldOf(&cfg), Paused: cfg.RemoteCopyDisable || unseen, Compacted: cfg.CleanupCompact,
-		Urgent: cfg.RegistryManaged,
+		Urgent: cfg.RegistryManaged, RollMs: cfg.RemoteRollMs,
 	}
 }
 

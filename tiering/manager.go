@@ -30,6 +30,7 @@ type Manager struct {
 	// parkedChanged has room for one: there may be something to do for a parked log. lastRandom is for their retries.
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
+	sweepNow      chan struct{} // has room for one: a source may have erased cached records
 
 	mu sync.RWMutex // guards the fields below
 	// wanted is which tasks ought to run; Run brings it about.
@@ -51,11 +52,12 @@ func New(options Options) *Manager {
 		tasks:   map[kafka.TopicPartition]*upload.Task{},
 
 		parkedChanged: make(chan struct{}, 1),
+		sweepNow:      make(chan struct{}, 1),
 		lastRandom:    rand.New(rand.NewPCG(options.Random.Uint64(), options.Random.Uint64())),
 	}
 	cfg, events := options.Config, options.Events
 	m.manifests = manifest.New(manifest.Options{
-		Source: options.Metadata, Bucket: options.Bucket, ClusterID: options.ClusterID,
+		Source: options.Metadata, Bucket: options.Reads, ClusterID: options.ClusterID,
 		CacheBytes: min(manifestCacheBytes, cfg.FetchMemoryBytes/2),
 		Registerer: options.Registerer,
 	})
@@ -72,7 +74,7 @@ func New(options Options) *Manager {
 	})
 	m.reader = fetch.New(fetch.Options{
 		MaxTopicSeries: options.MaxTopicSeries,
-		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Bucket,
+		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Reads,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
 		Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue, Heavy: options.Heavy,
 		MemoryBytes: cfg.FetchMemoryBytes, ReadAheadBytes: cfg.ReadAheadBytes,
@@ -253,6 +255,12 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 	}
 	if len(delta.TopicsDeleted)+len(delta.DeletedChanged) > 0 || delta.ControllerChanged || delta.Reset {
 		m.collector.Wake()
+	}
+	if delta.AttachmentsChanged {
+		select {
+		case m.sweepNow <- struct{}{}:
+		default:
+		}
 	}
 	if !changed {
 		return

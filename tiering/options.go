@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/pack"
+	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
@@ -45,6 +46,7 @@ type Options struct {
 	BrokerID   kafka.BrokerID
 	ClusterID  kafka.UUID
 	Bucket     objectstore.Bucket
+	Reads      segment.Getter // also has the objects of attached topics; nil is Bucket
 	Metadata   Metadata
 	Garbage    gc.Source // what may be deleted from the bucket; metastore.Store knows
 	// Reserved lists the upload ids of a partition that are not committed yet; metastore.Store knows.
@@ -104,6 +106,9 @@ type Events struct {
 }
 
 func (o Options) withDefaults() Options {
+	if o.Reads == nil {
+		o.Reads = o.Bucket
+	}
 	if o.Events == nil {
 		o.Events = &Events{}
 	}

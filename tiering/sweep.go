@@ -2,15 +2,19 @@ package tiering
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/cache"
 )
 
-// sweepInterval is how long the disk cache may keep an object that has left its manifest.
+// sweepInterval is how long the caches may keep an object that has left its manifest.
 const sweepInterval = 30 * time.Second
 
-// sweepCache deletes from the disk cache what has left the manifests, until ctx ends. It compares instead of following
+// sweepCache deletes from the caches what has left the manifests, until ctx ends. It compares instead of following
 // changes, so it also finds what was deleted while the node was down, or while a chunk was being written.
 func (m *Manager) sweepCache(ctx context.Context) {
 	ticker := time.NewTicker(sweepInterval)
@@ -19,10 +23,11 @@ func (m *Manager) sweepCache(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			checked = m.sweep(ctx, checked)
+		case <-m.sweepNow:
 		case <-ctx.Done():
 			return
 		}
+		checked = m.sweep(ctx, checked)
 	}
 }
 
@@ -32,7 +37,9 @@ func (m *Manager) sweep(ctx context.Context, before map[cache.Object]int64) map[
 	defer cancel()
 	img := m.options.Metadata.Image()
 	checked, gone := map[cache.Object]int64{}, map[cache.Object]struct{}{}
-	for object := range m.options.Cache.Objects() {
+	objects := m.options.Cache.Objects()
+	maps.Copy(objects, m.reader.Objects())
+	for object := range objects {
 		partition, found := img.PartitionByID(object.Partition)
 		if !found || partition.Tier == nil || object.EndOffset <= partition.Tier.Start {
 			gone[object] = struct{}{}
@@ -50,6 +57,7 @@ func (m *Manager) sweep(ctx context.Context, before map[cache.Object]int64) map[
 		}
 		checked[object] = partition.Tier.Version
 	}
+	m.reader.Drop(gone)
 	m.options.Cache.Drop(gone)
 	return checked
 }
@@ -65,4 +73,35 @@ func (m *Manager) lists(ctx context.Context, object cache.Object) (bool, error) 
 	}
 	entry, found, err := tree.Find(ctx, object.EndOffset-1)
 	return found && entry.UploadID == object.Upload, err
+}
+
+// PurgeCaches deletes the cached chunks of some topics that have left the manifests. It fails if it has found any, so
+// success means that none was in use or on its way. Chunks that an earlier release has cached may be of any topic.
+func (m *Manager) PurgeCaches(ctx context.Context, topics []kafka.TopicID) error {
+	ctx, cancel := context.WithTimeout(ctx, sweepInterval)
+	defer cancel()
+	objects := m.reader.Objects() // first, because chunks move from memory to the disk
+	files, err := m.options.Cache.Files()
+	if err != nil {
+		return err
+	}
+	maps.Copy(objects, files)
+	for object := range objects {
+		keep := !object.Partition.ID.IsZero() && !slices.Contains(topics, object.Partition.ID)
+		p, found := m.options.Metadata.Image().PartitionByID(object.Partition)
+		if !keep && found && p.Tier != nil && object.EndOffset > p.Tier.Start {
+			if keep, err = m.lists(ctx, object); err != nil {
+				return err
+			}
+		}
+		if keep {
+			delete(objects, object)
+		}
+	}
+	if len(objects) == 0 {
+		return nil
+	}
+	m.reader.Drop(objects)
+	m.options.Cache.Drop(objects)
+	return errors.New("cached chunks of old objects are not deleted yet; restart the broker if that lasts")
 }

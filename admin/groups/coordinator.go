@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -35,7 +36,9 @@ type described struct {
 	coordinator                 kafka.BrokerID
 	members                     []view.GroupMember
 	owners                      map[kafka.TopicPartition]string // ids of members
+	sharers                     map[kafka.TopicPartition]int    // numbers of members, in a share group
 	committed                   offsets
+	streams                     *view.StreamsGroup
 }
 
 // coordinatorOf finds the coordinator of a group on which the caller needs a right. It does not ask by FindCoordinator,
@@ -69,6 +72,12 @@ func describe(ctx context.Context, c *call.Caller, img *image.Image, name string
 	}
 	if err = g.describeClassic(ctx, c); errors.Is(err, kafka.GroupIDNotFound) {
 		err = g.describeConsumer(ctx, c)
+	}
+	if errors.Is(err, kafka.GroupIDNotFound) {
+		err = g.describeStreams(ctx, c, img)
+	}
+	if errors.Is(err, kafka.GroupIDNotFound) && img.FeatureLevel(command.Feature) >= command.Level7 {
+		err = g.describeShare(ctx, c)
 	}
 	if err == nil {
 		err = g.fetchOffsets(ctx, c)
@@ -142,6 +151,9 @@ func (g *described) assign(topic string, partitions []int32) {
 }
 
 func (g *described) fetchOffsets(ctx context.Context, c *call.Caller) error {
+	if g.kind == typeShare {
+		return g.fetchShareOffsets(ctx, c)
+	}
 	asked := kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = g.name
 	response, err := call.Ask[*kmsg.OffsetFetchResponse](ctx, c, g.coordinator, 8,

@@ -27,6 +27,11 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 	partitions := slices.AppendSeq(slices.Collect(maps.Keys(g.committed)), maps.Keys(g.owners))
 	slices.SortFunc(partitions, comparePartitions)
 	group := survey.Group{Name: g.name, State: g.state, Type: g.kind, Members: len(g.members)}
+	var progress survey.Share
+	if g.kind == typeShare {
+		progress = look.Share(r.Context(), g.name)
+		group.Shares = progress.States
+	}
 	var topics []kafka.TopicID
 	for _, tp := range slices.Compact(partitions) {
 		if topic, found := look.Image.Topic(tp.Topic); found {
@@ -43,7 +48,8 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 	deletion := c.Change(access.Delete, acl.Group(g.name))
 	return view.Group{
 		Summary: rows[0].GroupRow, Coordinator: int32(g.coordinator), Assignor: g.assignor, Members: g.members,
-		Partitions: rows[0].partitions, Silent: look.Silent(),
+		Partitions: rows[0].partitions, Silent: look.Silent(), Streams: g.streams,
+		Share: g.shareDetails(progress, rows[0].partitions),
 		Actions: view.GroupActions{
 			Reset: g.ifEmpty(c.Change(access.Read, acl.Group(g.name))), DeleteOffsets: deletion, Delete: g.ifEmpty(deletion),
 		},
@@ -117,6 +123,9 @@ func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, er
 			return done, call.Refuse(http.StatusNotFound, "group %q has no matching committed offset in topic %q", g.name, name)
 		}
 		request.Topics = append(request.Topics, topic)
+	}
+	if g.kind == typeShare {
+		return g.removeShareOffsets(r.Context(), c, choice)
 	}
 	response, err := call.Ask[*kmsg.OffsetDeleteResponse](r.Context(), c, g.coordinator, 0, request)
 	if err != nil {

@@ -64,7 +64,7 @@ func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *surve
 				continue
 			}
 			log := logs.Of(topic.ID, at.Partition)
-			lag := log.Lag(at.Offset)
+			lag := group.Lag(at, log)
 			if kafka.IsImportPosition(group.Name) {
 				lag = -1
 			}

@@ -33,6 +33,9 @@ func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error)
 	if err := g.checkPlan(c, img, asked.Partitions); err != nil {
 		return done, err
 	}
+	if g.kind == typeShare {
+		return g.resetShare(r.Context(), c, asked.Partitions)
+	}
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group = g.name
 	for i, move := range asked.Partitions {

@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -20,12 +21,16 @@ type Facts struct {
 	Silent  map[kafka.BrokerID]string
 	// Rejecting are the brokers on which this node lacks the permission to request a report.
 	Rejecting []kafka.BrokerID
+	// Erasures are those that are not done.
+	Erasures []view.Erasure
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
 	// OwnLevel is the highest feature level that Node supports.
 	OwnLevel int16
 	// Cordoned brokers are being emptied.
 	Cordoned []kafka.BrokerID
+	// Attachments are as the controller reports them.
+	Attachments []view.Attachment
 }
 
 // Report is what a node knows of itself. It goes between nodes as JSON, so its fields keep their names.
@@ -42,6 +47,8 @@ type Report struct {
 
 	// IgnoredSettings are in its configuration, and are unknown or name a check that firn does not make.
 	IgnoredSettings []string `json:",omitempty"`
+	// Delivery has the problems of share groups.
+	Delivery Delivery `json:",omitzero"`
 	// Registry is nil if the node has no schema registry listener.
 	Registry *Registry `json:",omitempty"`
 
@@ -54,6 +61,8 @@ type Report struct {
 	Verified Verified
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
 	StuckGroups, Rebalancing []Trouble
+	// StreamsNotReady are the streams groups whose topics do not fit their topology.
+	StreamsNotReady []Trouble `json:",omitempty"`
 
 	// MetadataAge is the time since it last heard from the controller; 0 while it is in contact.
 	MetadataAge time.Duration

@@ -20,4 +20,10 @@ func (j *judge) groups() {
 		s.groups.text("group")+" {has|have} been rebalancing for "+span(s.longest)+".",
 		"`firn group describe "+s.groups.first("GROUP")+"` shows the members. Look for one that keeps restarting, or that "+
 			"takes longer than its `max.poll.interval.ms`.")
+	s = j.groupsWith(func(r *Report) []Trouble { return r.StreamsNotReady })
+	j.find("streams_not_ready", view.Warning, s,
+		s.groups.text("streams group")+" {has|have} been unable to run tasks for "+span(s.longest)+
+			", because topics are missing or have the wrong number of partitions.",
+		"`firn group describe "+s.groups.first("GROUP")+"` names the topics. The application's log says why an internal "+
+			"topic could not be created.")
 }

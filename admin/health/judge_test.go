@@ -139,6 +139,11 @@ func TestWhatIsSaid(t *testing.T) {
 			f.Reports[0].StuckGroups = []Trouble{{Name: "billing", Topic: "orders", Count: 2, Amount: 7, For: time.Hour}}
 		},
 			"warning groups_stuck", "Group billing has members, but has made no progress in topic orders for 60 minutes, with 7 records of lag."},
+		{func(f *Facts) { f.Reports[0].Delivery.Unstored = trouble("jobs") }, "warning share_state_unavailable", "Group jobs has been unable to store progress for 12 minutes"},
+		{func(f *Facts) { f.Reports[0].Delivery.LettersUnwritten = trouble("jobs") }, "warning dead_letters_failing", "Group jobs has been unable to write dead letters for 12 minutes."},
+		{func(f *Facts) { f.Reports[0].Delivery.LettersDropped = trouble("jobs") }, "warning dead_letters_dropped", "Group jobs has given up on records without writing dead letters."},
+		{func(f *Facts) { f.Reports[0].StreamsNotReady = trouble("app") }, "warning streams_not_ready",
+			"Streams group app has been unable to run tasks for 12 minutes"},
 		{func(f *Facts) { f.Reports[0].Rebalancing = trouble("a`;\x1b[2J{b") }, "warning groups_rebalancing",
 			"Group \"a'; [2J(b\" has been rebalancing for 12 minutes. `firn group describe GROUP`"},
 		{func(f *Facts) { f.broker(4, func(*image.Broker) {}); throttle(f); f.topic("a", 2, toFourth) }, "notice moves", "2 partitions of topic a are being reassigned"},

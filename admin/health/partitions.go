@@ -47,7 +47,7 @@ func (j *judge) surveyPartitions() *survey {
 		}
 		moving := s.moving.count
 		for _, p := range topic.Partitions {
-			s.lookAt(topic.Name, p)
+			s.lookAt(topic.Name, topic.Attached(), p)
 		}
 		if moving == s.moving.count && topic.Configs[leaderReplicas]+topic.Configs[followerReplicas] != "" {
 			s.note(&s.throttled, topic.Name, nil)
@@ -56,7 +56,7 @@ func (j *judge) surveyPartitions() *survey {
 	return s
 }
 
-func (s *survey) lookAt(topic string, p *image.Partition) {
+func (s *survey) lookAt(topic string, attached bool, p *image.Partition) {
 	s.leaders[p.Leader]++
 	var room [8]kafka.BrokerID
 	lacking := room[:0]
@@ -83,7 +83,7 @@ func (s *survey) lookAt(topic string, p *image.Partition) {
 				break
 			}
 		}
-	case len(p.Replicas) == 1 && len(s.alive) > 1:
+	case len(p.Replicas) == 1 && len(s.alive) > 1 && !attached:
 		s.note(&s.single, topic, nil)
 	case len(p.Replicas) > 1 && s.inOneRack(p.Replicas):
 		s.note(&s.oneRack, topic, nil)

@@ -74,7 +74,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 	var rows []*row
 	for topic := range look.Image.Topics() {
 		switch {
-		case topic.Internal || !fits(topic.Name) || !c.SeesTopic(topic.Name):
+		case topic.Internal || topic.Attached() || !fits(topic.Name) || !c.SeesTopic(topic.Name):
 		case !isTiered(topic):
 			shown.Untiered++
 		default:
@@ -199,6 +199,10 @@ func actions(c *call.Caller) view.HistoryActions {
 
 const notTiered = "the topic does not use tiered storage: set remote.storage.enable=true"
 
+func errAttached(topic string) error {
+	return call.Refuse(http.StatusConflict, "topic %s is attached from another cluster: send this request there", topic)
+}
+
 func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
 		return done, err
@@ -212,6 +216,8 @@ func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	switch {
 	case err != nil:
 		return done, err
+	case topic.Attached():
+		return done, errAttached(topic.Name)
 	case !config.RemoteStorageEnable:
 		return done, call.Refuse(http.StatusConflict, notTiered)
 	case config.RemoteCopyDisable:

@@ -80,6 +80,9 @@ func (p *Pack) Serve() {
 
 func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
 	topic, err := call.FindTopic(p.Image(), r.PathValue("topic"))
+	if err == nil && topic.Attached() {
+		return nil, errAttached(topic.Name)
+	}
 	if err == nil && !isTiered(topic) {
 		return nil, call.Refuse(http.StatusConflict, notTiered)
 	}

@@ -45,7 +45,8 @@ func (p *Pins) Routes() []call.Route {
 			Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin),
 			Needs: "Read on the topic",
 			Description: "Takes a [PinRequest] and returns a [Pin]. `formats` lists the optional formats that the client " +
-				"reads, separated by commas: `packed` for packed objects, and `hidden` if it skips the hidden records below " +
+				"reads, separated by commas: `packed` for packed objects, `attached` for attached topics, " +
+				"and `hidden` if it skips the hidden records below " +
 				"`start`. Fails with 409 if the ranges need another, or at the [limits](#pin-limits).",
 		},
 		{
@@ -116,6 +117,9 @@ func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (wish pinWish, err er
 			"topic %s does not use tiered storage: set remote.storage.enable=true", topic.Name)
 	}
 	wish.topic, wish.reads = topic, formatsOf(r)
+	if err := wish.reads.need(view.FormatAttached); err != nil && topic.Attached() {
+		return wish, err
+	}
 	wish.ranges, err = pinRanges(topic, request.Partitions)
 	return wish, err
 }

@@ -81,6 +81,9 @@ func (p *Pins) describe(topic *image.Topic, pin command.Pin, lease time.Duration
 		ID: pin.ID.Hex(), LeaseMs: lease.Milliseconds(), ClusterID: cluster.Hex(), Topic: topic.Name,
 		TopicID: topic.ID.String(), Store: p.Store,
 	}
+	if source, found := p.Image().Attachment(topic.Source); found {
+		shown.ClusterID, shown.Store, shown.Attached = source.Current.Hex(), source.URL, true
+	}
 	for origin := range max(len(topic.Origins), 1) {
 		shown.Origins = append(shown.Origins, topic.OriginID(cluster, origin).Hex())
 	}

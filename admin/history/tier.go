@@ -30,6 +30,7 @@ type Tier struct {
 	Leaders      *survey.Leaders
 	Items        func(kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
 	StorageClass string // of segment objects, or empty
+	Attachments  func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
 	sizes plainSizes
 }
@@ -87,6 +88,7 @@ func showLog(p *view.TierPartition, log replica.LogState) {
 func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) {
 	status := view.TierStatus{
 		Broker: int32(t.Leaders.NodeID), Partitions: []view.TierPartition{}, StorageClass: t.StorageClass,
+		Attachments: t.Attachments(r.Context(), c.SeesTopic),
 	}
 	for topic := range t.Image().Topics() {
 		if !c.SeesTopic(topic.Name) {
@@ -121,7 +123,7 @@ func (t *Tier) askLeaders(ctx context.Context, partitions []view.TierPartition) 
 func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierPartition {
 	spec := topic.Partitions[partition]
 	answer := view.TierPartition{
-		Topic: topic.Name, TopicID: topic.ID.String(), Partition: partition,
+		Topic: topic.Name, TopicID: topic.ID.String(), Partition: partition, Attached: topic.Attached(),
 		Start: spec.Tier.Start, End: spec.Tier.End, Segments: spec.Tier.Segments, Bytes: spec.Tier.Bytes,
 		PlainBytes: t.plainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, spec.Tier),
 		Leader:     int32(spec.Leader), LeaderEpoch: int32(spec.Epoch),

@@ -34,6 +34,11 @@ func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verificati
 func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
 	err, query := verify.ErrBusy, r.URL.Query()
 	request := verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))}
+	for _, name := range request.Topics {
+		if topic, _ := t.Image().Heading(name); topic.Attached() {
+			return view.Verification{}, errAttached(name)
+		}
+	}
 	var avoided *view.AvoidedReads
 	if query.Get("avoid_reads") == "true" && t.StorageClass != "" {
 		request.Depth, avoided = verify.Listing, t.avoidedReads(c, request.Topics)
@@ -53,7 +58,7 @@ func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verifica
 func (t *Tier) avoidedReads(c *call.Caller, topics []string) *view.AvoidedReads {
 	sum := &view.AvoidedReads{StorageClass: t.StorageClass}
 	for topic := range t.Image().Topics() {
-		if len(topics) > 0 && !slices.Contains(topics, topic.Name) || !c.SeesTopic(topic.Name) {
+		if len(topics) > 0 && !slices.Contains(topics, topic.Name) || !c.SeesTopic(topic.Name) || topic.Attached() {
 			continue
 		}
 		for _, partition := range topic.Partitions {

@@ -23,9 +23,9 @@ type Options struct {
 	Image    func() *image.Image
 	Heavy    *heavy.Budget
 	Registry *schema.Registry // an external one, or nil
-	// OwnRegistry, if set, takes its place, with SeesSubject for its permissions. It returns nil if there are no schemas.
-	OwnRegistry func() *schema.Registry
-	SeesSubject func(c *call.Caller, subject string) bool
+	// OwnRegistry, if set, returns the cluster's schemas for a topic, or nil, and the caller's permissions on them. It is
+	// used without an external registry, and for topics that are attached with their schemas.
+	OwnRegistry func(c *call.Caller, topic string) (_ *schema.Registry, sees func(subject string) bool)
 	// BytesPerSecond is what all searches of one user may read together; 0 is no limit.
 	BytesPerSecond int64
 	// Withheld refuses all calls: Kafka's clients log in for the records, and callers from other machines would not.

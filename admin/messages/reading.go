@@ -81,8 +81,8 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 
 func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
 	v := viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
-	if s.OwnRegistry != nil {
-		v.registry, v.mayRead = s.OwnRegistry(), func(subject string) bool { return s.SeesSubject(c, subject) }
+	if s.OwnRegistry != nil && (s.Registry == nil || s.Image().HasSourceSchemas(topic.Name)) {
+		v.registry, v.mayRead = s.OwnRegistry(c, topic.Name)
 	} else if !c.May(access.Alter, acl.Cluster()) {
 		v.mayRead = func(subject string) bool { return c.May(access.Read, acl.Topic(topicOf(subject))) }
 	}

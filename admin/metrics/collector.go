@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 )
 
 // Groups are the groups that this broker coordinates, and the offsets that they have committed.
@@ -69,6 +70,12 @@ type groupPartition struct {
 	kafka.TopicPartition
 }
 
+// position is a committed offset, or the start offset of a share group with its state.
+type position struct {
+	offset int64
+	share  *sharestate.State
+}
+
 // unreadSince is the timestamp at an offset.
 type unreadSince struct{ offset, timestamp int64 }
 
@@ -87,6 +94,23 @@ func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeri
 		seconds: description("lag_seconds", "Age of the first record that the group has not consumed, based on the "+
 			"record's timestamp.",
 			"topic", "partition"),
+		maxSeconds: description("lag_seconds_max", "Largest lag in seconds over the topic's partitions.", "topic"),
+	}
+}
+
+// NewShareCollector makes a Collector of the kafka_sharegroup_* metrics.
+func NewShareCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
+	description := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc("kafka_sharegroup_"+name, help, append([]string{"sharegroup"}, labels...), nil)
+	}
+	return &Collector{
+		groups: groups, partitions: partitions, leaders: leaders, maxSeries: maxSeries,
+		members:    description("members", "Number of members in the share group."),
+		offset:     description("start_offset", "First offset that the group has not finished.", "topic", "partition"),
+		offsetSum:  description("start_offset_sum", "Sum of the start offsets over the topic's partitions.", "topic"),
+		lag:        description("lag", "Unfinished offsets below the high watermark.", "topic", "partition"),
+		lagSum:     description("lag_sum", "Sum of the lag over the topic's partitions.", "topic"),
+		seconds:    description("lag_seconds", "Age of the oldest unfinished record.", "topic", "partition"),
 		maxSeconds: description("lag_seconds_max", "Largest lag in seconds over the topic's partitions.", "topic"),
 	}
 }
@@ -157,14 +181,14 @@ func (t topicLag) plus(other topicLag) topicLag {
 // measure computes the lag wherever a group has committed an offset. Offsets come before the ends, which only grow, so
 // that a consumer that is fast is not seen ahead of the log (MX-01).
 func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
-	committed := map[groupPartition]int64{}
+	committed := map[groupPartition]position{}
 	err := c.groups.EachOffset(func(one group.Committed) {
 		if kafka.IsImportPosition(one.Group) {
 			return
 		}
 		at := groupPartition{kafka.Text(one.Group), one.TopicPartition}
-		if known, ok := committed[at]; !ok || one.Offset < known {
-			committed[at] = one.Offset
+		if known, ok := committed[at]; !ok || one.Offset < known.offset {
+			committed[at] = position{one.Offset, one.Share}
 		}
 	})
 	if err != nil {
@@ -176,14 +200,17 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	c.complete(borders, elsewhere)
 	lags := make(map[groupPartition]topicLag, len(committed))
 	unread := make(map[groupPartition]unreadSince)
-	for at, offset := range committed {
+	for at, one := range committed {
 		log, ok := borders[at.TopicPartition]
 		if !ok {
 			continue // the topic is going, or its log is offline
 		}
 		// What retention has removed is not to be read any more (MX-04).
-		first := max(offset, log.Start)
-		lag := topicLag{offset: offset, lag: max(log.HighWatermark-first, 0), aged: true}
+		first := max(one.offset, log.Start)
+		lag := topicLag{offset: one.offset, lag: max(log.HighWatermark-first, 0), aged: true}
+		if one.share != nil {
+			lag.lag = one.share.Lag(log.Start, log.HighWatermark)
+		}
 		if lag.lag > 0 {
 			var since unreadSince
 			if since, lag.aged = c.unreadSince(at, first); lag.aged {
@@ -198,7 +225,7 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 }
 
 // ask finds the borders of partitions as their leaders have them, and lists those that this broker does not lead.
-func (c *Collector) ask(committed map[groupPartition]int64) (
+func (c *Collector) ask(committed map[groupPartition]position) (
 	borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition,
 ) {
 	wanted := map[kafka.TopicPartition]bool{}

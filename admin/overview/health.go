@@ -22,10 +22,14 @@ import (
 type Health struct {
 	Nodes    *survey.Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
+	// Erasures returns those that are running. It may be nil.
+	Erasures func(context.Context) []view.Erasure
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
 	OwnLevel int16
+	// Attachments describes the attached clusters.
+	Attachments func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
 	gathering singleflight.Group // callers who come together share the questions
 }
@@ -54,12 +58,16 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	meta := h.Nodes.Metadata
 	facts := &health.Facts{Node: h.Nodes.Self, BrokerListener: h.BrokerListener, Silent: map[kafka.BrokerID]string{}}
 	var asking sync.WaitGroup
+	if h.Erasures != nil {
+		asking.Go(func() { facts.Erasures = h.Erasures(ctx) })
+	}
 	asking.Go(func() {
 		var err error
 		if facts.Quorum, err = meta.Quorum(ctx); err != nil {
 			facts.Quorum.Leader = kafka.NoBroker
 		}
 	})
+	asking.Go(func() { facts.Attachments = h.Attachments(ctx, func(string) bool { return true }) })
 	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()
 	facts.Now, facts.Image = time.Now(), meta.Image()

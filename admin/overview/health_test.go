@@ -40,6 +40,7 @@ func TestHealthNamesOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 		Nodes:    &survey.Nodes{Self: 1, Brokers: noBrokers{}, Metadata: offlineCluster{}},
 		Cordoned: func(*image.Image) []kafka.BrokerID { return nil },
 	}
+	h.Attachments = func(context.Context, func(string) bool) []view.Attachment { return nil }
 	policy := acl.Policy{Enabled: true, SuperUsers: []string{"User:root"}}
 	rules := call.Rules{Authorizer: acl.NewAuthorizer(policy, image.Empty, nil)}
 	for user, sees := range map[string]bool{"User:root": true, "User:viewer": false} {

@@ -31,6 +31,7 @@ type route struct {
 // API is the REST API.
 type API struct {
 	store   Store
+	stores  *Stores // replaces store if it is set
 	metrics *Metrics
 	routes  []route
 }
@@ -93,7 +94,7 @@ func (a *API) WithIdentity(clusterID func() string, version string) *API {
 func (a *API) Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	document, err := a.dispatch(&request{
-		Reader: Reader{a.store, caller}, http: r, ctx: r.Context(), parameters: r.URL.Query(),
+		Reader: *NewReader(a.store, caller), http: r, ctx: r.Context(), parameters: r.URL.Query(),
 	})
 	if err != nil {
 		a.Fail(w, http.StatusInternalServerError, err)
@@ -134,6 +135,10 @@ func (a *API) dispatch(r *request) (any, error) {
 	path := strings.Split(strings.Trim(r.http.URL.EscapedPath(), "/"), "/")
 	for i := range path {
 		path[i], _ = url.PathUnescape(path[i]) // EscapedPath is valid
+	}
+	path, err := a.scope(r, path)
+	if err != nil {
+		return nil, err
 	}
 	if len(path) > 2 && path[0] == "contexts" {
 		if _, err := registry.ParseSubject(":." + strings.Trim(path[1], ":.") + ":"); err != nil {

@@ -11,13 +11,11 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/metastore/image"
 )
 
 // Console serves the Schemas screen on the HTTP listener.
 type Console struct {
-	Store Store
-	Image func() *image.Image
+	*Stores
 	// Withheld rejects all calls: the registry requires authentication, and this listener does not.
 	Withheld bool
 }
@@ -29,19 +27,16 @@ func (s *Console) Routes() []call.Route {
 			Pattern: "GET " + view.PathSchemas, Handler: consoleHandler(s, s.subjects),
 			Needs: "Describe on each subject's topic",
 			Description: "Returns [Subjects] of the cluster's own schema registry. `sort` is `name`, `version` or `id`. " +
-				"`deleted=true` includes soft-deleted subjects.",
+				"`deleted=true` includes soft-deleted subjects. `attached` selects the registry of an attached cluster.",
 		},
 		{
 			Pattern: "GET " + view.PathSchemas + "/{subject}", Handler: consoleHandler(s, s.subject),
 			Needs: "Describe on the subject's topic",
 			Description: "Returns a [Subject] with the schemas of `version` and `compare`: by default, the latest version " +
-				"and the one before it.",
+				"and the one before it. `attached` selects the registry of an attached cluster.",
 		},
 	}
 }
-
-// SeesSubject reports whether a caller may read the schemas of a subject.
-func SeesSubject(c *call.Caller, subject string) bool { return !NewReader(nil, c).hides(subject) }
 
 func consoleHandler[T any](s *Console, handle func(*http.Request, *Reader) (T, error)) call.Handler {
 	return call.JSON(func(r *http.Request, c *call.Caller) (document T, err error) {
@@ -49,7 +44,10 @@ func consoleHandler[T any](s *Console, handle func(*http.Request, *Reader) (T, e
 			return document, call.Refuse(http.StatusForbidden, "this listener does not show schemas, because it has no "+
 				"authentication while the node's Kafka clients do: set firn.http.security.listener on the node")
 		}
-		document, err = handle(r, NewReader(s.Store, c))
+		reader, err := s.choose(r, r.URL.Query().Get("attached"), c)
+		if err == nil {
+			document, err = handle(r, reader)
+		}
 		if known, ok := errors.AsType[*registry.Error](err); ok && known.Status() < http.StatusInternalServerError {
 			err = call.Refuse(known.Status(), "%s", known.Message)
 		}
@@ -108,7 +106,7 @@ func (s *Console) subject(r *http.Request, reader *Reader) (subject view.Subject
 	for _, v := range slices.Backward(versions) {
 		subject.Versions = append(subject.Versions, versionView(v))
 	}
-	if topic, found := s.Image().Topic(topicOf(name).Name); found {
+	if topic, found := s.Image().Topic(reader.topicOf(name).Name); found {
 		subject.Topic = topic.Name
 	}
 	subject.Compatibility, subject.Mode, err = reader.Settings(r.Context(), name)

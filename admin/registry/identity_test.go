@@ -81,12 +81,12 @@ func TestDecodersResolveReferencesAsTheRegistryDoes(t *testing.T) {
 		},
 	} {
 		typed := `"schemaType":"` + kind + `"`
-		source := NewSource(play(t, []step{
+		source := source{NewReader(play(t, []step{
 			{"POST /subjects/c/versions", body(texts[0], typed), 200, ``},
 			{"POST /subjects/c/versions", body(texts[1], typed), 200, ``},
 			{"POST /subjects/b/versions", body(texts[2], typed, `"references":[{"name":"C","subject":"c","version":1}]`), 200, ``},
 			{"POST /subjects/a/versions", body(texts[3], typed, references), 200, ``},
-		}).store)
+		}).store, nil)}
 		stored, err := source.Version(t.Context(), "a", 1)
 		if err == nil {
 			_, err = schema.Load(t.Context(), source, stored)

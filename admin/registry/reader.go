@@ -9,6 +9,8 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // Store is the registry of a cluster (schemas.Service).
@@ -22,13 +24,22 @@ type Store interface {
 type Reader struct {
 	store  Store
 	caller *call.Caller
+
+	// The fields below are set for the registry of an attached cluster.
+
+	source      kafka.UUID
+	topicPrefix string
+	image       func() *image.Image
 }
 
 // NewReader returns a Reader. A nil caller has all permissions.
-func NewReader(store Store, caller *call.Caller) *Reader { return &Reader{store, caller} }
+func NewReader(store Store, caller *call.Caller) *Reader {
+	return &Reader{store: store, caller: caller}
+}
 
 // topicOf returns the topic whose ACLs apply to a subject.
-func topicOf(subject string) access.Resource {
+func (r *Reader) topicOf(subject string) access.Resource {
+	subject = r.topicPrefix + subject
 	if topic, found := strings.CutSuffix(subject, "-key"); found {
 		return acl.Topic(topic)
 	}
@@ -38,7 +49,7 @@ func topicOf(subject string) access.Resource {
 // need checks a permission on a subject. Everybody can read the global settings, and changing them requires Alter on
 // the cluster.
 func (r *Reader) need(operation access.Operation, subject string) error {
-	resource := topicOf(subject)
+	resource := r.topicOf(subject)
 	switch {
 	case r.caller == nil || subject == "" && operation == access.Describe:
 		return nil
@@ -52,7 +63,7 @@ func (r *Reader) need(operation access.Operation, subject string) error {
 }
 
 func (r *Reader) hides(subject string) bool {
-	return r.caller != nil && !r.caller.May(access.Describe, topicOf(subject))
+	return r.caller != nil && !r.caller.May(access.Describe, r.topicOf(subject))
 }
 
 // readable returns the first version that is in a readable subject, or that such a subject refers to, or nil.
@@ -107,6 +118,9 @@ func (r *Reader) first(ctx context.Context, id any, find finder) (*registry.Vers
 // pick returns a readable one of the versions that have an id.
 func (r *Reader) pick(state *registry.State, id any, versions []*registry.Version) (*registry.Version, error) {
 	if len(versions) == 0 {
+		if err := r.checkArrived(state, id); err != nil {
+			return nil, err
+		}
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema %v not found", id)
 	}
 	if v := r.readable(state, versions...); v != nil {
@@ -160,7 +174,7 @@ func (r *Reader) Subjects(ctx context.Context, prefix string, deleted bool) ([]s
 // Settings returns the compatibility level and the mode that apply to a subject, or to the registry for "".
 func (r *Reader) Settings(ctx context.Context, subject string) (level, mode string, err error) {
 	level, err = describe(ctx, r, subject, func(state *registry.State) (string, error) {
-		mode = state.EffectiveMode(subject)
+		mode = r.mode(state, subject)
 		return state.EffectiveConfig(subject).Level, nil
 	})
 	return level, mode, err

@@ -13,9 +13,6 @@ import (
 // source reads the cluster's schemas within a node.
 type source struct{ reader *Reader }
 
-// NewSource returns a source with all permissions.
-func NewSource(store Store) schema.Source { return source{NewReader(store, nil)} }
-
 // Schema implements schema.Source.
 func (s source) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
 	if id.Number == 0 {
@@ -27,14 +24,14 @@ func (s source) Schema(ctx context.Context, id schema.ID) (schema.Stored, error)
 // Subjects implements schema.Source.
 func (s source) Subjects(ctx context.Context, id schema.ID) ([]string, error) {
 	subjects, err := query(ctx, s.reader, func(state *registry.State) (subjects []string, err error) {
-		versions := state.ByID(id.Number)
+		key, versions := any(id.Number), state.ByID(id.Number)
 		if id.Number == 0 {
-			versions = state.ByGUID(id.String())
+			key, versions = id, state.ByGUID(id.String())
 		}
 		for _, v := range versions {
 			subjects = append(subjects, v.Subject)
 		}
-		_, err = s.reader.pick(state, id, versions)
+		_, err = s.reader.pick(state, key, versions)
 		return subjects, err
 	})
 	slices.Sort(subjects)
@@ -67,7 +64,7 @@ func (s source) IDs(ctx context.Context) ([]schema.ID, error) {
 				}
 			}
 		}
-		return ids, nil
+		return ids, s.reader.checkArrived(state, nil)
 	})
 	return ids, sourceError(err)
 }

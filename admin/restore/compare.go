@@ -31,7 +31,7 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 		}
 	}
 	for topic := range img.Topics() {
-		if topic.Internal || !counts(topic.Name) {
+		if topic.Internal || topic.Attached() || !counts(topic.Name) {
 			continue
 		}
 		back, fate := planned[topic.ID], "restored"
@@ -108,7 +108,16 @@ func compareGroups(plan *planning.Plan, present []survey.Group, counts func(grou
 			change(key{group.Name, at.Topic, at.Partition}, func(one *view.RestoreGroup) { one.Committed = at.Offset })
 		}
 	}
+	names := map[kafka.TopicID]string{}
+	for i := range plan.Topics {
+		names[plan.Topics[i].ID] = plan.Topics[i].Name
+	}
 	for _, group := range plan.Groups {
+		for _, at := range group.Shares {
+			if topic, restored := names[at.ID]; restored {
+				change(key{group.Name, topic, at.Partition}, func(one *view.RestoreGroup) { one.Restored = at.Start })
+			}
+		}
 		for _, at := range group.Offsets {
 			change(key{group.Name, at.Topic, at.Partition}, func(one *view.RestoreGroup) { one.Restored = at.Offset })
 		}

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -20,6 +22,7 @@ type Options struct {
 	NodeID    kafka.BrokerID
 	Replicas  *replica.Manager
 	Groups    *group.Coordinator
+	Shares    *share.Manager
 	Manifests *manifest.Manifests
 	Quotas    *quota.Quotas
 	Audit     *audit.Log
@@ -41,6 +44,7 @@ func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 	b := &Broker{options: options, began: time.Now()}
 	logsRPC.Serve(brokers, b.logs)
 	groupsRPC.Serve(brokers, b.groups)
+	sharesRPC.Serve(brokers, b.share)
 	stampsRPC.Serve(brokers, b.stamps)
 	sealRPC.Serve(brokers, b.seal)
 	nodeRPC.Serve(brokers, b.node)
@@ -63,19 +67,27 @@ func (b *Broker) node(context.Context, bool) (Node, error) {
 }
 
 func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, error) {
-	offsets := map[string][]Place{}
-	err := b.options.Groups.EachOffset(func(one group.Committed) {
-		if one.Offset >= 0 && (question.Topic == "" || one.Topic == question.Topic) {
-			offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
+	offsets, shares := map[string][]Place{}, map[string]ShareStates{}
+	add := func(one group.Committed) {
+		if one.Offset < 0 || question.Topic != "" && one.Topic != question.Topic {
+			return
 		}
-	})
+		offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
+		if one.Share != nil {
+			if shares[one.Group] == nil {
+				shares[one.Group] = ShareStates{}
+			}
+			shares[one.Group][one.TopicPartition] = *one.Share
+		}
+	}
+	err := errors.Join(b.options.Groups.EachOffset(add), group.ShareGroups{Coordinator: b.options.Groups}.EachOffset(add))
 	if err != nil {
 		return nil, err
 	}
 	var groups []Group
 	if _, loading := b.options.Groups.Runtime().Shards(); question.Bare && !loading { // else List says so
 		for name, places := range offsets {
-			groups = append(groups, Group{Name: name, Offsets: places})
+			groups = append(groups, Group{Name: name, Offsets: places, Shares: shares[name]})
 		}
 		return groups, nil
 	}
@@ -91,7 +103,7 @@ func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, er
 		if question.Topic == "" || offsets[one.Group] != nil {
 			groups = append(groups, Group{
 				Name: one.Group, State: one.GroupState, Type: one.GroupType, Members: members[one.Group],
-				Offsets: offsets[one.Group],
+				Offsets: offsets[one.Group], Shares: shares[one.Group],
 			})
 		}
 	}

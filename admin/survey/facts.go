@@ -89,6 +89,7 @@ type Group struct {
 	Name, State, Type string
 	Members           int
 	Offsets           []Place
+	Shares            ShareStates // of a share group, whose Offsets are start offsets
 }
 
 // Place is an offset of a partition.

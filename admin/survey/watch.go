@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/fetcher"
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/compaction"
@@ -52,6 +53,7 @@ type Watch struct {
 	FS          vfs.FS
 	Logs        *storage.Manager
 	Self        func() health.Self
+	Shares      *share.Manager
 	Replicas    *replica.Manager
 	Fetcher     *fetcher.Fetcher
 	Unloaded    func() []kafka.TopicPartition // of the coordinators
@@ -114,7 +116,7 @@ func (w *Watch) Run(ctx context.Context) error {
 
 func (w *Watch) look(now time.Time) {
 	seen := health.Report{Uploads: w.lookAtUploads(now), StuckMoves: w.lookAtMoves(now)}
-	seen.StuckGroups, seen.Rebalancing = w.lookAtGroups(now)
+	seen.StuckGroups, seen.Rebalancing, seen.StreamsNotReady = w.lookAtGroups(now)
 	disks := w.disks()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,11 +174,18 @@ func (w *Watch) lookAtMoves(now time.Time) []health.Trouble {
 	return stuck.list()
 }
 
-func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled []health.Trouble) {
+func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health.Trouble) {
 	committed, rebalancing, restless := map[position]bool{}, map[string]time.Time{}, troubles{}
 	var unmoved []position
+	blocked := troubles{}
 	// A journal that cannot be read has just gone to another broker, which begins to watch its groups.
 	_ = w.Groups.EachActive(func(active group.Active) {
+		if active.NotReady {
+			if long := carry(w.rebalancing, rebalancing, active.Group, now); long > 0 { // also at the previous look
+				blocked.add(health.Trouble{Name: active.Group, For: long})
+			}
+			return
+		}
 		if !active.Stable {
 			if long := carry(w.rebalancing, rebalancing, active.Group, now); long >= stuckAfter {
 				restless.add(health.Trouble{Name: active.Group, For: long})
@@ -184,6 +193,9 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled []health.Trouble) 
 		}
 		for _, one := range active.Offsets {
 			at := position{active.Group, one.TopicPartition, one.Offset}
+			if one.Share != nil { // records that are finished behind a slow one are progress too
+				at.offset = one.Share.End() - one.Share.Lag(0, one.Share.End())
+			}
 			if committed[at] = true; w.committed[at] {
 				unmoved = append(unmoved, at)
 			}
@@ -201,7 +213,7 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled []health.Trouble) 
 		}
 	}
 	w.committed, w.waiting, w.rebalancing = committed, waiting, rebalancing
-	return standing.list(), restless.list()
+	return standing.list(), restless.list(), blocked.list()
 }
 
 // carry notes that something is so at this look, too, and tells for how long it has been.

@@ -83,7 +83,7 @@ func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *
 				one.lags = append(one.lags, view.GroupLag{Group: group.Name})
 			}
 			last := &one.lags[len(one.lags)-1]
-			last.Lag += max(logs.Of(one.topic.ID, at.Partition).Lag(at.Offset), 0)
+			last.Lag += max(group.Lag(at, logs.Of(one.topic.ID, at.Partition)), 0)
 			one.highestLag = max(one.highestLag, last.Lag)
 		}
 	}
@@ -93,6 +93,7 @@ func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *
 func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
 	sum := view.TopicRow{
 		Name: topic.Name, Internal: topic.Internal, Partitions: len(topic.Partitions), Rate: logs.Rate(topic.ID),
+		Attached: topic.Attached(),
 	}
 	for i, p := range topic.Partitions {
 		if i == 0 {

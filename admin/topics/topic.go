@@ -47,6 +47,11 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 		Summary: f.summary, TopicID: f.topic.ID.String(), Oldest: -1, Newest: -1, Silent: f.silent,
 		Actions: actions(c, &f.summary, f.deletable), Table: a.tableOf(r.Context(), f.topic),
 	}
+	if source, found := a.Cluster.Image().Attachment(f.topic.Source); found {
+		shown.Source = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.SourceName(f.topic.Name)}
+		may, no := &shown.Actions, view.Action{Why: "the topic is attached from another cluster, and is read-only"}
+		may.Produce, may.AddPartitions, may.Compact, may.Delete = no, no, no, no
+	}
 	for i, p := range f.topic.Partitions {
 		log := f.logs.Of(f.topic.ID, int32(i))
 		partition := view.TopicPartition{

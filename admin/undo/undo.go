@@ -85,7 +85,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Undo, error) {
 // deletedTopics returns those whose names match, by name and the latest deletion first.
 func deletedTopics(img *image.Image, matches func(name string) bool) []*image.DeletedTopic {
 	topics := slices.DeleteFunc(slices.Collect(img.DeletedTopics()), func(deleted *image.DeletedTopic) bool {
-		return !matches(deleted.Topic.Name)
+		return deleted.Topic.Attached() || !matches(deleted.Topic.Name)
 	})
 	slices.SortFunc(topics, func(a, b *image.DeletedTopic) int {
 		return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(b.Index, a.Index))

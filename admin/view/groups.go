@@ -14,7 +14,7 @@ type Groups struct {
 type GroupRow struct {
 	Name       string  `json:"name"`
 	State      string  `json:"state"`       // Kafka's group state, such as `Stable` or `Empty`
-	Type       string  `json:"type"`        // `classic` or `consumer`
+	Type       string  `json:"type"`        // `classic`, `consumer`, `share` or `streams`
 	Members    int     `json:"members"`     // -1 without Describe on the group
 	Topics     int     `json:"topics"`      // number of topics with committed offsets
 	Lag        int64   `json:"lag,string"`  // in offsets; -1 without Describe on the group
@@ -24,12 +24,15 @@ type GroupRow struct {
 // Group describes a group, its members and its offsets.
 type Group struct {
 	Summary     GroupRow         `json:"summary"`
-	Coordinator int32            `json:"coordinator"` // broker id
+	Share       *ShareGroup      `json:"share,omitempty"` // only for a share group
+	Coordinator int32            `json:"coordinator"`     // broker id
 	Assignor    string           `json:"assignor"`
 	Members     []GroupMember    `json:"members"`
 	Partitions  []GroupPartition `json:"partitions"`
 	Silent      []int32          `json:"silent"` // brokers that did not respond
 	Actions     GroupActions     `json:"actions"`
+	// Streams is set for a streams group.
+	Streams *StreamsGroup `json:"streams,omitempty"`
 }
 
 // GroupActions lists the operations that the caller can perform on a group.

@@ -9,10 +9,12 @@ const (
 	FormatPacked = "packed"
 	// FormatHidden states that the client skips the hidden records that the items have below the start of the range.
 	FormatHidden = "hidden"
+	// FormatAttached states that the client expects objects to disappear: a read replica cannot protect its source's.
+	FormatAttached = "attached"
 )
 
 // ReadsAllFormats is the query of a pin request by a client of this release. Older brokers ignore it.
-const ReadsAllFormats = "?formats=" + FormatPacked + "," + FormatHidden
+const ReadsAllFormats = "?formats=" + FormatPacked + "," + FormatHidden + "," + FormatAttached
 
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
 // so a program can read them directly from the bucket.
@@ -40,6 +42,8 @@ type Pin struct {
 	Origins    []string       `json:"origins"`         // ids of the clusters that wrote objects of the topic; at least one
 	Store      string         `json:"store,omitempty"` // the broker's `firn.object.store`, without credentials
 	Partitions []PinPartition `json:"partitions"`
+	// The topic is attached: `store` and `cluster_id` are those of its source, which ignores the pin.
+	Attached bool `json:"attached,omitempty"`
 }
 
 // PinPartition contains the pinned range of a partition and the current offsets of its log.

@@ -8,7 +8,8 @@ type TierStatus struct {
 	Broker     int32           `json:"broker"` // the broker that responded
 	Partitions []TierPartition `json:"partitions"`
 	// The `storage_class` in that broker's `firn.object.store`.
-	StorageClass string `json:"storage_class,omitempty"`
+	StorageClass string       `json:"storage_class,omitempty"`
+	Attachments  []Attachment `json:"attachments,omitempty"`
 }
 
 // TierPartition describes the remote and local ranges of a partition, which overlap until local segments are deleted.
@@ -31,6 +32,8 @@ type TierPartition struct {
 	Leader         int32  `json:"leader"`      // -1 if it has no leader
 	LeaderEpoch    int32  `json:"leader_epoch"`
 	UploadLagBytes int64  `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
+
+	Attached bool `json:"attached,omitempty"` // it is served from another cluster's bucket
 }
 
 // TierObjects lists the remote segments of a topic, by partition and base offset.

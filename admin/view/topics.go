@@ -28,6 +28,8 @@ type TopicRow struct {
 	RemoteBytes int64      `json:"remote_bytes"` // size in the bucket
 	GroupCount  int        `json:"group_count"`  // number of groups with committed offsets in it
 	Groups      []GroupLag `json:"groups"`       // the three groups with the highest lag
+
+	Attached bool `json:"attached,omitempty"` // it is served from another cluster's bucket
 }
 
 // GroupLag is the lag of a group in one topic.
@@ -54,6 +56,8 @@ type Topic struct {
 	Silent     []int32          `json:"silent"` // brokers that did not respond
 	Actions    TopicActions     `json:"actions"`
 	Table      *TopicTable      `json:"table,omitempty"` // only with `firn.export.table`
+
+	Source *TopicSource `json:"source,omitempty"` // only for an attached topic
 }
 
 // TopicActions lists the operations that the caller can perform on a topic.

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/httpaddr"
@@ -56,6 +57,8 @@ type Options struct {
 	Routes func(rejected bool) *image.Image
 	// Questions answers other brokers; nil: no question is known.
 	Questions Questions
+	// LeaderLogs returns the logs of partitions that other brokers lead, as far as they respond. It may be nil.
+	LeaderLogs func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
 	// Quotas measures what clients take; nil: nobody is limited.
 	Quotas *quota.Quotas
 	// ProducerIDs hands out ids for InitProducerId.
@@ -63,6 +66,8 @@ type Options struct {
 
 	// Groups coordinates the groups whose journals this broker leads.
 	Groups *group.Coordinator
+	// Shares serves share groups in the partitions that this broker leads.
+	Shares *share.Manager
 	// Transactions serves the transactional ids whose journals this broker leads.
 	Transactions *txn.Coordinator
 	// Joiner asks the coordinators of transactions on all brokers; nil: there is only Transactions.

@@ -7,9 +7,10 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
-// apiVersions serves ApiVersions v0–v4. It is the first request on a connection, of a client that does not know us: a
+// apiVersions serves ApiVersions v0–v5. It is the first request on a connection, of a client that does not know us: a
 // version above ours is answered in version 0, with the range that we do speak and nothing else.
 func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply {
 	resp := kmsg.NewPtrApiVersionsResponse()
@@ -30,25 +31,50 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 		}
 		req.Conn.SetSoftware(wire.Software{Name: request.ClientSoftwareName, Version: request.ClientSoftwareVersion})
 	}
-	h.tellFeatures(resp, req.Version)
-	for _, served := range wire.APIs() {
-		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
-			ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max,
-		})
+	if resp.ErrorCode = int16(h.checkDestination(request)); resp.ErrorCode != 0 {
+		return now(req, resp)
 	}
+	h.tellFeatures(resp, req.Version)
+	resp.ApiKeys = advertised(h.level())
 	return now(req, resp)
 }
 
-// featureLevels are the feature levels (KIP-584) that v3 and later carry, all of them at their highest.
-// metadata.version is the one that goes with the versions of the APIs: 4.2-IV1. Clients take the others as a promise of
-// what coordinators do. kraft.version says nothing here.
-var featureLevels = [...]struct {
+// checkDestination tells a client to bootstrap again if it meant to reach another node or cluster (KIP-1242). Clients
+// send version 5 before they know the versions, so it also arrives below level 7.
+func (h *Handlers) checkDestination(request *kmsg.ApiVersionsRequest) kafka.Errno {
+	switch named := request.ClusterID != nil; {
+	case h.level() < command.Level7:
+	case named != (request.NodeID != -1):
+		return kafka.InvalidRequest
+	case named && (kafka.BrokerID(request.NodeID) != h.options.BrokerID || h.checkCluster(request.ClusterID) != nil):
+		return kafka.RebootstrapRequired
+	}
+	return kafka.None
+}
+
+// kafkaFeature is one of Kafka's features (KIP-584). It is finalized at its highest level.
+type kafkaFeature struct {
 	name     string
 	min, max int16
-}{
-	{"metadata.version", 29, 29},
-	{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
-	{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join by themselves (KIP-890)
+}
+
+// kafkaFeatures returns Kafka's features as a cluster at a level of firn.version has them. metadata.version is the one
+// that goes with the versions of the APIs. Clients take the others as a promise of what coordinators do.
+// kraft.version does not apply.
+func kafkaFeatures(level int16) []kafkaFeature {
+	features := []kafkaFeature{
+		{"metadata.version", 29, 29},  // Kafka 4.2
+		{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
+		{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join implicitly (KIP-890)
+	}
+	if level < command.Level7 {
+		return features
+	}
+	features[0].min, features[0].max = 33, 33 // Kafka 4.4
+	return append(features,
+		kafkaFeature{"share.version", 0, 2},   // 1: share groups (KIP-932); 2: dead letters (KIP-1191)
+		kafkaFeature{"streams.version", 0, 1}, // 1: streams groups (KIP-1071)
+	)
 }
 
 // tellFeatures lists the levels: Kafka's, and ours where they are finalized. Below v4 it must not say that a feature is
@@ -66,14 +92,14 @@ func (h *Handlers) tellFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, level)
 		}
 	}
-	for _, level := range featureLevels {
-		add(level.name, level.min, level.max, level.max)
-	}
 	img := h.options.Metadata.Image()
+	for _, feature := range kafkaFeatures(img.FeatureLevel(command.Feature)) {
+		add(feature.name, feature.min, feature.max, feature.max)
+	}
 	for _, own := range h.options.Features {
 		add(own.Name, own.Min, own.Max, img.FeatureLevel(own.Name))
 	}
-	resp.FinalizedFeaturesEpoch = 0 // Kafka's never change while a broker runs
+	resp.FinalizedFeaturesEpoch = 0 // Kafka's change only with ours
 	if len(img.Features()) > 0 {
 		resp.FinalizedFeaturesEpoch = int64(img.Index) // clients take the answer with the highest epoch
 	}

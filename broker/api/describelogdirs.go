@@ -18,9 +18,11 @@ type LogDirectory struct {
 	Err error
 	// TotalBytes and UsableBytes are of the volume it lies on (KIP-827); −1 unknown.
 	TotalBytes, UsableBytes int64
+	// Cordoned is set if it gets no new replicas (KIP-1066).
+	Cordoned bool
 }
 
-// describeLogDirs serves DescribeLogDirs v1–v4: how much of which partition lies where. No topics (null) means all.
+// describeLogDirs serves DescribeLogDirs v1–v5: how much of which partition lies where. No topics (null) means all.
 func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
@@ -36,7 +38,7 @@ func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Re
 	for _, dir := range h.options.LogDirectories() {
 		answer := kmsg.NewDescribeLogDirsResponseDir()
 		answer.Dir, answer.TotalBytes, answer.UsableBytes = dir.Path, dir.TotalBytes, dir.UsableBytes
-		answer.ErrorCode = int16(kafka.CodeOf(dir.Err))
+		answer.ErrorCode, answer.IsCordoned = int16(kafka.CodeOf(dir.Err)), dir.Cordoned
 		if dir.Err == nil {
 			answer.Topics = sizes(replicas[dir.ID], func(tp kafka.TopicPartition) bool {
 				return request.Topics == nil || wanted[tp]

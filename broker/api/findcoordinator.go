@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -31,7 +33,7 @@ func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Re
 	if err != nil {
 		return malformed(err)
 	}
-	topicName, err := topicOfCoordinator(request)
+	topicName, err := topicOfCoordinator(request, h.level())
 	if err != nil {
 		return now(req, h.coordinators(req.Conn, request, nil, func(string) error { return err }))
 	}
@@ -66,7 +68,7 @@ func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Re
 const loadingTimeout = 5 * time.Second
 
 func (h *Handlers) coordinatorsOf(kind int8) *coordinator.Runtime {
-	if kind == groupCoordinator {
+	if kind != transactionCoordinator {
 		return h.options.Groups.Runtime()
 	}
 	return h.options.Transactions.Runtime()
@@ -79,13 +81,32 @@ func keysToFind(c caller, request *kmsg.FindCoordinatorRequest) (allowed []strin
 		resource = acl.TransactionalID
 	}
 	for _, key := range keysOf(request) {
-		if err := c.need(access.Describe, resource(key)); err != nil {
+		id, err := coordinatedID(request, key)
+		if request.CoordinatorType == shareCoordinator {
+			err = cmp.Or(c.need(access.ClusterAction, acl.Cluster()), err)
+		} else {
+			err = c.need(access.Describe, resource(key))
+		}
+		if err != nil {
 			denied[key] = err
 		} else {
-			allowed = append(allowed, key)
+			allowed = append(allowed, id)
 		}
 	}
 	return allowed, denied
+}
+
+// coordinatedID returns the group or transactional id of a key. The state of a share partition is at the coordinator
+// of its group.
+func coordinatedID(request *kmsg.FindCoordinatorRequest, key string) (string, error) {
+	if request.CoordinatorType != shareCoordinator {
+		return key, nil
+	}
+	parts := strings.Split(key, ":")
+	if len(parts) < 3 {
+		return "", fmt.Errorf("the key must have the form GROUP:TOPIC_ID:PARTITION: %w", kafka.InvalidRequest)
+	}
+	return strings.Join(parts[:len(parts)-2], ":"), nil
 }
 
 func keysOf(request *kmsg.FindCoordinatorRequest) []string {
@@ -96,14 +117,14 @@ func keysOf(request *kmsg.FindCoordinatorRequest) []string {
 }
 
 // topicOfCoordinator is the internal topic that tells who coordinates a kind of things.
-func topicOfCoordinator(request *kmsg.FindCoordinatorRequest) (string, error) {
+func topicOfCoordinator(request *kmsg.FindCoordinatorRequest, level int16) (string, error) {
 	switch kind := request.CoordinatorType; {
 	case kind == groupCoordinator:
 		return kafka.GroupMetadataTopic, nil
 	case kind == transactionCoordinator:
 		return kafka.TransactionStateTopic, nil
 	case kind == shareCoordinator && request.Version >= 6:
-		return "", fmt.Errorf("share groups are not supported: %w", kafka.UnsupportedVersion)
+		return kafka.GroupMetadataTopic, command.NeedLevel("a share group", command.Level7, level)
 	default:
 		return "", fmt.Errorf("unknown coordinator type %d: %w", kind, kafka.InvalidRequest)
 	}
@@ -124,7 +145,10 @@ func (h *Handlers) coordinators(conn *wire.Conn, request *kmsg.FindCoordinatorRe
 		return resp
 	}
 	for _, key := range request.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, h.coordinator(conn, key, topic, failure(key)))
+		id, _ := coordinatedID(request, key) // failure has the error
+		one := h.coordinator(conn, id, topic, failure(key))
+		one.Key = key
+		resp.Coordinators = append(resp.Coordinators, one)
 	}
 	return resp
 }

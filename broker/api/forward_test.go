@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 // toController hands requests to the handlers of the controller, as long as it is there.
@@ -127,6 +128,7 @@ func TestAForwardedRequestWithoutAResponseTimesOut(t *testing.T) {
 }
 
 func expectErrorForEachControllerAPI(t *testing.T, broker *testNode, want kafka.Errno) {
+	broker.raiseLevel(command.Level7)
 	broker.handlers.options.Authorizer = acl.NewAuthorizer(acl.Policy{Enabled: true}, broker.meta.Image, nil)
 	name := "unknown"
 	requests := map[int16]kmsg.Request{

@@ -108,6 +108,7 @@ func newTestNodeOn(t *testing.T, files vfs.FS, static map[string]string, policy 
 		DeleteTopicEnable: true, FetchMaxBytes: 50 << 20, FetchSessionSlots: 3, RemoteListOffsetsTimeout: aSecond,
 		VerifyTransactions: func() bool { return true },
 	})
+	n.startShares(&shareCluster{})
 	n.conn = &wire.Conn{
 		Listener: "PLAINTEXT", Context: ctx,
 		Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092}, Remote: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5},

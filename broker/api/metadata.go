@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -67,6 +68,9 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 	} else {
 		resp.Topics = h.askedTopics(c, img, request, failed)
 	}
+	if brokerinfo.Asked(&request.UnknownTags) {
+		markAttached(img, resp.Topics)
+	}
 	if unlisted := h.unlisted(img, conn); len(unlisted) > 0 {
 		for i := range resp.Topics {
 			markUnlisted(resp.Topics[i].Partitions, unlisted, request.Version)
@@ -83,6 +87,16 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 		}
 	}
 	return resp
+}
+
+// markAttached adds their source to attached topics.
+func markAttached(img *image.Image, topics []kmsg.MetadataResponseTopic) {
+	for i := range topics {
+		topic, _ := img.HeadingByID(topics[i].TopicID)
+		if attachment, found := img.Attachment(topic.Source); found && topics[i].ErrorCode == 0 {
+			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
+		}
+	}
 }
 
 // askedTopics answers for each topic that is asked for, once, however often and by whatever it is named.
@@ -151,12 +165,19 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 		return create
 	}
 	img := h.options.Metadata.Image()
+	var suspended map[string]bool
 	for i := range request.Topics {
 		name := request.Topics[i].Topic
 		if name == nil || kafka.IsInternalTopic(*name) || *name == metadataTopicName || image.CheckTopicName(*name) != nil {
 			continue
 		}
 		if _, exists := img.Topic(*name); exists || !c.SeesTopic(*name) {
+			continue
+		}
+		if suspended == nil {
+			suspended = suspendedNames(img)
+		}
+		if suspended[*name] {
 			continue
 		}
 		if err := c.needTopicOr(access.Create, access.Create, *name); err != nil {
@@ -168,6 +189,18 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 		create.Topics = append(create.Topics, topic)
 	}
 	return create
+}
+
+// suspendedNames returns the attached topics that their source may bring back. Their consumers keep requesting them,
+// and a topic that was created for that reason would block the name.
+func suspendedNames(img *image.Image) map[string]bool {
+	names := map[string]bool{}
+	for deleted := range img.DeletedTopics() {
+		if deleted.Topic.Attached() {
+			names[deleted.Topic.Name] = true
+		}
+	}
+	return names
 }
 
 func (h *Handlers) createsTopics(request *kmsg.MetadataRequest) bool {

@@ -48,7 +48,7 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 			continue
 		}
 		unknown[i] = resolveFetched(c, img, &asked[i], request.Version >= offsetTopicIDsFrom)
-		if stale && asked[i].Topics != nil && mayLackTopics(img, &asked[i]) {
+		if stale && asked[i].Topics != nil && mayLackTopics(img, &asked[i]) || awaitsSource(img, &asked[i]) {
 			promised[i] = kept(group.FetchRefused(name, kafka.CoordinatorLoadInProgress))
 			continue
 		}
@@ -98,7 +98,17 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 			return true
 		}
 	}
-	return false
+	return unknownName && len(img.Attachments()) > 0 // an attached topic comes with its source's offsets
+}
+
+// awaitsSource reports whether a requested topic is attached, but its source's checkpoint has not been read since a
+// restore. The group may have offsets in that checkpoint.
+func awaitsSource(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
+	return len(img.Attachments()) > 0 && slices.ContainsFunc(asked.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+		topic, _ := img.Heading(t.Topic)
+		first, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID})
+		return found && topic.Attached() && first.Tier == nil
+	})
 }
 
 // fetchedGroups are the groups of a request, which names one in versions below 8.

@@ -29,6 +29,9 @@ func (h *Handlers) checkProtection(c caller, change command.AlterConfigs) error 
 			return unknownTopicError(change.Name)
 		}
 		after := withOps(topic.Configs, change.Ops)
+		if err := topic.Heading().CheckConfigs(after); err != nil {
+			return err
+		}
 		if err := settings.CheckHoldChange(topic.Name, topic.Configs, after); err != nil {
 			return err
 		}

@@ -21,7 +21,9 @@ func refused(req *wire.Request, request kmsg.Request, err error) wire.Reply {
 
 // refusal puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
 func refusal(request kmsg.Request, err error) kmsg.Response {
-	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{refuseResources, refusePartitions, refuseAccess} {
+	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{
+		refuseResources, refusePartitions, refuseAccess, refuseShareGroups,
+	} {
 		if response := refuse(request, err); response != nil {
 			return response
 		}
@@ -66,6 +68,8 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 			})
 		}
 		return response
+	case *kmsg.StreamsGroupDescribeRequest:
+		return refuseStreamsGroups(request, err)
 	case *kmsg.AlterConfigsRequest:
 		response := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {

@@ -37,10 +37,12 @@ func rights() map[int16]right {
 		wire.KeyDescribeDelegationToken)
 	// The handlers of these ask for each topic, group or transactional id that they act on or tell of.
 	set(right{open: true}, wire.KeyProduce, wire.KeyFetch, wire.KeyListOffsets, wire.KeyOffsetForLeaderEpoch,
+		wire.KeyShareFetch, wire.KeyShareAcknowledge,
 		wire.KeyMetadata, wire.KeyDescribeTopicPartitions, wire.KeyDescribeCluster, wire.KeyDescribeProducers,
 		wire.KeyCreateTopics, wire.KeyDeleteTopics, wire.KeyCreatePartitions, wire.KeyDeleteRecords,
 		wire.KeyDescribeConfigs, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs,
 		wire.KeyFindCoordinator, wire.KeyOffsetCommit, wire.KeyOffsetFetch, wire.KeyOffsetDelete,
+		wire.KeyStreamsGroupHeartbeat, wire.KeyStreamsGroupDescribe, wire.KeyUpdateTopologyDescription,
 		wire.KeyJoinGroup, wire.KeySyncGroup, wire.KeyHeartbeat, wire.KeyLeaveGroup, wire.KeyConsumerGroupHeartbeat,
 		wire.KeyDescribeGroups, wire.KeyConsumerGroupDescribe, wire.KeyListGroups, wire.KeyDeleteGroups,
 		wire.KeyInitProducerID, wire.KeyAddPartitionsToTxn, wire.KeyAddOffsetsToTxn, wire.KeyTxnOffsetCommit,
@@ -49,7 +51,11 @@ func rights() map[int16]right {
 		wire.KeyDescribeUserSCRAMCredentials)
 	set(cluster(access.Alter), wire.KeyAlterPartitionAssignments, wire.KeyAlterReplicaLogDirs, wire.KeyElectLeaders,
 		wire.KeyUnregisterBroker, wire.KeyUpdateFeatures, wire.KeyAddRaftVoter, wire.KeyRemoveRaftVoter,
-		wire.KeyCreateACLs, wire.KeyDeleteACLs, wire.KeyAlterUserSCRAMCredentials)
+		wire.KeyCreateACLs, wire.KeyDeleteACLs, wire.KeyAlterUserSCRAMCredentials, wire.KeyUnregisterController)
+	set(right{open: true}, wire.KeyShareGroupHeartbeat, wire.KeyShareGroupDescribe, wire.KeyDescribeShareGroupOffsets,
+		wire.KeyAlterShareGroupOffsets, wire.KeyDeleteShareGroupOffsets) // their handlers check groups and topics
+	set(cluster(access.ClusterAction), wire.KeyInitializeShareGroupState, wire.KeyReadShareGroupState,
+		wire.KeyWriteShareGroupState, wire.KeyDeleteShareGroupState, wire.KeyReadShareGroupStateSummary)
 	set(cluster(access.DescribeConfigs), wire.KeyDescribeClientQuotas, wire.KeyListConfigResources)
 	set(cluster(access.AlterConfigs), wire.KeyAlterClientQuotas)
 	set(cluster(access.Alter, access.ClusterAction), wire.KeyWriteTxnMarkers)

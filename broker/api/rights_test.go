@@ -67,19 +67,19 @@ func neededRights(key, version int16) (rights []string, known bool) {
 		"ALTER TOPIC t":                          "CreatePartitions",
 		"DESCRIBE_CONFIGS TOPIC t":               "DescribeConfigs",
 		"ALTER_CONFIGS TOPIC t":                  "AlterConfigs IncrementalAlterConfigs",
-		"READ GROUP g":                           "JoinGroup SyncGroup Heartbeat LeaveGroup",
-		"READ GROUP g,READ TOPIC t":              "OffsetCommit",
-		"READ GROUP g,DESCRIBE TOPIC t":          "ConsumerGroupHeartbeat",
-		"DESCRIBE GROUP g":                       "FindCoordinator DescribeGroups ConsumerGroupDescribe OffsetFetch",
-		"DELETE GROUP g":                         "DeleteGroups OffsetDelete", // the topics of offsets are answered by a coordinator only
+		"READ GROUP g":                           "AlterShareGroupOffsets JoinGroup SyncGroup Heartbeat LeaveGroup ShareAcknowledge StreamsGroupTopologyDescriptionUpdate",
+		"READ GROUP g,READ TOPIC t":              "OffsetCommit ShareFetch",
+		"READ GROUP g,DESCRIBE TOPIC t":          "ShareGroupHeartbeat ConsumerGroupHeartbeat StreamsGroupHeartbeat",
+		"DESCRIBE GROUP g":                       "ShareGroupDescribe DescribeShareGroupOffsets FindCoordinator DescribeGroups ConsumerGroupDescribe StreamsGroupDescribe OffsetFetch",
+		"DELETE GROUP g":                         "DeleteShareGroupOffsets DeleteGroups OffsetDelete", // the topics of offsets are answered by a coordinator only
 		"WRITE TRANSACTIONAL_ID x":               "InitProducerID EndTxn",
 		"WRITE TRANSACTIONAL_ID x,WRITE TOPIC t": "AddPartitionsToTxn",
 		"WRITE TRANSACTIONAL_ID x,READ GROUP g":  "AddOffsetsToTxn",
 		"WRITE TRANSACTIONAL_ID x,READ GROUP g,READ TOPIC t": "TxnOffsetCommit",
 		"DESCRIBE TRANSACTIONAL_ID x":                        "DescribeTransactions",
-		"CLUSTER_ACTION CLUSTER":                             "WriteTxnMarkers",
+		"CLUSTER_ACTION CLUSTER":                             "InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState ReadShareGroupStateSummary WriteTxnMarkers",
 		"DESCRIBE CLUSTER":                                   "DescribeLogDirs DescribeQuorum ListPartitionReassignments DescribeACLs DescribeUserSCRAMCredentials",
-		"ALTER CLUSTER":                                      "AlterPartitionAssignments AlterReplicaLogDirs ElectLeaders UnregisterBroker UpdateFeatures AddRaftVoter RemoveRaftVoter CreateACLs DeleteACLs AlterUserSCRAMCredentials",
+		"ALTER CLUSTER":                                      "AlterPartitionAssignments AlterReplicaLogDirs ElectLeaders UnregisterBroker UnregisterController UpdateFeatures AddRaftVoter RemoveRaftVoter CreateACLs DeleteACLs AlterUserSCRAMCredentials",
 		"DESCRIBE_CONFIGS CLUSTER":                           "DescribeClientQuotas ListConfigResources",
 		"ALTER_CONFIGS CLUSTER":                              "AlterClientQuotas",
 	} {
@@ -94,6 +94,7 @@ func neededRights(key, version int16) (rights []string, known bool) {
 func TestS16EveryRouteNeedsItsRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, nil)
+		n.raiseLevel(command.Level7)
 		n.secure()
 		codes := map[string]kafka.Errno{"TOPIC": 29, "GROUP": 30, "CLUSTER": 31, "TRANSACTIONAL_ID": 53}
 		for _, key := range slices.Sorted(maps.Keys(n.handlers.routes)) {

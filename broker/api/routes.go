@@ -11,7 +11,7 @@ func (h *Handlers) table() map[int16]route {
 	for key, handle := range h.guarded(h.controllerRoutes()) {
 		routes[key] = h.atController(handle)
 	}
-	return routes
+	return h.gated(routes)
 }
 
 // controllerRoutes are the APIs that change the cluster: whatever broker is asked, the controller carries them out.
@@ -31,6 +31,7 @@ func (h *Handlers) controllerRoutes() map[int16]route {
 		wire.KeyUpdateFeatures:            h.updateFeatures,
 		wire.KeyAddRaftVoter:              h.addRaftVoter,
 		wire.KeyRemoveRaftVoter:           h.removeRaftVoter,
+		wire.KeyUnregisterController:      h.unregisterController,
 	}
 }
 
@@ -38,6 +39,8 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 	return map[int16]route{
 		wire.KeyProduce:                    h.produce,
 		wire.KeyFetch:                      h.fetch,
+		wire.KeyShareFetch:                 h.shareFetch,
+		wire.KeyShareAcknowledge:           h.shareAcknowledge,
 		wire.KeyListOffsets:                h.listOffsets,
 		wire.KeyMetadata:                   h.metadata,
 		wire.KeyFindCoordinator:            h.findCoordinator,
@@ -64,6 +67,9 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyDescribeTopicPartitions:    h.describeTopicPartitions,
 		wire.KeyOffsetCommit:               h.offsetCommit,
 		wire.KeyOffsetFetch:                h.offsetFetch,
+		wire.KeyStreamsGroupHeartbeat:      h.streamsGroupHeartbeat,
+		wire.KeyStreamsGroupDescribe:       h.streamsGroupDescribe,
+		wire.KeyUpdateTopologyDescription:  h.updateTopologyDescription,
 		wire.KeyJoinGroup:                  h.joinGroup,
 		wire.KeyHeartbeat:                  h.heartbeat,
 		wire.KeyLeaveGroup:                 h.leaveGroup,
@@ -74,6 +80,17 @@ func (h *Handlers) brokerRoutes() map[int16]route {
 		wire.KeyOffsetDelete:               h.offsetDelete,
 		wire.KeyConsumerGroupHeartbeat:     h.consumerGroupHeartbeat,
 		wire.KeyConsumerGroupDescribe:      h.consumerGroupDescribe,
+
+		wire.KeyShareGroupHeartbeat:        h.shareGroupHeartbeat,
+		wire.KeyShareGroupDescribe:         h.shareGroupDescribe,
+		wire.KeyInitializeShareGroupState:  h.unusedShareGroupState,
+		wire.KeyReadShareGroupState:        h.readShareGroupState,
+		wire.KeyWriteShareGroupState:       h.writeShareGroupState,
+		wire.KeyDeleteShareGroupState:      h.unusedShareGroupState,
+		wire.KeyReadShareGroupStateSummary: h.unusedShareGroupState,
+		wire.KeyDescribeShareGroupOffsets:  h.describeShareGroupOffsets,
+		wire.KeyAlterShareGroupOffsets:     h.alterShareGroupOffsets,
+		wire.KeyDeleteShareGroupOffsets:    h.deleteShareGroupOffsets,
 
 		wire.KeyDescribeACLs:                 h.describeACLs,
 		wire.KeySASLAuthenticate:             h.saslAuthenticate,

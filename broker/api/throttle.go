@@ -51,7 +51,8 @@ const BrokerClientID = "broker-"
 // amongBrokers tells whether another broker has sent a request that has been served. Anybody can take a broker's client
 // id, and without an authorizer has its rights too, so that frees no producer or consumer.
 func (h *Handlers) amongBrokers(req *wire.Request) bool {
-	claims := req.FromFollower || req.Key != wire.KeyProduce && req.Key != wire.KeyFetch && namesBroker(req.ClientID)
+	carriesRecords := req.Key == wire.KeyProduce || req.Key == wire.KeyFetch || req.Key == wire.KeyShareFetch
+	claims := req.FromFollower || !carriesRecords && namesBroker(req.ClientID)
 	return claims && h.caller(req).may(access.ClusterAction, acl.Cluster())
 }
 

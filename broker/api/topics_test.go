@@ -28,6 +28,7 @@ func TestRoutesAreExactlyTheAdvertisedAPIs(t *testing.T) {
 
 func TestApiVersions(t *testing.T) {
 	n := newTestNode(t, nil)
+	n.raiseLevel(command.Level7)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "apache-kafka-java", "4.4.0"
 	for version := int16(0); version <= 4; version++ {

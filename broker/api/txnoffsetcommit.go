@@ -18,9 +18,10 @@ import (
 const (
 	commitAbortableFrom = 4 // TRANSACTION_ABORTABLE is understood
 	commitJoinsFrom     = 5 // the group's partition joins the transaction with the offsets (KIP-890)
+	commitTopicIDsFrom  = 6 // topic ids, and the error codes of OffsetCommit v10 (KIP-1319)
 )
 
-// txnOffsetCommit serves TxnOffsetCommit v0–v5: offsets that count once the producer's transaction is committed. v3
+// txnOffsetCommit serves TxnOffsetCommit v0–v6: offsets that count once the producer's transaction is committed. v3
 // fences by the group's generation (KIP-447). The transaction coordinator is asked before, in the waiting phase.
 func (h *Handlers) txnOffsetCommit(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrTxnOffsetCommitRequest())
@@ -114,6 +115,9 @@ func plainCommit(request *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest
 	plain := kmsg.NewPtrOffsetCommitRequest()
 	plain.Group, plain.MemberID, plain.InstanceID = request.Group, request.MemberID, request.InstanceID
 	plain.Generation = request.Generation
+	if request.Version >= commitTopicIDsFrom {
+		plain.Version = offsetTopicIDsFrom
+	}
 	plain.Topics = make([]kmsg.OffsetCommitRequestTopic, len(request.Topics))
 	for i := range request.Topics {
 		asked, topic := &request.Topics[i], &plain.Topics[i]

@@ -85,7 +85,7 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 	if update.UpgradeType < featureUpgrade || update.UpgradeType > featureUnsafeDowngrade {
 		return invalid("unknown upgrade type %d", update.UpgradeType)
 	}
-	for _, fixed := range featureLevels {
+	for _, fixed := range kafkaFeatures(img.FeatureLevel(command.Feature)) {
 		switch {
 		case fixed.name != name:
 		case level != fixed.max:
@@ -93,6 +93,10 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 		default:
 			return level, nil
 		}
+	}
+	if slices.ContainsFunc(kafkaFeatures(command.Level7), func(later kafkaFeature) bool { return later.name == name }) {
+		return invalid("it comes with level %d of %s: upgrade all nodes, then run `%s`",
+			command.Level7, command.Feature, command.RaiseCommand(command.Level7))
 	}
 	if err := h.knownByAll(img, name, level); err != nil {
 		return 0, err

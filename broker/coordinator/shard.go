@@ -91,6 +91,9 @@ func (s *Shard) Partition() int32 { return s.partition }
 // Epoch is the leader epoch, which is the coordinator's epoch, too.
 func (s *Shard) Epoch() kafka.LeaderEpoch { return s.epoch }
 
+// End returns the journal's log end offset.
+func (s *Shard) End() int64 { return s.journal.Bounds().End }
+
 // Lock takes the shard's one lock: requests are judged, and the state in memory is changed, one after the other.
 func (s *Shard) Lock() { s.mu.Lock() }
 

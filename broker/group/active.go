@@ -1,9 +1,11 @@
 package group
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/streams"
 )
 
 // Active is a group that has members.
@@ -11,6 +13,8 @@ type Active struct {
 	Group   string
 	Stable  bool        // it does not rebalance
 	Offsets []Committed // in the topics that its members read
+	// NotReady is set for a streams group whose topics do not fit its topology.
+	NotReady bool
 }
 
 // EachActive visits the groups with members of the journals that this broker serves, in no order. A journal without
@@ -21,9 +25,8 @@ func (c *Coordinator) EachActive(visit func(Active)) error {
 		if len(activeGroups(shard, offsets)) == 0 {
 			return nil
 		}
-		if err := c.eachCommitted(shard, func(one Committed) {
-			offsets[one.Group] = append(offsets[one.Group], one)
-		}); err != nil {
+		add := func(one Committed) { offsets[one.Group] = append(offsets[one.Group], one) }
+		if err := errors.Join(c.eachCommitted(shard, add), c.eachShareStart(shard, add)); err != nil {
 			return err
 		}
 		for _, active := range activeGroups(shard, offsets) {
@@ -45,7 +48,7 @@ func activeGroups(shard *coordinator.Shard, offsets map[string][]Committed) (all
 		}
 		if summary := s.group.Summary(); summary.Members > 0 {
 			all = append(all, Active{
-				Group: id, Stable: summary.State == "Stable",
+				Group: id, Stable: summary.State == "Stable", NotReady: summary.State == streams.NotReady,
 				Offsets: slices.DeleteFunc(offsets[id], func(one Committed) bool {
 					return summary.Subscribed == nil || !summary.Subscribed(one.Topic)
 				}),

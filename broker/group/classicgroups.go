@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/group/classic"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -24,6 +25,9 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+		if t.slot.isShare() {
+			return machine.Step{}, kafka.InconsistentGroupProtocol
+		}
 		join := classic.Join{Waiter: t.waiter, Request: request, Client: client, NewID: kafka.NewUUID().String()}
 		switch group := t.slot.group.(type) {
 		case *classic.Group:
@@ -31,6 +35,10 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 		case *consumer.Group:
 			if !group.Summary().Empty {
 				return group.Join(t.now, join)
+			}
+		case *streams.Group:
+			if !group.Summary().Empty {
+				return machine.Step{}, kafka.InconsistentGroupProtocol
 			}
 		}
 		if request.MemberID != "" {
@@ -40,8 +48,8 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 	})
 }
 
-// joinFirst makes a classic group for its first member, in the place of nothing or of an empty group of the consumer
-// protocol.
+// joinFirst makes a classic group for its first member, in the place of nothing or of an empty consumer or streams
+// group.
 func (t turn) joinFirst(join classic.Join, refuse refusal) machine.Step {
 	group := classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now)
 	step := group.Join(t.now, join)

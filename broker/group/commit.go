@@ -44,6 +44,9 @@ func (t turn) commit(request *kmsg.OffsetCommitRequest, producer *coordinator.Pr
 	if err != nil {
 		return err
 	}
+	if _, err := t.inherit(); err != nil {
+		return err
+	}
 	t.appendOffsets(producer, list, response)
 	return nil
 }
@@ -54,7 +57,7 @@ func (t turn) checkCommit(by machine.Committer) (machine.PartitionCheck, error) 
 		switch {
 		case by.Generation < 0:
 			t.put(t.slot, classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now))
-		case !by.Transactional && by.Version >= groupNotFoundFrom:
+		case by.Version >= groupNotFoundFrom:
 			return nil, kafka.GroupIDNotFound
 		default:
 			return nil, kafka.IllegalGeneration

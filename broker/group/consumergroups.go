@@ -31,11 +31,12 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 		if existing, ok := t.slot.group.(*consumer.Group); ok {
 			return existing.Heartbeat(t.now, h)
 		}
-		if request.MemberEpoch != 0 {
+		from, isClassic := t.slot.group.(*classic.Group)
+		if request.MemberEpoch != 0 || t.slot.group != nil && !isClassic {
 			return machine.Step{}, noConsumerGroup(request.Group)
 		}
 		group := consumer.New(request.Group, settings, c.options.Cluster)
-		if from, ok := t.slot.group.(*classic.Group); ok {
+		if isClassic {
 			return consumer.Upgrade(t.now, from, group, h)
 		}
 		step, err := group.Heartbeat(t.now, h)

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -26,14 +27,19 @@ type Answer = coordinator.Promise[kmsg.Response]
 // Options are what a Coordinator is made of.
 type Options struct {
 	Store coordinator.Store
+	// StreamsSettings returns the current settings of a streams group.
+	StreamsSettings func(group string) streams.Settings
 	// Cluster tells of the topics that there are now, in metadata as new as the journals that are led, and of the
 	// settings of groups.
 	Cluster consumer.Cluster
+	// ShareIntervals returns the session timeout and heartbeat interval of a share group.
+	ShareIntervals func(group string) consumer.Intervals
 	// AwaitTopics returns once Cluster has all topics that were acknowledged anywhere when it was asked.
 	AwaitTopics func(context.Context) error
 	// Recall gives the offsets of a journal that has lost its log, as far as they are known; nil: none ever are.
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
-	Undo       Undo // nil: the offsets of deleted topics are not saved
+	Undo       Undo    // nil: the offsets of deleted topics are not saved
+	Sources    Sources // nil: no topic is attached
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config

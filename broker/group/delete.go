@@ -32,11 +32,11 @@ func (c *Coordinator) DeleteOffsets(request *kmsg.OffsetDeleteRequest) *Answer {
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
 		group := t.slot.group
-		if group == nil {
+		if group == nil || t.slot.isShare() {
 			return machine.Step{}, kafka.GroupIDNotFound
 		}
 		summary := group.Summary()
-		if !summary.Empty && summary.ProtocolType != consumerProtocol {
+		if !summary.Empty && summary.ProtocolType != consumerProtocol && summary.Type != machine.Streams {
 			return machine.Step{}, kafka.NonEmptyGroup
 		}
 		response := kmsg.NewPtrOffsetDeleteResponse()
@@ -166,6 +166,9 @@ func (r *registry) offsetKeys(s *slot) ([][]byte, error) {
 // remove removes an empty group with its offsets, of which the keys are given, and calls done when the view does not
 // have them any more. The offsets go first: what is left after a failure can be removed again.
 func (r *registry) remove(s *slot, keys [][]byte, done func(error)) error {
+	if err := r.deleteShareStates(s, func(kafka.TopicID) bool { return true }); err != nil {
+		return err
+	}
 	if err := r.removeOffsets(s, keys); err != nil {
 		return err
 	}

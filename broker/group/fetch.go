@@ -28,6 +28,13 @@ func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable b
 				return machine.Step{}, err
 			}
 		}
+		inherited, err := t.inherit()
+		if err != nil {
+			return machine.Step{}, err
+		}
+		if len(inherited) > 0 && t.slot.group == nil {
+			return t.reply(fetchInherited(asked, inherited)), nil
+		}
 		waiter := t.take(t.waiter)
 		read := func(err error) {
 			var response *kmsg.OffsetFetchResponse
@@ -40,7 +47,7 @@ func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable b
 			}
 			waiter.answer.Resolve(response)
 		}
-		if last := t.slot.lastAppended(); requireStable && last > 0 {
+		if last := t.slot.lastAppended(); (requireStable || len(inherited) > 0) && last > 0 {
 			t.await(t.slot, last, read)
 			return machine.Step{}, nil
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/classic"
 	"github.com/firnlog/firn/broker/group/consumer"
+	"github.com/firnlog/firn/broker/group/share"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -239,11 +240,12 @@ func (h *harness) setNewest(newest func() error) { h.newest.Store(&newest) }
 
 func (h *harness) start() {
 	h.coordinator = New(Options{
-		Store: h.store, Logger: h.logger(), Undo: h.undo,
+		Store: h.store, Logger: h.logger(), Undo: h.undo, StreamsSettings: h.streamsSettings,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return &h.topics },
 			Intervals: func(string) consumer.Intervals { return h.intervals },
 		},
+		ShareIntervals: func(string) consumer.Intervals { return h.intervals },
 		AwaitTopics: func(context.Context) error {
 			if newest := h.newest.Load(); newest != nil {
 				return (*newest)()
@@ -251,6 +253,7 @@ func (h *harness) start() {
 			return nil
 		},
 		Config: Config{
+			Share: share.Settings{MaxSize: 4},
 			Classic: classic.Settings{
 				MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
 				InitialRebalanceDelay: 3 * time.Second, MaxSize: 1000,

@@ -6,6 +6,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 )
 
 // EachGroup visits the groups of the journals that this broker serves, in no order, with the number of their members.
@@ -29,6 +30,8 @@ type Committed struct {
 	LeaderEpoch kafka.LeaderEpoch // −1 where the client did not know it
 	Metadata    string
 	ExpiresAt   int64 // Unix ms, as the client has said (OffsetCommit v2–v4); 0: it has not
+	// Share is set for a share group. Offset is then its start offset.
+	Share *sharestate.State
 }
 
 // EachOffset visits the offsets that those groups have committed.
@@ -57,11 +60,15 @@ func committedOf(key records.Key, value *kmsg.OffsetCommitValue) Committed {
 }
 
 // EachJournal visits the journals that this broker serves, with the leader epoch in which it does and the offsets that
-// are committed there, by group.
+// are committed there, by group. The states of share groups follow, including those in deleted topics.
 func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEpoch, offsets []Committed) error) error {
 	return c.eachShard(func(shard *coordinator.Shard) error {
 		var offsets []Committed
-		if err := c.eachCommitted(shard, func(one Committed) { offsets = append(offsets, one) }); err != nil {
+		add := func(one Committed) { offsets = append(offsets, one) }
+		if err := c.eachCommitted(shard, add); err != nil {
+			return err
+		}
+		if err := c.eachShareState(shard, records.Prefix(records.ShareState), add); err != nil {
 			return err
 		}
 		if !serves(shard) { // the next leader may have changed the view already

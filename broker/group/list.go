@@ -138,24 +138,8 @@ func storedMachines(shard *coordinator.Shard, groups map[string]machine.Summary)
 	if err != nil {
 		return err
 	}
-	return storedConsumerGroups(shard, groups)
-}
-
-func storedConsumerGroups(shard *coordinator.Shard, groups map[string]machine.Summary) error {
-	for _, kind := range []records.Kind{records.ConsumerMetadata, records.ConsumerMember} {
-		err := shard.Scan(records.Prefix(kind), func(encoded []byte, _ coordinator.Entry) error {
-			key, err := records.ParseKey(encoded)
-			if err != nil {
-				return err
-			}
-			summary := emptyGroup(machine.Consumer, consumerProtocol)
-			if kind == records.ConsumerMember {
-				summary.Members = groups[key.Group].Members + 1
-			}
-			groups[key.Group] = summary
-			return nil
-		})
-		if err != nil {
+	for _, p := range protocols() {
+		if err := p.stored(shard, groups); err != nil {
 			return err
 		}
 	}

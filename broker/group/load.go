@@ -1,12 +1,10 @@
 package group
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/classic"
-	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/records"
 )
@@ -44,8 +42,10 @@ func (c *Coordinator) lost(shard *coordinator.Shard) { shard.State.(*registry).e
 // the group may vanish with these.
 func (r *registry) load(id string) (group machine.Group, stored bool, err error) {
 	now, settings := time.Now(), r.coordinator.options.Config.Classic
-	if group, err := r.loadConsumer(id, now); group != nil || err != nil {
-		return group, true, err
+	for _, p := range protocols() {
+		if group, err := p.load(r, id, now); group != nil || err != nil {
+			return group, true, err
+		}
 	}
 	entry, found, err := r.shard.Get(records.Key{Kind: records.GroupMetadata, Group: id}.Encode())
 	if err != nil {
@@ -64,30 +64,4 @@ func (r *registry) load(id string) (group machine.Group, stored bool, err error)
 		return nil, false, err
 	}
 	return classic.New(id, settings, now), found, nil
-}
-
-// loadConsumer makes the machine of a group of KIP-848: nil if there is no such group.
-func (r *registry) loadConsumer(id string, now time.Time) (machine.Group, error) {
-	_, found, err := r.shard.Get(records.Key{Kind: records.ConsumerMetadata, Group: id}.Encode())
-	if err != nil || !found {
-		return nil, err
-	}
-	group := consumer.New(id, r.coordinator.options.Config.Consumer, r.coordinator.options.Cluster)
-	for _, kind := range []records.Kind{
-		records.ConsumerMetadata, records.ConsumerMember, records.ConsumerTarget, records.ConsumerTargetMember,
-		records.ConsumerCurrentMember, records.ConsumerRegularExpression,
-	} {
-		err := r.shard.Scan(records.GroupPrefix(kind, id), func(encoded []byte, entry coordinator.Entry) error {
-			key, err := records.ParseKey(encoded)
-			if err != nil {
-				return err
-			}
-			return group.Replay(key, bytes.Clone(entry.Value))
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	group.Loaded(now)
-	return group, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/broker/group/share"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // placeholder returns the tombstone of the group with the empty id. In an empty journal it deletes nothing.
@@ -22,9 +24,17 @@ func (c *Coordinator) recall(ctx context.Context, journal int32) ([]coordinator.
 		return nil, err
 	}
 	now := time.Now()
-	list := make([]coordinator.Record, len(known))
-	for i := range known {
-		list[i] = offsetRecord(&known[i], now)
+	list, created := make([]coordinator.Record, 0, len(known)), map[string]bool{}
+	for i, one := range known {
+		if one.Share == nil {
+			list = append(list, offsetRecord(&known[i], now))
+			continue
+		}
+		if !created[one.Group] {
+			list, created[one.Group] = append(list, c.newShareGroup(one.Group).Record()), true
+		}
+		tp := kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}
+		list = append(list, share.StateRecord(one.Group, tp, one.Share))
 	}
 	return list, nil
 }

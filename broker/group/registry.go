@@ -41,6 +41,7 @@ type slot struct {
 	asLoaded bool
 	// inFlight counts batches that the view does not have yet. The slot stays until it has.
 	inFlight int
+	awaited  int64 // the end of the last of them
 
 	timer *time.Timer // calls tick; nil until the group first has a deadline
 	armed time.Time   // when the timer fires; zero: it does not

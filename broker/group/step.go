@@ -89,6 +89,7 @@ func (r *registry) durable(s *slot, step machine.Step, replies []owed, err error
 // await calls done, with the lock held, when the view has what was appended to the slot.
 func (r *registry) await(s *slot, end int64, done func(error)) {
 	s.inFlight++
+	s.awaited = max(s.awaited, end)
 	r.slots[s.id] = s
 	r.shard.Await(end, func(err error) {
 		r.shard.Lock()

@@ -88,6 +88,7 @@ func (c *Coordinator) sweepTopics(ctx context.Context) error {
 	}
 	var errs []error
 	for _, shard := range shards {
+		c.sweepShareStates(shard)
 		errs = append(errs, c.sweepShard(waiting, shard))
 	}
 	if err := errors.Join(append(errs, c.commitReturned(waiting))...); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -13,7 +14,7 @@ import (
 func (c *Coordinator) CommitInTransaction(request *kmsg.OffsetCommitRequest, producer coordinator.Producer) *Answer {
 	refuse := func(err error) kmsg.Response {
 		code := errorCode(err)
-		if code == kafka.StaleMemberEpoch {
+		if code == kafka.StaleMemberEpoch && request.Version < membership.CommitEpochVersion {
 			code = kafka.IllegalGeneration // all that TxnOffsetCommit up to v5 knows
 		}
 		return CommitRefused(request, code)

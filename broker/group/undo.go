@@ -57,6 +57,7 @@ func (c *Coordinator) endsOf(topic string) Ends {
 // clamp moves an offset from before an undo back to the end with which its topic came back. The journal still has such
 // an offset if no coordinator saw the topic as deleted.
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
+	c.dropEpochAhead(key, value)
 	ends := c.endsOf(key.Topic)
 	if p := int(key.Partition); p >= 0 && p < len(ends.Offsets) && value.Offset > ends.Offsets[p] &&
 		value.CommitTimestamp <= ends.AtMs && !differ(value.TopicID, ends.TopicID) && !kafka.IsImportPosition(key.Group) {
@@ -217,6 +218,9 @@ func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id str
 // commitSaved appends saved offsets, except where the group has committed to the topic since.
 func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 	var list []coordinator.Record
+	if s.isShare() { // the name has been reused
+		return nil
+	}
 	for i := range offsets {
 		key := keyOf(&offsets[i])
 		if _, appended := s.appended[string(key.Encode())]; appended {

@@ -45,6 +45,9 @@ func (p *Partition) Append(records []byte, request AppendRequest) (Appended, err
 }
 
 func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Appended, record.Summary, error) {
+	if p.Attached() {
+		return Appended{}, record.Summary{}, p.errReadOnly(kafka.InvalidTopic)
+	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err != nil {
 		return Appended{}, record.Summary{}, err
@@ -102,6 +105,9 @@ func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.
 func (p *Partition) append(log *storage.Log, state *leadership, batch record.Batch, summary record.Summary,
 	request AppendRequest, opts storage.AppendOptions,
 ) (Appended, error) {
+	if p.Attached() { // the broker's own batches
+		return Appended{}, p.errReadOnly(kafka.InvalidTopic)
+	}
 	p.manager.options.Heavy.BeginLive(len(batch))
 	defer p.manager.options.Heavy.EndLive()
 	opts.LeaderEpoch = state.epoch

@@ -121,7 +121,7 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	spec := topic.Partitions[index]
 	p := &Partition{
 		topicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: index},
-		id:             kafka.TopicIDPartition{ID: topic.ID, Partition: index}, manager: m,
+		id:             kafka.TopicIDPartition{ID: topic.ID, Partition: index}, manager: m, source: topic.Source,
 		counts: m.topicCounts(topic.ID), directory: spec.Directory(m.options.BrokerID), nextFetch: make(chan struct{}, 1),
 	}
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
@@ -135,11 +135,21 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 
 // makeLogs finds or creates the logs of new partitions.
 func (m *Manager) makeLogs(fresh []opening) []storage.CreatedLog {
-	logs := make([]storage.NewLog, len(fresh))
+	var wanted []storage.NewLog
 	for i := range fresh {
-		logs[i] = fresh[i].log
+		if !fresh[i].partition.Attached() {
+			wanted = append(wanted, fresh[i].log)
+		}
 	}
-	return m.options.Logs.CreateAll(logs)
+	created, logs := m.options.Logs.CreateAll(wanted), make([]storage.CreatedLog, len(fresh))
+	for i := range fresh {
+		if p := fresh[i].partition; p.Attached() {
+			logs[i].Log = m.options.Logs.NewAttached(p.topicPartition, p.id.ID)
+		} else {
+			logs[i], created = created[0], created[1:]
+		}
+	}
+	return logs
 }
 
 // open finds or creates the logs of new partitions and puts them into service. A log that cannot be had makes its
@@ -183,6 +193,9 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 		adding: len(spec.Adding), moving: spec.Moving(),
 	}
+	if spec.Tier != nil {
+		next.erasedBelow = min(p.manager.newest().ErasedBelow(p.id), spec.Tier.End)
+	}
 	if previous != nil {
 		next.alwaysInSync = next.inSync && previous.alwaysInSync
 	} else {
@@ -203,6 +216,10 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.cleaned.assign(p.manager.options.BrokerID, spec.Replicas, spec.Epoch)
 	if p.log == nil {
 		p.state.Store(next)
+		return
+	}
+	if p.Attached() {
+		p.applyAttached(spec, next)
 		return
 	}
 	p.log.SetConfig(LogConfig(cfg))
@@ -255,14 +272,16 @@ func (m *Manager) remove(gone []*Partition) {
 		if m.byName[p.topicPartition] == p {
 			delete(m.byName, p.topicPartition)
 		}
-		logs = append(logs, p.topicPartition)
+		if !p.Attached() {
+			logs = append(logs, p.topicPartition)
+		}
 	}
 	m.mu.Unlock()
 	for _, p := range gone {
 		p.forget()
 	}
 	errs := m.options.Logs.DeleteAll(logs)
-	for i, p := range gone {
+	for i, p := range slices.DeleteFunc(slices.Clone(gone), (*Partition).Attached) {
 		if err := errs[i]; err != nil && (p.log != nil || !errors.Is(err, kafka.UnknownTopicOrPartition)) {
 			m.options.Logger.Error("failed to remove the directory of a deleted partition",
 				"partition", p.topicPartition.String(),

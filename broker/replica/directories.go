@@ -29,7 +29,7 @@ func (m *Manager) Futures() []storage.Future { return m.options.Logs.Futures() }
 func (p *Partition) moved(spec *image.Partition) bool {
 	own := p.manager.options.BrokerID
 	directory := spec.Directory(own)
-	if directory == p.place() || directory.IsZero() {
+	if directory == p.place() || directory.IsZero() || p.Attached() {
 		return false
 	}
 	if p.manager.options.Logs.Unsettled(p.id) {

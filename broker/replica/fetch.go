@@ -54,6 +54,8 @@ type Fetch struct {
 	looked  bool
 	nothing bool
 	noted   bool // how far a follower has come
+	// beganCold says that the first look found records that are not in memory.
+	beganCold bool
 	// deadline is when the wait is over. What comes at that very moment is for the client's next fetch: a look at
 	// thousands of partitions only to find that the time is over would be the greater part of what their polling costs.
 	deadline time.Time
@@ -91,6 +93,7 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 	}
 	cold := f.look()
 	wait := params.MaxWait
+	f.beganCold = len(cold) > 0
 	if len(cold) > 0 {
 		cold, wait = m.withinRemoteLimit(cold, max(wait, m.options.RemoteFetchMaxWait()))
 	}
@@ -291,7 +294,7 @@ func (f *Fetch) satisfied() bool {
 	}
 	cold := f.look()
 	defer releaseAll(f.results)
-	return complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold)
+	return complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold) || f.sourceAdvanced(cold)
 }
 
 // unseen lists the log end offsets that were not visible yet to a fetch that found too little. They are compared with

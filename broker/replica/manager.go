@@ -258,7 +258,9 @@ func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
 	for _, p := range m.Partitions() {
 		// The image may skip a deletion and its undo.
-		if topic, ok := next.HeadingByID(p.id.ID); !ok || p.LeaderEpoch() < topic.FirstEpoch {
+		topic, ok := next.HeadingByID(p.id.ID)
+		reattached := p.Attached() && (topic.Name != p.topicPartition.Topic || topic.Source != p.source)
+		if !ok || p.LeaderEpoch() < topic.FirstEpoch || reattached {
 			gone = append(gone, p)
 		}
 	}

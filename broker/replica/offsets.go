@@ -165,6 +165,9 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage
 		return storage.EpochEndOffset{Epoch: kafka.NoLeaderEpoch, EndOffset: unknownOffset}, err
 	}
 	end := log.EndOffsetForEpoch(epoch)
+	if p.Attached() {
+		end = sourceEpochEnd(log, epoch)
+	}
 	if start := log.ShownStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
 		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
 	}
@@ -202,6 +205,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 	log, err := p.leaderLog(kafka.NoLeaderEpoch)
 	if err != nil {
 		return unknownOffset, err
+	}
+	if p.Attached() {
+		return unknownOffset, p.errReadOnly(kafka.PolicyViolation)
 	}
 	if cfg := p.config.Load(); cfg.CleanupCompact && !cfg.CleanupDelete {
 		return unknownOffset, fmt.Errorf("cannot delete records of %s: its cleanup.policy is only compact: %w",

@@ -23,6 +23,7 @@ const (
 type Partition struct {
 	topicPartition kafka.TopicPartition
 	id             kafka.TopicIDPartition
+	source         kafka.UUID // see image.Topic
 	manager        *Manager
 	counts         *topicCounts // of the topic, shared by its partitions
 
@@ -66,6 +67,8 @@ type leadership struct {
 	tier     *image.TierState
 	inSync   bool // this broker is in the ISR
 	deleted  bool
+	// erasedBelow is the offset below which only remote segments are read, because of an erasure.
+	erasedBelow int64
 	// alwaysInSync says that this process has had this log in the ISR since the first leader epoch.
 	alwaysInSync bool
 	// elsewhere says of a deleted replica that its partition lives on.

@@ -109,6 +109,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if err != nil {
 		return failed(err), nil
 	}
+	if f.Partition.Attached() {
+		return readAttached(log, f, params, maxBytes)
+	}
 	if params.Follower == nil && f.Partition.mayBeOvertaken(log, f.Offset, f.LastFetchedEpoch) {
 		return failed(ErrIsolated), nil
 	}
@@ -166,7 +169,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	case isolation == ReadCommitted:
 		upTo = result.LastStableOffset
 	}
-	read, err := m.readLocal(log, storage.ReadRequest{
+	read, err := f.Partition.readUnlessErased(log, storage.ReadRequest{
 		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo,
 	})
 	local := errors.Is(err, vfs.ErrNotResident)

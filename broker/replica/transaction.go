@@ -23,7 +23,7 @@ const NoGuard = storage.NoGuard
 // gives the guard to append them with; NoGuard if not.
 func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard, error) {
 	log, err := p.leaderLog(kafka.NoLeaderEpoch)
-	if err != nil {
+	if err != nil || p.Attached() { // Append rejects the records
 		return NoGuard, err
 	}
 	return log.BeginVerification(start), nil
@@ -107,6 +107,9 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err != nil {
 		return CommitItem{}, err
+	}
+	if p.Attached() { // the transaction has no records here, and must be able to end
+		return CommitItem{Partition: p, LeaderEpoch: state.epoch}, nil
 	}
 	if err := p.checkInsyncReplicas(state); err != nil {
 		return CommitItem{}, err

@@ -100,16 +100,20 @@ func (m *Manager) keepDamaged(dirPath string, from *folder, tp kafka.TopicPartit
 	if earlier || dir.room(m.sizeOf(from.path())) != nil {
 		return m.moveToDeleted(dir.path, from, tp, 0)
 	}
+	m.mu.Lock()
+	m.damaged[name] = dir // before the rename, or PurgeLeftovers would take it for unused
+	m.mu.Unlock()
 	err := m.env.fs.Rename(from.path(), path.Join(dir.path, name))
 	if err == nil {
 		err = m.env.fs.SyncDir(dir.path)
+	} else {
+		m.mu.Lock()
+		delete(m.damaged, name)
+		m.mu.Unlock()
 	}
 	if err != nil {
 		return storageError(fmt.Sprintf("rename %s out of the way", from.path()), err)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.damaged[name] = dir
 	return nil
 }
 

@@ -57,7 +57,7 @@ type Log struct {
 	leads             bool
 	cutting           bool              // what is at the end may go: nobody appends
 	epoch             kafka.LeaderEpoch // in which the log leads or follows
-	segments          []*segment        // ascending, never empty; the last is active
+	segments          []*segment        // ascending, empty only if attached; the last is active
 	newest            newestBatch
 	epochs            leaderEpochs
 	announcedEpochs   []EpochEntry // set while the epoch file is ahead of epochs: see adoptepochs.go

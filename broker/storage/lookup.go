@@ -157,7 +157,7 @@ func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest Tim
 	largest = TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp, Epoch: kafka.NoLeaderEpoch}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.closed || len(l.segments) == 0 {
 		return nil, largest
 	}
 	l.settleMaxTimestamp(l.active())

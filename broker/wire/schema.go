@@ -20,6 +20,7 @@ const (
 	kindArray
 	kindNullableArray
 	kindNullableStructure // one byte: −1 is null
+	kindStructure
 )
 
 // anyVersion is the upper bound of a field that no version has dropped so far.
@@ -71,6 +72,11 @@ func plainArray(memory int, element field) field {
 	return field{kind: kindArray, until: anyVersion, elements: []field{element}, elementMemory: memory, plain: true}
 }
 
+// structure is a structure that is embedded in another.
+func structure(fields ...field) field {
+	return field{kind: kindStructure, until: anyVersion, elements: fields}
+}
+
 // nullableStructure is a structure that may be null; memory is what kmsg allocates for it.
 func nullableStructure(memory uintptr, fields ...field) field {
 	return field{kind: kindNullableStructure, until: anyVersion, elements: fields, elementMemory: int(memory)}
@@ -109,13 +115,15 @@ var layouts = map[int16][]field{
 	KeyFindCoordinator: {
 		str().upTo(3), fixed(sizeInt8).since(1), stringArray().since(4),
 	},
-	KeyApiVersions:  {str().since(3), str().since(3)},
+	KeyApiVersions:  {str().since(3), str().since(3), nullableStr(5).since(5), fixed(sizeInt32).since(5)},
 	KeyCreateTopics: createTopicsLayout(),
 	KeyDeleteTopics: {
 		stringArray().upTo(5),
 		array(unsafe.Sizeof(kmsg.DeleteTopicsRequestTopic{}), nullableStr(6), fixed(sizeUUID)).since(6),
 		fixed(sizeInt32),
 	},
+	KeyShareFetch:       shareFetchLayout(),
+	KeyShareAcknowledge: shareAcknowledgeLayout(),
 	KeyDeleteRecords: {
 		array(unsafe.Sizeof(kmsg.DeleteRecordsRequestTopic{}), str(),
 			array(unsafe.Sizeof(kmsg.DeleteRecordsRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64)),
@@ -266,6 +274,31 @@ var layouts = map[int16][]field{
 		nullableStr(0).since(1), nullableStr(0),
 		array(unsafe.Sizeof(kmsg.ConsumerGroupHeartbeatRequestTopic{}), fixed(sizeUUID), int32Array()).orNull(0),
 	},
+	KeyShareGroupHeartbeat: {str(), str(), fixed(sizeInt32), nullableStr(0), stringArray().orNull(0)},
+	KeyShareGroupDescribe:  {stringArray(), fixed(sizeBool)},
+	KeyInitializeShareGroupState: shareStateLayout(
+		unsafe.Sizeof(kmsg.InitializeShareGroupStateRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64)),
+	KeyReadShareGroupState: shareStateLayout(
+		unsafe.Sizeof(kmsg.ReadShareGroupStateRequestTopicPartition{}), fixed(sizeInt32)),
+	KeyWriteShareGroupState: shareStateLayout(unsafe.Sizeof(kmsg.WriteShareGroupStateRequestTopicPartition{}),
+		fixed(sizeInt32), fixed(sizeInt32), fixed(sizeInt64), fixed(sizeInt32).since(1),
+		array(unsafe.Sizeof(kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{}),
+			fixed(sizeInt64), fixed(sizeInt64), fixed(sizeInt8), fixed(sizeInt16))),
+	KeyDeleteShareGroupState: shareStateLayout(unsafe.Sizeof(kmsg.DeleteShareGroupStateRequestTopicPartition{})),
+	KeyReadShareGroupStateSummary: shareStateLayout(
+		unsafe.Sizeof(kmsg.ReadShareGroupStateSummaryRequestTopicPartition{}), fixed(sizeInt32)),
+	KeyDescribeShareGroupOffsets: {
+		array(unsafe.Sizeof(kmsg.DescribeShareGroupOffsetsRequestGroup{}), str(), topicsWithPartitions().orNull(0)),
+	},
+	KeyAlterShareGroupOffsets: {
+		str(), array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopic{}), str(),
+			array(unsafe.Sizeof(kmsg.AlterShareGroupOffsetsRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64))),
+	},
+	KeyDeleteShareGroupOffsets:   {str(), array(unsafe.Sizeof(kmsg.DeleteShareGroupOffsetsRequestTopic{}), str())},
+	KeyStreamsGroupHeartbeat:     streamsHeartbeatLayout(),
+	KeyStreamsGroupDescribe:      {stringArray(), fixed(sizeBool), fixed(sizeBool).since(1)},
+	KeyUpdateTopologyDescription: topologyDescriptionLayout(),
+	KeyUnregisterController:      {fixed(sizeInt32)},
 	KeyAddPartitionsToTxn: {
 		array(unsafe.Sizeof(kmsg.AddPartitionsToTxnRequestTransaction{}), str(), fixed(sizeInt64), fixed(sizeInt16),
 			fixed(sizeBool), topicsWithPartitions()).since(4),
@@ -336,6 +369,13 @@ func offsetCommitLayout() []field {
 	}
 }
 
+// shareStateLayout is that of the requests about share group state, which differ only in the fields after a partition's
+// number. kmsg's types for their topics are alike.
+func shareStateLayout(partitionMemory uintptr, fields ...field) []field {
+	partitions := array(partitionMemory, append([]field{fixed(sizeInt32)}, fields...)...)
+	return []field{str(), array(unsafe.Sizeof(kmsg.ReadShareGroupStateRequestTopic{}), fixed(sizeUUID), partitions)}
+}
+
 // aclFilter says which ACLs are meant: resource type and name, kind of pattern, principal, host, operation, permission.
 func aclFilter() []field {
 	return []field{
@@ -347,7 +387,7 @@ func aclFilter() []field {
 func txnOffsetCommitLayout() []field {
 	return []field{
 		str(), str(), fixed(sizeInt64), fixed(sizeInt16), fixed(sizeInt32).since(3), str().since(3), nullableStr(3).since(3),
-		array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopic{}), str(),
+		array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopic{}), str().upTo(5), fixed(sizeUUID).since(6),
 			array(unsafe.Sizeof(kmsg.TxnOffsetCommitRequestTopicPartition{}), fixed(sizeInt32), fixed(sizeInt64),
 				fixed(sizeInt32).since(2), nullableStr(0)),
 		),

@@ -69,12 +69,31 @@ const (
 	KeyConsumerGroupHeartbeat int16 = 68
 	KeyConsumerGroupDescribe  int16 = 69
 
+	KeyShareGroupHeartbeat        int16 = 76
+	KeyShareGroupDescribe         int16 = 77
+	KeyInitializeShareGroupState  int16 = 83
+	KeyReadShareGroupState        int16 = 84
+	KeyWriteShareGroupState       int16 = 85
+	KeyDeleteShareGroupState      int16 = 86
+	KeyReadShareGroupStateSummary int16 = 87
+	KeyDescribeShareGroupOffsets  int16 = 90
+	KeyAlterShareGroupOffsets     int16 = 91
+	KeyDeleteShareGroupOffsets    int16 = 92
+
+	KeyShareFetch       int16 = 78
+	KeyShareAcknowledge int16 = 79
+
 	KeyAddPartitionsToTxn   int16 = 24
 	KeyAddOffsetsToTxn      int16 = 25
 	KeyEndTxn               int16 = 26
 	KeyTxnOffsetCommit      int16 = 28
 	KeyDescribeTransactions int16 = 65
 	KeyListTransactions     int16 = 66
+
+	KeyStreamsGroupHeartbeat     int16 = 88
+	KeyStreamsGroupDescribe      int16 = 89
+	KeyUpdateTopologyDescription int16 = 93
+	KeyUnregisterController      int16 = 94
 
 	KeyDescribeACLs                 int16 = 29
 	KeyCreateACLs                   int16 = 30
@@ -100,7 +119,7 @@ const (
 // noVersion is the FlexibleFrom of an API that never becomes flexible.
 const noVersion int16 = math.MaxInt16
 
-// served is the one table of what this broker speaks, sorted by key. The ranges are those of Apache Kafka 4.2, because
+// served is the one table of what this broker speaks, sorted by key. The ranges are those of Apache Kafka 4.4, because
 // clients guess a broker's release from exact maxima: a mixed set would lead them down untested branches.
 var served = [...]API{
 	{KeyProduce, "Produce", 0, 13, 3, 9, 0},
@@ -117,7 +136,7 @@ var served = [...]API{
 	{KeyDescribeGroups, "DescribeGroups", 0, 6, 0, 5, maxListRequest},
 	{KeyListGroups, "ListGroups", 0, 5, 0, 3, maxListRequest},
 	{KeySASLHandshake, "SaslHandshake", 0, 1, 0, noVersion, maxSmallRequest},
-	{KeyApiVersions, "ApiVersions", 0, 4, 0, 3, maxSmallRequest},
+	{KeyApiVersions, "ApiVersions", 0, 5, 0, 3, maxSmallRequest},
 	{KeyCreateTopics, "CreateTopics", 2, 7, 2, 5, maxListRequest},
 	{KeyDeleteTopics, "DeleteTopics", 1, 6, 1, 4, maxListRequest},
 	{KeyDeleteRecords, "DeleteRecords", 0, 2, 0, 2, maxListRequest},
@@ -127,21 +146,21 @@ var served = [...]API{
 	{KeyAddOffsetsToTxn, "AddOffsetsToTxn", 0, 4, 0, 3, maxSmallRequest},
 	{KeyEndTxn, "EndTxn", 0, 5, 0, 3, maxSmallRequest},
 	{KeyWriteTxnMarkers, "WriteTxnMarkers", 1, 2, 1, 1, maxListRequest},
-	{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 5, 0, 3, maxListRequest},
+	{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 6, 0, 3, maxListRequest},
 	{KeyDescribeACLs, "DescribeAcls", 1, 3, 1, 2, maxSmallRequest},
 	{KeyCreateACLs, "CreateAcls", 1, 3, 1, 2, maxListRequest},
 	{KeyDeleteACLs, "DeleteAcls", 1, 3, 1, 2, maxListRequest},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 4, 1, 4, maxListRequest},
 	{KeyAlterConfigs, "AlterConfigs", 0, 2, 0, 2, maxListRequest},
 	{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 1, 2, 1, 2, maxListRequest},
-	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 4, 1, 2, maxListRequest},
+	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 5, 1, 2, maxListRequest},
 	{KeySASLAuthenticate, "SaslAuthenticate", 0, 2, 0, 2, maxListRequest},
 	{KeyCreatePartitions, "CreatePartitions", 0, 3, 0, 2, maxListRequest},
 	{KeyCreateDelegationToken, "CreateDelegationToken", 1, 3, 1, 2, maxSmallRequest},
 	{KeyRenewDelegationToken, "RenewDelegationToken", 1, 2, 1, 2, maxSmallRequest},
 	{KeyExpireDelegationToken, "ExpireDelegationToken", 1, 2, 1, 2, maxSmallRequest},
 	{KeyDescribeDelegationToken, "DescribeDelegationToken", 1, 3, 1, 2, maxSmallRequest},
-	{KeyDeleteGroups, "DeleteGroups", 0, 2, 0, 2, maxListRequest},
+	{KeyDeleteGroups, "DeleteGroups", 0, 3, 0, 2, maxListRequest},
 	{KeyElectLeaders, "ElectLeaders", 0, 2, 0, 2, maxListRequest},
 	{KeyIncrementalAlterConfigs, "IncrementalAlterConfigs", 0, 1, 0, 1, maxListRequest},
 	{KeyAlterPartitionAssignments, "AlterPartitionReassignments", 0, 1, 0, 0, maxListRequest},
@@ -162,8 +181,24 @@ var served = [...]API{
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 1, 0, 0, maxListRequest},
 	{KeyListConfigResources, "ListConfigResources", 0, 1, 0, 0, maxSmallRequest},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0, maxListRequest},
+	{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 0, maxListRequest},
+	{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 0, maxListRequest},
+	{KeyShareFetch, "ShareFetch", 1, 2, 1, 0, maxListRequest},
+	{KeyShareAcknowledge, "ShareAcknowledge", 1, 2, 1, 0, maxListRequest},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 1, 0, 0, maxSmallRequest},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0, maxSmallRequest},
+	{KeyInitializeShareGroupState, "InitializeShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyReadShareGroupState, "ReadShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyWriteShareGroupState, "WriteShareGroupState", 0, 1, 0, 0, maxListRequest},
+	{KeyDeleteShareGroupState, "DeleteShareGroupState", 0, 0, 0, 0, maxListRequest},
+	{KeyReadShareGroupStateSummary, "ReadShareGroupStateSummary", 0, 1, 0, 0, maxListRequest},
+	{KeyStreamsGroupHeartbeat, "StreamsGroupHeartbeat", 0, 1, 0, 0, maxListRequest},
+	{KeyStreamsGroupDescribe, "StreamsGroupDescribe", 0, 1, 0, 0, maxListRequest},
+	{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 1, 0, 0, maxListRequest},
+	{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0, maxListRequest},
+	{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0, maxListRequest},
+	{KeyUpdateTopologyDescription, "StreamsGroupTopologyDescriptionUpdate", 0, 0, 0, 0, maxListRequest},
+	{KeyUnregisterController, "UnregisterController", 0, 0, 0, 0, maxSmallRequest},
 }
 
 // APIs returns the served APIs sorted by key: what ApiVersions advertises.

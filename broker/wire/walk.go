@@ -82,6 +82,8 @@ func (w *bodyWalker) walkField(f *field) {
 		w.walkArray(f, null)
 	case kindNullableStructure:
 		w.walkNullableStructure(f)
+	case kindStructure:
+		w.walkStructure(f.elements)
 	}
 }
 

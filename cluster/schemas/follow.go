@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -132,7 +133,10 @@ func (s *Service) serveRead(ctx context.Context, request readRequest) (readRespo
 	if err != nil {
 		return readResponse{}, err
 	}
-	if name := partition.TopicPartition().Topic; name != settings.RegistryTopic {
+	name := partition.TopicPartition().Topic
+	if partition.Attached() && strings.HasPrefix(name, settings.RegistryTopic) {
+		request.Epoch = kafka.NoLeaderEpoch // uploaded records never diverge
+	} else if name != settings.RegistryTopic {
 		return readResponse{}, fmt.Errorf("%s is not the topic of the schema registry: %w", name, kafka.InvalidRequest)
 	}
 	read, err := partition.ReadCommitted(ctx, request.Offset, request.Epoch, readBytes)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,7 @@ type Options struct {
 // Service is the schema registry of one node. Its methods return errors of type *registry.Error.
 type Service struct {
 	options Options
+	source  kafka.UUID  // the attached cluster whose topic it follows, or zero
 	writing *limit.Gate // admits one change at a time, and is entered before reading
 	loaded  atomic.Pointer[position]
 	failure atomic.Pointer[error] // of the latest poll
@@ -60,11 +62,15 @@ type Service struct {
 	reading   *limit.Gate // guards the fields below
 	position  position
 	succeeded uint64 // the latest round that has reached the end of the log
+
+	mu       sync.Mutex // guards the field below; a leaf
+	attached map[kafka.UUID]*Service
 }
 
 // New returns a Service, and registers its RPC handlers.
 func New(options Options) *Service {
 	s := &Service{options: options, writing: limit.NewGate(1), reading: limit.NewGate(1)}
+	s.attached = map[kafka.UUID]*Service{}
 	readRPC.Serve(options.Brokers, s.serveRead)
 	changeRPC.Serve(options.Brokers, s.serveChange)
 	return s
@@ -73,7 +79,7 @@ func New(options Options) *Service {
 // Run follows the topic until ctx ends, so that ids can be served without a leader. It is optional.
 func (s *Service) Run(ctx context.Context) error {
 	for {
-		if _, err := s.current(ctx); err == nil {
+		if _, err := s.served().current(ctx); err == nil {
 			s.failure.Store(nil)
 		} else if ctx.Err() == nil && s.failure.Swap(&err) == nil {
 			s.options.Logger.Warn("failed to read the topic of the schema registry", "err", err)
@@ -86,7 +92,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 // Status returns the counts of the loaded state, and the error of Run's latest poll.
 func (s *Service) Status() (stats registry.Stats, err error) {
-	if state := s.Cached(); state != nil {
+	if state := s.served().Cached(); state != nil {
 		stats = state.Stats()
 	}
 	if failure := s.failure.Load(); failure != nil {
@@ -99,7 +105,7 @@ func (s *Service) Status() (stats registry.Stats, err error) {
 func (s *Service) Exists() bool { return s.topic() != nil }
 
 func (s *Service) topic() *image.Topic {
-	if topic, found := s.options.Metadata.Image().Topic(settings.RegistryTopic); found {
+	if topic, found := s.options.Metadata.Image().SchemasTopic(s.source); found {
 		return topic
 	}
 	return nil

@@ -35,6 +35,9 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return nil
 			}
 		}
+		if !s.source.IsZero() {
+			return s.readOnlyError()
+		}
 		result, err = s.forward(ctx, change)
 		return err
 	})

@@ -20,7 +20,12 @@ func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
 func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
 	for topic := range img.Headings() {
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
-			tables = append(tables, Table{Topic: topic.Name, TopicID: topic.ID, Export: export})
+			table := Table{Topic: topic.Name, TopicID: topic.ID, Export: export, Source: topic.Source}
+			table.Erasure = dueErasure(img, topic, export.Table)
+			if attachment, found := img.Attachment(topic.Source); found {
+				table.SourceStore, table.SourceSchemas = attachment.URL, img.HasSourceSchemas(topic.Name)
+			}
+			tables = append(tables, table)
 		}
 	}
 	return tables
@@ -33,7 +38,7 @@ func hasTable(topic image.Heading, found bool) bool {
 
 // mayAssign reports whether a change can have given a broker a table, or moved one.
 func mayAssign(img *image.Image, delta image.Delta) bool {
-	return delta.Reset ||
+	return delta.Reset || delta.AttachmentsChanged ||
 		slices.ContainsFunc(delta.ConfigsChanged, func(r image.ConfigResource) bool {
 			return r.Topic && hasTable(img.Heading(r.Name))
 		}) ||

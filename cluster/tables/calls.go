@@ -26,6 +26,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	ReportCall.Serve(conn, m.report)
 	NoteCall.Serve(conn, m.note)
 	PinCall.Serve(conn, m.pin)
+	ErasedCall.Serve(conn, m.erased)
 	serveSchemas(conn, m.options.Schemas)
 	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
 		if len(request) < 4 {
@@ -56,7 +57,8 @@ func (m *Manager) permit(ctx context.Context, job JobID) (none struct{}, err err
 	if err != nil {
 		return none, err
 	}
-	_, hasSchemas := m.options.Image().Heading(settings.RegistryTopic)
+	img := m.options.Image()
+	_, hasSchemas := img.SchemasTopic(img.SchemasOf(table.Topic))
 	if table.Schema == "registry" && !hasSchemas && !m.options.Config.NamedRegistry { // all would be dead letters
 		return none, errors.New("the cluster has no schemas: register one, or set firn.console.schema.registry.url")
 	}
@@ -96,11 +98,11 @@ func (m *Manager) note(ctx context.Context, note Note) (none struct{}, err error
 	if err != nil {
 		return none, err
 	}
-	level := slog.LevelInfo
+	level, event := slog.LevelInfo, "table export adjusted its plan"
 	if note.Warning {
-		level = slog.LevelWarn
+		level, event = slog.LevelWarn, "table export continued after a problem"
 	}
-	m.options.Logger.Log(ctx, level, "table export", "topic", table.Topic, "table", table.Table, "note", note.Text)
+	m.options.Logger.Log(ctx, level, event, "topic", table.Topic, "table", table.Table, "note", note.Text)
 	return none, nil
 }
 

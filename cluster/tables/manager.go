@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -36,12 +37,14 @@ type Options struct {
 	Launch  Launcher // nil on an embedded node
 	Rand    *rand.Rand
 	Heavy   *heavy.Budget
-	Schemas schema.Source
+	Schemas func(Table) schema.Source
 	// Permit returns why this cluster must not write to its tables now, or nil.
 	Permit func(ctx context.Context) error
 	// Kafka serves a request of KafkaCall, and Pin one of PinCall.
 	Kafka func(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error)
 	Pin   func(ctx context.Context, topic kafka.TopicID, from map[int32]int64) (json.RawMessage, error)
+	// Confirm proposes that a table is erased.
+	Confirm func(ctx context.Context, confirmation command.ConfirmTable) error
 }
 
 // Manager exports the tables of one broker.
@@ -63,7 +66,8 @@ func New(options Options) *Manager {
 
 // Apply follows the metadata.
 func (m *Manager) Apply(img *image.Image, delta image.Delta) {
-	if mayAssign(img, delta) || len(delta.ConfigsChanged)+len(delta.TopicsDeleted) > 0 && m.hasTasks() {
+	changed := len(delta.ConfigsChanged)+len(delta.TopicsDeleted)+len(delta.ErasuresChanged) > 0
+	if mayAssign(img, delta) || changed && m.hasTasks() {
 		m.assign(img)
 	}
 }
@@ -95,6 +99,7 @@ func (m *Manager) assign(img *image.Image) {
 			m.withdraw(t, nil)
 			t.table = table
 		}
+		t.erasure = erasureOf(img, table.Erasure)
 		m.tasks = append(m.tasks, t)
 	}
 	for _, t := range before {

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// KeepCall is the only call from the node to its export process. It keeps a table current until it is cancelled.
+// KeepCall is the call from the node to its export process that keeps a table current until it is cancelled.
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. Those that name a job fail once the node has withdrawn it.
@@ -30,7 +31,7 @@ const (
 // JobID identifies one assignment of a table to the export process.
 type JobID uint64
 
-// Config is the same for all tables of a node.
+// Config is the same for all tables of a node, except those of attached topics.
 type Config struct {
 	// Warehouse is a URL. It may be empty with a Catalog.
 	Warehouse, Catalog string
@@ -48,13 +49,26 @@ type Table struct {
 	Topic   string
 	TopicID kafka.TopicID
 	settings.Export
+	Erasure kafka.UUID // that waits for the table, or zero
+	// Source and SourceStore are the cluster and the object store of an attached topic. SourceSchemas says that its
+	// schemas are attached, too.
+	Source        kafka.UUID
+	SourceStore   string
+	SourceSchemas bool
+}
+
+// of returns the configuration for one table.
+func (c Config) of(table Table) Config {
+	c.Store, c.NamedRegistry = cmp.Or(table.SourceStore, c.Store), c.NamedRegistry && !table.SourceSchemas
+	return c
 }
 
 // Job assigns a table to the export process.
 type Job struct {
-	ID     JobID
-	Table  Table
-	Config Config
+	ID      JobID
+	Table   Table
+	Config  Config
+	Erasure *Erasure // nil unless one waits for the table
 }
 
 // Report is the outcome of one run. Its counts are committed, even if it has failed afterwards.

@@ -21,6 +21,7 @@ const (
 )
 
 type schemaQuery struct {
+	Table   Table
 	ID      schema.ID
 	Subject string
 	Version int
@@ -44,21 +45,24 @@ func (e *schemaError) Is(target error) bool {
 		e.Forbidden && target == schema.ErrForbidden
 }
 
-func serveSchemas(conn *duplex.Conn, source schema.Source) {
-	serveLookUp(conn, schemaCall, func(ctx context.Context, q schemaQuery) (schema.Stored, error) {
-		return source.Schema(ctx, q.ID)
+// schemasOf returns the schemas for the topic of a table.
+type schemasOf func(Table) schema.Source
+
+func serveSchemas(conn *duplex.Conn, of schemasOf) {
+	serveLookUp(conn, of, schemaCall, func(ctx context.Context, s schema.Source, q schemaQuery) (schema.Stored, error) {
+		return s.Schema(ctx, q.ID)
 	})
-	serveLookUp(conn, subjectsCall, func(ctx context.Context, q schemaQuery) ([]string, error) {
-		return source.Subjects(ctx, q.ID)
+	serveLookUp(conn, of, subjectsCall, func(ctx context.Context, s schema.Source, q schemaQuery) ([]string, error) {
+		return s.Subjects(ctx, q.ID)
 	})
-	serveLookUp(conn, versionsCall, func(ctx context.Context, q schemaQuery) ([]int, error) {
-		return source.Versions(ctx, q.Subject)
+	serveLookUp(conn, of, versionsCall, func(ctx context.Context, s schema.Source, q schemaQuery) ([]int, error) {
+		return s.Versions(ctx, q.Subject)
 	})
-	serveLookUp(conn, versionCall, func(ctx context.Context, q schemaQuery) (schema.Stored, error) {
-		return source.Version(ctx, q.Subject, q.Version)
+	serveLookUp(conn, of, versionCall, func(ctx context.Context, s schema.Source, q schemaQuery) (schema.Stored, error) {
+		return s.Version(ctx, q.Subject, q.Version)
 	})
-	serveLookUp(conn, idsCall, func(ctx context.Context, _ schemaQuery) ([]schema.ID, error) {
-		if lister, lists := source.(interface {
+	serveLookUp(conn, of, idsCall, func(ctx context.Context, s schema.Source, _ schemaQuery) ([]schema.ID, error) {
+		if lister, lists := s.(interface {
 			IDs(context.Context) ([]schema.ID, error)
 		}); lists {
 			return lister.IDs(ctx)
@@ -67,11 +71,13 @@ func serveSchemas(conn *duplex.Conn, source schema.Source) {
 	})
 }
 
-func serveLookUp[T any](conn *duplex.Conn, call lookUp[T], find func(context.Context, schemaQuery) (T, error)) {
+func serveLookUp[T any](conn *duplex.Conn, of schemasOf, call lookUp[T],
+	find func(context.Context, schema.Source, schemaQuery) (T, error),
+) {
 	call.Serve(conn, func(ctx context.Context, q schemaQuery) (result schemaResult[T], err error) {
 		ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
 		defer cancel()
-		if result.Value, err = find(ctx, q); err != nil {
+		if result.Value, err = find(ctx, of(q.Table), q); err != nil {
 			result.Err = &schemaError{
 				Text: err.Error(), NotFound: errors.Is(err, schema.ErrNotFound),
 				Unavailable: errors.Is(err, schema.ErrUnavailable), Forbidden: errors.Is(err, schema.ErrForbidden),
@@ -81,8 +87,9 @@ func serveLookUp[T any](conn *duplex.Conn, call lookUp[T], find func(context.Con
 	})
 }
 
-func callLookUp[T any](ctx context.Context, node *duplex.Conn, call lookUp[T], q schemaQuery) (T, error) {
-	result, err := call.Call(ctx, node, q)
+func callLookUp[T any](ctx context.Context, s Schemas, call lookUp[T], q schemaQuery) (T, error) {
+	q.Table = s.Table
+	result, err := call.Call(ctx, s.Node, q)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
 	} else if result.Err != nil {
@@ -92,29 +99,32 @@ func callLookUp[T any](ctx context.Context, node *duplex.Conn, call lookUp[T], q
 }
 
 // Schemas is the node's schema.Source as the export process sees it.
-type Schemas struct{ Node *duplex.Conn }
+type Schemas struct {
+	Node  *duplex.Conn
+	Table Table
+}
 
 // Schema implements schema.Source.
 func (s Schemas) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
-	return callLookUp(ctx, s.Node, schemaCall, schemaQuery{ID: id})
+	return callLookUp(ctx, s, schemaCall, schemaQuery{ID: id})
 }
 
 // Subjects implements schema.Source.
 func (s Schemas) Subjects(ctx context.Context, id schema.ID) ([]string, error) {
-	return callLookUp(ctx, s.Node, subjectsCall, schemaQuery{ID: id})
+	return callLookUp(ctx, s, subjectsCall, schemaQuery{ID: id})
 }
 
 // Versions implements schema.Source.
 func (s Schemas) Versions(ctx context.Context, subject string) ([]int, error) {
-	return callLookUp(ctx, s.Node, versionsCall, schemaQuery{Subject: subject})
+	return callLookUp(ctx, s, versionsCall, schemaQuery{Subject: subject})
 }
 
 // Version implements schema.Source.
 func (s Schemas) Version(ctx context.Context, subject string, version int) (schema.Stored, error) {
-	return callLookUp(ctx, s.Node, versionCall, schemaQuery{Subject: subject, Version: version})
+	return callLookUp(ctx, s, versionCall, schemaQuery{Subject: subject, Version: version})
 }
 
 // IDs lists all schemas, if the node's source can.
 func (s Schemas) IDs(ctx context.Context) ([]schema.ID, error) {
-	return callLookUp(ctx, s.Node, idsCall, schemaQuery{})
+	return callLookUp(ctx, s, idsCall, schemaQuery{})
 }

@@ -26,14 +26,14 @@ func TestOnlyAMissingSchemaIsNotFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		left, right := net.Pipe()
 		node, worker := duplex.New(left), duplex.New(right)
-		serveSchemas(node, brokenRegistry{})
+		serveSchemas(node, func(Table) schema.Source { return brokenRegistry{} })
 		go node.Run(t.Context())
 		go worker.Run(t.Context())
 		for id := range int32(4) {
 			if id == 3 {
 				left.Close()
 			}
-			_, err := Schemas{worker}.Schema(t.Context(), schema.ID{Number: id})
+			_, err := Schemas{Node: worker}.Schema(t.Context(), schema.ID{Number: id})
 			if errors.Is(err, schema.ErrNotFound) != (id == 0) || errors.Is(err, schema.ErrUnavailable) != (id > 0) {
 				t.Errorf("schema %d: %v", id, err)
 			}

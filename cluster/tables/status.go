@@ -43,9 +43,10 @@ type Status struct {
 
 // task is a table of this broker.
 type task struct {
-	table  Table
-	status Status // without the names and the lag
-	asOf   time.Time
+	table   Table
+	erasure *Erasure // of table.Erasure
+	status  Status   // without the names and the lag
+	asOf    time.Time
 
 	job     JobID // 0 while the export process does not have it
 	cancel  context.CancelCauseFunc

@@ -66,7 +66,8 @@ func (m *Manager) startJobs(ctx context.Context, conn *duplex.Conn, running *syn
 			continue
 		}
 		m.lastJob++
-		job, delay := Job{ID: m.lastJob, Table: t.table, Config: m.options.Config}, next%t.table.Interval
+		job := Job{ID: m.lastJob, Table: t.table, Config: m.options.Config.of(t.table), Erasure: t.erasure}
+		delay := next % t.table.Interval
 		if next += stagger; t.crashes > 1 {
 			delay += time.Duration(m.options.Rand.Int64N(int64(suspectWindow << min(t.crashes, maxSuspectDoublings))))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/cluster"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/erase"
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/group"
 	"github.com/firnlog/firn/cmd/firn/importer"
@@ -67,6 +68,7 @@ func rootCommand() *cobra.Command {
 		broker.Command(),
 		reassign.Command(),
 		undo.Command(),
+		erase.Command(),
 		tier.Command(node.TierCopyCommand()),
 		node.RestoreCommand(),
 		logfiles.Command(),

@@ -229,7 +229,9 @@ func (b *bench) kafka(dir string) launch.Kafka {
 		Lib: b.options.kafkaLib, Dir: dir, CPU: b.options.brokerCPU, Java: launch.StartScript(),
 		// A node alone cannot have the three replicas of the defaults.
 		Settings: []string{deleteSoon, "offsets.topic.replication.factor=1", "group.initial.rebalance.delay.ms=0",
-			"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"},
+			"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+			"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500"},
 	}
 }
 

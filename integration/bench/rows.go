@@ -22,10 +22,11 @@ func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
 		// These share one warm Kafka, which the others stop.
-		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
+		produceRows(), steadyRows(), consumeRows(), shareRows(), endToEndRows(), clientRows(), rdkafkaRows(),
+		coordinatorRows(),
 
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		besideRows(),
+		attachRows(), besideRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)

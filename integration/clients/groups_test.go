@@ -28,6 +28,9 @@ func groupSettings() []string {
 		"group.initial.rebalance.delay.ms=0", "group.consumer.session.timeout.ms=6000",
 		"group.consumer.min.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=500",
 		"group.consumer.min.heartbeat.interval.ms=500", "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
+		"group.streams.initial.rebalance.delay.ms=0", "group.streams.session.timeout.ms=6000",
+		"group.streams.min.session.timeout.ms=6000", "group.streams.heartbeat.interval.ms=500",
+		"group.streams.min.heartbeat.interval.ms=500",
 	}
 }
 

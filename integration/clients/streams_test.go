@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/integration/process"
 )
@@ -26,11 +27,18 @@ import (
 // often it was written, each told once. FIRN_STREAMS_KILLS is how often each of the two is killed.
 func TestKafkaStreamsCountsExactlyOnce(t *testing.T) {
 	t.Parallel()
+	for _, protocol := range []string{"classic", "streams"} {
+		t.Run(protocol, func(t *testing.T) { countExactlyOnce(t, protocol) })
+	}
+}
+
+func countExactlyOnce(t *testing.T, protocol string) {
+	t.Parallel()
 	kills, err := strconv.Atoi(cmp.Or(os.Getenv("FIRN_STREAMS_KILLS"), "2"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := startWordCount(t)
+	w := startWordCount(t, protocol)
 	w.expectProgress()
 	for range kills {
 		w.application.Kill()
@@ -43,6 +51,10 @@ func TestKafkaStreamsCountsExactlyOnce(t *testing.T) {
 	<-w.stopped
 	for w.counted < w.words.Load() {
 		w.read()
+	}
+	listed, err := (&kmsg.ListGroupsRequest{TypesFilter: []string{protocol}}).RequestWith(t.Context(), w.node.Client())
+	if err != nil || len(listed.Groups) != 1 {
+		t.Errorf("groups of type %s: %+v, %v", protocol, listed, err)
 	}
 	w.application.End()
 	t.Logf("%d words were counted over %d kills of the application and the broker each", w.counted, kills)
@@ -60,6 +72,7 @@ type wordCount struct {
 	t           *testing.T
 	node        *process.Node
 	folder      string
+	protocol    string // group.protocol
 	application *process.Session
 
 	stop    context.CancelFunc // of the writer
@@ -72,10 +85,10 @@ type wordCount struct {
 	counted int64
 }
 
-func startWordCount(t *testing.T) *wordCount {
+func startWordCount(t *testing.T, protocol string) *wordCount {
 	t.Helper()
 	w := &wordCount{
-		t: t, node: serveGroups(t), folder: t.TempDir(), stopped: make(chan struct{}),
+		t: t, node: serveGroups(t), folder: t.TempDir(), protocol: protocol, stopped: make(chan struct{}),
 		written: map[string]int64{}, counts: map[string]int64{},
 	}
 	w.node.CreateTopic(input, 2)
@@ -130,7 +143,7 @@ func (w *wordCount) write(ctx context.Context, client *kgo.Client) {
 
 func (w *wordCount) startApplication() {
 	w.t.Helper()
-	command := java(w.t, "256m", "WordCount", w.node.Kafka, input, output, w.folder)
+	command := java(w.t, "256m", "WordCount", w.node.Kafka, input, output, w.folder, w.protocol)
 	w.application = command.Start(w.t, func(context.Context, []byte) {})
 }
 

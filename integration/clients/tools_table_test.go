@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -43,22 +42,18 @@ var toolClasses = map[string]string{
 
 // Why commands do not do what they are asked to.
 const (
-	forShares   = "(share groups are not supported)"
 	noTokens    = "(delegation tokens are not supported)"
 	noACLs      = "(only without an authorizer; see [security](#security))"
 	fixedLevels = "(the release fixes Kafka's feature levels)"
 	noMetrics   = "(client metrics are not supported)"
 )
 
-// unsupported is what a client says of an API that is not advertised.
-func unsupported(api string) string { return `(?s)The node does not support ` + api }
-
 // toolCommands are the cells of the table tool × command, in the order in which they are run: some need what those
 // before them have done.
 func toolCommands() []toolCommand {
 	return slices.Concat(topicCommands(), recordCommands(), offsetCommands(), laterTopicCommands(), topicConfigCommands(),
 		brokerConfigCommands(), otherConfigCommands(), clusterCommands(), quorumCommands(), partitionCommands(),
-		transactionCommands(), groupCommands(), shareCommands(), securityCommands())
+		transactionCommands(), groupCommands(), streamsCommands(), shareCommands(), securityCommands())
 }
 
 func topicCommands() []toolCommand {
@@ -252,16 +247,17 @@ func clusterCommands() []toolCommand {
 			wants: `^ID +HOST .*\n1 +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n$`},
 		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is running`,
 			lacks: "(the only broker cannot be unregistered)"},
-		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 5\s+` +
-			`FinalizedVersionLevel: 5\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
-			`Feature: metadata\.version\s+SupportedMinVersion: 4\.2-IV1\s+SupportedMaxVersion: 4\.2-IV1\s+` +
-			`FinalizedVersionLevel: 4\.2-IV1\s+Epoch: \d+\n` +
+		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 7\s+` +
+			`FinalizedVersionLevel: 7\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
+			`Feature: metadata\.version\s+SupportedMinVersion: 4\.4-IV2\s+SupportedMaxVersion: 4\.4-IV2\s+` +
+			`FinalizedVersionLevel: 4\.4-IV2\s+Epoch: \d+\n` +
+			`Feature: share\.version .* FinalizedVersionLevel: 2 .*\nFeature: streams\.version .* FinalizedVersionLevel: 1 .*\n` +
 			`Feature: transaction\.version .* FinalizedVersionLevel: 2 .*\n$`},
 		{tool: features, command: "version-mapping", wants: `^metadata\.version=33 `},
 		{tool: features, command: "feature-dependencies", more: "--feature transaction.version=2",
 			wants: `^transaction\.version=2 has no dependencies\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=5", more: "--dry-run",
-			wants: `^firn\.version can be upgraded to 5\.\n$`},
+		{tool: features, command: "upgrade --feature firn.version=7", more: "--dry-run",
+			wants: `^firn\.version can be upgraded to 7\.\n$`},
 		{tool: features, command: "upgrade --feature group.version=1", wants: `^group\.version was upgraded to 1\.\n$`},
 		{tool: features, command: "downgrade --feature group.version=0", wants: `is fixed by the release`, lacks: fixedLevels},
 		{tool: features, command: "disable --feature group.version", wants: `is fixed by the release`, lacks: fixedLevels},
@@ -336,6 +332,24 @@ func transactionCommands() []toolCommand {
 	}
 }
 
+// streamsCommands run against a node of their own.
+func streamsCommands() []toolCommand {
+	const live, stopped = "--group live", "--group stopped"
+	commands := []toolCommand{
+		{command: "--list --state", wants: `\nwaiting +NotReady`},
+		{command: "--describe", more: live, wants: `\nlive +in +0 +1 *\n`},
+		{command: "--describe --state", more: live, wants: `\nlive .* Stable +1 *\n`},
+		{command: "--describe --members", more: live, wants: `(?s)\nlive +m +process-m .*ACTIVE: 0:\[0\]; 1:\[0\]`},
+		{command: "--reset-offsets --execute", more: stopped + " --input-topic in --to-latest", wants: `\nstopped +in +0 +2`},
+		{command: "--delete-offsets", more: stopped + " --input-topic in", wants: `\nin +0 +Successful`},
+		{command: "--delete --delete-all-internal-topics", more: stopped, wants: `\('stopped'\) was successful`},
+	}
+	for i := range commands {
+		commands[i].tool, commands[i].process = "kafka-streams-groups", true
+	}
+	return commands
+}
+
 func groupCommands() []toolCommand {
 	const tool, reader = "kafka-consumer-groups", "kafka-console-consumer"
 	const history, shell, value = "--topic history ", "--group shell ", " --formatter-property print.value=false"
@@ -379,18 +393,29 @@ func groupCommands() []toolCommand {
 }
 
 func shareCommands() []toolCommand {
-	const history = "--topic history "
-	var all []toolCommand
-	for _, c := range []toolCommand{
-		{tool: "kafka-share-groups", command: "--describe", more: "--group g", wants: unsupported("SHARE_GROUP_DESCRIBE")},
-		{tool: "kafka-share-consumer-perf-test", command: "--num-records 10", more: history + "--timeout 2000"},
-		{tool: "kafka-verifiable-share-consumer", command: "--group-id g", more: history + "--max-messages 10"},
-		{tool: "kafka-console-share-consumer", command: "--group g", more: history + "--timeout-ms 200"},
-	} {
-		c.wants, c.lacks = cmp.Or(c.wants, unsupported("SHARE_GROUP_HEARTBEAT")), forShares
-		all = append(all, c)
+	const tool, reader = "kafka-share-groups", "kafka-console-consumer"
+	const history, queue = "--topic history ", "--group queue "
+	const offsets, formatter = "--topic __consumer_offsets --from-beginning --timeout-ms 1000",
+		"--formatter org.apache.kafka.tools.consumer."
+	return []toolCommand{
+		{tool: tool, command: "--reset-offsets --execute", more: queue + history + "--topic flights --to-earliest",
+			wants: `\nqueue +history +0 +0 *\n`},
+		{tool: tool, command: "--describe", more: queue, wants: `\nqueue +history +0 +0 +3 *\n`},
+		{tool: "kafka-console-share-consumer", command: "--group queue", wants: `Processed a total of 3 messages\n$`,
+			more: history + "--max-messages 3 --formatter-property print.value=false"},
+		{tool: tool, command: "--describe --offsets", more: queue, wants: `\nqueue +history +0 +3 +0 *\n`},
+		{tool: "kafka-share-consumer-perf-test", command: "--num-records 10", more: queue + "--topic flights",
+			wants: `start\.time, .*\n.*, [1-9]\d+, \d+\n`},
+		{tool: "kafka-verifiable-share-consumer", command: "--group-id verified", wants: `"name":"records_consumed"`,
+			more: history + "--max-messages 3 --offset-reset-strategy earliest"},
+		{tool: tool, command: "--list --state", wants: `\nqueue +Empty *\n`},
+		{tool: tool, command: "--describe --members", more: queue, wants: `'queue' has no `},
+		{tool: tool, command: "--describe --state", more: queue, wants: `\nqueue +.*\(1\) +Empty +0 *\n`},
+		{tool: reader, command: formatter + "ShareGroupMessageFormatter", more: offsets,
+			wants: `(?s)"groupId":"queue".*"subscribedTopicNames":\["history"\].*"memberEpoch":2,.*TimeoutException\nProcessed`},
+		{tool: tool, command: "--delete-offsets", more: queue + history, wants: `\nhistory +Successful`},
+		{tool: tool, command: "--delete", more: queue, wants: `'queue'.* was successful`},
 	}
-	return all
 }
 
 func securityCommands() []toolCommand {

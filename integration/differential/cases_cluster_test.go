@@ -17,6 +17,8 @@ func clusterCases() []testCase {
 		{key: wire.KeyDescribeLogDirs, name: "before there are topics", run: askNoLogs},
 		{key: wire.KeyApiVersions, name: "versions", run: askVersions},
 		{key: wire.KeyApiVersions, name: "a version above all", from: 4, run: askVersionAboveAll},
+		{key: wire.KeyApiVersions, name: "destinations", from: 5, run: askDestinations},
+		{key: wire.KeyUnregisterController, name: "controllers", run: askUnregisterController},
 		{key: wire.KeySASLHandshake, name: "a listener without SASL", run: askSASL},
 		{key: wire.KeyFindCoordinator, name: "a kind that does not exist", from: 1, run: askNoCoordinator},
 		{key: wire.KeyMetadata, name: "no topics", run: askNoTopics},
@@ -52,6 +54,24 @@ func askVersions(s *script) {
 	ask("a name of one letter", "d", "1")
 	ask("a name with dots and hyphens", "a.b-c..d", "1-SNAPSHOT")
 	ask("a name beyond ASCII", "façade", "1")
+}
+
+func askDestinations(s *script) {
+	own := quiet[*kmsg.MetadataResponse](s, metadataOf(), 12).ClusterID
+	ask := func(step string, cluster *string, node int32) {
+		s.ask(step, &kmsg.ApiVersionsRequest{ClientSoftwareName: "differential", ClientSoftwareVersion: "1", ClusterID: cluster, NodeID: node})
+		s.peer.close()
+	}
+	ask("this node", own, 1)
+	ask("another node", own, 2)
+	ask("another cluster", new("other"), 1)
+	ask("only a cluster", own, -1)
+	ask("only a node", nil, 1)
+}
+
+func askUnregisterController(s *script) {
+	s.ask("the active one", &kmsg.UnregisterControllerRequest{ControllerID: 1})
+	s.ask("an unknown one", &kmsg.UnregisterControllerRequest{ControllerID: 9})
 }
 
 func askVersionAboveAll(s *script) {

@@ -183,12 +183,13 @@ func askOffsetsBesideMembers(s *script) {
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
 	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = t.id, t.producer, t.epoch, group
 	s.poll("offsets do not join", func() bool { return quiet[*kmsg.AddOffsetsToTxnResponse](s, add, 3).ErrorCode == 0 })
+	id := s.id(topic)
 	ask := func(step, member string, generation int32) {
 		req := kmsg.NewPtrTxnOffsetCommitRequest()
 		req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, group, t.producer, t.epoch
 		req.MemberID, req.Generation = member, generation
 		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}},
+			Topic: topic, TopicID: id, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}},
 		}}
 		s.ask(step, req)
 	}
@@ -197,4 +198,10 @@ func askOffsetsBesideMembers(s *script) {
 	ask("by a member without its epoch", "m", -1)
 	ask("by an unknown member", "n", -1)
 	ask("by the member in a later epoch", "m", epoch+5)
+	if s.version >= 5 { // which adds the other group to the transaction
+		group = s.group("unknown")
+		ask("by a member of an unknown group", "m", epoch)
+	}
+	topic, id = "unknown", strangerID
+	ask("for an unknown topic", "m", epoch)
 }

@@ -72,7 +72,7 @@ func (c *comparison) walk(path string, a, b reflect.Value) {
 		switch {
 		case a.Type().Elem().Kind() == reflect.Struct:
 			c.list(path, a, b)
-		case strings.HasSuffix(path, "RecordBatches"):
+		case strings.HasSuffix(path, "RecordBatches"), strings.HasSuffix(path, "].Records") && a.Type() == reflect.TypeFor[[]byte]():
 			c.list(path, batchesOf(a.Bytes()), batchesOf(b.Bytes()))
 		default:
 			c.differ(path, c.kafka.text(path, a), c.firn.text(path, b))
@@ -211,7 +211,7 @@ func (p *peer) text(path string, v reflect.Value) string {
 		return either(plain == port, "own", plain)
 	case "ClusterID", "Dir":
 		return either(plain != "", "some", "none")
-	case "ErrorMessage", "Message":
+	case "ErrorMessage", "Message", "StatusDetail":
 		return either(plain != "", "present", "empty")
 	case "Timestamp":
 		return p.relative(v.Int())

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func cases() []testCase {
 	return slices.Concat(clusterCases(), topicCases(), produceCases(), fetchCases(), settingCases(),
 		groupSettingCases(), classicGroupCases(), consumerGroupCases(), offsetCases(), transactionLogCases(),
-		transactionCases(), securityCases(), malformedCases())
+		transactionCases(), shareFetchCases(), securityCases(), malformedCases(), streamsGroupCases())
 }
 
 // TestAnswersAreThoseOfApacheKafka plays the script with both brokers and holds what differs against the table.

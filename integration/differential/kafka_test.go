@@ -22,6 +22,9 @@ var coordinators = []string{
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=5",
 	"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 	"transaction.state.log.num.partitions=5",
+	"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+	"share.coordinator.state.topic.num.partitions=1",
+	"group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
 }
 
 // startKafka runs one node of Apache Kafka until the test ends and returns where it serves. What else it would set is in

@@ -11,13 +11,11 @@ import (
 // not here, and on an entry that no longer occurs.
 func differences() []difference {
 	return slices.Concat(clusterDifferences(), topicDifferences(), recordDifferences(), settingDifferences(),
-		brokerSettingDifferences())
+		brokerSettingDifferences(), streamsDifferences())
 }
 
 // Reasons that several differences have.
 const (
-	notServed       = "not supported: share groups, streams groups, client metrics and Kafka's internal APIs"
-	release         = "firn advertises the versions of Kafka 4.2"
 	bugOfKafka      = "Kafka fails internally; firn returns a specific error"
 	wordsHelp       = "firn adds a message to the error code"
 	atOnce          = "firn creates the topic before it responds; Kafka's clients retry"
@@ -31,13 +29,10 @@ const (
 
 func clusterDifferences() []difference {
 	return []difference{
-		{"ApiVersions/*", "ApiKeys[*]", "present", "absent", notServed},
-		{"ApiVersions/*", "ApiKeys[*].MaxVersion", "", "", release},
-		{"ApiVersions/*", "SupportedFeatures[*]", "present", "absent",
-			"firn lists only the features that it supports"},
-		{"ApiVersions/*", "FinalizedFeatures[*]", "present", "absent", "as above"},
-		{"ApiVersions/*", "SupportedFeatures[metadata.version].M*Version", "", "29", release},
-		{"ApiVersions/*", "FinalizedFeatures[metadata.version].M*VersionLevel", "33", "29", release},
+		{"ApiVersions/*", "*Features[kraft.version]", "present", "absent", "firn's metadata quorum is not KRaft"},
+		{"ApiVersions/*", "*Features[eligible.leader.replicas.version]", "present", "absent",
+			"eligible leader replicas cannot be turned off"},
+		{"ApiVersions/*", "SupportedFeatures[metadata.version].MinVersion", "7", "33", "the release fixes Kafka's feature levels"},
 		{"ApiVersions/*", "SupportedFeatures[firn.version]", "absent", "present",
 			"firn's own feature level"},
 		{"ApiVersions/*", "FinalizedFeatures[firn.version]", "absent", "present", "as above"},
@@ -55,6 +50,18 @@ func clusterDifferences() []difference {
 			"the metadata quorum has no listener for tools"},
 		{"EndTxn/outcomes/commit of nothing after a commit", "ErrorCode", "INVALID_TXN_STATE", "PRODUCER_FENCED",
 			"the coordinator aborted it, and producers recover only from fencing; Kafka agrees since KAFKA-20785"},
+	}
+}
+
+func streamsDifferences() []difference {
+	const heartbeat = "StreamsGroupHeartbeat/"
+	return []difference{
+		{heartbeat + "invalid/topology epoch 1", "*", "", "", "firn supports only epoch 0; Kafka accepts any for a new group"},
+		{heartbeat + "members/another topology in the empty group", "*", "", "", "an empty group can change its topology"},
+		{heartbeat + "topics/their partition counts", "*.NumPartitions", "0", "2",
+			"firn describes the derived counts from the first heartbeat"},
+		{heartbeat + "static members/an endpoint", "EndpointInformationEpoch", "1", "",
+			"it is a hash of the endpoints' partitions, so it stays valid at a new coordinator"},
 	}
 }
 
@@ -84,6 +91,11 @@ func recordDifferences() []difference {
 	const duplicates = "firn responds to each entry; Kafka uses only the last"
 	return []difference{
 		{"Produce/*", "Topics[*].Partitions[*].ErrorMessage", "null", "present", wordsHelp},
+		{"*/malformed/*", "*[__share_group_state*]", "present", "absent", "firn keeps share state in `__consumer_offsets`"},
+		{"*ShareGroupOffsets/malformed/*", "ErrorMessage", "present", "null", "firn returns only the error code"},
+		{"ShareGroupHeartbeat/malformed/*", "ErrorMessage", "null", "present", wordsHelp},
+		{"ShareFetch/*", "ErrorMessage", "null", "present", wordsHelp},
+		{"ShareAcknowledge/*", "*ErrorMessage", "null", "present", wordsHelp},
 		{"Produce/malformed/bytes behind it", "answer", "present", "connection closed",
 			"firn accepts no records from a request with trailing bytes"},
 		{"Produce/damaged batches/no records", "answer", "no answer", "present", bugOfKafka},

@@ -28,3 +28,13 @@ func (b timed) Delete(ctx context.Context, keys ...string) error {
 	defer cancel()
 	return b.Bucket.Delete(ctx, keys...)
 }
+
+func (b timed) ListVersions(ctx context.Context, prefix string, visit func(objectstore.Version) error) error {
+	ctx, cancel := context.WithTimeout(ctx, objectstore.DefaultRetryPolicy().AttemptTimeout)
+	defer cancel()
+	return objectstore.VersionsOf(b.Bucket).ListVersions(ctx, prefix, visit)
+}
+
+func (b timed) DeleteVersion(ctx context.Context, version objectstore.Version) error {
+	return objectstore.VersionsOf(b.Bucket).DeleteVersion(ctx, version)
+}

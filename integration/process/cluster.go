@@ -140,3 +140,17 @@ func freePorts(t testing.TB, count int) []int {
 	}
 	return ports
 }
+
+// KillAndRestart kills all nodes, and starts them again.
+func (c *Cluster) KillAndRestart() {
+	c.t.Helper()
+	for _, node := range c.Nodes {
+		node.Kill()
+	}
+	for i := range c.Nodes {
+		c.begin(i)
+	}
+	for _, node := range c.Nodes {
+		node.AwaitReady()
+	}
+}

@@ -138,7 +138,7 @@ func (p *FaultProxy) forward(w http.ResponseWriter, r *http.Request, fault Fault
 			}
 			return nil
 		},
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) { resetConnection(w, r) }, // the server is gone
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { resetConnection(w, r) }, // the server is gone
 	}
 	proxy.ServeHTTP(w, r)
 }

@@ -223,7 +223,7 @@ func (n *Node) AwaitPartitions(what string, holds func(kmsg.MetadataResponseTopi
 // Client is a franz-go client of the node, closed at the end of the test.
 func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Kafka)}, options...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(n.Kafka, ",")...)}, options...)...)
 	if err != nil {
 		n.t.Fatal(err)
 	}

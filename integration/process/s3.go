@@ -26,6 +26,8 @@ type S3 struct {
 	// Dir holds a folder for each bucket.
 	Dir      string
 	Endpoint string
+	// Versions is the directory of the noncurrent versions. It is empty without versioning.
+	Versions string
 
 	t       testing.TB
 	address string
@@ -38,7 +40,22 @@ type S3 struct {
 // prefix "firn".
 func ServeS3(t testing.TB, bucket string) *S3 {
 	t.Helper()
-	s := &S3{t: t, Dir: t.TempDir(), address: FreeAddress(t), bucket: bucket, users: t.TempDir()}
+	return serveS3(t, bucket, "")
+}
+
+// ServeVersionedS3 is ServeS3 with versioning enabled in the bucket.
+func ServeVersionedS3(t testing.TB, bucket string) *S3 {
+	t.Helper()
+	s := serveS3(t, bucket, t.TempDir())
+	if err := s.owner(t).EnableVersioning(t.Context(), bucket); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func serveS3(t testing.TB, bucket, versions string) *S3 {
+	t.Helper()
+	s := &S3{t: t, Dir: t.TempDir(), Versions: versions, address: FreeAddress(t), bucket: bucket, users: t.TempDir()}
 	s.Endpoint = "http://" + s.address
 	if err := os.Mkdir(filepath.Join(s.Dir, bucket), 0o755); err != nil {
 		t.Fatal(err)
@@ -82,7 +99,7 @@ func (s *S3) URL(bucket, prefix string) string {
 func (s *S3) Start() {
 	s.t.Helper()
 	cmd := exec.Command(versitygw(s.t), "--port", s.address, "--keep-alive", "--quiet",
-		"--health", "/health", "--iam-dir", s.users, "posix", s.Dir)
+		"--health", "/health", "--iam-dir", s.users, "posix", "--versioning-dir", s.Versions, s.Dir)
 	cmd.Env = append(os.Environ(), "ROOT_ACCESS_KEY="+s3AccessKey, "ROOT_SECRET_KEY="+s3SecretKey)
 	s.launch(cmd, "/health")
 }

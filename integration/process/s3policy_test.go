@@ -49,6 +49,7 @@ func TestThePoliciesOfThePageAreEnough(t *testing.T) {
 				"s3:ListBucket": true, "s3:GetObject": true, "s3:PutObject": true, "s3:DeleteObject": true,
 				"s3:AbortMultipartUpload": false, "s3:ListBucketMultipartUploads": false,
 				"s3:GetBucketVersioning": false, "s3:GetLifecycleConfiguration": false,
+				"s3:ListBucketVersions": false, "s3:DeleteObjectVersion": false,
 			} {
 				s3.allow(t, policies[0], action)
 				if _, err := openBucket(t, location, io.Discard); errors.Is(err, objectstore.ErrDenied) != needed {

@@ -37,6 +37,8 @@ type retryCounter struct {
 	retries int
 }
 
+func (c *retryCounter) Unwrap() objectstore.Bucket { return c.Bucket }
+
 func (c *retryCounter) Get(ctx context.Context, name string, offset int64, into []byte) (int, error) {
 	n, err := c.Bucket.Get(ctx, name, offset, into)
 	if err == nil {

@@ -68,7 +68,7 @@ func (a *actor) compareCopies(p sampled) error {
 	if err != nil {
 		return err
 	}
-	compacted := a.observer.wasCompacted(p.id.ID)
+	compacted := a.hasHoles(p.id.ID)
 	copies, served := []logCopy{remote}, []logCopy(nil)
 	for _, r := range p.replicas {
 		local, err := readLocal(r)

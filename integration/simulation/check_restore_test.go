@@ -113,6 +113,11 @@ func (a *actor) completeBackup() (*backup, error) {
 	}
 	savedOffsets, configs := map[groupPartition]int64{}, map[string]map[string]string{}
 	for _, group := range saved.Groups {
+		for _, share := range group.Shares {
+			if topic, found := img.HeadingByID(share.ID); found {
+				savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: topic.Name, Partition: share.Partition}}] = max(share.Start, 0)
+			}
+		}
 		for _, o := range group.Offsets {
 			savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.Offset
 		}
@@ -149,6 +154,12 @@ func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, 
 	}
 	offsets := map[groupPartition]int64{}
 	for _, group := range groups.Groups() {
+		if group == shareGroupName {
+			if err := shareStarts(ctx, admin, offsets); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		fetched, err := admin.FetchOffsets(ctx, group)
 		if err != nil {
 			return nil, err
@@ -240,7 +251,9 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	defer client.Close()
 	read := contents{start: restored.Start}
-	shown := slices.DeleteFunc(slices.Clone(log.records), func(r storedRecord) bool { return r.offset < restored.Start })
+	shown := slices.DeleteFunc(slices.Clone(log.records), func(r storedRecord) bool {
+		return r.offset < restored.Start || a.mayBeErased(log.id, r)
+	})
 	for wanted := shown; len(wanted) > 0; {
 		ctx, cancel := request()
 		fetches := client.PollFetches(ctx)

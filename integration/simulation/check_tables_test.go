@@ -92,6 +92,9 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 		if w.transaction != nil {
 			w.transaction.decide(a, true, fmt.Sprintf("offset %d of %v is in the table", row.Offset, p))
 		}
+		if l.erased[rowPlace{p.number, row.Offset}] {
+			p.model.suspect(a, lost, "the table has offset %d of %v, which was erased from it", row.Offset, p)
+		}
 		if offsets[row.Offset] {
 			p.model.suspect(a, lost, "the table has offset %d of %v twice", row.Offset, p)
 		}
@@ -119,7 +122,7 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 			applied = has && at >= offset || replaced[f.key] || !has && (f.tombstone || !readable[offset])
 			replaced[f.key] = true
 		}
-		if applied || p.mayBeCompacted(offset) || l.inGap(p, offset, removed) {
+		if _, erased := l.erased[rowPlace{p.number, offset}]; erased || applied || p.mayBeCompacted(offset) || l.inGap(p, offset, removed) {
 			continue
 		}
 		p.model.suspect(a, func() bool { return lost() || f.transaction != nil && f.transaction.excused() },

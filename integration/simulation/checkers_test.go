@@ -29,6 +29,8 @@ func checkers() []part {
 		{name: "packed-objects", chance: 0.7, needs: []string{"observer", "packing"}, begin: packedObjects},
 		{name: "restore-at-the-end", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtTheEnd},
 		{name: "restore-at-any-time", chance: 0.25, needs: []string{"tiered-storage"}, begin: restoreAtAnyTime},
+		{name: "erased-records", chance: 1, needs: []string{"observer", "erasure"}, begin: erasedRecords},
+		{name: "erasures-restored", chance: 0.5, needs: []string{"erasure"}, begin: erasuresRestored},
 		{name: "schemas-agree", chance: 1, needs: []string{"schemas"}, begin: schemasAgree},
 		{name: "schemas-restored", chance: 0.7, needs: []string{"schemas"}, begin: schemasRestored},
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},

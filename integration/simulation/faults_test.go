@@ -32,6 +32,7 @@ func faults() []part {
 		{name: "isolation", chance: 0.35, strike: isolation},
 		{name: "cut-line", chance: 0.3, strike: cutLine},
 		{name: "cut-off-leader", chance: 0.2, strike: cutOffLeader},
+		{name: "unaware-leader", chance: 0.6, needs: []string{"share-group"}, early: true, strike: unawareLeader},
 		{name: "missed-changes", chance: 0.25, early: true, strike: missedChanges},
 		{name: "firewall", chance: 0.12, strike: firewall},
 		{name: "false-alarm", chance: 0.3, needs: []string{"early-failover"}, strike: falseAlarm},

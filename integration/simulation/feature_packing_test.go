@@ -111,7 +111,7 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 		time.Sleep(time.Second)
 		return errors.Join(err, alterErr, packErr)
 	})
-	if a.observer.wasCompacted(p.id.ID) {
+	if a.hasHoles(p.id.ID) {
 		return // the log cleaner may have removed records meanwhile
 	}
 	if err := sameBatches([]logCopy{before, after}); err != nil {

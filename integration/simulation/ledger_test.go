@@ -290,7 +290,7 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 		deleted := f.tombstone || slices.ContainsFunc(p.byKey[key], func(w *write) bool {
 			return w.tombstone && p.mayFollow(w, offset)
 		})
-		if present && at >= offset || !present && (deleted || p.replacedAbove(c, key)) {
+		if present && at >= offset || !present && (deleted || p.replacedAbove(c, key)) || p.mayLackKey(key, offset) {
 			continue
 		}
 		p.model.suspect(a, func() bool {

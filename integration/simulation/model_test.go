@@ -28,6 +28,7 @@ type model struct {
 	ahead, behind time.Duration // the largest errors of any clock so far
 	hadLowerLevel bool          // below feature level 2 the metadata does not know that the bucket ends in epoch 0
 	doubts        []doubt
+	erasures      []*erasure
 }
 
 // observedNode is the last known state of a node's process.
@@ -118,6 +119,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 		return
 	}
 	m.newest = img
+	m.followErasures(img)
 	for topic := range img.Topics() {
 		for number, spec := range topic.Partitions {
 			h := m.historyOf(topic.Name, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)})

@@ -185,10 +185,12 @@ func (h *history) judgeStart(a *actor, start int64, where string) {
 	h.removable = max(h.removable, start)
 }
 
-// mayBeCompacted reports whether the log cleaner was allowed to remove a record, if it was committed.
+// mayBeCompacted reports whether the log cleaner or an erasure was allowed to remove a record, if it was committed.
 func (h *history) mayBeCompacted(offset int64) bool {
 	w := h.facts[offset].write
 	switch {
+	case !w.control && h.model.mayBeErased(h.id, offset, w.key):
+		return true
 	case !h.wasCompactedSince(w.sent()):
 		return false
 	case w.control:

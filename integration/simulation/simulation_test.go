@@ -45,9 +45,10 @@ type simulation struct {
 	bucket  *objectstore.Memory
 
 	// Parts change these fields while configuring, and only read them later.
-	session   time.Duration // after which a broker is fenced; the unit of most waits
-	settings  []string      // of all nodes
-	undoLimit time.Duration // firn.tier.undo.ms
+	session   time.Duration  // after which a broker is fenced; the unit of most waits
+	settings  []string       // of all nodes
+	undoLimit time.Duration  // firn.tier.undo.ms
+	queues    []*queueLedger // of the share group
 	hooks     [phases][]func()
 	equip     []func(*node, *firn.Dependencies) // called before each start of a node
 	onStart   []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving

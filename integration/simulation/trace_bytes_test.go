@@ -144,6 +144,8 @@ type hashedBucket struct {
 	trace *trace
 }
 
+func (b hashedBucket) Unwrap() objectstore.Bucket { return b.Bucket }
+
 func (b hashedBucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64, options objectstore.PutOptions) error {
 	b.trace.mix([]byte(key))
 	return b.Bucket.Put(ctx, key, hashedBody{body, b.trace}, size, options)

@@ -75,7 +75,7 @@ func heldLeader(a *actor, p *partition) (kafka.LeaderEpoch, bool) {
 		if one.id == p.id {
 			_, led := one.leader()
 			unaware := slices.ContainsFunc(one.replicas, func(r seenReplica) bool { return !r.Config.Hold })
-			mixed := one.Tier != nil && a.observer.wasCompacted(p.id.ID)
+			mixed := one.Tier != nil && a.hasHoles(p.id.ID)
 			return one.Epoch, led && len(one.replicas) == len(one.Replicas) && !unaware && !mixed
 		}
 	}

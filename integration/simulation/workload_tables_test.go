@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,14 +34,17 @@ type lake struct {
 	layout export.Layout
 	bucket *objectstore.Memory
 
-	mu   sync.Mutex     // guards gaps
-	gaps []export.Range // that any commit has reported, whatever its outcome
+	rollbacks atomic.Int64
+
+	mu     sync.Mutex        // guards the fields below
+	erased map[rowPlace]bool // true if the row must be gone, false if it may be
+	gaps   []export.Range    // that any commit has reported, whatever its outcome
 }
 
 // tables has two rival processes export a topic, as two leaders of its first partition would. They are killed, and
 // their requests to the table fail. Another engine rolls the table back and shortens its history.
 func tables(a *actor) {
-	l := &lake{bucket: objectstore.NewMemory(), layout: export.Layout{Compression: "none"}}
+	l := &lake{bucket: objectstore.NewMemory(), layout: export.Layout{Compression: "none"}, erased: map[rowPlace]bool{}}
 	if a.random.IntN(3) == 0 {
 		l.layout.Mode, l.layout.Deletes = export.ModeUpsert, oneOf(a.random, export.DeletesPosition, export.DeletesRewrite)
 	}
@@ -93,9 +97,13 @@ func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result,
 		Scratch: "scratch", Runner: export.Runner{Host: a.path}, IsDead: func(export.Runner) bool { return ignoresClaim },
 		Note: a.tracef, Compaction: func(context.Context) (export.Compaction, error) { return export.Compaction{}, nil },
 	}
-	result, err := e.All(ctx, run, export.Request{
+	request := export.Request{
 		Topic: l.topic.name, TopicID: kafka.TopicID(l.topic.id), Partitions: len(l.partitions()), Layout: l.layout, Jobs: 1,
-	})
+	}
+	if faulty && a.random.IntN(8) == 0 {
+		l.erase(ctx, a, &e, request)
+	}
+	result, err := e.All(ctx, run, request)
 	a.tracef("exported %d rows of %s; gaps %v, diverged %v, waiting %v: %v", result.Rows, l.topic.name, result.Gaps,
 		result.Diverged, result.Waiting, err)
 	return result, err
@@ -119,6 +127,7 @@ func (l *lake) interfere(a *actor) {
 		Updates: []iceberg.TableUpdate{{Action: iceberg.SetRef, RefName: iceberg.Main, Ref: parent}},
 	})
 	if a.tracef("rolled the table back: %v", err); err == nil {
+		l.rollbacks.Add(1)
 		a.reach(tableRolledBack, 1)
 	}
 }

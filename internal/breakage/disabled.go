@@ -18,12 +18,24 @@ const (
 	TwoMinimums = false
 	// StaleISR has a broker be in sync by what it had before its last start (KIP-903).
 	StaleISR = false
+	// ShareEarlyResponse has a leader confirm the acknowledgements of a share group before they are committed.
+	ShareEarlyResponse = false
+	// ShareNoFence has a coordinator accept the share state of a leader that has been replaced.
+	ShareNoFence = false
 	// ExpireEarly has hidden records removed before they are due.
 	ExpireEarly = false
+	// AttachOnlyAppends has a read replica keep the segments that its source has replaced.
+	AttachOnlyAppends = false
+	// AttachShowsHidden has a read replica serve the records that its source hides.
+	AttachShowsHidden = false
 	// NoLastUpload has a broker report the last upload of a deleted topic as done without uploading anything.
 	NoLastUpload = false
 	// PackForgetsAborted has `firn tier pack` drop the aborted transactions of an object.
 	PackForgetsAborted = false
+	// EraseKeepsLocal has a follower confirm an erasure without deleting its local segments.
+	EraseKeepsLocal = false
+	// EraseWholeBatch has an erasure remove every record of a batch that has a match.
+	EraseWholeBatch = false
 	// RegistryStaleDecision has the leader of _schemas decide a write without applying its log first.
 	RegistryStaleDecision = false
 	// RegistryNoIDGap has a restored cluster continue directly after the last schema id that the bucket knows.

@@ -113,9 +113,17 @@ const (
 	MismatchedEndpointType             Errno = 114
 	UnsupportedEndpointType            Errno = 115
 	TransactionAbortable               Errno = 120
+	InvalidRecordState                 Errno = 121
+	ShareSessionNotFound               Errno = 122
+	InvalidShareSessionEpoch           Errno = 123
+	FencedStateEpoch                   Errno = 124
 	DuplicateVoter                     Errno = 126
 	VoterNotFound                      Errno = 127
 	InvalidRegularExpression           Errno = 128
+	RebootstrapRequired                Errno = 129
+	StreamsInvalidTopology             Errno = 130
+	ShareSessionLimitReached           Errno = 133
+	ControllerIDNotRegistered          Errno = 136
 )
 
 // Error prints the protocol's name of the code and what it means.

@@ -16,18 +16,22 @@ const (
 	Checkpoint       Kind = 'C' // a broker's part of the next checkpoint
 	BucketMarker     Kind = 'M' // the marker that proves that two nodes use the same bucket
 	Garbage          Kind = 'G' // the objects that await deletion from the bucket
+	Attachments      Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
+	ErasureLogs      Kind = 'E' // high watermarks, local batches or a roll, for an erasure; needs feature level 6
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
+	DeadLetters      Kind = 'q' // appends the dead letters of a share group; needs feature level 7
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
 	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
 	SurveyLogs       Kind = 'a' // offsets, sizes, uploads and timestamps of the logs that a broker leads
 	SurveyGroups     Kind = 'h' // the groups that a broker coordinates
+	SurveyShares     Kind = 'j' // the records that a share group holds on a broker; needs feature level 7
 	SurveyTimestamps Kind = 'c' // the timestamps at some offsets
 	SurveyNode       Kind = 'd' // a broker's disks and traffic
 	SurveyQuotas     Kind = 'e' // the use of client quotas
@@ -78,18 +82,22 @@ func Table() []Spec {
 		{Checkpoint, "Checkpoint", ToController, Binary, "49a8531e"},
 		{BucketMarker, "BucketMarker", ToController, Binary, "49a8531e"},
 		{Garbage, "Garbage", ToController, Binary, "49a8531e"},
+		{Attachments, "Attachments", ToController, JSON, ""},
 		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, ""},
 		{Pack, "Pack", ToBroker, JSON, ""},
+		{ErasureLogs, "ErasureLogs", ToBroker, Gob, ""},
 		{TableStatus, "TableStatus", ToBroker, JSON, ""},
 		{TableRead, "TableRead", ToBroker, Binary, ""},
+		{DeadLetters, "DeadLetters", ToBroker, Gob, ""},
 		{LeaderLogs, "LeaderLogs", ToBroker, JSON, "49a8531e"},
 		{LogSizes, "LogSizes", ToBroker, JSON, "49a8531e"},
 		{OnBehalf, "OnBehalf", ToBroker, Binary, "49a8531e"},
 		{SurveyLogs, "SurveyLogs", ToBroker, Gob, "49a8531e"},
 		{SurveyGroups, "SurveyGroups", ToBroker, Gob, "49a8531e"},
+		{SurveyShares, "SurveyShares", ToBroker, Gob, ""},
 		{SurveyTimestamps, "SurveyTimestamps", ToBroker, Gob, "49a8531e"},
 		{SurveyNode, "SurveyNode", ToBroker, Gob, "49a8531e"},
 		{SurveyQuotas, "SurveyQuotas", ToBroker, Gob, "49a8531e"},

@@ -34,6 +34,10 @@ const (
 	mediaType = "application/vnd.schemaregistry.v1+json"
 )
 
+// TopicHeader names the topic whose records a client decodes. A read replica then responds with the schemas of that
+// topic's source. Other registries ignore it.
+const TopicHeader = "Firn-Topic"
+
 // ErrNoRoute is an ErrUnavailable for a wrong URL, or a registry that lacks a part of the API.
 var ErrNoRoute = errors.New("it responded with status 404 but no error code of a registry; check the URL")
 
@@ -61,12 +65,18 @@ type Client struct {
 	via    network.Network
 	config Config
 	access Access
+	topic  string
 	first  atomic.Int32 // the index of the URL that responded last
 }
 
 // NewClient returns a client without connecting.
 func NewClient(via network.Network, config Config, access Access) *Client {
 	return &Client{via: via, config: config, access: access}
+}
+
+// ForTopic returns a client for the schemas of a topic's records.
+func (c *Client) ForTopic(topic string) *Client {
+	return &Client{via: c.via, config: c.config, access: c.access, topic: topic}
 }
 
 // ResponseError is an error response of a registry.
@@ -152,6 +162,9 @@ func (c *Client) request(ctx context.Context, method, target string, body []byte
 		return nil, err
 	}
 	request.Header = http.Header{"Accept": {mediaType}, "Content-Type": {mediaType}, "User-Agent": {"firn"}}
+	if c.topic != "" {
+		request.Header.Set(TopicHeader, c.topic)
+	}
 	if c.access.Cluster != "" {
 		request.Header.Set(httpaddr.ClusterHeader, c.access.Cluster)
 	}

@@ -64,7 +64,7 @@ func brokerSettings() []Setting {
 		}
 		settings = append(settings, s)
 	}
-	for _, row := range slices.Concat(ownRows(), exportRows(), httpRows(), rebalanceRows()) {
+	for _, row := range slices.Concat(ownRows(), exportRows(), attachRows(), httpRows(), rebalanceRows()) {
 		s := row.setting()
 		s.KafkaDefault = nil
 		s.Synonyms = []string{row.name}

@@ -112,6 +112,11 @@ func ExportOf(overrides map[string]string) Export {
 	}
 }
 
+// DecodesKeys reports whether the table may store keys in another form than the topic.
+func (e Export) DecodesKeys() bool {
+	return e.Schema == "registry" || e.Schema == "connect" || e.Mode == "debezium"
+}
+
 // Check rejects a table whose settings contradict each other, or for which a cluster of some nodes has no location.
 func (e Export) Check(broker BrokerLookup, nodes int) error {
 	isSet := func(name string) bool {

@@ -47,6 +47,10 @@ type TopicConfig struct {
 	// RemotePack and UndoMs take effect from feature level 3, which the caller checks. See also UndoOf.
 	RemotePack bool
 	UndoMs     int64
+	// RemoteRollMs lowers firn.tier.roll.ms if it is positive.
+	RemoteRollMs int64
+	// DeadLetters lets share groups write dead letters to the topic.
+	DeadLetters bool
 	// Hold stops everything that would remove records.
 	Hold bool
 	// RegistryManaged lets only the schema registry write.
@@ -132,7 +136,9 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		RemoteLogDeleteOnDisable:    r.boolean("remote.log.delete.on.disable"),
 		RemoteDelete:                r.boolean(remoteDelete),
 		RemotePack:                  r.boolean(RemotePack),
+		RemoteRollMs:                r.long(RemoteRollMs),
 		UndoMs:                      r.long(UndoMs),
+		DeadLetters:                 r.boolean(DeadLetters),
 		Hold:                        r.boolean(Hold),
 		RegistryManaged:             r.boolean(RegistryManaged),
 		RemoteCopyLagMs:             r.long("remote.copy.lag.ms"),

@@ -124,6 +124,9 @@ func topicRetentionRows() []row {
 			"The highest id that the schema registry has assigned. Only the registry sets it."},
 		{RegistryCheckpointedID, Long, "0", ClusterWide, atLeast(0), Acts,
 			"A value of firn.registry.last.id that is known to be in the bucket. Only the registry sets it."},
+		{RemoteRollMs, Long, "-1", ClusterWide, rollMs, Acts,
+			"Lowers firn.tier.roll.ms for this topic, so that its records reach the bucket and read replicas sooner. At " +
+				"least 1000; -1 uses the broker's value. Requires feature level 6."},
 		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
 			"Whether uploads compress the chunks of a segment with zstd where that saves space. Requires feature level 3."},
 	}
@@ -188,6 +191,7 @@ func topicOtherRows() []row {
 			"Replicas (partition:broker, or *) whose traffic the leader throttles."},
 		{"follower.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,
 			"Replicas (partition:broker, or *) whose traffic the follower throttles."},
-		{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, nil, NoEffect, ""},
+		{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, nil, Acts,
+			"Whether share groups may write dead letters to the topic."},
 	}
 }

@@ -29,7 +29,7 @@ func TestResolveTopicWithNothingSetIsKafkasDefaults(t *testing.T) {
 		SegmentIndexBytes: 10485760, IndexIntervalBytes: 4096, MaxMessageBytes: 1048588,
 		MaxDecompressedMessageBytes: 2147483639, MinInsyncReplicas: 1, TimestampBeforeMaxMs: math.MaxInt64,
 		TimestampAfterMaxMs: 3600000, FlushMessages: math.MaxInt64, FlushMs: math.MaxInt64, FileDeleteDelayMs: 60000,
-		RemoteDelete: true, RemotePack: true, UndoMs: 259200000, RemoteCopyLagBytes: -1, DeleteRetentionMs: 86400000, MaxCompactionLagMs: math.MaxInt64,
+		RemoteDelete: true, RemotePack: true, RemoteRollMs: -1, UndoMs: 259200000, RemoteCopyLagBytes: -1, DeleteRetentionMs: 86400000, MaxCompactionLagMs: math.MaxInt64,
 		MinCleanableDirtyRatio: 0.5,
 	}
 	if got != want {
@@ -212,8 +212,7 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		"unclean.leader.election.enable": "true", "segment.bytes": "2000000", "firn.remote.delete": "false",
 		RemotePack: "false", Hold: "true", RegistryManaged: "true",
 		"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "0:1",
-		// Nothing reads this.
-		"errors.deadletterqueue.group.enable": "",
+		DeadLetters: "true",
 	}
 	defaults, err := ResolveTopic(nil, NoBroker)
 	if err != nil {

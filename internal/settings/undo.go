@@ -22,6 +22,8 @@ func LevelOf(name string) int16 {
 		return registryLevel
 	case ExportTable, ExportSchema, ExportMode, ExportPartitionBy, ExportIntervalMs:
 		return exportLevel
+	case RemoteRollMs:
+		return attachLevel
 	}
 	return 0
 }

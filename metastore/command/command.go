@@ -55,6 +55,15 @@ const (
 	TypeUndoDeletion        Type = 46
 	TypeDropDeleted         Type = 47
 	TypeSaveOffsets         Type = 48
+	TypeAttach              Type = 60
+	TypeDetach              Type = 61
+	TypeFollowSource        Type = 62
+	TypeStartErasure        Type = 70
+	TypeReplaceErased       Type = 71
+	TypeErasureProgress     Type = 72
+	TypeReportErasure       Type = 73
+	TypeAdvanceErasure      Type = 74
+	TypeConfirmTable        Type = 75
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -106,6 +115,15 @@ func (t Type) String() string {
 		TypeUndoDeletion:        "undo_deletion",
 		TypeDropDeleted:         "drop_deleted",
 		TypeSaveOffsets:         "save_offsets",
+		TypeAttach:              "attach",
+		TypeDetach:              "detach",
+		TypeFollowSource:        "follow_source",
+		TypeStartErasure:        "start_erasure",
+		TypeReplaceErased:       "replace_erased",
+		TypeErasureProgress:     "erasure_progress",
+		TypeReportErasure:       "report_erasure",
+		TypeAdvanceErasure:      "advance_erasure",
+		TypeConfirmTable:        "confirm_table",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -215,9 +233,14 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAlterVoters(c)
 	case TypeAlterACLs, TypeAlterCredentials, TypeAlterQuotas:
 		return readAccessBody(kind, c)
+	case TypeAttach, TypeDetach, TypeFollowSource:
+		return readAttachBody(kind, c)
 	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
 		return readDeletedBody(kind, c)
 	default:
+		if kind.IsErasure() {
+			return readErasureBody(kind, c)
+		}
 		if cmd := readClusterBody(kind, version, c); cmd != nil {
 			return cmd
 		}

@@ -23,6 +23,10 @@ const (
 	Level4 = 4
 	// Level5 has the records and RPCs of the schema registry.
 	Level5 = 5
+	// Level6 has the formats and RPCs of read replicas and erasure.
+	Level6 = 6
+	// Level7 has the records and APIs of share groups and streams groups.
+	Level7 = 7
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
@@ -44,6 +48,8 @@ func NeedLevel(what string, needed, level int16) error {
 func CheckLevel(cmd Command, level int16) error {
 	needed := int16(0)
 	switch kind := cmd.Type(); {
+	case kind.IsErasure():
+		needed = Level6
 	case kind == TypeSetSickness:
 		needed = Level2
 	case kind >= firstTypeOfLevel3 || carriesPacked(cmd):

@@ -23,6 +23,12 @@ func At(cmd Command, elapsedMs int64) Command {
 	case ReplaceRange:
 		c.ElapsedMs = elapsedMs
 		return c
+	case ReplaceErased:
+		c.Replace.ElapsedMs = elapsedMs
+		return c
+	case AdvanceErasure:
+		c.ElapsedMs = elapsedMs
+		return c
 	case PinSnapshot:
 		c.Pin.DeadlineMs += elapsedMs - c.ElapsedMs
 		c.ElapsedMs = elapsedMs

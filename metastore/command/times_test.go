@@ -11,6 +11,9 @@ func TestCommandsGetTheLeadersTime(t *testing.T) {
 	timed := 0
 	for _, cmd := range samples() {
 		before, after := reflect.ValueOf(cmd), reflect.ValueOf(At(cmd, leaders))
+		if cmd.Type() == TypeReplaceErased {
+			before, after = before.FieldByName("Replace"), after.FieldByName("Replace")
+		}
 		elapsed := before.FieldByName("ElapsedMs")
 		if !elapsed.IsValid() {
 			if !reflect.DeepEqual(cmd, after.Interface()) {

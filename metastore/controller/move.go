@@ -37,6 +37,9 @@ func (m *mover) move(number int, move *command.Move) error {
 	if !found {
 		return fmt.Errorf("partition %s does not exist: %w", move.Partition, kafka.UnknownTopicOrPartition)
 	}
+	if topic.Attached() && move.Replicas != nil {
+		return m.reassignAttached(number, topic, p, move)
+	}
 	decide := m.aim
 	if move.Replicas == nil {
 		decide = m.cancel

@@ -18,6 +18,7 @@ type Heading struct {
 	ReplicationFactor int16
 	FirstEpoch        kafka.LeaderEpoch
 	FormerNames       []string
+	Source            kafka.UUID
 }
 
 // Heading is all of the topic but its partitions.
@@ -25,6 +26,7 @@ func (t *Topic) Heading() Heading {
 	return Heading{
 		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
 		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor, FirstEpoch: t.FirstEpoch, FormerNames: t.FormerNames,
+		Source: t.Source,
 	}
 }
 

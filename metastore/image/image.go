@@ -21,6 +21,8 @@ type Image struct {
 	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time
 	Voters         []Voter // that ought to vote on the metadata, by id; none: a node that has always been alone
 
+	Erasures []*Erasure // those that are running and the latest that are done, oldest first
+
 	byName        *radix.Tree // normalised name → *entry
 	byID          *radix.Tree // topic id → *entry
 	deleted       *radix.Tree // topic id → *DeletedTopic
@@ -28,6 +30,7 @@ type Image struct {
 	brokerConfigs map[string]map[string]string
 	groupConfigs  map[string]map[string]string
 	features      map[string]int16
+	attachments   []*Attachment
 	acls          *aclIndex // nil before the first one
 	credentials   table[access.Credential]
 	quotas        table[access.Quota]
@@ -97,6 +100,9 @@ type Topic struct {
 	// names that it had before it came back under another. A local log from before is outdated.
 	FirstEpoch  kafka.LeaderEpoch
 	FormerNames []string
+	// Source identifies the Attachment of a topic that belongs to another cluster, and is zero otherwise. The Origins of
+	// such a topic do not include this cluster.
+	Source kafka.UUID
 }
 
 // WantedReplicas is how many replicas each partition ought to have. It has fewer where there were too few brokers when
@@ -142,6 +148,8 @@ type Partition struct {
 	// Adding replicas are on their way into the partition, and Removing ones leave it when those are in sync. One that a
 	// second move does not want any more may be both.
 	Adding, Removing []kafka.BrokerID
+	// SourceEpochs are the leader epochs of an attached partition's records, as far as they are known.
+	SourceEpochs []EpochStart
 }
 
 // Minimum is how many replicas must be in sync for records to be committed. Until the controller has said so, that is

@@ -65,7 +65,13 @@ func IntervalsOfGroup(
 	all GroupIntervals, own map[string]string, unfit func(setting string, err error),
 ) consumer.Intervals {
 	intervals := all.Default
-	for _, row := range intervalRows("consumer.", &intervals, all.Min, all.Max) {
+	overlay(intervalRows("consumer.", &intervals, all.Min, all.Max), own, unfit)
+	return intervals
+}
+
+// overlay applies a group's own settings to their fields.
+func overlay(fields []row, own map[string]string, unfit func(setting string, err error)) {
+	for _, row := range fields {
 		value, ok := own[row.name]
 		if !ok {
 			continue
@@ -74,5 +80,4 @@ func IntervalsOfGroup(
 			unfit(row.name, err)
 		}
 	}
-	return intervals
 }

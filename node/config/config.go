@@ -55,6 +55,8 @@ type Config struct {
 	SASL SASL
 	// Messages is how the JSON API reads records (firn.console.schema.*, firn.console.search.*).
 	Messages Messages
+	// Attach has the URLs of the object stores that the node attaches at startup (firn.attach, none).
+	Attach []string
 	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
 	RegistryListener string
 	// RegistryAdvertised is where commands find it, like HTTPAdvertised (firn.registry.advertised.listener, none).
@@ -88,8 +90,14 @@ type Config struct {
 	Groups group.Config
 	// GroupIntervals are those of groups of the consumer protocol (group.consumer.*).
 	GroupIntervals GroupIntervals
+	// ShareIntervals are those of share groups (group.share.*).
+	ShareIntervals GroupIntervals
+	// StreamsGroups are the settings of streams groups (group.streams.*).
+	StreamsGroups StreamsGroups
 	// Transactions is how transactions are kept (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
+	// Delivery is how partition leaders serve share groups.
+	Delivery Delivery
 	// VerifyTransactions has the coordinator asked before a transaction may begin in a partition
 	// (transaction.partition.verification.enable, true).
 	VerifyTransactions bool
@@ -255,6 +263,8 @@ type TierConfig struct {
 	// CheckpointInterval is the time between two checkpoints of the cluster in the object store, if anything has changed
 	// (firn.tier.checkpoint.interval.ms, 1 min).
 	CheckpointInterval time.Duration
+	// AttachPoll is the time between two checks for a checkpoint of an attached cluster (firn.attach.poll.ms, 10 s).
+	AttachPoll time.Duration
 	// FetchConcurrency is how many reads run at a time (remote.log.reader.threads, 10), FetchQueue how many more may
 	// wait (remote.log.reader.max.pending.tasks, 100).
 	FetchConcurrency, FetchQueue int

@@ -106,7 +106,8 @@ func (r *reader) places(cfg *Config) {
 	remote, err := settings.ParseBool(r.text("firn.remote.storage.default"))
 	r.failAt("firn.remote.storage.default", err)
 	cfg.Topics.RemoteStorage = remote
-	switch inFolder := strings.HasPrefix(store, "file:"); {
+	distant := func(url string) bool { return !strings.HasPrefix(url, "file:") }
+	switch inFolder := !distant(store) && !slices.ContainsFunc(cfg.Attach, distant); {
 	case cfg.Tier.CacheBytes >= 0:
 	case inFolder:
 		cfg.Tier.CacheBytes = 0 // what lies in a folder need not be copied to another one

@@ -13,7 +13,7 @@ import (
 // listeners and their protocols, have no row: reader.config reads them, and they cannot be altered while a node runs.
 func rows(c *Config) []row {
 	return slices.Concat(nodeRows(c), serverRows(c), logRows(c), topicRows(c), replicationRows(c), groupRows(c),
-		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c))
+		transactionRows(c), tierRows(c), quotaRows(c), rebalanceRows(c), deliveryRows(&c.Delivery), shareGroupRows(c))
 }
 
 func nodeRows(c *Config) []row {
@@ -137,7 +137,7 @@ func groupRows(c *Config) []row {
 		{"offsets.topic.compression.codec", into(&c.OffsetsTopic.Codec, codec)},
 	}
 	all := consumer.Intervals{Session: longest, Heartbeat: longest, Assignment: longest}
-	return slices.Concat(own,
+	return slices.Concat(own, streamsRows(&c.StreamsGroups),
 		intervalRows("group.consumer.", &c.GroupIntervals.Default, consumer.Intervals{}, all),
 		intervalRows("group.consumer.min.", &c.GroupIntervals.Min, consumer.Intervals{}, all),
 		intervalRows("group.consumer.max.", &c.GroupIntervals.Max, consumer.Intervals{}, all))
@@ -196,6 +196,8 @@ func tierRows(c *Config) []row {
 		{"firn.tier.scrub.interval.ms", into(&c.Tier.ScrubInterval, milliseconds)},
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
 		{"firn.tier.verify.max.bytes.per.second", into(&c.Tier.VerifyBytesPerSecond, settings.ParseLong)},
+		{settings.Attach, into(&c.Attach, list)},
+		{settings.AttachPollMs, into(&c.Tier.AttachPoll, milliseconds)},
 		{"firn.tier.checkpoint.interval.ms", into(&c.Tier.CheckpointInterval, milliseconds)},
 		{"remote.log.reader.threads", into(&c.Tier.FetchConcurrency, integer)},
 		{"remote.log.reader.max.pending.tasks", into(&c.Tier.FetchQueue, integer)},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
@@ -31,6 +32,11 @@ func (c *Coordinators) recall(ctx context.Context, journal int32) ([]group.Commi
 		if kafka.CoordinatorPartition(of.Name, int32(len(topic.Partitions))) != journal {
 			continue
 		}
+		for _, p := range of.Shares {
+			offsets = append(offsets, group.Committed{
+				TopicPartition: kafka.TopicPartition{Partition: p.Partition}, Group: of.Name, TopicID: p.ID, Share: &p.State,
+			})
+		}
 		for _, offset := range of.Offsets {
 			offsets = append(offsets, group.Committed{
 				TopicPartition: kafka.TopicPartition{Topic: offset.Topic, Partition: offset.Partition}, Group: of.Name,
@@ -51,6 +57,11 @@ func byGroup(offsets []group.Committed) []checkpoint.Group {
 			groups = append(groups, checkpoint.Group{Name: committed.Group})
 		}
 		of := &groups[len(groups)-1]
+		if committed.Share != nil {
+			tp := kafka.TopicIDPartition{ID: committed.TopicID, Partition: committed.Partition}
+			of.Shares = append(of.Shares, sharestate.Partition{TopicIDPartition: tp, State: *committed.Share})
+			continue
+		}
 		of.Offsets = append(of.Offsets, checkpoint.Offset{
 			Topic: committed.Topic, TopicID: committed.TopicID, Partition: committed.Partition, Offset: committed.Offset,
 			LeaderEpoch: committed.LeaderEpoch, Metadata: committed.Metadata, ExpiresAt: committed.ExpiresAt,

@@ -32,6 +32,7 @@ type Options struct {
 	BrokerID   kafka.BrokerID
 	Metadata   Metadata
 	Saved      SavedOffsets
+	Sources    SourceCommits
 	Peers      Peers
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
@@ -39,12 +40,16 @@ type Options struct {
 	Intervals  func(*image.Image) config.GroupIntervals
 	Groups     group.Config
 	GroupCodec record.Codec // of the journals of groups (offsets.topic.compression.codec)
+	// ShareIntervals are the defaults and bounds for share groups.
+	ShareIntervals config.GroupIntervals
 	// Checkpoint reads what the bucket has of the cluster; nil without an error if that is nothing.
 	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
 	// Recommitted is called when groups have their offsets again after an undo, which no checkpoint of theirs has yet.
 	Recommitted  func()
 	Transactions txn.Config
 	ProducerIDs  *txn.ProducerIDs
+	// StreamsGroups returns the settings of streams groups as of an image.
+	StreamsGroups func(*image.Image) config.StreamsGroups
 	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
 	Verifies func() bool
 	Now      func() time.Time // the wall clock
@@ -82,7 +87,7 @@ func New(options Options) *Coordinators {
 	c.topics.Store(&topics{img})
 	c.groupIntervals.Store(c.intervalsAt(img))
 	c.Groups = group.New(group.Options{
-		Store: store{options.Views},
+		Store: store{options.Views}, StreamsSettings: c.streamsSettings,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return c.topics.Load() },
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },
@@ -91,7 +96,10 @@ func New(options Options) *Coordinators {
 			c.undo.readAgain()
 			return options.Metadata.WaitReady(ctx)
 		},
-		Recall: c.recall, Undo: c.undo,
+		ShareIntervals: func(group string) consumer.Intervals {
+			return config.IntervalsOfShareGroup(options.ShareIntervals, options.Metadata.Image().GroupConfig(group))
+		},
+		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources},
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{
@@ -112,7 +120,7 @@ func New(options Options) *Coordinators {
 // Apply follows the metadata. It is called after the partitions have followed the same image.
 func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	c.applyGroupSettings(img, delta)
-	if c.undo.apply(img, delta) {
+	if c.undo.apply(img, delta) || dropsDeletedTopic(img, delta) {
 		defer c.Groups.TopicsDeleted() // once the groups see the topic
 	}
 	if delta.ACLsChanged {

@@ -2,6 +2,7 @@ package coordination
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/broker/replica"
@@ -64,4 +65,14 @@ func hasSuccessor(img *image.Image, deleted *image.DeletedTopic) bool {
 	}
 	_, exists := img.Heading(deleted.Topic.Name)
 	return exists
+}
+
+// dropsDeletedTopic reports whether a change ends the chance to undo a deletion. Share groups keep their state until
+// then.
+func dropsDeletedTopic(img *image.Image, delta image.Delta) bool {
+	return slices.ContainsFunc(delta.DeletedChanged, func(id kafka.TopicID) bool {
+		_, deleted := img.Deleted(id)
+		_, exists := img.HeadingByID(id)
+		return !deleted && !exists
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/group/consumer"
+	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/config"
@@ -14,6 +15,9 @@ import (
 type groupIntervals struct {
 	broker consumer.Intervals
 	own    map[string]consumer.Intervals // of groups with settings of their own
+
+	streams    streams.Settings
+	ownStreams map[string]streams.Settings
 }
 
 func (g *groupIntervals) of(group string) consumer.Intervals {
@@ -23,15 +27,26 @@ func (g *groupIntervals) of(group string) consumer.Intervals {
 	return g.broker
 }
 
+func (c *Coordinators) streamsSettings(group string) streams.Settings {
+	all := c.groupIntervals.Load()
+	if own, ok := all.ownStreams[group]; ok {
+		return own
+	}
+	return all.streams
+}
+
 func (c *Coordinators) intervalsAt(img *image.Image) *groupIntervals {
 	bounds := c.options.Intervals(img)
 	all := &groupIntervals{broker: bounds.Default, own: map[string]consumer.Intervals{}}
+	ofStreams := c.options.StreamsGroups(img)
+	all.streams, all.ownStreams = ofStreams.OfGroup(nil, nil), map[string]streams.Settings{}
 	for _, name := range img.GroupConfigNames() {
 		unfit := func(setting string, err error) {
 			c.options.Logger.Error("ignoring a setting that is no longer valid",
 				"group", name, "setting", setting, "err", err)
 		}
 		all.own[name] = config.IntervalsOfGroup(bounds, img.GroupConfig(name), unfit)
+		all.ownStreams[name] = ofStreams.OfGroup(img.GroupConfig(name), unfit)
 	}
 	return all
 }

@@ -38,6 +38,13 @@ func newLeaders(metadata Metadata, peers Peers) *leaders {
 func (l *leaders) send(
 	ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, request kmsg.Request,
 ) (kmsg.Response, error) {
+	return l.sendVia(ctx, l.peers, leader, partitions, request)
+}
+
+// sendVia is like send, over other connections.
+func (l *leaders) sendVia(
+	ctx context.Context, via Peers, leader kafka.BrokerID, partitions []kafka.TopicPartition, request kmsg.Request,
+) (kmsg.Response, error) {
 	ctx, stop := context.WithTimeout(ctx, sendTimeout)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -52,7 +59,7 @@ func (l *leaders) send(
 		delete(l.waiting, waiting)
 	}()
 	waiting.check(l.metadata.Image()) // apply may have run since the caller chose the leader
-	response, err := l.peers.Send(ctx, leader, request)
+	response, err := via.Send(ctx, leader, request)
 	if err != nil && context.Cause(ctx) == errLeaderChanged {
 		err = fmt.Errorf("broker %d: %w", leader, errLeaderChanged)
 	}

@@ -64,6 +64,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkLevel(b.Meta.Image()); err != nil {
 		return err
 	}
+	if err := r.checkErasures(b.Meta.Image()); err != nil {
+		return err
+	}
 	if err := r.claim(ctx); err != nil {
 		return err
 	}
@@ -81,7 +84,12 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 			return fmt.Errorf("restore topic %s: %w", r.plan.Topics[i].Name, err)
 		}
 	}
-	return nil
+	for _, a := range r.plan.Attachments {
+		if err := restoreAttachment(ctx, b, a); err != nil {
+			return fmt.Errorf("restore the attachment of cluster %s: %w", a.Cluster.Hex(), err)
+		}
+	}
+	return r.restoreErasures(ctx, b)
 }
 
 // checkTarget tells whether the cluster in the directories can take what is to come.
@@ -93,6 +101,9 @@ func (r *restoration) checkTarget(img *image.Image) error {
 	}
 	for i := range r.plan.Topics {
 		topic := &r.plan.Topics[i]
+		if err := checkDetached(img, append([]kafka.UUID{r.plan.Cluster}, topic.Origins...)); err != nil {
+			return err
+		}
 		if _, exists := img.Topic(topic.Name); exists {
 			return fmt.Errorf("topic %s already exists on this node: delete it first, or restore into other directories",
 				topic.Name)
@@ -290,7 +301,7 @@ func restoredLog(topic *plan.Topic, index int32, config storage.Config, director
 func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
 	directories := b.ServingDirectories()
 	created := command.NewTopic{
-		ID: kafka.NewUUID(), Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
+		ID: r.newTopicID(topic.ID), Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
 	}
 	for i := range topic.Partitions {
 		created.Partitions = append(created.Partitions, command.NewPartition{

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/node/config"
@@ -46,7 +48,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 		}
 	}()
 	if len(r.plan.Groups) > 0 {
-		if err := r.commitGroups(ctx, n.Addr(), hidden); err != nil {
+		if err := r.commitGroups(ctx, n, hidden); err != nil {
 			return err
 		}
 	}
@@ -59,12 +61,12 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 // expiringCommit is the last version of OffsetCommit in which a client says for how long an offset is kept.
 const expiringCommit = 4
 
-func (r *restoration) commitGroups(ctx context.Context, address string, hidden *network.Memory) error {
+func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *network.Memory) error {
 	old := kversion.Stable()
 	old.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), expiringCommit)
 	clients := [2]*kgo.Client{}
 	for i, options := range [len(clients)][]kgo.Opt{{}, {kgo.MaxVersions(old)}} {
-		options = append(options, kgo.SeedBrokers(address), kgo.ClientID("firn-restore"),
+		options = append(options, kgo.SeedBrokers(n.Addr()), kgo.ClientID("firn-restore"),
 			kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return hidden.Dial(ctx, address) }))
 		client, err := kgo.NewClient(options...)
 		if err != nil {
@@ -78,11 +80,14 @@ func (r *restoration) commitGroups(ctx context.Context, address string, hidden *
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(commitWorkers)
 	for _, one := range r.plan.Groups {
-		if len(one.Offsets) == 0 {
+		if len(one.Offsets)+len(one.Shares) == 0 {
 			continue
 		}
 		group.Go(func() error {
 			err := commitGroup(ctx, admin, expiring, one)
+			if err == nil && len(one.Shares) > 0 {
+				err = r.restoreShares(ctx, admin, n, one)
+			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -95,6 +100,29 @@ func (r *restoration) commitGroups(ctx context.Context, address string, hidden *
 		})
 	}
 	return group.Wait()
+}
+
+// newTopicID returns the id of a topic that comes back empty, and remembers it for the share groups.
+func (r *restoration) newTopicID(old kafka.TopicID) kafka.TopicID {
+	if r.newIDs == nil {
+		r.newIDs = map[kafka.TopicID]kafka.TopicID{}
+	}
+	r.newIDs[old] = kafka.NewUUID()
+	return r.newIDs[old]
+}
+
+// restoreShares stores the states of a share group. No request can carry them, so only the wait for the coordinator
+// goes through the client.
+func (r *restoration) restoreShares(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group,
+) error {
+	if _, err := admin.FetchOffsets(ctx, group.Name); err != nil {
+		return err
+	}
+	group.Shares = slices.Clone(group.Shares)
+	for i, share := range group.Shares {
+		group.Shares[i].ID = cmp.Or(r.newIDs[share.ID], share.ID)
+	}
+	return node.RestoreShareGroup(ctx, n, group)
 }
 
 // commitGroup commits what a group had committed. An offset that had a time of its own keeps it.

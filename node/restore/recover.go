@@ -133,9 +133,12 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return report, err
 	}
-	added, err := report.findHistory(ctx, parts, left, cfg, deps)
+	found, err := report.findHistory(ctx, parts, left, cfg, deps)
 	if err == nil {
-		err = report.lose(left, options.Lost, added)
+		err = report.lose(left, options.Lost, found.Added)
+	}
+	if err == nil {
+		err = recoverErasures(left, found)
 	}
 	if err != nil || !options.Execute {
 		return report, err
@@ -241,12 +244,12 @@ func controllerAddress(cfg config.Config) (string, error) {
 	return listener.Advertised.String(), nil
 }
 
-// findHistory has the metadata list what the bucket has of each partition. Added are topics that the log does not know.
+// findHistory has the metadata list what the bucket has of each partition.
 func (r *RecoverReport) findHistory(
 	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
-) (added []plan.Topic, err error) {
+) (*plan.Continued, error) {
 	if !cfg.Tier.Enabled {
-		return nil, nil
+		return &plan.Continued{}, nil
 	}
 	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
 	if err != nil {
@@ -264,7 +267,7 @@ func (r *RecoverReport) findHistory(
 			}
 		}
 	}
-	return found.Added, recoverDeleted(left, found)
+	return found, recoverDeleted(left, found)
 }
 
 func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic, partition int32) error {

@@ -88,7 +88,7 @@ func newReport(from *plan.Plan) *RestoreReport {
 		report.DeletedTopics = append(report.DeletedTopics, restoredTopic(&from.Deleted[i].Topic))
 	}
 	for _, group := range from.Groups {
-		report.Offsets += len(group.Offsets)
+		report.Offsets += len(group.Offsets) + len(group.Shares)
 	}
 	for _, clamp := range from.Clamps {
 		report.Clamps = append(report.Clamps, RestoreClamp(clamp))

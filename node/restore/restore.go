@@ -92,6 +92,7 @@ type restoration struct {
 	// unfinished: an earlier restore has left something in the directories.
 	unfinished   *base.RestoreMark
 	notCommitted []string
+	newIDs       map[kafka.TopicID]kafka.TopicID // of the topics that come back empty, by their old ids
 }
 
 // markPath is where the mark of an unfinished restore lies.

@@ -10,7 +10,7 @@ import (
 func (p *Partitions) Tiered(cleaner *compaction.Cleaner) []merge.Partition {
 	var all []merge.Partition
 	for _, partition := range p.Replicas.Partitions() {
-		if partition.Config().RemoteStorageEnable {
+		if partition.Config().RemoteStorageEnable && !partition.Attached() {
 			all = append(all, &mergedPartition{Partition: partition, partitions: p, cleaner: cleaner})
 		}
 	}

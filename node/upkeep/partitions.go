@@ -35,7 +35,7 @@ func (p *Partitions) Compacted() []kafka.TopicPartition { return p.list(isCompac
 func (p *Partitions) list(wanted func(*replica.Partition) bool) []kafka.TopicPartition {
 	var all []kafka.TopicPartition
 	for _, partition := range p.Replicas.Partitions() {
-		if wanted(partition) {
+		if wanted(partition) && !partition.Attached() {
 			all = append(all, partition.TopicPartition())
 		}
 	}
@@ -95,7 +95,7 @@ func (p *Partitions) tierOf(partition *replica.Partition) *image.TierState {
 }
 
 // isCompacted tells whether the cleaner looks after a partition: after its log, or after its part in the bucket.
-func isCompacted(p *replica.Partition) bool { return p.Config().CleanupCompact }
+func isCompacted(p *replica.Partition) bool { return p.Config().CleanupCompact && !p.Attached() }
 
 // Roll seals the active segment of a log, for the cleaner.
 func (p *Partitions) Roll(tp kafka.TopicPartition) error {

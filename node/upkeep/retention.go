@@ -22,7 +22,7 @@ func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 	if err != nil {
 		return nil
 	}
-	if _, err := partition.Log(); err != nil {
+	if _, err := partition.Log(); err != nil || partition.Attached() {
 		return nil
 	}
 	return &retainedLog{partition: partition, image: p.Image, manifests: p.Manifests, expire: p.Expire}

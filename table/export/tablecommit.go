@@ -64,6 +64,9 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		totals = &counted
 		plan.describe(change, counted)
 		moveStart(change, table, counted.Gaps)
+		if len(plan.Table.Diverged) > 0 {
+			change.Properties[keyLostEnd] = lostEnds(table, plan.Table.Diverged).String()
+		}
 		return change, nil
 	})
 	if errors.Is(err, errStale) || errors.As(err, new(*UnfinishedError)) { // as after another run's commit

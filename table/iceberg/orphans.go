@@ -29,6 +29,14 @@ func (m *Metadata) ownPrefix() string {
 // NamePrefix starts the name of a new file that is deleted if it is never committed. It has the table and the time.
 func (m *Metadata) NamePrefix() string { return m.ownPrefix() + strconv.FormatInt(m.now(), 10) + "-" }
 
+// Named reports whether a file has a NamePrefix of this table.
+func (m *Metadata) Named(file string) bool { return strings.HasPrefix(path.Base(file), m.ownPrefix()) }
+
+// MayBeOfOther reports whether a file has the NamePrefix of another table, or is a manifest without one.
+func (m *Metadata) MayBeOfOther(file string) bool {
+	return (strings.HasPrefix(path.Base(file), "firn-") || path.Ext(file) == ".avro") && !m.Named(file)
+}
+
 // namedBefore reports whether a file has a NamePrefix of this table with an earlier time.
 func (m *Metadata) namedBefore(file string, ms int64) bool {
 	rest, own := strings.CutPrefix(path.Base(file), m.ownPrefix())

@@ -124,7 +124,7 @@ func (w *rewrite) change(ctx context.Context, t *iceberg.Table) (*iceberg.Change
 }
 
 // onlyMovedForward reports whether all commits since the base are in main. Otherwise an earlier attempt may have been
-// committed and rolled back, and expiry may delete its files at any time.
+// committed and rolled back, and expiry may delete its files at any time. An erasure may have deleted them as orphans.
 func (w *rewrite) onlyMovedForward(t *iceberg.Table) bool {
 	missing := t.LastSequenceNumber - w.base.LastSequenceNumber
 	for s := range t.Ancestors() {
@@ -133,7 +133,7 @@ func (w *rewrite) onlyMovedForward(t *iceberg.Table) bool {
 		}
 		missing--
 	}
-	return t.UUID == w.base.UUID && missing == 0
+	return t.UUID == w.base.UUID && missing == 0 && t.Properties[propertyErasure] == w.base.Properties[propertyErasure]
 }
 
 func samePaths(a, b []iceberg.DataFile) bool {

@@ -29,12 +29,16 @@ type note struct {
 	Snapshots []*iceberg.Snapshot `json:"snapshots"`
 }
 
-func (r *run) planExpiry(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
+func (o Options) tooOld(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
 	var needed int64
-	if r.Needed != nil {
-		needed = r.Needed(t)
+	if o.Needed != nil {
+		needed = o.Needed(t)
 	}
-	expired, err := planExpiry(t.Metadata, time.Now().UnixMilli(), needed)
+	return planExpiry(t.Metadata, time.Now().UnixMilli(), needed)
+}
+
+func (r *run) planExpiry(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
+	expired, err := r.expiring(t)
 	return expired[max(0, len(expired)-maxExpiredPerCommit):], err
 }
 

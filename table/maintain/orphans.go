@@ -21,6 +21,12 @@ func (r *run) deleteOrphans(ctx context.Context) error {
 	} else if len(paths) == 0 {
 		return err
 	}
+	return r.deleteUnused(ctx, paths)
+}
+
+// deleteUnused deletes those of some files that no snapshot has. No commit may add them any more.
+func (r *run) deleteUnused(ctx context.Context, paths []string) error {
+	t := r.table
 	used, err := reachOf(ctx, t, t.Snapshots, nil)
 	if err != nil {
 		return err

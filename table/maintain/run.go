@@ -39,6 +39,8 @@ type run struct {
 	catalog iceberg.Catalog
 	table   *iceberg.Table // the last version seen
 	report  Report
+	// expiring returns the snapshots that are due to expire.
+	expiring func(*iceberg.Table) ([]*iceberg.Snapshot, error)
 }
 
 // Run does the maintenance that is due, and commits nothing if none is. A failed step does not prevent the others, and
@@ -48,7 +50,7 @@ func Run(ctx context.Context, catalog iceberg.Catalog, options Options) (Report,
 	if err != nil {
 		return Report{}, err
 	}
-	r := &run{Options: options, catalog: catalog, table: table}
+	r := &run{Options: options, catalog: catalog, table: table, expiring: options.tooOld}
 	for _, step := range []struct {
 		name string
 		do   func(context.Context) error

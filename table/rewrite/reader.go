@@ -87,6 +87,9 @@ func (r *Reader) Close() {
 	}
 }
 
+// Has reports whether the file has a top-level leaf.
+func (r *Reader) Has(index int) bool { return r.leaves[index].source != nil }
+
 // Scalar is the value of a leaf that is in no list or map.
 type Scalar struct {
 	Null   bool

@@ -35,6 +35,8 @@ type Brokers struct {
 	Client  *kgo.Client
 	Topic   string
 	TopicID kafka.TopicID
+
+	attached bool // as of the last call of LeaderEpochs
 }
 
 var (

@@ -18,11 +18,13 @@ import (
 
 var _ export.Lineage = (*Brokers)(nil)
 
-// LeaderEpochs implements export.Lineage.
+// LeaderEpochs implements export.Lineage. An attached topic has none: its records never diverge, and the epochs of a
+// read replica are unrelated to those of its source and of other replicas.
 func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
 	err = persist(ctx, func() error {
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}
+		brokerinfo.Ask(&request.UnknownTags)
 		response, err := request.RequestWith(ctx, b.Client)
 		if err != nil || len(response.Topics) != 1 {
 			return cmp.Or(err, records.ErrNoAnswer)
@@ -32,8 +34,9 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 			return errMadeAnew
 		}
 		epochs = map[int32]int32{}
+		_, b.attached = brokerinfo.SourceIn(&topic)
 		for _, p := range topic.Partitions {
-			if p.LeaderEpoch >= 0 {
+			if p.LeaderEpoch >= 0 && !b.attached {
 				epochs[p.Partition] = p.LeaderEpoch
 			}
 		}
@@ -47,7 +50,7 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 
 // EpochEnds implements export.Lineage.
 func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	if len(epochs) == 0 {
+	if len(epochs) == 0 || b.attached {
 		return nil, nil
 	}
 	ends := map[int32]export.EpochEnd{}

@@ -68,9 +68,10 @@ type Cache struct {
 	mu       sync.Mutex // guards the fields below, and those of entries
 	ready    bool       // the list has been read
 	known    map[ID]*entry
-	used     *list.List  // of *entry, the least recently used first
-	bytes    int64       // of files, those being written and those being removed included
-	filling  map[ID]bool // what is being written
+	unlisted map[*entry]bool // files that are being written, or wait for their deletion
+	used     *list.List      // of *entry, the least recently used first
+	bytes    int64           // of files, those being written and those being removed included
+	filling  map[ID]bool     // what is being written
 	asked    history
 	clock    int64     // counts what is wanted
 	offUntil time.Time // nothing is written before
@@ -96,8 +97,8 @@ func charge(size int64) int64 { return max(size, minCharge) }
 func New(options Options) *Cache {
 	c := &Cache{
 		options: options, metrics: newMetrics(options.Registerer), known: map[ID]*entry{}, used: list.New(),
-		filling: map[ID]bool{},
-		asked:   newHistory(options.Bytes),
+		filling: map[ID]bool{}, unlisted: map[*entry]bool{},
+		asked: newHistory(options.Bytes),
 	}
 	c.numbers.cache = c
 	return c
@@ -210,6 +211,7 @@ func (c *Cache) drop(e *entry) {
 // forget takes a file out of the list; it needs mu. Its bytes count until remove has been called.
 func (c *Cache) forget(e *entry) {
 	delete(c.known, e.id)
+	c.unlisted[e] = true
 	c.used.Remove(e.place)
 	e.place = nil
 }
@@ -231,6 +233,7 @@ func (c *Cache) remove(e *entry) {
 	c.numbers.give(e.number)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	delete(c.unlisted, e)
 	c.bytes -= charge(e.size)
 	c.metrics.bytes.Set(float64(c.bytes))
 }

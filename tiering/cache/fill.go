@@ -113,6 +113,9 @@ func (r *Reservation) Fill(data []byte, origin Origin) bool {
 		return false
 	}
 	next := &entry{id: r.id, origin: origin, number: number, size: int64(len(data)), verified: true}
+	c.mu.Lock()
+	c.unlisted[next] = true
+	c.mu.Unlock()
 	for step := range c.options.Heavy.Steps(data) {
 		next.sum = crc32.Update(next.sum, castagnoli, step)
 	}
@@ -139,6 +142,7 @@ func (r *Reservation) Fill(data []byte, origin Origin) bool {
 	next.lastUse = c.clock
 	next.place = c.used.PushBack(next)
 	c.known[next.id] = next
+	delete(c.unlisted, next)
 	return true
 }
 

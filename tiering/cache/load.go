@@ -81,9 +81,6 @@ func (c *Cache) load() error {
 	if err := errors.Join(c.loadOrigins(found), c.numbers.load(found)); err != nil {
 		return err
 	}
-	if c.options.Bytes == 0 {
-		return nil
-	}
 	c.mu.Lock()
 	for _, e := range found {
 		c.known[e.id] = e

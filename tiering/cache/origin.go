@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"io/fs"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -90,4 +91,25 @@ func (c *Cache) Drop(objects map[Object]struct{}) {
 	for _, e := range idle {
 		c.remove(e)
 	}
+}
+
+// Files is Objects with the chunks that are being written or deleted. The deletion of all others is durable.
+func (c *Cache) Files() (map[Object]struct{}, error) {
+	objects := map[Object]struct{}{}
+	c.mu.Lock()
+	ready := c.ready
+	for _, e := range c.known {
+		objects[Object{e.id.Upload, e.origin}] = struct{}{}
+	}
+	for e := range c.unlisted {
+		objects[Object{e.id.Upload, e.origin}] = struct{}{}
+	}
+	c.mu.Unlock()
+	if !ready {
+		return nil, errors.New("the disk cache in " + c.options.Dir + " is not loaded")
+	}
+	if err := c.options.FS.SyncDir(c.options.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return objects, nil
 }

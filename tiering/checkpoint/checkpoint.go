@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -15,6 +16,9 @@ type Checkpoint struct {
 	Groups  []Group // by name
 	Access  Access
 	Deleted []DeletedTopic // by id; they are not among Topics
+	// Attachments are those of a read replica. Their topics are not among Topics.
+	Attachments []Attachment
+	Erasures    []*image.Erasure
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string
 
@@ -124,6 +128,8 @@ type Group struct {
 	Name    string
 	Configs map[string]string // of the group itself
 	Offsets []Offset          // by topic and partition
+	// Shares are the states of a share group, by topic id and partition. Some may belong to deleted topics.
+	Shares []sharestate.Partition
 }
 
 // Offset is a committed offset.

@@ -76,16 +76,11 @@ func successor(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 
 // Owner follows the claims from a cluster to the one that owns its part of the bucket now: itself if there is no claim.
 func Owner(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (kafka.UUID, error) {
-	owner := cluster
-	for range maxSuccessions {
-		taken, err := successor(ctx, bucket, owner)
-		if err != nil || taken == nil {
-			return owner, err
-		}
-		owner = taken.Successor
+	claims, err := Claims(ctx, bucket, cluster)
+	if len(claims) > 0 {
+		cluster = claims[len(claims)-1].Successor
 	}
-	return owner, fmt.Errorf("the chain of claims on cluster %s does not end: one of them was created manually",
-		cluster.Hex())
+	return cluster, err
 }
 
 // Take makes a new cluster the owner of what another has in the bucket. Of several that try, one succeeds; the others

@@ -64,7 +64,7 @@ func gatherDeleted(img *image.Image, at func(shardID) *shard) (topics []*image.T
 	for deleted := range img.DeletedTopics() {
 		topics = append(topics, deleted.Topic)
 		s := at(shardOfDeletion(deleted.Topic.ID))
-		if s == nil {
+		if s == nil || deleted.Topic.Attached() {
 			continue
 		}
 		mark := DeletedTopic{
@@ -76,7 +76,7 @@ func gatherDeleted(img *image.Image, at func(shardID) *shard) (topics []*image.T
 		s.deleted = append(s.deleted, mark)
 	}
 	for topic := range img.Headings() {
-		if topic.FirstEpoch == 0 {
+		if topic.FirstEpoch == 0 || topic.Attached() {
 			continue
 		}
 		if s := at(shardOfDeletion(topic.ID)); s != nil {

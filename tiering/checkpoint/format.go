@@ -30,10 +30,12 @@ import (
 //	  kind 2, groups: list of (name, settings, list of (topic, topic id, partition, offset, leader epoch, metadata,
 //	          time at which it expires, or 0))
 //	  kind 3, offsets: number of journals (uvarint), groups as in kind 2, without their settings
+//	          and, only if there are share groups, for each group a list of (topic id, partition, state as a string)
 //	  kind 4, settings of groups: groups as in kind 2, without offsets
 //	  kind 5, access: list of ACLs, list of SCRAM credentials, list of quotas
 //	  kind 6, deleted topics: list of (id, deleted at, wait, kept 1, list of (done 1, unsure 1, aborted), list of (group,
 //	          list of (partition, offset, leader epoch, metadata, time at which it expires, or 0)))
+//	  kind 7, attachments: list of (cluster id, URL, pattern, prefix, list of command.AttachedTopic)
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -64,6 +66,8 @@ const (
 	shardOfGroupConfigs shardKind = 4
 	shardOfAccess       shardKind = 5
 	shardOfDeleted      shardKind = 6
+	shardOfErasures     shardKind = 8
+	shardOfAttachments  shardKind = 7
 )
 
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many
@@ -161,6 +165,9 @@ func (e *CorruptError) Error() string {
 	if errors.Is(e.Err, objectstore.ErrNotFound) {
 		return e.Key + " is missing"
 	}
+	if errors.Is(e.Err, ErrNewerFormat) {
+		return fmt.Sprintf("%s cannot be read: %s", e.Key, e.Err.Error())
+	}
 	return fmt.Sprintf("%s is corrupt: %s", e.Key, e.Err.Error())
 }
 
@@ -179,8 +186,8 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 	}
 	version = int(trailer.Version)
 	if version < oldestVersion || version > versionOfLevel3 {
-		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d",
-			version, oldestVersion, versionOfLevel3)
+		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d: %w",
+			version, oldestVersion, versionOfLevel3, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {

@@ -49,8 +49,9 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 		}
 		return shards[id]
 	}
+	gatherErasures(img, at)
 	for _, topic := range slices.AppendSeq(gatherDeleted(img, at), img.Topics()) {
-		if w.options.Internal != nil && w.options.Internal(topic.Name) {
+		if topic.Attached() || w.options.Internal != nil && w.options.Internal(topic.Name) {
 			continue
 		}
 		if s := at(shardOfTopic(topic.ID)); s != nil {

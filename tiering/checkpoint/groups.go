@@ -101,12 +101,13 @@ func joinGroups(shards []*shard) []Group {
 					group.Offsets = nil
 				}
 			}
-			if len(group.Configs)+len(group.Offsets) == 0 {
+			if len(group.Configs)+len(group.Offsets)+len(group.Shares) == 0 {
 				continue
 			}
 			known, found := joined[group.Name]
 			if found { // its settings and its offsets are in different shards
 				group.Offsets = append(group.Offsets, known.Offsets...)
+				group.Shares = append(group.Shares, known.Shares...)
 				if group.Configs == nil {
 					group.Configs = known.Configs
 				}

@@ -57,8 +57,12 @@ func (k shardKind) String() string {
 		return "group settings"
 	case shardOfAccess:
 		return "access"
+	case shardOfAttachments:
+		return "attachments"
 	case shardOfDeleted:
 		return "deleted topics"
+	case shardOfErasures:
+		return "erasures"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

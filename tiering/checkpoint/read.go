@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"io/fs"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -30,20 +30,17 @@ const maxListings = 5
 const maxRootBytes = 16 << 20
 
 // readWorkers is how many objects are read at a time.
-const readWorkers = 8
+const readWorkers = 32
 
 // Clusters lists the clusters that have anything in the bucket. It takes a request for each.
 func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, error) {
 	var clusters []kafka.UUID
 	for after := ""; ; {
-		var next string
-		err := bucket.List(ctx, "", after, func(object objectstore.ObjectInfo) error {
-			next, _, _ = strings.Cut(object.Key, "/")
-			return fs.SkipAll
-		})
+		key, err := objectstore.FirstKey(ctx, bucket, after)
 		if err != nil {
 			return nil, fmt.Errorf("list the clusters: %w", err)
 		}
+		next, _, _ := strings.Cut(key, "/")
 		if next == "" {
 			return clusters, nil
 		}
@@ -198,6 +195,9 @@ func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 			ref.checksum, got)}
 	}
 	read, err := parseShard(data, cluster, ref.shardID)
+	if _, unparsed := errors.AsType[*command.CorruptError](err); unparsed { // although both checksums match
+		err = fmt.Errorf("%w: %w", err, ErrNewerFormat)
+	}
 	if err != nil {
 		return nil, &CorruptError{Key: key, Err: err}
 	}
@@ -223,6 +223,8 @@ func (c *Checkpoint) join(shards []*shard) error {
 	total := 0
 	for _, s := range shards {
 		c.Access.add(&s.access)
+		c.Erasures = append(c.Erasures, s.erasures...)
+		c.Attachments = append(c.Attachments, s.attachments...)
 		for _, record := range s.topics {
 			topic := record.topic
 			byID[topic.ID], total = &topic, total+record.partitions

@@ -71,6 +71,9 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 			t.needs[tp.ID] = delta.Index
 		}
 	}
+	for _, id := range delta.ErasuresChanged {
+		t.dirty[shardOfErasure(id)] = struct{}{}
+	}
 	for _, id := range delta.DeletedChanged {
 		t.deletedChanged(id, img, before)
 	}
@@ -115,6 +118,9 @@ func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked in
 	if t.all {
 		for number := range uint32(topicShards) {
 			dirty[shardID{shardOfTopics, number}] = struct{}{}
+		}
+		for number := range uint32(erasureShards) {
+			dirty[shardID{shardOfErasures, number}] = struct{}{}
 		}
 		for number := range uint32(deletedShards) {
 			dirty[shardID{shardOfDeleted, number}] = struct{}{}

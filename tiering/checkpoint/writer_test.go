@@ -58,7 +58,7 @@ func TestACheckpointHasEverythingThatARestoreNeeds(t *testing.T) {
 local map[remote.storage.enable:true]
   0 tiered false [0, 0) version 0, 0 items
 [{Name:g Configs:map[x:y] Offsets:[{Topic:events TopicID:AAAAAAAAAAAAAAAAAAAAAA Partition:0 Offset:5 LeaderEpoch:-1 Metadata: ExpiresAt:77} ` +
-			`{Topic:events TopicID:IgECAwQFBgcICQoLDA0ODw Partition:1 Offset:25 LeaderEpoch:2 Metadata:m ExpiresAt:0}]} {Name:idle Configs:map[x:z] Offsets:[]}]
+			`{Topic:events TopicID:IgECAwQFBgcICQoLDA0ODw Partition:1 Offset:25 LeaderEpoch:2 Metadata:m ExpiresAt:0}] Shares:[]} {Name:idle Configs:map[x:z] Offsets:[] Shares:[]}]
 `
 		if diff := cmp.Diff(want, text.String()); diff != "" {
 			t.Errorf("the checkpoint (-want +got):\n%s", diff)

@@ -33,13 +33,14 @@ func (id chunkID) cached() cache.ID { return cache.ID{Upload: id.upload, Index: 
 
 // chunk is a part of an object's data, in memory, in a file of the cache, or on its way.
 type chunk struct {
-	id    chunkID
-	size  int64
-	asked time.Time
-	ready chan struct{} // closed when the next three are set
-	data  []byte
-	file  *cache.Handle // instead of data
-	err   error
+	id     chunkID
+	origin cache.Origin
+	size   int64
+	asked  time.Time
+	ready  chan struct{} // closed when the next three are set
+	data   []byte
+	file   *cache.Handle // instead of data
+	err    error
 
 	// The fields below are guarded by chunks.mu.
 
@@ -213,6 +214,7 @@ func (c *chunks) forgetAbandoned(now time.Time) {
 func (c *chunks) load(o *object, index int64, urgent bool) *chunk {
 	next := &chunk{
 		id: chunkID{o.entry.UploadID, index}, size: o.chunkSize(index), asked: time.Now(), ready: make(chan struct{}),
+		origin: cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset},
 	}
 	c.known[next.id] = next
 	if file := c.reader.options.Cache.Get(next.id.cached()); file != nil {
@@ -266,7 +268,7 @@ func (c *chunks) fetch(o *object, next *chunk, ticket *ticket) {
 		keep.Cancel()
 		return
 	}
-	if keep.Fill(data, cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset}) {
+	if keep.Fill(data, next.origin) {
 		c.written(next)
 	}
 	c.release(next)

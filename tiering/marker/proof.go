@@ -194,7 +194,8 @@ func (p *Proof) Answer(ctx context.Context, _ kafka.BrokerID, _ []byte) ([]byte,
 // refuseLocal keeps others from joining a cluster whose history lies in a folder of one node: they would not find it.
 func (p *Proof) refuseLocal(img *image.Image) error {
 	for topic := range img.Topics() {
-		if !slices.ContainsFunc(topic.Partitions, func(partition *image.Partition) bool { return partition.Tier != nil }) {
+		tiered := slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
+		if !tiered || topic.Attached() {
 			continue
 		}
 		return fmt.Errorf("node %d keeps the remote segments of tiered topics (such as %s) in a local directory: copy them "+

@@ -16,11 +16,16 @@ var (
 	ErrDenied = errors.New("access denied")
 	// ErrArchived: the object is in an archive class, and cannot be read until an operator restores it.
 	ErrArchived = errors.New("object is archived")
+	// ErrLocked: Object Lock protects the version from deletion.
+	ErrLocked = errors.New("object is locked")
 	// ErrInvalidKey: the key breaks the rules of CheckKey.
 	ErrInvalidKey = errors.New("invalid key")
 	// ErrChecksum: the bytes put are not those whose checksum was declared.
 	ErrChecksum = errors.New("checksum mismatch")
 )
+
+// errLiftLock is the cause of an *Error of the kind ErrLocked.
+var errLiftLock = errors.New("Object Lock protects the version: lift its legal hold, or wait until its retention ends")
 
 // Error says which request failed, where and how. Kind is one of the errors above or nil, which means that the request
 // itself is at fault and repeating it is useless.

@@ -284,3 +284,17 @@ func (f *Faulty) Delete(ctx context.Context, keys ...string) error {
 	}
 	return f.run(ctx, call, func() error { return f.bucket.Delete(ctx, keys...) })
 }
+
+// ListVersions implements Versions.
+func (f *Faulty) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	return f.run(ctx, Call{Operation: OpList, Key: prefix}, func() error {
+		return VersionsOf(f.bucket).ListVersions(ctx, prefix, visit)
+	})
+}
+
+// DeleteVersion implements Versions.
+func (f *Faulty) DeleteVersion(ctx context.Context, version Version) error {
+	return f.run(ctx, Call{Operation: OpDelete, Key: version.Key}, func() error {
+		return VersionsOf(f.bucket).DeleteVersion(ctx, version)
+	})
+}

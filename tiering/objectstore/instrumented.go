@@ -86,3 +86,19 @@ func (i *Instrumented) Delete(ctx context.Context, keys ...string) error {
 	i.observe(OpDelete, started, 0, err)
 	return err
 }
+
+// ListVersions implements Versions.
+func (i *Instrumented) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	started := time.Now()
+	err := VersionsOf(i.bucket).ListVersions(ctx, prefix, visit)
+	i.observe(OpList, started, 0, err)
+	return err
+}
+
+// DeleteVersion implements Versions.
+func (i *Instrumented) DeleteVersion(ctx context.Context, version Version) error {
+	started := time.Now()
+	err := VersionsOf(i.bucket).DeleteVersion(ctx, version)
+	i.observe(OpDelete, started, 0, err)
+	return err
+}

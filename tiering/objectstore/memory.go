@@ -20,6 +20,7 @@ type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
 	folders map[string]int // how many objects lie below each folder
+	history memoryHistory
 }
 
 var _ Bucket = (*Memory)(nil)
@@ -33,7 +34,7 @@ func NewMemory() *Memory {
 func (m *Memory) Clone() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Memory{objects: maps.Clone(m.objects), folders: maps.Clone(m.folders)}
+	return &Memory{objects: maps.Clone(m.objects), folders: maps.Clone(m.folders), history: m.history.clone()}
 }
 
 // String lists the bucket, one object a line: key, size and checksum.
@@ -95,13 +96,20 @@ func (m *Memory) store(operation Operation, key string, object []byte, allowed f
 	if !allowed() {
 		return false, nil
 	}
-	if _, exists := m.objects[key]; !exists {
+	m.set(key, object)
+	return true, nil
+}
+
+// set makes an object the current one of its key. The caller holds the lock.
+func (m *Memory) set(key string, object []byte) {
+	if old, exists := m.objects[key]; exists {
+		m.history.add(key, Noncurrent, old)
+	} else {
 		for _, folder := range parents(key) {
 			m.folders[folder]++
 		}
 	}
 	m.objects[key] = object
-	return true, nil
 }
 
 // checkFolders refuses a key that is the folder of another one, or the other way round.
@@ -203,6 +211,8 @@ func (m *Memory) Delete(ctx context.Context, keys ...string) error {
 		if _, exists := m.objects[key]; !exists {
 			continue
 		}
+		m.history.add(key, Noncurrent, m.objects[key])
+		m.history.add(key, DeleteMarker, nil)
 		delete(m.objects, key)
 		for _, folder := range parents(key) {
 			if m.folders[folder]--; m.folders[folder] == 0 {

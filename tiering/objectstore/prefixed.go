@@ -64,3 +64,17 @@ func (p *Prefixed) Delete(ctx context.Context, keys ...string) error {
 	}
 	return p.bucket.Delete(ctx, whole...)
 }
+
+// ListVersions implements Versions.
+func (p *Prefixed) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	return VersionsOf(p.bucket).ListVersions(ctx, p.folder+prefix, func(version Version) error {
+		version.Key = version.Key[len(p.folder):]
+		return visit(version)
+	})
+}
+
+// DeleteVersion implements Versions.
+func (p *Prefixed) DeleteVersion(ctx context.Context, version Version) error {
+	version.Key = p.folder + version.Key
+	return VersionsOf(p.bucket).DeleteVersion(ctx, version)
+}

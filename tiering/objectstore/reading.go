@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 )
 
 // OpenForReading makes the store that a URL names for somebody who only reads, and may do no more. Nothing is made,
@@ -18,8 +17,8 @@ func OpenForReading(ctx context.Context, text string, deps Dependencies) (*Store
 	}
 	store.rights = "list the bucket and read its objects"
 	store.Bucket = readOnly{store.Bucket, store.place}
-	err = store.noteSkew(store.List(ctx, "", "", func(ObjectInfo) error { return fs.SkipAll }))
-	if err != nil {
+	_, err = FirstKey(ctx, store, "")
+	if err = store.noteSkew(err); err != nil {
 		err = fmt.Errorf("read the object store %s: %w%s", store.place, err, store.advice(err))
 		return nil, errors.Join(err, store.Close())
 	}
@@ -59,3 +58,13 @@ func (r readOnly) refuse(operation Operation, key string) error {
 
 // errReadOnly is why a store that was opened for reading changes nothing.
 var errReadOnly = errors.New("the store is open read-only")
+
+// ListVersions implements Versions.
+func (r readOnly) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	return VersionsOf(r.Bucket).ListVersions(ctx, prefix, visit)
+}
+
+// DeleteVersion implements Versions.
+func (r readOnly) DeleteVersion(_ context.Context, version Version) error {
+	return r.refuse(OpDelete, version.Key)
+}

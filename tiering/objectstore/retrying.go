@@ -112,3 +112,17 @@ func (r *Retrying) Delete(ctx context.Context, keys ...string) error {
 		return r.bucket.Delete(ctx, keys...)
 	})
 }
+
+// ListVersions implements Versions. A retry visits versions again.
+func (r *Retrying) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
+	return r.retrier.do(ctx, attemptOf{operation: OpList, key: prefix, untimed: true}, func(ctx context.Context) error {
+		return VersionsOf(r.bucket).ListVersions(ctx, prefix, visit)
+	})
+}
+
+// DeleteVersion implements Versions.
+func (r *Retrying) DeleteVersion(ctx context.Context, version Version) error {
+	return r.retrier.do(ctx, attemptOf{operation: OpDelete, key: version.Key}, func(ctx context.Context) error {
+		return VersionsOf(r.bucket).DeleteVersion(ctx, version)
+	})
+}

@@ -64,7 +64,7 @@ func (s *S3) firstAnswer(ctx context.Context, prefix string, patience time.Durat
 func (s *S3) noteRules(ctx context.Context, folder string, logger *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
 	defer cancel()
-	if versioned, err := s.sdk.versioned(ctx); err == nil && versioned {
+	if status, err := s.sdk.versioning(ctx); err == nil && status == versioningEnabled {
 		logger.Warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule "+
 			"removes noncurrent versions", "bucket", s.name())
 	}

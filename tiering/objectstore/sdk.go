@@ -19,6 +19,9 @@ type sdk interface {
 	deleteObject(ctx context.Context, key string) error
 	// deleteObjects tells of the keys that could not be deleted.
 	deleteObjects(ctx context.Context, keys []string) ([]undeleted, error)
+	// listVersions reads all pages, until visit returns false. A delete marker is never current.
+	listVersions(ctx context.Context, prefix string, visit func(version Version, current bool) bool) error
+	deleteVersion(ctx context.Context, key, id string) error
 
 	// createUpload begins an upload. The object will tell its name, where the store keeps such things.
 	createUpload(ctx context.Context, key, name, class string, checksums bool) (id string, err error)
@@ -28,7 +31,7 @@ type sdk interface {
 	listUploads(ctx context.Context, prefix string, cursor uploadCursor) (uploadPage, error)
 
 	createBucket(ctx context.Context, region string) error
-	versioned(ctx context.Context) (bool, error)
+	versioning(ctx context.Context) (status string, err error)
 	lifecycle(ctx context.Context) ([]lifecycleRule, error)
 
 	// answer finds what the store has answered in an error of the methods above.

@@ -193,8 +193,12 @@ func decodeKey(key *string, encoding types.EncodingType) (string, error) {
 }
 
 func (a *awsSDK) listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error) {
-	output, err := a.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &a.bucket, Prefix: &prefix,
-		StartAfter: orNil(after), ContinuationToken: orNil(cursor), EncodingType: types.EncodingTypeUrl})
+	input := &s3.ListObjectsV2Input{Bucket: &a.bucket, Prefix: &prefix,
+		StartAfter: orNil(after), ContinuationToken: orNil(cursor), EncodingType: types.EncodingTypeUrl}
+	if size := pageSize(ctx); size > 0 {
+		input.MaxKeys = new(int32(size))
+	}
+	output, err := a.client.ListObjectsV2(ctx, input)
 	if err != nil {
 		return objectPage{}, err
 	}
@@ -320,12 +324,47 @@ func (a *awsSDK) createBucket(ctx context.Context, region string) error {
 	return err
 }
 
-func (a *awsSDK) versioned(ctx context.Context) (bool, error) {
+func (a *awsSDK) versioning(ctx context.Context) (string, error) {
 	output, err := a.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &a.bucket})
 	if err != nil {
-		return false, err
+		return "", err
 	}
-	return output.Status == types.BucketVersioningStatusEnabled, nil
+	return string(output.Status), nil
+}
+
+func (a *awsSDK) listVersions(ctx context.Context, prefix string, visit func(Version, bool) bool) error {
+	input := &s3.ListObjectVersionsInput{Bucket: &a.bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
+	for {
+		page, err := a.client.ListObjectVersions(ctx, input)
+		if err != nil {
+			return err
+		}
+		for _, v := range page.Versions {
+			key, err := decodeKey(v.Key, page.EncodingType)
+			if err != nil || !visit(Version{key, aws.ToString(v.VersionId), Noncurrent}, v.IsLatest == nil || *v.IsLatest) {
+				return err
+			}
+		}
+		for _, marker := range page.DeleteMarkers {
+			key, err := decodeKey(marker.Key, page.EncodingType)
+			if err != nil || !visit(Version{key, aws.ToString(marker.VersionId), DeleteMarker}, false) {
+				return err
+			}
+		}
+		next, err := decodeKey(page.NextKeyMarker, page.EncodingType)
+		if err != nil || !aws.ToBool(page.IsTruncated) {
+			return err
+		}
+		if next == "" {
+			return fmt.Errorf("a truncated listing has no marker: %w", errMisbehaves)
+		}
+		input.KeyMarker, input.VersionIdMarker = &next, orNil(aws.ToString(page.NextVersionIdMarker))
+	}
+}
+
+func (a *awsSDK) deleteVersion(ctx context.Context, key, id string) error {
+	_, err := a.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &a.bucket, Key: &key, VersionId: &id})
+	return err
 }
 
 func (a *awsSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -214,13 +215,13 @@ const keysPerPage = 1000
 
 // listObjects goes on by the last key: the library keeps a store's own cursors to itself.
 func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error) {
-	owner := false
+	owner, size := false, cmp.Or(pageSize(ctx), keysPerPage)
 	var page objectPage
 	if cursor != "" {
 		after = cursor
 	}
 	for object := range m.client.ListObjectsIter(ctx, m.bucket, minio.ListObjectsOptions{
-		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: keysPerPage, FetchOwner: &owner,
+		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: size, FetchOwner: &owner,
 	}) {
 		if said := m.answer(object.Err); said.status == 0 && said.code == "NotImplemented" {
 			return objectPage{more: true}, nil // that is what the library calls a store that does not say where
@@ -229,7 +230,7 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 			return objectPage{}, object.Err
 		}
 		page.objects = append(page.objects, ObjectInfo{Key: object.Key, Size: object.Size})
-		if len(page.objects) == keysPerPage {
+		if len(page.objects) == size {
 			page.more, page.cursor = true, object.Key
 			break
 		}
@@ -322,9 +323,27 @@ func (m *minioSDK) createBucket(ctx context.Context, region string) error {
 	return m.client.MakeBucket(ctx, m.bucket, minio.MakeBucketOptions{Region: region})
 }
 
-func (m *minioSDK) versioned(ctx context.Context) (bool, error) {
+func (m *minioSDK) versioning(ctx context.Context) (string, error) {
 	found, err := m.client.GetBucketVersioning(ctx, m.bucket)
-	return found.Enabled(), err
+	return found.Status, err
+}
+
+func (m *minioSDK) listVersions(ctx context.Context, prefix string, visit func(Version, bool) bool) error {
+	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}
+	for object := range m.client.ListObjectsIter(ctx, m.bucket, options) {
+		version := Version{Key: object.Key, ID: object.VersionID}
+		if object.IsDeleteMarker {
+			version.Kind = DeleteMarker
+		}
+		if object.Err != nil || !visit(version, object.IsLatest && !object.IsDeleteMarker) {
+			return object.Err
+		}
+	}
+	return ctx.Err() // the library does not report it
+}
+
+func (m *minioSDK) deleteVersion(ctx context.Context, key, id string) error {
+	return m.client.RemoveObject(ctx, m.bucket, key, minio.RemoveObjectOptions{VersionID: id})
 }
 
 func (m *minioSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {

@@ -48,6 +48,9 @@ type Store struct {
 // String says where the store is.
 func (s *Store) String() string { return s.place }
 
+// Unwrap returns the bucket, for VersionsOf.
+func (s *Store) Unwrap() Bucket { return s.Bucket }
+
 // Run keeps the store in order: it probes a store that could not be reached at the start until it can, and aborts
 // uploads that nobody works on any more, at once and every hour. It returns when ctx ends.
 func (s *Store) Run(ctx context.Context) error {

@@ -94,7 +94,7 @@ func requestKind(request *http.Request) string {
 	case query.Has("uploadId"):
 		return map[string]string{http.MethodPut: "upload_part", http.MethodPost: "complete_upload",
 			http.MethodDelete: "abort_upload"}[request.Method]
-	case query.Has("list-type"):
+	case query.Has("list-type"), query.Has("versions"):
 		return "list_objects"
 	case query.Has("delete"):
 		return "delete_objects"

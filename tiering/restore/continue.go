@@ -19,6 +19,8 @@ type Continued struct {
 	// longer has.
 	Deleted []DeletedTopic
 	Dropped []kafka.TopicID
+	// Erasures are those of a checkpoint that is newer than the metadata.
+	Erasures []*image.Erasure
 }
 
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
@@ -34,6 +36,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	result := &Continued{}
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
+		result.Erasures = read.Erasures
 		for i := range read.Deleted {
 			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
 		}
@@ -44,7 +47,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			}
 		}
 		for deleted := range img.DeletedTopics() {
-			if newer[deleted.Topic.ID] == nil {
+			if newer[deleted.Topic.ID] == nil && !deleted.Topic.Attached() {
 				result.Dropped = append(result.Dropped, deleted.Topic.ID)
 			}
 		}
@@ -59,13 +62,9 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			return nil, err
 		}
 		if since := newer[topic.ID]; since != nil {
-			for i := range min(len(since.Partitions), len(described.Partitions)) {
-				if since.Partitions[i].Tiered {
-					described.Partitions[i] = since.Partitions[i]
-				}
-			}
+			takeTiered(described.Partitions, since.Partitions)
 		}
-		if described.Tiered() {
+		if described.Tiered() && !topic.Attached() {
 			listed = append(listed, described)
 		}
 	}
@@ -74,6 +73,15 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	}
 	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
 	return result, err
+}
+
+// takeTiered replaces the partitions that are tiered in a newer description.
+func takeTiered(partitions, newer []checkpoint.Partition) {
+	for i := range min(len(newer), len(partitions)) {
+		if newer[i].Tiered {
+			partitions[i] = newer[i]
+		}
+	}
 }
 
 func continued(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, source manifest.Source,

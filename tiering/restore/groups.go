@@ -10,10 +10,14 @@ import (
 // back to it: a consumer would else wait for offsets that are given to other records. One below the start stays, as the
 // consumer's own rule for lost offsets knows what to do. One whose time is over by now would be gone.
 func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
-	topics := p.topicsByName()
+	topics, attached, byID := p.topicsByName(), p.attachedByName(), p.topicsByID()
 	for _, group := range groups {
-		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs}
+		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs, Shares: p.cutShares(group, byID)}
 		for _, offset := range group.Offsets {
+			if id, found := attached[offset.Topic]; found && (offset.TopicID == id || offset.TopicID.IsZero()) {
+				restored.Offsets = append(restored.Offsets, offset) // the source has lost nothing
+				continue
+			}
 			topic := topics[offset.Topic]
 			switch {
 			case topic == nil || offset.Partition < 0 || int(offset.Partition) >= len(topic.Partitions):
@@ -27,7 +31,7 @@ func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 			}
 			restored.Offsets = append(restored.Offsets, p.clamp(group.Name, topic, offset))
 		}
-		if len(restored.Offsets) > 0 || len(restored.Configs) > 0 {
+		if len(restored.Offsets) > 0 || len(restored.Configs) > 0 || len(restored.Shares) > 0 {
 			p.plan.Groups = append(p.plan.Groups, restored)
 		}
 	}
@@ -48,6 +52,16 @@ func (p *planner) topicsByName() map[string]*Topic {
 		topics[p.plan.Topics[i].Name] = &p.plan.Topics[i]
 	}
 	return topics
+}
+
+func (p *planner) attachedByName() map[string]kafka.TopicID {
+	ids := map[string]kafka.TopicID{}
+	for _, a := range p.plan.Attachments {
+		for _, topic := range a.Attached {
+			ids[topic.Name] = topic.ID
+		}
+	}
+	return ids
 }
 
 func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) checkpoint.Offset {
@@ -71,6 +85,11 @@ func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) ch
 
 // finish moves leader epochs and producer ids above everything that was found.
 func (p *planner) finish() {
+	for _, a := range p.plan.Attachments {
+		for i := range a.Attached {
+			a.Attached[i].LeaderEpoch += epochMargin
+		}
+	}
 	next := p.plan.NextProducerID
 	for i := range p.plan.Topics {
 		topic := &p.plan.Topics[i]

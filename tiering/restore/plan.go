@@ -41,8 +41,10 @@ type Plan struct {
 	Damaged        []string       // newer checkpoints that cannot be read
 	Topics         []Topic        // by name
 	Deleted        []DeletedTopic // none unless the whole cluster is restored
+	Erasures       []*image.Erasure
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
+	Attachments    []checkpoint.Attachment // none unless the whole cluster is restored
 	Clamps         []Clamp
 	NextProducerID int64 // the first one that a new producer may get
 
@@ -138,13 +140,15 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		}),
 		plan: &Plan{
 			Cluster: cluster, Checkpoint: read.Root, NewestKey: newest, Damaged: read.Damaged,
-			NextProducerID: read.Root.NextProducerID, Access: read.Access,
+			NextProducerID: read.Root.NextProducerID, Access: read.Access, Erasures: erasuresOf(read, topics),
 		},
 	}
 	if err := p.addTopics(ctx, topics); err != nil {
 		return nil, err
 	}
 	if len(options.Topics) == 0 {
+		p.plan.Erasures = read.Erasures
+		p.plan.Attachments = read.Attachments
 		if err := p.addDeleted(ctx, read); err != nil {
 			return nil, err
 		}

@@ -68,9 +68,10 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		before = to.UnixMilli()
 	}
 	older := map[committedKey]checkpoint.Offset{}
+	var olderGroups []checkpoint.Group
 	switch read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before); {
 	case err == nil:
-		p.plan.RewoundAt = read.Root.WrittenAt
+		p.plan.RewoundAt, olderGroups = read.Root.WrittenAt, read.Groups
 		for _, group := range read.Groups {
 			for _, offset := range group.Offsets {
 				older[keyOf(group.Name, &offset)] = offset
@@ -79,6 +80,7 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 	case !errors.Is(err, checkpoint.ErrNone):
 		return err
 	}
+	p.rewindShares(olderGroups)
 	topics := p.topicsByName()
 	for _, group := range p.plan.Groups {
 		if kafka.IsImportPosition(group.Name) { // a row of a file, not an offset
@@ -86,7 +88,10 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		}
 		for i := range group.Offsets {
 			offset := &group.Offsets[i]
-			start := topics[offset.Topic].Partitions[offset.Partition].ShownStart()
+			var start int64 // that of an attached topic is not known
+			if topic := topics[offset.Topic]; topic != nil {
+				start = topic.Partitions[offset.Partition].ShownStart()
+			}
 			target, found := older[keyOf(group.Name, offset)]
 			if !found || target.Offset < start { // out of range, a consumer might reset to the end
 				target = checkpoint.Offset{Offset: start, LeaderEpoch: kafka.NoLeaderEpoch}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -56,6 +57,7 @@ type Rewriter struct {
 	options    Options
 	codec      *segment.Codec
 	restorable restorable
+	buffers    sync.Pool // of *[]byte, for scans
 }
 
 // New makes a Rewriter.

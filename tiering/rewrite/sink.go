@@ -34,6 +34,8 @@ type Sink struct {
 	indexBase          int64                     // the offsets in index are relative to it
 	onlyPacked         bool                      // the segment is not committed unless it is packed
 	wanted             func(logStart int64) bool // asked before each attempt to commit; nil: it always is
+	// command returns what is proposed instead of a ReplaceRange; it may be nil.
+	command func(command.ReplaceRange) command.Command
 }
 
 // Append adds whole batches; their offsets rise.

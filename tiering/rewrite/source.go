@@ -29,19 +29,27 @@ type Source struct {
 // Next is the next batch, valid until the next call; io.EOF is the end. The checksums of the object are right, which
 // were made of batches that had been checked.
 func (s *Source) Next() (record.Batch, error) {
+	batch, err := s.nextBatch(context.Background())
+	if err != nil && err != io.EOF {
+		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, s.log.confirmMissing(err)))
+	}
+	return batch, err
+}
+
+func (s *Source) nextBatch(ctx context.Context) (record.Batch, error) {
 	if len(s.buffer) == 0 && s.next == s.tail.DataBytes {
 		return nil, io.EOF
 	}
-	err := s.fill(record.HeaderSize)
+	err := s.fill(ctx, record.HeaderSize)
 	size := 0
 	if err == nil {
 		size, err = record.SizeOf(s.buffer)
 	}
 	if err == nil {
-		err = s.fill(size)
+		err = s.fill(ctx, size)
 	}
 	if err != nil {
-		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, s.log.confirmMissing(err)))
+		return nil, fmt.Errorf("at position %d: %w", s.next-int64(len(s.buffer)), err)
 	}
 	batch := record.Batch(s.buffer[:size:size])
 	s.buffer = s.buffer[size:]
@@ -52,7 +60,7 @@ func (s *Source) Next() (record.Batch, error) {
 func (s *Source) Close() { s.buffer, s.memory = nil, nil }
 
 // fill reads until so many bytes are there.
-func (s *Source) fill(size int) error {
+func (s *Source) fill(ctx context.Context, size int) error {
 	for len(s.buffer) < size {
 		want := min(s.unit, s.tail.DataBytes-s.next)
 		if want == 0 {
@@ -68,7 +76,7 @@ func (s *Source) fill(size int) error {
 			copy(s.memory, s.buffer)
 		}
 		s.buffer = s.memory[:left+int(want)]
-		if err := s.read(s.buffer[left:]); err != nil {
+		if err := s.read(ctx, s.buffer[left:]); err != nil {
 			s.buffer = s.buffer[:left]
 			return err
 		}
@@ -77,8 +85,8 @@ func (s *Source) fill(size int) error {
 	return nil
 }
 
-func (s *Source) read(into []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+func (s *Source) read(ctx context.Context, into []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return s.log.codec.Read(ctx, s.log.options.Bucket, s.key, s.tail, s.next, into)
 }

@@ -47,7 +47,11 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 			return storage.ErrSegmentsChanged
 		}
 		cmd.Version = tier.Version
-		_, err = l.options.Metadata.Propose(ctx, cmd)
+		proposal := command.Command(cmd)
+		if s.command != nil {
+			proposal = s.command(cmd)
+		}
+		_, err = l.options.Metadata.Propose(ctx, proposal)
 		if err == nil {
 			return nil
 		}

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"math"
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -33,6 +34,9 @@ func (s Settings) rolls() bool { return !s.Paused && !s.Hold.holds() }
 // empty segment wake nobody, so that looks are no further apart than records may wait.
 func (t *Task) roll(log *storage.Log) (next time.Duration, err error) {
 	after := time.Duration(t.uploader.rollAfter.Load())
+	if ms := t.settings.Load().RollMs; ms > 0 && (after <= 0 || ms < after.Milliseconds()) {
+		after = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	}
 	if t.settings.Load().Urgent && (after <= 0 || after > urgentRollAfter) {
 		after = urgentRollAfter
 	}

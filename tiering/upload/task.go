@@ -30,6 +30,8 @@ type Settings struct {
 	Off       bool // remote.storage.enable is false: nothing is copied, and what is remote goes unless Paused
 	Compacted bool // cleanup.policy includes compact
 	Urgent    bool // segments are sealed after urgentRollAfter at the latest
+	// RollMs is firn.remote.roll.ms, which lowers Limits.RollAfter if it is positive.
+	RollMs int64
 }
 
 // Task copies one partition's sealed segments, oldest first, for as long as this broker leads it in one epoch.

@@ -48,7 +48,7 @@ func (v *Verifier) verify(ctx context.Context) error {
 func (v *Verifier) partitions(request Request) []kafka.TopicIDPartition {
 	var todo []kafka.TopicIDPartition
 	for topic := range v.options.Metadata.Image().Topics() {
-		if len(request.Topics) > 0 && !slices.Contains(request.Topics, topic.Name) {
+		if topic.Attached() || len(request.Topics) > 0 && !slices.Contains(request.Topics, topic.Name) {
 			continue
 		}
 		for i := range topic.Partitions {

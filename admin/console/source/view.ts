@@ -87,6 +87,51 @@ export type Denial = {
   api: string;
   reason: string;
 };
+export const PathAttachments = "/api/v1/attachments";
+export const AttachmentFollowing = "following";
+export const AttachmentFailing = "failing";
+export const AttachmentOutdated = "upgrade_needed";
+export const AttachmentUnknown = "unknown";
+
+export type NewAttachment = {
+  url: string;
+  cluster?: string;
+  pattern?: string;
+  prefix?: string;
+};
+
+export type Attachments = {
+  attachments: Attachment[];
+  change: Action;
+};
+
+export type Attachment = {
+  cluster: string;
+  following: string;
+  url: string;
+  pattern: string;
+  prefix: string;
+  state: string;
+  reason?: string;
+  checkpoint_at: number;
+  polled_at: number;
+  topics: number;
+  partitions: number;
+  bytes: number;
+  schemas: boolean;
+  skipped: SkippedTopic[];
+};
+
+export type SkippedTopic = {
+  topic: string;
+  reason: string;
+  conflict: boolean;
+};
+
+export type TopicSource = {
+  cluster: string;
+  topic: string;
+};
 export const PathCompaction = "/api/v1/compaction";
 
 export type TopicCompaction = {
@@ -115,6 +160,57 @@ export type PartitionCompaction = {
   records_read: number;
   records_kept: number;
 };
+export const PathErasures = "/api/v1/erasures";
+export const ErasureDone = "done";
+
+export type Erasures = {
+  erasures: Erasure[];
+};
+
+export type Erasure = {
+  id: string;
+  topic: string;
+  state: string;
+  principal: string;
+  ordered_at: number;
+  by_offset: boolean;
+  entries: number;
+  records: number;
+  objects: number;
+  percent: number;
+  waiting: string[];
+  blocked: boolean;
+  receipt: (ErasureReceipt | null);
+  salt?: string;
+  notes?: string[];
+};
+
+export type ErasureReceipt = {
+  object: string;
+  finished_at: number;
+  input_digest: string;
+  table: string;
+  table_rows: number;
+  brokers: ErasureConfirmation[];
+  unreached: string[];
+};
+
+export type ErasureConfirmation = {
+  broker: number;
+  at: number;
+};
+
+export type ErasureEstimate = {
+  topic: string;
+  by_offset: boolean;
+  entries: number;
+  unmatched: number;
+  records: number;
+  objects: number;
+  bytes: number;
+  notes: string[];
+  obstacles: string[];
+};
 export const PathGroups = "/api/v1/groups";
 
 export type Groups = {
@@ -135,12 +231,14 @@ export type GroupRow = {
 
 export type Group = {
   summary: GroupRow;
+  share?: (ShareGroup | null);
   coordinator: number;
   assignor: string;
   members: GroupMember[];
   partitions: GroupPartition[];
   silent: number[];
   actions: GroupActions;
+  streams?: (StreamsGroup | null);
 };
 
 export type GroupActions = {
@@ -451,6 +549,7 @@ export type Packing = {
 export const PathPins = "/api/v1/pins";
 export const FormatPacked = "packed";
 export const FormatHidden = "hidden";
+export const FormatAttached = "attached";
 
 export type PinRequest = {
   topic: string;
@@ -473,6 +572,7 @@ export type Pin = {
   origins: string[];
   store?: string;
   partitions: PinPartition[];
+  attached?: boolean;
 };
 
 export type PinPartition = {
@@ -607,6 +707,30 @@ export type Done = {
   done: string;
 };
 
+export type ShareGroup = {
+  partitions: SharePartition[];
+  held: number[];
+};
+
+export type SharePartition = {
+  members: number;
+  held: number;
+  deliveries: number;
+};
+
+export type StreamsGroup = {
+  status: string[];
+  threads: StreamsThread[];
+};
+
+export type StreamsThread = {
+  member: string;
+  process: string;
+  endpoint: string;
+  active: string[];
+  standby: string[];
+};
+
 export type TopicTable = {
   table: string;
   location: string;
@@ -631,6 +755,7 @@ export type TierStatus = {
   broker: number;
   partitions: TierPartition[];
   storage_class?: string;
+  attachments?: Attachment[];
 };
 
 export type TierPartition = {
@@ -650,6 +775,7 @@ export type TierPartition = {
   leader: number;
   leader_epoch: number;
   upload_lag_bytes: number;
+  attached?: boolean;
 };
 
 export type TierObjects = {
@@ -699,6 +825,7 @@ export type TopicRow = {
   remote_bytes: number;
   group_count: number;
   groups: GroupLag[];
+  attached?: boolean;
 };
 
 export type GroupLag = {
@@ -722,6 +849,7 @@ export type Topic = {
   silent: number[];
   actions: TopicActions;
   table?: (TopicTable | null);
+  source?: (TopicSource | null);
 };
 
 export type TopicActions = {

@@ -29,8 +29,10 @@ func (n Names) Request(key int16) kmsg.Request {
 	n.ofRecords(request)
 	n.ofTopics(request)
 	n.ofGroups(request)
+	n.ofShareGroups(request)
 	n.ofTransactions(request)
 	n.ofCluster(request)
+	n.ofStreams(request)
 	return request
 }
 
@@ -57,6 +59,12 @@ func (n Names) ofRecords(request kmsg.Request) {
 		topic := add(&r.Topics)
 		r.ReplicaID, topic.Topic, topic.TopicID = -1, n.Topic, n.TopicID
 		add(&topic.Partitions).PartitionMaxBytes = 1 << 10
+	case *kmsg.ShareFetchRequest:
+		topic := add(&r.Topics)
+		r.GroupID, r.MemberID, topic.TopicID = &n.Group, kmsg.StringPtr(member), n.TopicID
+		add(&topic.Partitions)
+	case *kmsg.ShareAcknowledgeRequest:
+		r.GroupID, r.MemberID = &n.Group, kmsg.StringPtr(member)
 	case *kmsg.ListOffsetsRequest:
 		topic := add(&r.Topics)
 		r.ReplicaID, topic.Topic = -1, n.Topic
@@ -155,6 +163,7 @@ func (n Names) ofTransactions(request kmsg.Request) {
 	case *kmsg.TxnOffsetCommitRequest:
 		topic := add(&r.Topics)
 		r.TransactionalID, r.ProducerID, r.Group, topic.Topic = n.TransactionalID, producer, n.Group, n.Topic
+		topic.TopicID = n.TopicID
 		add(&topic.Partitions)
 	case *kmsg.EndTxnRequest:
 		r.TransactionalID, r.ProducerID = n.TransactionalID, producer
@@ -192,6 +201,8 @@ func (n Names) ofCluster(request kmsg.Request) {
 		dir.Dir, topic.Topic, topic.Partitions = "/nowhere", n.Topic, []int32{0}
 	case *kmsg.UnregisterBrokerRequest:
 		r.BrokerID = absentNode
+	case *kmsg.UnregisterControllerRequest:
+		r.ControllerID = absentNode
 	case *kmsg.AddRaftVoterRequest:
 		r.VoterID, r.ClusterID = absentNode, kmsg.StringPtr("another")
 	case *kmsg.RemoveRaftVoterRequest:

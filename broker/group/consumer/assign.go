@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/group/assignor"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -14,8 +15,7 @@ func (c *change) assign() {
 	if c.epoch <= c.targetEpoch {
 		return
 	}
-	// A target that would have to wait longer than the interval was made by a clock that was ahead of this one.
-	if wait := c.nextAssignment().Sub(c.now); wait > 0 && wait <= c.intervals().Assignment {
+	if membership.MustWait(c.Now, c.nextAssignment(), c.intervals().Assignment) {
 		return
 	}
 	assign, _ := assignor.Named(c.assignorName())
@@ -25,7 +25,7 @@ func (c *change) assign() {
 			c.setTarget(id, target[id])
 		}
 	}
-	c.setTargetEpoch(c.now.UnixMilli())
+	c.setTargetEpoch(c.Now.UnixMilli())
 }
 
 // nextAssignment is from when on there may be another target. Who joins a group without members need not wait.

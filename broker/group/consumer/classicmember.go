@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group/classic"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -27,48 +28,48 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	}
 	timeout, bounds := milliseconds(request.SessionTimeoutMillis), c.settings.Classic
 	if timeout < bounds.MinSessionTimeout || timeout > bounds.MaxSessionTimeout {
-		return c.refused(fmt.Errorf("invalid session timeout %v: %w", timeout, kafka.InvalidSessionTimeout))
+		return c.Refused(fmt.Errorf("invalid session timeout %v: %w", timeout, kafka.InvalidSessionTimeout))
 	}
 	if err := c.hasRoomFor(id); err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	if !c.supports(request) {
-		return c.refused(fmt.Errorf("member %q has no assignor in common with all classic members: %w", id,
+		return c.Refused(fmt.Errorf("member %q has no assignor in common with all classic members: %w", id,
 			kafka.InconsistentGroupProtocol))
 	}
 	if request.MemberID == "" && request.InstanceID == nil && request.Version >= memberIDRequiredVersion {
 		response := kmsg.NewPtrJoinGroupResponse()
 		response.Version, response.ErrorCode, response.MemberID = request.Version, int16(kafka.MemberIDRequired), id
-		c.reply(j.Waiter, response)
-		return c.step(), nil
+		c.Reply(j.Waiter, response)
+		return c.Step(), nil
 	}
 	subscription, err := subscriptionOf(request)
 	if err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	if step, ok := g.downgradeByReplacement(now, j); ok {
 		return step, nil
 	}
 	before, err := c.identifyClassic(id, request)
 	if err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	after := before.with(func(next *member) { next.subscribeClassic(j, subscription) })
 	epoch := g.epoch
 	if err := c.update(before, after, j.Client.Sight); err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	if g.epoch != epoch {
 		why := j.Why("a member joined or changed its subscription", id)
-		c.rebalance = &why
+		c.Rebalance = &why
 	}
 	after = c.reconcile(after, c.ownedByName(subscription.OwnedPartitions), subscriptionDiffers(before, after))
-	c.then(func() {
+	c.Then(func() {
 		c.expectWithin(after.id, c.sessionTimeout(after))
 		c.expectSync(after)
 	})
-	c.reply(j.Waiter, joined(request.Version, after))
-	return c.step(), nil
+	c.Reply(j.Waiter, joined(request.Version, after))
+	return c.Step(), nil
 }
 
 // supports tells whether a joining member speaks of assignors as the other classic members do. It is not asked to use
@@ -159,25 +160,25 @@ func (g *Group) Sync(now time.Time, waiter machine.Waiter, request *kmsg.SyncGro
 	c := g.begin(now)
 	m, err := g.classicMember(request.MemberID, request.InstanceID, request.Generation)
 	if err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	protocol := m.subscription.Classic.Protocols[0].Name
 	if differs(request.ProtocolType, consumerProtocolType) || differs(request.Protocol, protocol) {
-		return c.refused(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
+		return c.Refused(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
 	}
 	// One that is to give up partitions has joined again already; it hears of the next epoch when it has.
 	if g.epoch > m.epoch && m.state != unrevoked {
-		c.then(func() { c.expectJoin(m) })
-		step := c.step()
+		c.Then(func() { c.expectJoin(m) })
+		step := c.Step()
 		step.Replies = []machine.Reply{{Waiter: waiter, Response: syncResponse(request, nil, kafka.RebalanceInProgress)}}
 		return step, nil
 	}
-	c.then(func() {
-		c.timersOf(m.id).sync = time.Time{}
+	c.Then(func() {
+		c.timers.Clear(m.id, membership.Sync)
 		c.expectWithin(m.id, g.sessionTimeout(m))
 	})
-	c.reply(waiter, syncResponse(request, g.consumerAssignment(m), kafka.None))
-	return c.step(), nil
+	c.Reply(waiter, syncResponse(request, g.consumerAssignment(m), kafka.None))
+	return c.Step(), nil
 }
 
 func differs(said *string, is string) bool { return said != nil && *said != is }
@@ -205,17 +206,17 @@ func (g *Group) HeartbeatClassic(now time.Time, waiter machine.Waiter, request *
 	c := g.begin(now)
 	m, err := g.classicMember(request.MemberID, request.InstanceID, request.Generation)
 	if err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	response := kmsg.NewPtrHeartbeatResponse()
 	response.Version = request.Version
-	c.then(func() { c.expectWithin(m.id, g.sessionTimeout(m)) })
+	c.Then(func() { c.expectWithin(m.id, g.sessionTimeout(m)) })
 	if g.epoch > m.epoch || m.state == unrevoked || m.state == unreleased && !g.waits(m) {
 		response.ErrorCode = int16(kafka.RebalanceInProgress)
-		c.then(func() { c.expectJoin(m) })
+		c.Then(func() { c.expectJoin(m) })
 	}
-	c.reply(waiter, response)
-	return c.step(), nil
+	c.Reply(waiter, response)
+	return c.Step(), nil
 }
 
 // waits tells whether somebody else still has what a member is to have.
@@ -265,9 +266,9 @@ func (g *Group) LeaveClassic(now time.Time, waiter machine.Waiter, request *kmsg
 		m, err := g.sentAway(one)
 		if err == nil && !slices.Contains(gone, m) {
 			gone = append(gone, m)
-			if c.rebalance == nil { // of many that leave at once the first stands for all
+			if c.Rebalance == nil { // of many that leave at once the first stands for all
 				why := classic.LeftBecause(one)
-				c.rebalance = &why
+				c.Rebalance = &why
 			}
 		}
 		answer.ErrorCode = int16(kafka.CodeOf(err))
@@ -279,8 +280,8 @@ func (g *Group) LeaveClassic(now time.Time, waiter machine.Waiter, request *kmsg
 	if len(gone) > 0 {
 		c.fence(gone...)
 	}
-	c.reply(waiter, response)
-	return c.step()
+	c.Reply(waiter, response)
+	return c.Step()
 }
 
 // manyLeaveVersion is the first version of LeaveGroup in which several members leave, each with its own error
@@ -300,17 +301,15 @@ func (g *Group) sentAway(leaving kmsg.LeaveGroupRequestMember) (*member, error) 
 
 // expectJoin gives a classic member its rebalance timeout to join again, unless it has been told already.
 func (c *change) expectJoin(m *member) {
-	if t := c.timersOf(m.id); t.join.IsZero() {
-		t.join = c.now.Add(m.rebalanceTimeout())
-		c.arm(t.join)
+	if !c.timers.IsSet(m.id, membership.Join) {
+		c.timers.Set(m.id, membership.Join, c.Now.Add(m.rebalanceTimeout()))
 	}
 }
 
 // expectSync gives a classic member that has joined its rebalance timeout to ask for its assignment.
 func (c *change) expectSync(m *member) {
-	t := c.timersOf(m.id)
-	t.join, t.sync = time.Time{}, c.now.Add(m.rebalanceTimeout())
-	c.arm(t.sync)
+	c.timers.Clear(m.id, membership.Join)
+	c.timers.Set(m.id, membership.Sync, c.Now.Add(m.rebalanceTimeout()))
 }
 
 func milliseconds(n int32) time.Duration { return time.Duration(n) * time.Millisecond }

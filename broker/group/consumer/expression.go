@@ -56,7 +56,7 @@ func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error
 
 // refresh resolves all expressions again if topics may have come or gone, and tells whether any matches others now.
 func (c *change) refresh(topics Topics, sight machine.Sight) bool {
-	if len(c.expressions) == 0 || topics == c.resolved || c.now.Before(c.resolvedAt.Add(resolveInterval)) {
+	if len(c.expressions) == 0 || topics == c.resolved || c.Now.Before(c.resolvedAt.Add(resolveInterval)) {
 		return false
 	}
 	changed := false
@@ -70,7 +70,7 @@ func (c *change) refresh(topics Topics, sight machine.Sight) bool {
 			changed = true
 		}
 	}
-	c.then(func() { c.Group.resolved, c.Group.resolvedAt = topics, c.now })
+	c.Then(func() { c.Group.resolved, c.Group.resolvedAt = topics, c.Now })
 	return changed
 }
 

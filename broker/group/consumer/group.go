@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/group/assignor"
 	"github.com/firnlog/firn/broker/group/classic"
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -66,25 +67,16 @@ type Group struct {
 	expressions  map[string]*expression
 
 	// What follows from it.
-	static map[string]string // member id by instance id
+	static membership.Static
 	owners map[kafka.TopicIDPartition]string
 	names  map[string]int // how many members name a topic
 	regexs map[string]int // how many members subscribe to a regular expression
 
 	// What is forgotten with the process.
-	timers     map[string]*timers
-	next       time.Time // no deadline is before; zero if there is none
-	hashed     Topics    // what metadataHash was last compared with
-	resolved   Topics    // what expressions were last resolved with
+	timers     membership.Timers
+	hashed     Topics // what metadataHash was last compared with
+	resolved   Topics // what expressions were last resolved with
 	resolvedAt time.Time
-}
-
-// timers are the deadlines of a member; zero: it has none of that kind.
-type timers struct {
-	session   time.Time
-	rebalance time.Time // for giving up partitions
-	join      time.Time // of a classic member: for joining again in a rebalance
-	sync      time.Time // of a classic member: for asking for its assignment
 }
 
 var _ machine.Group = (*Group)(nil)
@@ -95,7 +87,7 @@ func New(id string, settings Settings, cluster Cluster) *Group {
 		id: id, settings: settings, cluster: cluster,
 		members: map[string]*member{}, target: map[string]assignor.Assignment{}, expressions: map[string]*expression{},
 		static: map[string]string{}, owners: map[kafka.TopicIDPartition]string{}, names: map[string]int{},
-		regexs: map[string]int{}, timers: map[string]*timers{},
+		regexs: map[string]int{},
 	}
 }
 
@@ -161,15 +153,14 @@ func (g *Group) Expiry() machine.Expiry {
 // members. Transactions of clients that say nothing of a member are always accepted. A member that does not know yet
 // that its epoch has grown may commit what has been its own since the epoch it knows (KIP-1251).
 func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
-	if by.Generation < 0 && len(g.members) == 0 ||
-		by.Transactional && by.Generation < 0 && by.MemberID == "" && by.InstanceID == nil {
+	if membership.CommitsFromOutside(by, len(g.members)) {
 		return nil, nil
 	}
 	m, err := g.member(by.MemberID)
 	switch {
 	case err != nil:
 		return nil, err
-	case !m.classic() && !by.Transactional && by.Version < memberEpochVersion:
+	case !m.classic() && !by.Transactional && by.Version < membership.CommitEpochVersion:
 		return nil, kafka.UnsupportedVersion
 	case by.Generation == m.epoch:
 		return nil, nil
@@ -186,9 +177,6 @@ func (m *member) stale() error {
 	}
 	return kafka.StaleMemberEpoch
 }
-
-// memberEpochVersion is the first version of OffsetCommit in which members of this protocol may commit.
-const memberEpochVersion = 9
 
 // sinceEpoch lets pass what a member has had since an epoch.
 func (g *Group) sinceEpoch(m *member, epoch int32) machine.PartitionCheck {
@@ -233,20 +221,20 @@ func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
 
 // Tombstones remove the group from the journal, its members included.
 func (g *Group) Tombstones() []coordinator.Record {
-	c := &change{Group: g}
+	c := &change{}
 	memberIDs := sortedKeys(g.members)
 	for _, kind := range []records.Kind{records.ConsumerCurrentMember, records.ConsumerTargetMember} {
 		for _, id := range memberIDs {
-			c.write(g.memberKey(kind, id), nil)
+			c.Write(g.memberKey(kind, id), nil)
 		}
 	}
-	c.write(g.key(records.ConsumerTarget), nil)
+	c.Write(g.key(records.ConsumerTarget), nil)
 	for _, id := range memberIDs {
-		c.write(g.memberKey(records.ConsumerMember, id), nil)
+		c.Write(g.memberKey(records.ConsumerMember, id), nil)
 	}
 	for _, regex := range sortedKeys(g.expressions) {
-		c.write(g.regexKey(regex), nil)
+		c.Write(g.regexKey(regex), nil)
 	}
-	c.write(g.key(records.ConsumerMetadata), nil)
-	return c.records
+	c.Write(g.key(records.ConsumerMetadata), nil)
+	return c.Records
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -106,9 +107,9 @@ func (w *world) drawSubscription(c *client) {
 }
 
 func (w *world) leave(c *client) {
-	epoch := leaveEpoch
+	epoch := membership.LeaveEpoch
 	if c.instance != nil && rapid.Bool().Draw(w.t, "returns") {
-		epoch = staticLeaveEpoch
+		epoch = membership.StaticLeaveEpoch
 	}
 	w.send(c, &kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: epoch, RebalanceTimeoutMillis: -1}, true)
 	w.clients = slices.DeleteFunc(w.clients, func(other *client) bool { return other == c })
@@ -166,7 +167,7 @@ func (w *world) send(c *client, request *kmsg.ConsumerGroupHeartbeatRequest, los
 	*kmsg.ConsumerGroupHeartbeatResponse, error,
 ) {
 	request.Version, request.Group, request.MemberID, request.InstanceID = 1, "g", c.id, c.instance
-	if request.MemberEpoch == joinEpoch {
+	if request.MemberEpoch == membership.JoinEpoch {
 		request.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	h := Heartbeat{Waiter: w.waiter(), Request: request, Client: machine.Client{ID: "c", Host: "/h"}}
@@ -188,7 +189,7 @@ func (w *world) check() {
 	holders := map[kafka.TopicIDPartition]string{}
 	for _, c := range w.clients {
 		m, ok := g.members[c.id]
-		if !ok || m.epoch == staticLeaveEpoch {
+		if !ok || m.epoch == membership.StaticLeaveEpoch {
 			continue
 		}
 		for tp := range c.held {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/pattern"
 )
@@ -28,40 +29,32 @@ type Heartbeat struct {
 
 // CheckHeartbeat tells what is wrong with a request, whatever its group. assignors are those of the settings.
 func CheckHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) error {
-	invalid := func(what string) error { return fmt.Errorf("%s: %w", what, kafka.InvalidRequest) }
-	isEmpty := func(text *string) bool { return text != nil && strings.TrimSpace(*text) == "" }
-	switch {
-	case strings.TrimSpace(request.Group) == "":
-		return invalid("GroupId can't be empty")
-	case isEmpty(request.InstanceID):
-		return invalid("InstanceId can't be empty")
-	case isEmpty(request.RackID):
-		return invalid("RackId can't be empty")
-	case request.MemberEpoch < staticLeaveEpoch:
-		return invalid(fmt.Sprintf("MemberEpoch is %d", request.MemberEpoch))
-	case strings.TrimSpace(request.MemberID) == "" && (request.MemberEpoch != joinEpoch || request.Version >= 1):
-		return invalid("MemberId can't be empty")
-	case request.MemberEpoch == staticLeaveEpoch && request.InstanceID == nil:
-		return invalid("InstanceId can't be null")
-	case request.ServerAssignor != nil && !slices.Contains(assignors, *request.ServerAssignor):
+	sender := membership.Identity{
+		Group: request.Group, Member: request.MemberID, Instance: request.InstanceID, Rack: request.RackID,
+		Epoch: request.MemberEpoch, BrokerChoosesIDs: request.Version == 0,
+	}
+	if err := sender.Check(); err != nil {
+		return err
+	}
+	if request.ServerAssignor != nil && !slices.Contains(assignors, *request.ServerAssignor) {
 		return fmt.Errorf("ServerAssignor %q is not supported, only %s are: %w",
 			*request.ServerAssignor, strings.Join(assignors, ", "), kafka.UnsupportedAssignor)
 	}
-	if request.MemberEpoch == joinEpoch {
-		return checkJoin(request, invalid)
+	if request.MemberEpoch == membership.JoinEpoch {
+		return checkJoin(request)
 	}
 	return nil
 }
 
 // checkJoin tells what is wrong with a request that joins: it has to say everything of the member.
-func checkJoin(request *kmsg.ConsumerGroupHeartbeatRequest, invalid func(what string) error) error {
+func checkJoin(request *kmsg.ConsumerGroupHeartbeatRequest) error {
 	switch {
 	case request.RebalanceTimeoutMillis == -1:
-		return invalid("RebalanceTimeoutMs must be provided in first request")
+		return membership.Invalid("RebalanceTimeoutMs must be provided in first request")
 	case request.Topics == nil || len(request.Topics) > 0:
-		return invalid("TopicPartitions must be empty when (re-)joining")
+		return membership.Invalid("TopicPartitions must be empty when (re-)joining")
 	case request.SubscribedTopicNames == nil && request.SubscribedTopicRegex == nil:
-		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining")
+		return membership.Invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining")
 	}
 	return nil
 }
@@ -70,44 +63,36 @@ func checkJoin(request *kmsg.ConsumerGroupHeartbeatRequest, invalid func(what st
 // answer says what it is to have. The request has passed CheckHeartbeat. After an error the group is as before.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (machine.Step, error) {
 	c := g.begin(now)
-	if h.Request.MemberEpoch == leaveEpoch || h.Request.MemberEpoch == staticLeaveEpoch {
+	if h.Request.MemberEpoch == membership.LeaveEpoch || h.Request.MemberEpoch == membership.StaticLeaveEpoch {
 		if err := c.leave(h); err != nil {
-			return c.refused(err)
+			return c.Refused(err)
 		}
-		return c.step(), nil
+		return c.Step(), nil
 	}
 	if err := c.hasRoomFor(h.Request.MemberID); err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	before, err := c.identify(h)
 	if err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	after := before.with(func(next *member) { next.subscribe(h) })
 	if err := c.update(before, after, h.Client.Sight); err != nil {
-		return c.refused(err)
+		return c.Refused(err)
 	}
 	after = c.reconcile(after, ownedOf(h.Request.Topics), subscriptionDiffers(before, after))
-	c.then(func() { c.expectWithin(after.id, c.intervals().Session) })
-	c.reply(h.Waiter, g.answer(h.Request, before, after))
-	return c.step(), nil
-}
-
-func (c *change) reply(waiter machine.Waiter, response kmsg.Response) {
-	c.replies = append(c.replies, machine.Reply{Waiter: waiter, Response: response})
+	c.Then(func() { c.expectWithin(after.id, c.intervals().Session) })
+	c.Reply(h.Waiter, g.answer(h.Request, before, after))
+	return c.Step(), nil
 }
 
 func (g *Group) hasRoomFor(memberID string) error {
-	if _, known := g.members[memberID]; known || len(g.members) < g.settings.MaxSize {
-		return nil
-	}
-	return fmt.Errorf("group %q has reached its maximum of %d members: %w", g.id, g.settings.MaxSize,
-		kafka.GroupMaxSizeReached)
+	return membership.CheckRoom(g.id, g.members, memberID, g.settings.MaxSize)
 }
 
 // identify finds the member that a heartbeat is from, as it was before. One that joins may be new.
 func (c *change) identify(h Heartbeat) (*member, error) {
-	request, joins := h.Request, h.Request.MemberEpoch == joinEpoch
+	request, joins := h.Request, h.Request.MemberEpoch == membership.JoinEpoch
 	id := request.MemberID
 	if id == "" {
 		id = h.NewID
@@ -142,9 +127,8 @@ func (c *change) joinStatic(id, instanceID string, classic bool) (*member, error
 	case before.id == id: // it has lost what it had, as after a pause
 		return before, nil
 	}
-	if !classic && !before.classic() && before.epoch != staticLeaveEpoch {
-		return nil, fmt.Errorf("instance id %q is still in use by member %q: %w", instanceID, before.id,
-			kafka.UnreleasedInstanceID)
+	if err := c.static.CheckReleased(instanceID, before.epoch); err != nil && !classic && !before.classic() {
+		return nil, err
 	}
 	after := before.with(func(next *member) { next.id, next.epoch, next.previousEpoch = id, 0, 0 })
 	target := c.target[before.id]
@@ -157,30 +141,16 @@ func (c *change) joinStatic(id, instanceID string, classic bool) (*member, error
 
 // staticOwner finds the member of an instance id, which must be the one that says so.
 func (g *Group) staticOwner(id, instanceID string) (*member, error) {
-	m := g.staticMember(instanceID)
-	switch {
-	case m == nil:
-		return nil, fmt.Errorf("instance id %q is not in group %q: %w", instanceID, g.id, kafka.UnknownMemberID)
-	case m.id != id:
-		return nil, fmt.Errorf("instance id %q now belongs to member %q: %w", instanceID, m.id, kafka.FencedInstanceID)
+	if err := g.static.CheckOwner(g.id, id, instanceID); err != nil {
+		return nil, err
 	}
-	return m, nil
+	return g.members[id], nil
 }
 
-// checkEpoch tells whether a member knows its epoch. It may know the one before if the answer with the new one was
-// lost, which is believed if it has nothing that it should not have. Epoch 0 is that of a member that has lost
-// everything.
 func checkEpoch(m *member, request *kmsg.ConsumerGroupHeartbeatRequest) error {
-	switch epoch := request.MemberEpoch; {
-	case epoch == joinEpoch, epoch == m.epoch:
-		return nil
-	case epoch == m.previousEpoch && epoch < m.epoch && request.Topics != nil &&
-		ownedOf(request.Topics).within(m.assigned):
-		return nil
-	default:
-		return fmt.Errorf("member %q is in epoch %d, not %d; it must abandon all its partitions and rejoin: %w",
-			m.id, m.epoch, epoch, kafka.FencedMemberEpoch)
-	}
+	return membership.CheckEpoch(m.id, request.MemberEpoch, m.epoch, m.previousEpoch, func() bool {
+		return request.Topics != nil && ownedOf(request.Topics).within(m.assigned)
+	})
 }
 
 // subscribe takes over what a heartbeat says; what it does not mention stays.
@@ -216,9 +186,6 @@ func subscriptionDiffers(before, after *member) bool {
 	return before.regex() != after.regex() || !slices.Equal(before.subscription.Topics, after.subscription.Topics)
 }
 
-// firstEpoch is that of a group's first member. In epoch 1, as Kafka 4.4 counts, nobody has been assigned anything.
-const firstEpoch = 2
-
 // update records a member that has changed, and what follows for the group: its expressions, its epoch, its target.
 func (c *change) update(before, after *member, sight machine.Sight) error {
 	topics := c.topics()
@@ -231,22 +198,25 @@ func (c *change) update(before, after *member, sight machine.Sight) error {
 	c.forgetExpressions()
 	bump := c.refresh(topics, sight)
 	if bump || c.epoch == 0 || subscriptionDiffers(before, after) {
-		c.setEpoch(max(c.epoch+1, firstEpoch), c.hash(topics))
+		c.setEpoch(max(c.epoch+1, membership.FirstEpoch), c.hash(topics))
 	} else if topics != c.hashed {
 		if hash := c.hash(topics); hash != c.metadataHash {
 			c.setEpoch(c.epoch+1, hash)
 		}
 	}
-	c.then(func() { c.Group.hashed = topics })
+	c.Then(func() { c.Group.hashed = topics })
 	c.assign()
 	return nil
 }
 
 // hash is equal for equal topics: those that the group reads, with their partitions. Topics that do not exist count as
 // well as none.
-func (g *Group) hash(topics Topics) int64 {
+func (g *Group) hash(topics Topics) int64 { return HashTopics(topics, g.topicNames()) }
+
+// HashTopics returns a hash of the ids and partition counts of those named topics that exist.
+func HashTopics(topics Topics, names []string) int64 {
 	h := fnv.New64a()
-	for _, name := range g.topicNames() {
+	for _, name := range names {
 		if topic, ok := topics.Named(name); ok {
 			fmt.Fprintf(h, "%s %s %d\n", topic.Name, topic.ID, topic.Partitions)
 		}
@@ -262,7 +232,7 @@ func (g *Group) answer(request *kmsg.ConsumerGroupHeartbeatRequest, before, afte
 	response.HeartbeatIntervalMillis = int32(g.intervals().Heartbeat.Milliseconds())
 	full := request.RebalanceTimeoutMillis != -1 && request.Topics != nil &&
 		(request.SubscribedTopicNames != nil || request.SubscribedTopicRegex != nil)
-	if !full && request.MemberEpoch != joinEpoch && after.assigned.equal(before.assigned) {
+	if !full && request.MemberEpoch != membership.JoinEpoch && after.assigned.equal(before.assigned) {
 		return response
 	}
 	response.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}

@@ -2,6 +2,8 @@ package consumer
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/group/membership"
 )
 
 // leave lets a member go: for good, or, if it is static and says so, for as long as its session lasts.
@@ -13,14 +15,14 @@ func (c *change) leave(h Heartbeat) error {
 	}
 	response := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	response.MemberID, response.MemberEpoch = &m.id, request.MemberEpoch
-	if request.MemberEpoch == staticLeaveEpoch {
+	if request.MemberEpoch == membership.StaticLeaveEpoch {
 		// Its partitions stay its own, those that it was about to give up excepted.
-		c.setCurrent(m.with(func(next *member) { next.epoch, next.revoking = staticLeaveEpoch, nil }))
-		c.then(func() { c.expectRevocation(c.members[m.id]) })
+		c.setCurrent(m.with(func(next *member) { next.epoch, next.revoking = membership.StaticLeaveEpoch, nil }))
+		c.Then(func() { c.expectRevocation(c.members[m.id]) })
 	} else {
 		c.fence(m)
 	}
-	c.reply(h.Waiter, response)
+	c.Reply(h.Waiter, response)
 	return nil
 }
 
@@ -43,6 +45,6 @@ func (c *change) fence(members ...*member) {
 	c.forgetExpressions()
 	c.setEpoch(c.epoch+1, c.hash(c.topics()))
 	if len(c.members) == 0 { // there is nothing to compute; the record tells since when the group is empty
-		c.setTargetEpoch(c.now.UnixMilli())
+		c.setTargetEpoch(c.Now.UnixMilli())
 	}
 }

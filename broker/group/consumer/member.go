@@ -2,11 +2,11 @@ package consumer
 
 import (
 	"bytes"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/firnlog/firn/broker/group/assignor"
+	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -18,13 +18,6 @@ const (
 	stable     memberState = 0 // it has what the target of its epoch gives it
 	unrevoked  memberState = 1 // it has been told to give partitions up, and has not said yet that it has
 	unreleased memberState = 2 // it waits for partitions that others still have
-)
-
-// The epochs that mean something else in a heartbeat, and the last one in records, too.
-const (
-	joinEpoch        int32 = 0
-	leaveEpoch       int32 = -1
-	staticLeaveEpoch int32 = -2 // of a static member that is about to come back
 )
 
 // partitions are partitions by topic, each with the epoch in which its member got it.
@@ -85,12 +78,7 @@ func (m *member) isAt(other *member) bool {
 }
 
 // member finds a member.
-func (g *Group) member(id string) (*member, error) {
-	if m, ok := g.members[id]; ok {
-		return m, nil
-	}
-	return nil, fmt.Errorf("member %q is not in group %q: %w", id, g.id, kafka.UnknownMemberID)
-}
+func (g *Group) member(id string) (*member, error) { return membership.Find(g.id, g.members, id) }
 
 // staticMember finds the member of an instance id; nil if there is none.
 func (g *Group) staticMember(instanceID string) *member {

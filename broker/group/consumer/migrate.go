@@ -38,7 +38,7 @@ func Upgrade(now time.Time, from *classic.Group, g *Group, h Heartbeat) (machine
 	if err != nil {
 		return machine.Step{}, err
 	}
-	taken := c.step()
+	taken := c.Step()
 	step.Records = append(append(from.Tombstones(), taken.Records...), step.Records...)
 	appended := step.Appended
 	step.Appended = func() {
@@ -74,7 +74,7 @@ func (c *change) takeOver(from *classic.Group) error {
 		c.setSubscription(m)
 		c.setCurrent(m)
 		c.setTarget(m.id, m.assigned.assignment())
-		c.then(func() { c.expectWithin(m.id, c.sessionTimeout(m)) })
+		c.Then(func() { c.expectWithin(m.id, c.sessionTimeout(m)) })
 	}
 	c.setEpoch(generation, c.hash(topics))
 	c.setTargetEpoch(0)
@@ -131,15 +131,15 @@ func (c *change) downgrade() bool {
 	if !c.mayDowngrade(len(c.members)) || c.consumers() > 0 {
 		return false
 	}
-	successor := classic.Load(c.id, c.settings.Classic, c.classicRecord(), c.now)
-	rebalance := successor.Rebalance(c.now)
-	if c.rebalance == nil {
-		c.rebalance = rebalance.Rebalance
+	successor := classic.Load(c.id, c.settings.Classic, c.classicRecord(), c.Now)
+	rebalance := successor.Rebalance(c.Now)
+	if c.Rebalance == nil {
+		c.Rebalance = rebalance.Rebalance
 	}
-	c.records = append(c.records, c.Tombstones()...)
-	c.records = append(c.records, successor.Record())
-	c.records = append(c.records, rebalance.Records...)
-	c.successor = successor
+	c.Records = append(c.Records, c.Tombstones()...)
+	c.Records = append(c.Records, successor.Record())
+	c.Records = append(c.Records, rebalance.Records...)
+	c.Successor = successor
 	return true
 }
 
@@ -172,7 +172,7 @@ func (g *Group) downgradeByReplacement(now time.Time, j classic.Join) (machine.S
 	c := g.begin(now)
 	c.replace(last.with(func(next *member) { next.subscribeClassic(j, subscription) }))
 	successor := classic.Load(g.id, g.settings.Classic, g.classicRecord(), now)
-	takeBack(c.undo)
+	c.RollBack()
 	step := successor.Join(now, j)
 	if len(step.Records) == 0 {
 		step.Records = append(step.Records, successor.Record())

@@ -57,7 +57,7 @@ func (c *change) reconcile(m *member, has owned, subscribed bool) *member {
 		return next
 	}
 	c.setCurrent(next)
-	c.then(func() { c.expectRevocation(next) })
+	c.Then(func() { c.expectRevocation(next) })
 	return next
 }
 

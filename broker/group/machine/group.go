@@ -14,6 +14,8 @@ type Type string
 const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer" // KIP-848
+	Share    Type = "share"    // KIP-932
+	Streams  Type = "streams"  // KIP-1071
 )
 
 // Group is the state machine of one group of either protocol, as far as the coordinator treats them alike. What only
@@ -51,7 +53,7 @@ type Committer struct {
 	InstanceID *string
 	// Generation is the generation of a classic member or the epoch of a KIP-848 one; negative: none.
 	Generation int32
-	// Transactional is set for TxnOffsetCommit, Version is that of OffsetCommit otherwise: error codes depend on both.
+	// Transactional is set for TxnOffsetCommit, Version is that of the equivalent OffsetCommit. Errors depend on both.
 	Transactional bool
 	Version       int16
 }

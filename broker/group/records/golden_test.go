@@ -157,8 +157,12 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 
 // kafkaRecords reads testdata: lines of a name, a key and a value.
 func kafkaRecords(t *testing.T) map[string][2][]byte {
+	return readGolden(t, "testdata/kafka-4.4.golden")
+}
+
+func readGolden(t *testing.T, path string) map[string][2][]byte {
 	t.Helper()
-	content, err := os.ReadFile("testdata/kafka-4.4.golden")
+	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +197,7 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 }
 
 func TestKeysOfOtherKindsAreToldApart(t *testing.T) {
-	for _, kind := range []Kind{9, 15, 17, 300, -1} {
+	for _, kind := range []Kind{9, 15, 18, 300, -1} {
 		if got, err := ParseKey(Key{Kind: kind, Group: "g"}.Encode()); err != nil || got != (Key{Kind: kind}) {
 			t.Errorf("kind %d is read as %+v, %v", kind, got, err)
 		}

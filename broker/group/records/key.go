@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Kind is which kind of record a key is of: the int16 that it begins with.
@@ -27,10 +29,11 @@ const (
 type Key struct {
 	Kind      Kind
 	Group     string
-	Topic     string // of OffsetCommit
-	Partition int32  // of OffsetCommit
-	Member    string // of ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember
-	Regex     string // of ConsumerRegularExpression
+	Topic     string        // of OffsetCommit
+	TopicID   kafka.TopicID // of ShareState
+	Partition int32         // of OffsetCommit and ShareState
+	Member    string        // of ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember
+	Regex     string        // of ConsumerRegularExpression
 }
 
 // Append appends the encoded key.
@@ -41,8 +44,14 @@ func (k Key) Append(dst []byte) []byte {
 		dst = kbin.AppendInt32(kbin.AppendString(dst, k.Topic), k.Partition)
 	case ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember:
 		dst = kbin.AppendString(dst, k.Member)
+	case StreamsMember, StreamsTargetMember, StreamsCurrentMember:
+		dst = kbin.AppendString(dst, k.Member)
 	case ConsumerRegularExpression:
 		dst = kbin.AppendString(dst, k.Regex)
+	case ShareMember, ShareTargetMember, ShareCurrentMember:
+		dst = kbin.AppendString(dst, k.Member)
+	case ShareState:
+		dst = kbin.AppendInt32(kbin.AppendUuid(dst, k.TopicID), k.Partition)
 	}
 	return dst
 }
@@ -63,14 +72,21 @@ func ParseKey(encoded []byte) (Key, error) {
 		key.Topic, key.Partition = b.String(), b.Int32()
 	case ConsumerMember, ConsumerTargetMember, ConsumerCurrentMember:
 		key.Member = b.String()
+	case StreamsMember, StreamsTargetMember, StreamsCurrentMember:
+		key.Member = b.String()
 	case ConsumerRegularExpression:
 		key.Regex = b.String()
+	case ShareMember, ShareTargetMember, ShareCurrentMember:
+		key.Member = b.String()
+	case ShareState:
+		key.TopicID, key.Partition = b.Uuid(), b.Int32()
 	}
 	return key, damaged("key", &b)
 }
 
 func (k Kind) known() bool {
-	return k >= LegacyOffsetCommit && k <= ConsumerCurrentMember || k == ConsumerRegularExpression
+	return k >= LegacyOffsetCommit && k <= ConsumerCurrentMember || k == ConsumerRegularExpression ||
+		k.ofStreams() || k.ofShareGroup()
 }
 
 // Prefix is what the keys of all records of a kind begin with.

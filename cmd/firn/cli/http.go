@@ -115,6 +115,11 @@ func (f *HTTPFlag) Send(ctx context.Context, path string, document, into any) er
 	return f.use(ctx, func(c httpapi.Client) error { return c.Ask(ctx, http.MethodPost, path, document, into) })
 }
 
+// Upload posts a file, and waits for the response without a timeout.
+func (f *HTTPFlag) Upload(ctx context.Context, path string, file []byte, into any) error {
+	return f.use(ctx, func(c httpapi.Client) error { return c.Upload(ctx, path, file, into) })
+}
+
 // Post posts without a document and reads the answer.
 func (f *HTTPFlag) Post(ctx context.Context, path string, into any) error {
 	return f.Send(ctx, path, nil, into)

@@ -31,6 +31,25 @@ type result[T any] interface {
 // PrintResult makes cmd print what do returns, in the format asked for. What do returns is printed even when it comes
 // with an error, since part of the work may have been done; nil prints nothing.
 func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command, []string) (R, error)) *cobra.Command {
+	cmd.RunE = printer[T](addFormatFlag(cmd), do)
+	return cmd
+}
+
+// PrintEither is PrintResult for a command whose flags or arguments can select another kind of result.
+func PrintEither[T, U any, R result[T], S result[U]](cmd *cobra.Command, isOther func(args []string) bool,
+	usual func(*cobra.Command, []string) (R, error), other func(*cobra.Command, []string) (S, error),
+) *cobra.Command {
+	format := addFormatFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if isOther(args) {
+			return printer[U](format, other)(cmd, args)
+		}
+		return printer[T](format, usual)(cmd, args)
+	}
+	return cmd
+}
+
+func addFormatFlag(cmd *cobra.Command) *string {
 	format := cmd.Flags().StringP("format", "f", FormatText,
 		"output format: text or json; help lists the JSON fields")
 	checkArgs := cmd.Args
@@ -41,7 +60,12 @@ func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command,
 		return checkArgs(cmd, args)
 	}
 	CompleteFormat(cmd, FormatText, FormatJSON, FormatHelp)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return format
+}
+
+func printer[T any, R result[T]](format *string, do func(*cobra.Command, []string) (R, error),
+) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
 		out := cmd.OutOrStdout()
 		if err := CheckFormat(cmd, *format, FormatText, FormatJSON, FormatHelp); err != nil {
 			return err
@@ -64,7 +88,6 @@ func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command,
 		_, writeErr := io.WriteString(out, escapeExcept(text.String(), "\n\t"))
 		return errors.Join(err, writeErr)
 	}
-	return cmd
 }
 
 // CheckFormat refuses a --format that the command does not know.

@@ -202,7 +202,7 @@ func (l *bucketLoad) advise(err error) error {
 		return err
 	}
 	why := ""
-	if isGone && l.source.unpin != nil {
+	if isGone && l.source.renew == nil {
 		why = "; it was pinned, so the lease has expired, another program deleted it, or the broker uses another object store"
 	}
 	if l.marks.file != "" {

@@ -105,6 +105,15 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 			source.logEnds[p.Partition] = end
 		}
 	}
+	if pin.Attached {
+		source.renew = func(ctx context.Context) (*bulk.Snapshot, error) {
+			_ = source.unpin(ctx) // or else its lease ends it
+			newer := &bucketSource{bucket: source.bucket, logEnds: map[int32]int64{}}
+			err := c.pin(ctx, newer, topic)
+			source.unpin = newer.unpin
+			return newer.snapshot, err
+		}
+	}
 	if source.bucket != nil {
 		return nil
 	}

@@ -61,6 +61,7 @@ func Command() *cobra.Command {
 			"offsets. Offsets are committed after the records have been written to the output, so none are\n" +
 			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +
 			"again.\n\n" +
+			shareHelp +
 			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
 			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
 			"--no-broker, no broker is contacted.\n\n" +
@@ -80,6 +81,7 @@ func Command() *cobra.Command {
 			"  firn consume flights -f json --filter-key ^N14\n" +
 			"  firn consume orders --decode | jq .total\n" +
 			"  firn consume flights weather --group billing --follow\n" +
+			"  firn consume jobs --share workers --follow\n" +
 			"  firn consume flights --from-bucket s3://bucket/prefix --resume flights.json -f json >>flights.jsonl",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}

@@ -49,12 +49,13 @@ func (f *decodeFlags) addFlags(cmd *cobra.Command) {
 // decoder converts keys and values with a schema to JSON. A nil one converts nothing.
 type decoder struct {
 	ctx          context.Context
-	open         func() (schema.Source, error) // nil once it was called
+	open         func() (*schema.Client, error) // nil once it was called
 	notes        io.Writer
 	keys, values decodedField
 	required     bool // the command line asks for decoding, so a failure is an error
 	suggestOnly  bool // the output must stay as stored
 
+	client   *schema.Client
 	failures int64
 	record   kgo.Record // reused
 }
@@ -63,7 +64,7 @@ type decoder struct {
 type decodedField struct {
 	name, header string
 	wanted       bool
-	registry     *schema.Registry
+	registries   map[string]*schema.Registry // by topic, because attached topics have the ids of their sources
 }
 
 // newDecoder checks the flags. It contacts nothing.
@@ -86,7 +87,7 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 	usesKeys := !isText || c.keys || c.separator != "" || c.filterKey != ""
 	return &decoder{
 		ctx: cmd.Context(), notes: cmd.ErrOrStderr(),
-		open:     func() (schema.Source, error) { return registry.Open(cmd.Context(), nil) },
+		open:     func() (*schema.Client, error) { return registry.Open(cmd.Context(), nil) },
 		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && usesKeys},
 		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: mode != decodeKey},
 		required: mode != decodeAuto, suggestOnly: mode == decodeAuto && !terminal,
@@ -126,7 +127,10 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 	if err := d.connect(); err != nil || !f.wanted {
 		return data, nil, err
 	}
-	decoded, err := f.registry.Decode(d.ctx, frame)
+	if f.registries[record.Topic] == nil {
+		f.registries[record.Topic] = schema.NewReversible(d.client.ForTopic(record.Topic))
+	}
+	decoded, err := f.registries[record.Topic].Decode(d.ctx, frame)
 	if err == nil && decoded.Kind == schema.JSONSchema {
 		decoded.JSON, err = oneLine(decoded.JSON)
 	} else if decoded.Replaced {
@@ -163,7 +167,8 @@ func (d *decoder) connect() error {
 	case err != nil && d.required:
 		return err
 	case err == nil && !d.suggestOnly:
-		d.keys.registry, d.values.registry = schema.NewReversible(source), schema.NewReversible(source)
+		d.client, d.keys.registries, d.values.registries = source, map[string]*schema.Registry{},
+			map[string]*schema.Registry{}
 		return nil
 	case err == nil:
 		fmt.Fprintln(d.notes, "firn: records appear to have a schema, and are printed as stored: add --decode for JSON, "+

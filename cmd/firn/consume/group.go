@@ -39,6 +39,7 @@ const commitPatience = 30 * time.Second
 // membershipFlags are those of a reading as a member of a group.
 type membershipFlags struct {
 	group    string
+	share    string
 	instance string
 	protocol string
 	commit   string
@@ -48,6 +49,7 @@ func (m *membershipFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&m.group, "group", "g", "",
 		"consume as a member of this group; -o then applies to partitions without a committed offset")
+	flags.StringVar(&m.share, "share", "", "consume as a member of this share group, and accept the printed records")
 	flags.StringVar(&m.instance, "instance-id", "",
 		"join as a static member with this id, which keeps its partitions during a restart")
 	flags.StringVar(&m.protocol, "group-protocol", protocolClassic,
@@ -74,7 +76,7 @@ func (c *Request) checkMembership(given func(flag string) bool) error {
 	case c.group != "" && c.Offsets.Bounded:
 		return errors.New("with --group, -o sets only the start and must not have an end")
 	}
-	return nil
+	return c.checkShare(given)
 }
 
 // membership is a reading as a member of a group. Partitions come and go while it reads: what the group's callbacks

@@ -24,6 +24,9 @@ const idleProbe = time.Second
 const FetchMaxWait = time.Second
 
 func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) error {
+	if c.share != "" {
+		return c.runAsShareMember(cmd, brokers, output)
+	}
 	if c.group != "" {
 		return c.runAsMember(cmd, brokers, output)
 	}

@@ -18,5 +18,9 @@ func (s *session) schemas(ctx context.Context, layout export.Layout) (schema.Sou
 	case s.flags.noBroker:
 		return nil, errors.New("--no-broker cannot find the cluster's schema registry: add --registry URL")
 	}
-	return s.flags.registry.Open(ctx, s.client)
+	client, err := s.flags.registry.Open(ctx, s.client)
+	if err != nil {
+		return nil, err
+	}
+	return client.ForTopic(s.topic), nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/catalog"
 	"github.com/firnlog/firn/tiering/bulk"
-	"github.com/firnlog/firn/tiering/segment"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // maxWorkerJobs bounds the memory of one table's export on a large machine.
@@ -59,7 +59,7 @@ func workerOptions() worker.Options {
 			options.Store = storeDependencies(io.Discard)
 			return catalog.Open(ctx, options)
 		},
-		OpenBucket: func(ctx context.Context, url string) (segment.Getter, func() error, error) {
+		OpenBucket: func(ctx context.Context, url string) (objectstore.Bucket, func() error, error) {
 			bucket, err := bulk.Open(ctx, url, slog.New(slog.DiscardHandler))
 			if err != nil {
 				return nil, nil, err

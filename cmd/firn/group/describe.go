@@ -39,6 +39,7 @@ type groupDescription struct {
 	Lag         int64            `json:"lag"` // the sum over the partitions
 	Members     []groupMember    `json:"members"`
 	Partitions  []groupPartition `json:"partitions"`
+	Status      []string         `json:"status,omitempty"` // why a streams group does not run its tasks
 }
 
 type groupMember struct {
@@ -48,6 +49,7 @@ type groupMember struct {
 	ClientID   string             `json:"client_id"`
 	Host       string             `json:"host"`
 	Assignment map[string][]int32 `json:"assignment"`
+	Tasks      *memberTasks       `json:"tasks,omitempty"` // of a streams group
 }
 
 func describeCommand() *cobra.Command {
@@ -55,7 +57,8 @@ func describeCommand() *cobra.Command {
 		Use:   "describe GROUP…",
 		Short: "Show the members, committed offsets and lag of groups",
 		Long: "Show the state and members of groups, and the committed offset, end offset and lag of each\n" +
-			"partition. A dash means unknown, or no committed offset.\n\n" +
+			"partition. A dash means unknown, or no committed offset. For a share group, the committed offset is\n" +
+			"the first unfinished one, and the lag counts only unfinished records.\n\n" +
 			"A committed offset beyond the end of the log is marked (beyond_end in JSON). This happens if the\n" +
 			"topic was recreated or restored, or if the offset was set manually. The lag is then 0, and consumers\n" +
 			"start according to their auto.offset.reset. `firn group seek` corrects the offset.",
@@ -99,6 +102,14 @@ func describeGroup(client *cli.Session, name string) (groupDescription, error) {
 	}
 	if err == nil && described.State == stateDead {
 		err = kerr.GroupIDNotFound
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		described, err = describeStreamsGroup(client, name, err)
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		if share, shareErr := describeShareGroup(client, name); !errors.Is(shareErr, kerr.GroupIDNotFound) {
+			described, err = share, shareErr
+		}
 	}
 	if err != nil {
 		return described, fmt.Errorf("group %s: %w", name, err)
@@ -154,10 +165,18 @@ func describeClassicGroup(client *cli.Session, name string) (groupDescription, e
 
 // addPartitions looks up where the group stands.
 func (g *groupDescription) addPartitions(client *cli.Session) error {
+	if g.Type == typeShare {
+		return g.addSharePartitions(client)
+	}
 	committed, err := committedOffsets(client, g.Group)
 	if err != nil {
 		return err
 	}
+	g.addOffsets(client, committed)
+	return nil
+}
+
+func (g *groupDescription) addOffsets(client *cli.Session, committed kadm.OffsetResponses) {
 	topics := make(kadm.TopicsSet)
 	owners := make(map[string]map[int32]string)
 	for _, member := range g.Members {
@@ -184,5 +203,4 @@ func (g *groupDescription) addPartitions(client *cli.Session) error {
 			g.Lag += *partition.Lag
 		}
 	}
-	return nil
 }

@@ -25,6 +25,9 @@ func (g *groupDescription) WriteText(w io.Writer) error {
 	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d\n", cli.Printable(g.Group),
 		cli.Printable(g.Type), g.State, cli.OrDash(cli.Printable(g.Assignor)), g.Coordinator,
 		cli.Counted(len(g.Members), "member"), g.Lag)
+	for _, status := range g.Status {
+		fmt.Fprintln(w, cli.Printable(status))
+	}
 	if len(g.Members) > 0 {
 		fmt.Fprintln(w)
 		if err := g.writeMembers(w); err != nil {
@@ -39,6 +42,9 @@ func (g *groupDescription) WriteText(w io.Writer) error {
 }
 
 func (g *groupDescription) writeMembers(w io.Writer) error {
+	if g.Type == typeStreams {
+		return g.writeTasks(w)
+	}
 	rows := make([][]string, 0, len(g.Members))
 	for _, member := range g.Members {
 		instance := "-"
@@ -66,7 +72,7 @@ func (g *groupDescription) writePartitions(w io.Writer) error {
 		row := []string{p.Topic, strconv.Itoa(int(p.Partition)), cli.OffsetText(p.Committed), cli.OffsetText(p.Start),
 			cli.OffsetText(p.End), cli.OffsetText(p.Lag), member}
 		if noted {
-			row = append(row, beyondNote(p.BeyondEnd))
+			row = append(row, g.beyondNote(p.BeyondEnd))
 		}
 		rows = append(rows, row)
 	}
@@ -74,9 +80,12 @@ func (g *groupDescription) writePartitions(w io.Writer) error {
 }
 
 // beyondNote says what a lag of 0 hides.
-func beyondNote(beyondEnd bool) string {
+func (g *groupDescription) beyondNote(beyondEnd bool) string {
 	if !beyondEnd {
 		return ""
+	}
+	if g.Type == typeShare {
+		return "beyond the end: the next fetch moves it back"
 	}
 	return "beyond the end: consumers will start according to auto.offset.reset"
 }

@@ -19,6 +19,7 @@ func Command() *cobra.Command {
 		listCommand(),
 		describeCommand(),
 		seekCommand(),
+		configCommand(),
 		deleteCommand(),
 		offsetDeleteCommand(),
 	)

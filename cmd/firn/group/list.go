@@ -36,8 +36,8 @@ func listCommand() *cobra.Command {
 	states := cmd.Flags().StringSlice("state", nil, "list only groups in one of these states: Empty, Stable, …")
 	types := cmd.Flags().StringSlice("type", nil, "list only groups of one of these types: classic, consumer, …")
 	cli.CompleteFlag(cmd, "state", "Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning",
-		"Reconciling", "Dead")
-	cli.CompleteFlag(cmd, "type", typeClassic, typeConsumer)
+		"Reconciling", "NotReady", "Dead")
+	cli.CompleteFlag(cmd, "type", typeClassic, typeConsumer, typeShare, typeStreams)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*groupList, error) {
 		client, err := brokers.Connect(cmd.Context())
 		if err != nil {

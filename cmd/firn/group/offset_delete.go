@@ -49,7 +49,7 @@ func offsetDeleteCommand() *cobra.Command {
 }
 
 func deleteOffsets(client *cli.Session, group string, choice cli.PartitionChoice) (*deletedOffsets, error) {
-	committed, err := committedOffsets(client, group)
+	committed, share, err := positionsOf(client, group)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +63,9 @@ func deleteOffsets(client *cli.Session, group string, choice cli.PartitionChoice
 		if len(committed[topic]) == 0 {
 			return nil, noOffsets(group, cli.PartitionChoice{topic: nil})
 		}
+	}
+	if share {
+		return deleteShareOffsets(client, group, choice, committed)
 	}
 	answers, err := client.Admin.DeleteOffsets(client.Ctx, group, committed.Partitions())
 	if err != nil {

@@ -30,6 +30,7 @@ type seekRequest struct {
 	shift   int64
 	toGroup string
 	execute bool
+	share   bool
 
 	offsets records.OffsetRange // what --to means
 }
@@ -43,11 +44,12 @@ func seekCommand() *cobra.Command {
 			"this covers every partition in which the group has a committed offset (with --to-group: in which the\n" +
 			"other group has one).\n\n" +
 			"The group must have no members: they would continue from their own positions and overwrite the new\n" +
-			"offsets.",
+			"offsets. A share group also forgets its deliveries and acknowledgements in those partitions.",
 		Example: "  firn group seek billing --to start\n" +
 			"  firn group seek billing payments:0,3 --to @2013-01-13 --execute\n" +
 			"  firn group seek billing --shift -100 --execute\n" +
-			"  firn group seek billing-canary --to-group billing --execute",
+			"  firn group seek billing-canary --to-group billing --execute\n" +
+			"  firn group seek workers --share --to-group billing --execute",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -56,6 +58,7 @@ func seekCommand() *cobra.Command {
 		"shift the committed offsets by this number; a negative number moves back")
 	cmd.Flags().StringVar(&request.toGroup, "to-group", "", "copy the committed offsets of this other group")
 	cmd.Flags().BoolVar(&request.execute, "execute", false, "commit the offsets instead of only showing them")
+	cmd.Flags().BoolVar(&request.share, "share", false, "create the group as a share group if it does not exist")
 	cli.CompleteFlag(cmd, "to", "start", "end", "-10", "@-1h", "@-1d")
 	cmd.ValidArgsFunction = completeGroups(brokers, 1, cli.CompleteTopics(brokers, 0))
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*seekPlan, error) {
@@ -113,13 +116,13 @@ func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
 	if err := refuseLiveGroup(client, s.group); err != nil {
 		return nil, err
 	}
-	committed, err := committedOffsets(client, s.group)
+	committed, share, err := positionsOf(client, s.group)
 	if err != nil {
 		return nil, err
 	}
 	model := committed
 	if s.toGroup != "" {
-		if model, err = committedOffsets(client, s.toGroup); err != nil {
+		if model, _, err = positionsOf(client, s.toGroup); err != nil {
 			return nil, err
 		}
 	}
@@ -135,6 +138,9 @@ func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
 	plan, err := s.plan(client.Ctx, targets, committed, model, borders)
 	if err != nil || !s.execute {
 		return plan, err
+	}
+	if share || s.share {
+		return plan.executeShare(client)
 	}
 	return plan, plan.execute(client)
 }
@@ -218,14 +224,18 @@ func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, comm
 	return plan, nil
 }
 
-// execute commits the offsets.
-func (p *seekPlan) execute(client *cli.Session) error {
-	p.Executed = true
+func (p *seekPlan) offsets() kadm.Offsets {
 	offsets := make(kadm.Offsets)
 	for _, move := range p.Partitions {
 		offsets.AddOffset(move.Topic, move.Partition, move.Offset, -1)
 	}
-	answers, err := client.Admin.CommitOffsets(client.Ctx, p.Group, offsets)
+	return offsets
+}
+
+// execute commits the offsets.
+func (p *seekPlan) execute(client *cli.Session) error {
+	p.Executed = true
+	answers, err := client.Admin.CommitOffsets(client.Ctx, p.Group, p.offsets())
 	if err != nil {
 		return fmt.Errorf("commit offsets of group %s: %w", p.Group, err)
 	}

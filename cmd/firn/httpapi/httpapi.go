@@ -26,6 +26,8 @@ const (
 	timeout = 20 * time.Second
 	// maxAnswerBytes bounds what an answer may take: a million objects and more.
 	maxAnswerBytes = 1 << 30
+	// largeBodyBytes are sent only once the listener reads them. Otherwise a rejection resets the connection.
+	largeBodyBytes = 64 << 10
 )
 
 var (
@@ -72,6 +74,19 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 	if err != nil {
 		return err
 	}
+	return c.decode(got, into)
+}
+
+// Upload posts a file, and waits for the response without a timeout.
+func (c Client) Upload(ctx context.Context, path string, file []byte, into any) error {
+	got, err := c.roundTrip(ctx, http.MethodPost, path, file)
+	if err != nil {
+		return err
+	}
+	return c.decode(got, into)
+}
+
+func (c Client) decode(got answer, into any) error {
 	if got.code != http.StatusOK {
 		return c.refusal(got)
 	}
@@ -135,12 +150,19 @@ func (c Client) logsIn() bool {
 }
 
 func (c Client) exchange(ctx context.Context, method, path string, sent []byte) (answer, error) {
-	scheme, address := c.target()
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
+	return c.roundTrip(ctx, method, path, sent)
+}
+
+func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte) (answer, error) {
+	scheme, address := c.target()
 	request, err := http.NewRequestWithContext(ctx, method, scheme+"://"+address+path, bytes.NewReader(sent))
 	if err != nil {
 		return answer{}, fmt.Errorf("--http %s: %w", address, err)
+	}
+	if len(sent) > largeBodyBytes {
+		request.Header.Set("Expect", "100-continue")
 	}
 	if c.Cluster != "" {
 		request.Header.Set(httpaddr.ClusterHeader, c.Cluster)
@@ -154,7 +176,7 @@ func (c Client) exchange(ctx context.Context, method, path string, sent []byte) 
 	}
 	config := keystore.ForHost(c.TLS, request.URL.Hostname())
 	client := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, // nothing is left open
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: config, ExpectContinueTimeout: timeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(request)

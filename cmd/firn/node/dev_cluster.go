@@ -101,6 +101,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 		fmt.Sprint("offsets.topic.replication.factor=", replicas),
 		fmt.Sprint("transaction.state.log.replication.factor=", replicas),
 		"group.initial.rebalance.delay.ms=0", // one member comes at a time
+		"group.streams.initial.rebalance.delay.ms=0",
 	}, c.settings...)
 	set = append(set,
 		fmt.Sprintf("node.id=%d", id), "process.roles=broker,controller",

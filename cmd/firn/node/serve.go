@@ -34,6 +34,7 @@ func ServeCommand() *cobra.Command {
 			"http://127.0.0.1:9644. It keeps its data under ./firn-data, with a directory there in place of a\n" +
 			"bucket. `firn config` shows every setting.",
 		Example: "  firn serve\n" +
+			"  firn serve --attach s3://bucket/prefix\n" +
 			"  firn serve --data-dir /var/lib/firn --set listeners=PLAINTEXT://0.0.0.0:9092 \\\n" +
 			"    --set 'firn.object.store=s3://bucket/prefix?endpoint=http://127.0.0.1:7070&path_style=true'",
 		Args: cli.Takes(cobra.NoArgs),
@@ -41,6 +42,8 @@ func ServeCommand() *cobra.Command {
 	flags := addNodeFlags(cmd)
 	cmd.Flags().StringArrayVar(&flags.addScram, "add-scram", nil,
 		"bootstrap `USER`, as SCRAM-SHA-512=[name=NAME,password=PASSWORD] (repeatable)")
+	attach := cmd.Flags().StringArray("attach", nil,
+		"serve the topics in another cluster's object store `URL`, read-only (repeatable; sets firn.attach)")
 	consoleDir := cmd.Flags().String("console-dir", "",
 		"for console development: serve its files from `DIR`, admin/console/assets of a checkout")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText, "log format: text or json")
@@ -50,6 +53,9 @@ func ServeCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := cli.CheckFormat(cmd, *format, cli.FormatText, cli.FormatJSON); err != nil {
 			return err
+		}
+		if len(*attach) > 0 {
+			flags.set = append(flags.set, "firn.attach="+strings.Join(*attach, ","))
 		}
 		postponeCollection()
 		cfg, err := flags.load()

@@ -11,8 +11,13 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Explain tells which limit a record was too large for: of three, each is raised in another way.
+// Explain tells which limit a record was too large for: of three, each is raised in another way. It also
+// explains a read-only topic, because the client drops the broker's message.
 func (s *SendingFlags) Explain(limits *records.TopicLimits, record *kgo.Record, err error) error {
+	if errors.Is(err, kerr.InvalidTopicException) {
+		return cli.BrokerError{Code: kerr.InvalidTopicException, Message: fmt.Sprintf("topic %s is read-only, because it "+
+			"is attached from another cluster or internal: see `firn topic describe %[1]s`", record.Topic)}
+	}
 	if !errors.Is(err, kerr.MessageTooLarge) {
 		return err
 	}

@@ -23,6 +23,8 @@ func Command(more ...*cobra.Command) *cobra.Command {
 		packCommand(),
 		garbageCommand(),
 		pinsCommand(),
+		attachCommand(),
+		detachCommand(),
 	)...)
 }
 
@@ -32,7 +34,7 @@ type tierStatus view.TierStatus
 func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [TOPIC…]",
-		Short: "Show how much of each tiered partition is in the bucket",
+		Short: "Show how much of each tiered partition is in the bucket, and the attached clusters",
 	}
 	server := cli.AddHTTPFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, topics []string) (*tierStatus, error) {
@@ -84,13 +86,19 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 		}
 		rows = append(rows, row)
 	}
-	return cli.Table(w, header, rows)
+	if err := cli.Table(w, header, rows); err != nil || len(s.Attachments) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	return writeAttachments(w, s.Attachments)
 }
 
 // localRange prints what lies on the leader's disk. That is unknown (−1) while the log is offline, and where the leader
 // has not told it to the broker that was asked.
 func (s *tierStatus) localRange(p view.TierPartition) string {
 	switch {
+	case p.Attached && p.Leader >= 0:
+		return "attached"
 	case p.LocalStart >= 0:
 		return fmt.Sprintf("%d–%d", p.LocalStart, max(p.LogEnd, p.HighWatermark))
 	case p.Leader >= 0 && p.Leader != s.Broker:

@@ -34,6 +34,7 @@ type topicDescription struct {
 	Partitions []partitionDescription `json:"partitions"`
 	Notes      []string               `json:"notes"`
 	Table      *view.TopicTable       `json:"table,omitempty"`
+	Source     *view.TopicSource      `json:"source,omitempty"`
 }
 
 type configDescription struct {
@@ -140,7 +141,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		}
 		topic.Configs = describeConfigs(resource.Configs)
 		topic.Table = describeTable(client, server, &topic)
-		if topic.compacted() && isFirn() {
+		if topic.Source = brokers.sources[name]; topic.Source == nil && topic.compacted() && isFirn() {
 			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}
 		topic.Notes = append(topic.Notes, topic.syncNotes()...)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/brokerinfo"
 )
@@ -22,6 +23,8 @@ type brokerStates struct {
 	responding []int32                 // in order
 	silent     []int32                 // listed in the metadata, and not responding
 	stale      map[int32]time.Duration // the age of the metadata of those that have lost the controller
+
+	sources map[string]*view.TopicSource // of the attached topics in their metadata
 }
 
 // probeBrokers contacts all brokers at once.
@@ -115,6 +118,7 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
+	brokerinfo.Ask(&request.UnknownTags)
 	response, err := client.AskSeeds(request)
 	if err != nil {
 		return nil, nil, err
@@ -126,6 +130,7 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 		}
 	}
 	topics := kadm.TopicDetails{}
+	states.sources = map[string]*view.TopicSource{}
 	for _, topic := range response.(*kmsg.MetadataResponse).Topics {
 		if topic.Topic == nil {
 			continue
@@ -141,6 +146,9 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 			}
 		}
 		topics[detail.Topic] = detail
+		if source, found := brokerinfo.SourceIn(&topic); found {
+			states.sources[detail.Topic] = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.Topic}
+		}
 	}
 	return topics, states, nil
 }

@@ -45,6 +45,9 @@ func (d *topicDescriptions) WriteText(w io.Writer) error {
 func (t *topicDescription) WriteText(w io.Writer, showDefaults bool) error {
 	fmt.Fprintf(w, "topic %s, id %s: %s of %s each\n", t.Topic, t.ID,
 		cli.Counted(len(t.Partitions), "partition"), cli.Counted(t.Replicas, "replica"))
+	if t.Source != nil {
+		fmt.Fprintf(w, "attached, read-only: topic %s of cluster %s\n", cli.Printable(t.Source.Topic), t.Source.Cluster)
+	}
 	writeTable(w, t.Table)
 	for _, note := range t.Notes {
 		fmt.Fprintf(w, "note: %s\n", note)

@@ -58,6 +58,9 @@ const (
 
 	Stored Metric = "stored, MB"
 
+	FirstRecord  Metric = "start to first record, ms"
+	IdleRequests Metric = "idle, requests/minute"
+
 	HeavyRate     Metric = "background work, MB/s"
 	HeavyBusy     Metric = "background work on the client's core, %"
 	FloorP50      Metric = "floor: p50, ms"

@@ -18,7 +18,7 @@ import org.apache.kafka.streams.state.Stores;
  * Counts the words of a topic with Kafka Streams, exactly once, until stdin ends or it is killed.
  *
  * <pre>
- * WordCount BROKERS INPUT OUTPUT FOLDER
+ * WordCount BROKERS INPUT OUTPUT FOLDER PROTOCOL
  * </pre>
  *
  * Each record of the output has a word as key, and how often it has been seen as value: 1, 2, 3 and so on.
@@ -38,7 +38,7 @@ public final class WordCount {
                 .count(Materialized.<String, Long>as(Stores.inMemoryKeyValueStore("counts")))
                 .toStream()
                 .to(output, Produced.with(Serdes.String(), Serdes.Long()));
-        var streams = new KafkaStreams(builder.build(), settings(brokers, args[3]));
+        var streams = new KafkaStreams(builder.build(), settings(brokers, args[3], args[4]));
         // A broker that is away for longer than a client waits: the thread begins anew.
         streams.setUncaughtExceptionHandler(e -> StreamThreadExceptionResponse.REPLACE_THREAD);
         streams.setStateListener((now, before) -> {
@@ -52,7 +52,7 @@ public final class WordCount {
         streams.close(Duration.ofSeconds(30));
     }
 
-    private static Properties settings(String brokers, String folder) {
+    private static Properties settings(String brokers, String folder, String protocol) {
         var settings = new Properties();
         settings.put(StreamsConfig.APPLICATION_ID_CONFIG, "word-count");
         settings.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, brokers);
@@ -63,8 +63,11 @@ public final class WordCount {
         settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
         // What a killed process was about to do is given up soon.
         settings.put(StreamsConfig.producerPrefix(ProducerConfig.TRANSACTION_TIMEOUT_CONFIG), 3_000);
-        settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), 6_000);
-        settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), 500);
+        settings.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, protocol);
+        if (protocol.equals("classic")) { // otherwise the broker sets them
+            settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), 6_000);
+            settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), 500);
+        }
         settings.put(StreamsConfig.consumerPrefix(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG), "earliest");
         return settings;
     }

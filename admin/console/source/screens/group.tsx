@@ -9,7 +9,9 @@ import { Meter, Prose, TopicLink, utc } from "../parts/text";
 import { address, href, type Query } from "../route";
 import * as view from "../view";
 import { examples, parseWhen } from "../when";
+import { StreamsTasks } from "./group_streams";
 import { State } from "./groups";
+import { Queue } from "./queue";
 
 export function Group({ name }: { name: string }) {
   const asked = useDocument<view.Group>(address(view.PathGroups, [name]), refreshMs);
@@ -19,7 +21,7 @@ export function Group({ name }: { name: string }) {
     <DeleteDialog noun="group" path={view.PathGroups} name={name} then="#/groups">
       <p>
         Deletes the group's committed offsets for {counted(topics.length, "topic")}. Consumers that rejoin start
-        according to their <code>auto.offset.reset</code>.
+        according to their <code>{asked.data?.share && "share."}auto.offset.reset</code>.
       </p>
     </DeleteDialog>
   );
@@ -40,12 +42,13 @@ export function Group({ name }: { name: string }) {
   );
   return (
     <Screen title={visible(name)} within="groups" actions={actions}>
-      <Loaded asked={asked}>{(group) => <Details group={group} />}</Loaded>
+      <Loaded asked={asked}>{(group) => (group.share ? <Queue group={group} /> : <Details group={group} />)}</Loaded>
     </Screen>
   );
 }
 
-function Details({ group: { summary, partitions, members, coordinator, assignor } }: { group: view.Group }) {
+function Details({ group }: { group: view.Group }) {
+  const { summary, partitions, members, coordinator, assignor } = group;
   const most = partitions.reduce((lag, p) => Math.max(lag, Number(p.lag)), 0);
   const clients = new Map(members.map((member) => [member.id, `${visible(member.client_id)} at ${member.host}`]));
   const next = (p: view.GroupPartition) =>
@@ -61,6 +64,7 @@ function Details({ group: { summary, partitions, members, coordinator, assignor 
           Coordinator: `broker ${coordinator}`,
         }}
       />
+      {group.streams && <StreamsTasks streams={group.streams} clients={clients} />}
       <Section title="Partitions">
         <Table
           label="Partitions"

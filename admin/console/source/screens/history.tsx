@@ -7,6 +7,8 @@ import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Meter, Prose, Time, utc } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
+import { Attachments } from "./attachments";
+import { Erasures } from "./erasures";
 
 export function History() {
   const asked = useDocument<view.History>(address(view.PathHistory, [], listQuery()), 2 * refreshMs);
@@ -25,7 +27,9 @@ export function History() {
               <Legend />
             </Search>
             <TopicTable history={history} />
+            <Erasures />
             <Requests history={history} />
+            <Attachments />
             <Verification may={history.actions.verify} />
           </>
         )}

@@ -21,10 +21,13 @@ const typeAndStatus: Column<view.SchemaVersion>[] = [
 ];
 
 export function Schemas() {
-  const { deleted } = route.value.query;
-  const asked = useDocument<view.Subjects>(address(view.PathSchemas, [], { ...listQuery(), deleted }), refreshMs);
+  const { deleted, attached } = route.value.query;
+  const asked = useDocument<view.Subjects>(
+    address(view.PathSchemas, [], { ...listQuery(), deleted, attached }),
+    refreshMs,
+  );
   return (
-    <Screen title="Schemas">
+    <Screen title={attached ? `Schemas of ${visible(attached)}` : "Schemas"}>
       <Search label="Find a subject">
         <Check
           label="Show deleted"
@@ -48,7 +51,7 @@ export function Schemas() {
               {
                 head: "Subject",
                 sort: "name",
-                cell: (v) => <a href={href(["schemas", v.subject])}>{visible(v.subject)}</a>,
+                cell: (v) => <a href={href(["schemas", v.subject], { attached })}>{visible(v.subject)}</a>,
               },
               ...typeAndStatus,
               { head: "Latest version", sort: "version", kind: "number", cell: (v) => v.version },
@@ -62,8 +65,8 @@ export function Schemas() {
 }
 
 export function Subject({ name }: { name: string }) {
-  const { version, compare } = route.value.query;
-  const asked = useDocument<view.Subject>(address(view.PathSchemas, [name], { version, compare }));
+  const { version, compare, attached } = route.value.query;
+  const asked = useDocument<view.Subject>(address(view.PathSchemas, [name], { version, compare, attached }));
   return (
     <Screen title={visible(name)} within="schemas">
       <Loaded asked={asked}>
@@ -144,7 +147,7 @@ function Changes({
 
 function Text({ schema }: { schema: view.SchemaText }) {
   const link = ({ subject, version }: view.SchemaReference) => (
-    <a href={href(["schemas", subject], { version })}>{visible(subject)}</a>
+    <a href={href(["schemas", subject], { version, attached: route.value.query.attached })}>{visible(subject)}</a>
   );
   return (
     <Section title={`Version ${schema.version}`} actions={<Copy text={schema.text}>Copy schema</Copy>}>

@@ -37,6 +37,12 @@ export function Topic({ name, tab }: { name: string; tab?: string }) {
         {(topic) => (
           <>
             <Summary topic={topic.summary} />
+            {topic.source && (
+              <Note>
+                Read-only: this is topic {topic.source.topic} of the <a href="#/history">attached cluster</a>{" "}
+                {topic.source.cluster}.
+              </Note>
+            )}
             {topic.table && <IcebergTable table={topic.table} />}
             <Tabs path={["topics", name]} names={tabs} chosen={chosen} />
             <Tab topic={topic} chosen={chosen} />
@@ -57,7 +63,9 @@ function Summary({ topic }: { topic: view.TopicRow }) {
           "Records/s": rate(topic.rate),
           Partitions: count(topic.partitions),
           "Local size": size(topic.local_bytes),
-          "Remote size": topic.tiered ? <a href={href(["history", topic.name])}>{inBucket(topic)}</a> : undefined,
+          "Remote size": topic.tiered ? (
+            <a href={href(topic.attached ? ["history"] : ["history", topic.name])}>{inBucket(topic)}</a>
+          ) : undefined,
         }}
       />
       <Traits topic={topic} />

@@ -22,7 +22,7 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 		report.Err = "the table belongs to another topic: choose another name"
 		return report
 	}
-	if failure != nil {
+	if failure := errors.Join(t.erasing.failure, failure); failure != nil {
 		report.Err = inSettings(failure.Error())
 	}
 	if len(result.Waiting) > 0 {

@@ -28,6 +28,7 @@ type table struct {
 	handle      *catalog.Handle // nil until it is open
 	destination *export.Table
 	misfits     bool // were noted
+	erasing     erasing
 }
 
 func (t *table) open(ctx context.Context) (err error) {
@@ -105,13 +106,15 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
 		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) },
 	}
-	return r.export.All(ctx, r, export.Request{
+	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,
 		Layout: export.Layout{
 			Schema: spec.Schema, Mode: spec.Mode, PartitionBy: spec.PartitionBy,
 			NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry,
 		},
-	})
+	}
+	r.eraseIfDue(ctx, request)
+	return r.export.All(ctx, r, request)
 }
 
 // checkRegistry keeps a broker setting from switching a table from the cluster's own registry to another one.
@@ -132,7 +135,7 @@ func (t *table) schemas(_ context.Context, layout export.Layout) (schema.Source,
 	if layout.NamedRegistry && !t.job.Config.NamedRegistry {
 		return nil, errors.New("the table has used a registry's URL: set firn.console.schema.registry.url on every broker")
 	}
-	return tables.Schemas{Node: t.node}, nil
+	return tables.Schemas{Node: t.node, Table: t.job.Table}, nil
 }
 
 // permitted asks the node before each commit: a restore may have superseded the cluster during a long run.

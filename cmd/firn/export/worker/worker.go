@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/firnlog/firn/cluster/tables"
@@ -12,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/catalog"
 	"github.com/firnlog/firn/table/export"
-	"github.com/firnlog/firn/tiering/segment"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // The pause after a failed run, whatever the table's interval.
@@ -29,7 +30,7 @@ type Options struct {
 	// OpenTable is catalog.Open, but supplies the options' Store.
 	OpenTable func(ctx context.Context, options catalog.Options) (*catalog.Handle, error)
 	// OpenBucket opens the cluster's object store for reading.
-	OpenBucket func(ctx context.Context, url string) (bucket segment.Getter, closeIt func() error, err error)
+	OpenBucket func(ctx context.Context, url string) (bucket objectstore.Bucket, closeIt func() error, err error)
 }
 
 // worker is what all tables of the process share.
@@ -37,12 +38,14 @@ type worker struct {
 	Options
 	node      *duplex.Conn
 	backfills *limit.Gate
+	jobs      sync.Map // by topic id: a channel that is closed when its running job has ended
 }
 
 // New returns the process's end of the connection to its node. Running that does the work.
 func New(node net.Conn, options Options) *duplex.Conn {
 	w := &worker{Options: options, node: duplex.New(node), backfills: limit.NewGate(maxBackfills)}
 	tables.KeepCall.Serve(w.node, w.keep)
+	tables.DecodeKeysCall.Serve(w.node, w.decodeKeys)
 	return w.node
 }
 
@@ -61,9 +64,18 @@ func InProcess(options Options) tables.Launcher {
 
 // keep exports to a table at its interval until ctx ends.
 func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
-	t := &table{worker: w, job: job}
-	defer t.close()
+	ended := make(chan struct{})
+	defer close(ended)
+	defer w.jobs.CompareAndDelete(job.Table.TopicID, ended)
+	if withdrawn, found := w.jobs.Swap(job.Table.TopicID, ended); found && job.Erasure != nil {
+		select { // it may still be storing a file with erased records
+		case <-withdrawn.(chan struct{}):
+		case <-ctx.Done():
+		}
+	}
 	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
+	t := &table{worker: w, job: job, erasing: erasing{backoff: backoff}}
+	defer t.close()
 	for {
 		started := time.Now()
 		result, failure := t.run(ctx)
@@ -76,6 +88,9 @@ func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
 			pause = backoff.Next()
 		} else {
 			backoff.Reset()
+		}
+		if t.erasing.failure != nil {
+			pause = min(pause, retryMax)
 		}
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return struct{}{}, err

@@ -1,0 +1,82 @@
+package attachments
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/attach"
+)
+
+// API serves view.PathAttachments.
+type API struct {
+	Client attach.Client
+	// Pending returns the URLs of this node's firn.attach that it has failed to attach, with their errors.
+	Pending func() []attach.Status
+}
+
+// Routes returns its routes.
+func (a *API) Routes() []call.Route {
+	return []call.Route{
+		{
+			Pattern: "GET " + view.PathAttachments, Permission: call.DescribeCluster, Handler: call.JSON(a.list),
+			Description: "Returns the [Attachments] of a [read replica](../guides/read-replicas.md).",
+		},
+		{
+			Pattern: "POST " + view.PathAttachments, Permission: call.AlterCluster, Handler: call.JSON(a.attach),
+			Description: "Takes a [NewAttachment], and returns the [Attachment] once its topics exist. For an attached " +
+				"cluster, it replaces the URL and the pattern.",
+		},
+		{
+			Pattern: "DELETE " + view.PathAttachments + "/{cluster}", Permission: call.AlterCluster,
+			Handler:     call.JSON(a.detach),
+			Description: "Removes the topics of an attached cluster. Its bucket does not change.",
+		},
+	}
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Attachments, error) {
+	all := a.Describe(r.Context(), c.SeesTopic)
+	return view.Attachments{Attachments: all, Change: c.Change(access.Alter, acl.Cluster())}, nil
+}
+
+func (a *API) attach(r *http.Request, c *call.Caller) (view.Attachment, error) {
+	var request view.NewAttachment
+	if err := call.Read(r, &request); err != nil {
+		return view.Attachment{}, err
+	}
+	status, err := a.Client.Attach(r.Context(), attach.Request{
+		URL: request.URL, Cluster: request.Cluster, Topics: request.Pattern, Prefix: request.Prefix,
+	})
+	if err != nil {
+		return view.Attachment{}, rejection(err)
+	}
+	c.Audit("cluster attached", "source", status.Cluster, "url", status.URL, "topics", status.Topics,
+		"prefix", status.Prefix)
+	return a.describe(status, c.SeesTopic), nil
+}
+
+func (a *API) detach(r *http.Request, c *call.Caller) (view.Done, error) {
+	cluster := r.PathValue("cluster")
+	if err := a.Client.Detach(r.Context(), cluster); err != nil {
+		return view.Done{}, rejection(err)
+	}
+	c.Audit("cluster detached", "source", cluster)
+	return call.Done("Detached cluster %s.", cluster)
+}
+
+func rejection(err error) error {
+	return call.Refuse(call.StatusOf(err), "%s", withoutCode(err.Error()))
+}
+
+// withoutCode removes Kafka's description of an error code, which would blame a client library or a disk.
+func withoutCode(text string) string {
+	for _, code := range []kafka.Errno{kafka.InvalidRequest, kafka.KafkaStorageError, kafka.UnsupportedVersion} {
+		text = strings.ReplaceAll(text, ": "+code.Error(), "")
+	}
+	return text
+}

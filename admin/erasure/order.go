@@ -1,0 +1,158 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+)
+
+const (
+	// maxOrders are served at a time. The longest list takes about 150 MB while it is built.
+	maxOrders = 2
+	// uploadTimeout bounds the reading of a file, and orderTimeout the storing of its order.
+	uploadTimeout, orderTimeout = 10 * time.Minute, 2 * time.Minute
+)
+
+// Metadata is the cluster's metadata.
+type Metadata interface {
+	Image() *image.Image
+	CatchUp(ctx context.Context) error
+}
+
+// API serves view.PathErasures.
+type API struct {
+	Metadata Metadata
+	Eraser   *erase.Eraser
+	Tables   *tables.Manager
+	Brokers  rpc.Brokers
+}
+
+// Routes lists its calls.
+func (a *API) Routes() []call.Route {
+	orders := limit.NewGate(maxOrders)
+	return []call.Route{
+		{
+			Pattern: "GET " + view.PathErasures, Permission: call.DescribeCluster, Handler: call.JSON(a.list),
+			Description: "Returns the [Erasures] of the topics with Describe.",
+		},
+		{
+			Pattern: "GET " + view.PathErasures + "/{id}", Permission: call.DescribeCluster, Handler: call.JSON(a.one),
+			Description: "Returns an [Erasure] of a topic with Describe.",
+		},
+		{
+			Pattern: "POST " + view.PathErase + "/{topic}", Permission: call.AlterCluster,
+			Handler: withFile(orders, call.UntimedJSON(a.order)),
+			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
+				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic.",
+		},
+		{
+			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
+			Handler: withFile(orders, call.UntimedJSON(a.dryRun)),
+			Description: "Takes the body and `format` of an erasure, reads the whole topic and returns an " +
+				"[ErasureEstimate]. It also needs Delete on the topic.",
+		},
+	}
+}
+
+// withFile admits a request whose body and work may take longer than the listener allows.
+func withFile(orders *limit.Gate, handler call.Handler) call.Handler {
+	return func(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+		if !orders.TryEnter() {
+			return call.Refuse(http.StatusServiceUnavailable, "this node is busy with %d other files of keys: retry later",
+				maxOrders)
+		}
+		defer orders.Leave()
+		// If these fail, the listener's timeouts apply.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTimeout))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
+		return handler(w, r, c)
+	}
+}
+
+// read authorizes a request and hashes its file. It also returns the salt of the digest.
+func (a *API) read(r *http.Request, c *call.Caller) (request erase.Request, salt string, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), rpc.MaxTimeout)
+	defer cancel()
+	if err := a.Metadata.CatchUp(ctx); err != nil {
+		return request, "", err
+	}
+	topic, err := c.Topic(a.Metadata.Image(), r.PathValue("topic"), access.Delete)
+	if err != nil {
+		return request, "", err
+	}
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	format := cmp.Or(keylist.Format(query.Get("format")), keylist.Text)
+	if query.Del("format"); err != nil || len(query) > 0 { // it may be meant to ask for a dry run
+		return request, "", call.Refuse(http.StatusBadRequest, "this route takes no parameter but format")
+	}
+	var proof keylist.Proof
+	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
+		if request.List, proof, err = keylist.Read(r.Body, format, decode); err != nil {
+			return call.Refuse(http.StatusBadRequest, "%w", err)
+		}
+		return nil
+	}
+	if request.Unreached, err = a.Tables.WithKeyDecoder(r.Context(), topic, hash); err != nil {
+		return request, "", err
+	}
+	now, _ := a.Metadata.Image().Heading(topic.Name)
+	if now.ID != topic.ID || settings.ExportOf(now.Configs) != settings.ExportOf(topic.Configs) {
+		return request, "", call.Refuse(http.StatusConflict, "the topic or its table changed during the upload: retry")
+	}
+	request.Topic, request.Principal, request.Digest = topic.Name, c.Who.Principal, proof.Digest
+	return request, proof.Salt, nil
+}
+
+// notes says what a request may miss.
+func notes(request erase.Request) []string {
+	list := request.List.Notes()
+	for _, copies := range request.Unreached {
+		list = append(list, "Rows may remain in "+copies+". Erase such keys again as the table shows them.")
+	}
+	return list
+}
+
+func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
+	request, salt, err := a.read(r, c)
+	if err != nil {
+		return view.Erasure{}, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
+	defer cancel()
+	status, err := a.Eraser.Start(ctx, request)
+	if err != nil {
+		return view.Erasure{}, err
+	}
+	shown := show(status)
+	shown.Salt, shown.Notes = salt, slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID))
+	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
+	return shown, nil
+}
+
+func (a *API) dryRun(r *http.Request, c *call.Caller) (view.ErasureEstimate, error) {
+	request, _, err := a.read(r, c)
+	if err != nil {
+		return view.ErasureEstimate{}, err
+	}
+	found, err := a.Eraser.DryRun(r.Context(), request)
+	found.Notes = slices.Concat(notes(request), found.Notes)
+	return view.ErasureEstimate{
+		Topic: request.Topic, ByOffset: request.List.ByOffset(), Entries: found.Entries, Unmatched: found.Unmatched,
+		Records: found.Records, Objects: found.Objects, Bytes: found.Bytes,
+		Notes: append([]string{}, found.Notes...), Obstacles: append([]string{}, found.Obstacles...),
+	}, err
+}

@@ -1,0 +1,82 @@
+package erasure
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase"
+)
+
+func show(s erase.Status) view.Erasure {
+	shown := view.Erasure{
+		ID: s.ID.Hex(), Topic: s.Topic, State: s.Stage.String(), Principal: s.Principal, OrderedAt: s.OrderedAt,
+		ByOffset: s.ByOffset, Entries: s.Entries, Records: s.Records, Objects: s.Objects, Percent: 100,
+		Waiting: append([]string{}, s.Waiting...), Blocked: s.Blocked,
+	}
+	if s.Stage.OnLeaders() && s.Read < s.Offsets {
+		shown.Percent = int(100 * float64(s.Read) / float64(s.Offsets))
+	}
+	if r := s.Receipt; r != nil {
+		shown.Receipt = &view.ErasureReceipt{
+			Object: erase.ReceiptKey(s.Erasure), FinishedAt: s.FinishedAt, InputDigest: r.Digest, Table: r.Table,
+			TableRows: r.TableRows, Brokers: make([]view.ErasureConfirmation, len(r.Brokers)), Unreached: r.Unreached,
+		}
+		for i, confirmed := range r.Brokers {
+			shown.Receipt.Brokers[i] = view.ErasureConfirmation{Broker: confirmed.Broker, At: confirmed.At.UnixMilli()}
+		}
+	}
+	return shown
+}
+
+// describe returns some erasures, the newest first. It asks why the tables that they wait for are failing.
+func (a *API) describe(ctx context.Context, wanted func(*image.Erasure) bool) []view.Erasure {
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
+	defer cancel()
+	img, list := a.Metadata.Image(), []view.Erasure{}
+	for _, e := range slices.Backward(img.Erasures) {
+		if !wanted(e) {
+			continue
+		}
+		shown := show(erase.Describe(img, e))
+		if topic, found := img.TopicByID(e.TopicID); found && e.AwaitsTable(settings.ExportOf(topic.Configs).Table) {
+			if table, _ := tables.Describe(ctx, a.Brokers, img, topic); table.State == tables.Failing {
+				shown.Waiting, shown.Blocked = append(shown.Waiting, "table "+table.Table+" is failing: "+table.Reason), true
+			}
+		}
+		list = append(list, shown)
+	}
+	return list
+}
+
+// Running returns the erasures that are not done.
+func (a *API) Running(ctx context.Context) []view.Erasure {
+	return a.describe(ctx, func(e *image.Erasure) bool { return e.Stage != image.ErasureDone })
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Erasures, error) {
+	visible := func(e *image.Erasure) bool { return c.SeesTopic(e.Topic) }
+	return view.Erasures{Erasures: a.describe(r.Context(), visible)}, nil
+}
+
+func (a *API) one(r *http.Request, c *call.Caller) (view.Erasure, error) {
+	id := r.PathValue("id")
+	wanted := func(e *image.Erasure) bool { return strings.EqualFold(e.ID.Hex(), id) && c.SeesTopic(e.Topic) }
+	if !slices.ContainsFunc(a.Metadata.Image().Erasures, wanted) { // another node may just have stored it
+		if err := a.Metadata.CatchUp(r.Context()); err != nil {
+			return view.Erasure{}, err
+		}
+	}
+	if found := a.describe(r.Context(), wanted); len(found) > 0 {
+		return found[0], nil
+	}
+	return view.Erasure{}, call.Refuse(http.StatusNotFound, "no erasure has the id %.64q: `firn erase status` lists the "+
+		"recent ones, and the bucket has all receipts", id)
+}

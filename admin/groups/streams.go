@@ -1,0 +1,48 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+func (g *described) describeStreams(ctx context.Context, c *call.Caller, img *image.Image) error {
+	if img.FeatureLevel(command.Feature) < command.Level7 {
+		return kafka.GroupIDNotFound
+	}
+	response, err := call.Ask[*kmsg.StreamsGroupDescribeResponse](ctx, c, g.coordinator, 1, streamsinfo.NewRequest(g.name))
+	if err != nil {
+		return err
+	}
+	found, err := call.Only(response.Groups)
+	if err = cmp.Or(err, call.KafkaError(found.ErrorCode, found.ErrorMessage)); err != nil {
+		return err
+	}
+	g.kind, g.state, g.assignor = "streams", found.State, *cmp.Or(found.AssignorName, new(""))
+	g.streams = &view.StreamsGroup{Status: streamsinfo.StatusOf(&found), Threads: []view.StreamsThread{}}
+	inputs := streamsinfo.InputsOf(&found)
+	exists := func(name string, partition int32) bool {
+		topic, ok := img.Heading(name)
+		return ok && topic.Has(partition)
+	}
+	for i := range found.Members {
+		m := &found.Members[i]
+		g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+		for topic, partitions := range inputs.Partitions(m.Assignment.ActiveTasks, exists) {
+			g.assign(topic, partitions)
+		}
+		g.streams.Threads = append(g.streams.Threads, view.StreamsThread{
+			Member: m.MemberID, Process: m.ProcessID, Endpoint: streamsinfo.EndpointOf(m),
+			Active: streamsinfo.TaskNames(m.Assignment.ActiveTasks), Standby: streamsinfo.TaskNames(m.Assignment.StandbyTasks),
+		})
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package registry
+
+import (
+	"net/http"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Stores are the registries of a cluster: its own under the zero id, and one for each attached cluster.
+type Stores struct {
+	Image func() *image.Image
+	Of    func(source kafka.UUID) Store
+}
+
+// Source returns the schemas of one registry, with all permissions.
+func (s *Stores) Source(id kafka.UUID) schema.Source { return source{s.reader(id, nil)} }
+
+// Sees returns a function that reports whether a caller may read the schemas of a subject.
+func (s *Stores) Sees(id kafka.UUID, c *call.Caller) func(subject string) bool {
+	reader := s.reader(id, c)
+	return func(subject string) bool { return !reader.hides(subject) }
+}
+
+func (s *Stores) reader(id kafka.UUID, c *call.Caller) *Reader {
+	reader := NewReader(s.Of(id), c)
+	if attachment, found := s.Image().Attachment(id); found {
+		reader.topicPrefix = attachment.Prefix
+	}
+	reader.source, reader.image = id, s.Image
+	return reader
+}
+
+// choose returns the registry of the attached cluster that a request names, or else that of its topic.
+func (s *Stores) choose(r *http.Request, cluster string, c *call.Caller) (*Reader, error) {
+	img := s.Image()
+	if cluster == "" {
+		return s.reader(img.SchemasOf(r.Header.Get(schema.TopicHeader)), c), nil
+	}
+	for _, a := range img.Attachments() {
+		if cluster == a.Cluster.String() || cluster == a.Cluster.Hex() {
+			return s.reader(a.Cluster, c), nil
+		}
+	}
+	return nil, registry.Errorf(http.StatusNotFound, "The cluster %.40q is not attached: see `firn tier status`.", cluster)
+}
+
+// WithAttached makes the API choose a registry for each request, and returns it. It must be called before Serve.
+func (a *API) WithAttached(stores *Stores) *API {
+	a.stores = stores
+	return a
+}
+
+// scope chooses the registry of a request, and returns its path without /attached/CLUSTER.
+func (a *API) scope(r *request, path []string) ([]string, error) {
+	if a.stores == nil {
+		return path, nil
+	}
+	var cluster string
+	if len(path) >= 2 && path[0] == "attached" {
+		if cluster, path = path[1], path[2:]; len(path) == 0 {
+			path = []string{""}
+		}
+	}
+	reader, err := a.stores.choose(r.http, cluster, r.caller)
+	if err == nil {
+		r.Reader = *reader
+	}
+	return path, err
+}
+
+// mode returns the mode that applies to a subject.
+func (r *Reader) mode(state *registry.State, subject string) string {
+	if !r.source.IsZero() {
+		return registry.ReadOnly
+	}
+	return state.EffectiveMode(subject)
+}
+
+// checkArrived fails if the source may have assigned an id whose schema is not in its bucket yet. Records can get there
+// first, and clients treat "not found" as final. An id that is not an int32 stands for any schema.
+func (r *Reader) checkArrived(state *registry.State, id any) error {
+	if r.source.IsZero() {
+		return nil
+	}
+	topic, found := r.image().SchemasTopic(r.source)
+	if !found {
+		return nil
+	}
+	highest, last := state.Stats().HighestID, settings.RegistryID(topic.Configs, settings.RegistryLastID)
+	number, numbered := id.(int32)
+	if !numbered {
+		number = highest + 1
+	}
+	if number <= highest || int64(number) > last {
+		return nil
+	}
+	return registry.Errorf(registry.StoreError, "The attached cluster %s has reserved schema ids up to %d, but has "+
+		"uploaded them only up to %d: retry later.", r.source.Hex(), last, highest)
+}

@@ -1,0 +1,65 @@
+package survey
+
+import (
+	"context"
+	"maps"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+// sharesRPC takes the name of a share group.
+const sharesRPC = rpc.Method[string, Share](rpc.SurveyShares)
+
+// Holding is the encoding of a share.Holding in sharesRPC: the records in progress at a partition's leader.
+type Holding struct {
+	Partition    kafka.TopicPartition
+	OldestOffset int64
+	OldestCount  int16
+	Members      map[string]int64
+}
+
+// ShareStates are the stored states of a share group.
+type ShareStates map[kafka.TopicPartition]sharestate.State
+
+// Share is the progress of a share group.
+type Share struct {
+	States   ShareStates                      // from its coordinator
+	Holdings map[kafka.TopicPartition]Holding // from the leaders that have a share session
+}
+
+func newShare() Share { return Share{ShareStates{}, map[kafka.TopicPartition]Holding{}} }
+
+func (b *Broker) share(_ context.Context, group string) (Share, error) {
+	share := newShare()
+	states, err := b.options.Groups.ShareStates(group)
+	if err != nil && kafka.CodeOf(err) != kafka.NotCoordinator {
+		return share, err
+	}
+	for _, one := range states {
+		share.States[one.TopicPartition] = *one.Share
+	}
+	for _, one := range b.options.Shares.Holdings(group) {
+		share.Holdings[one.Partition] = Holding(one)
+	}
+	return share, nil
+}
+
+// Share collects the progress of a share group from all brokers.
+func (l *Look) Share(ctx context.Context, group string) Share {
+	all := newShare()
+	for _, part := range callAll(ctx, l, sharesRPC, group) {
+		maps.Copy(all.States, part.States)
+		maps.Copy(all.Holdings, part.Holdings)
+	}
+	return all
+}
+
+// Lag returns a group's lag at one of its offsets, or -1. The finished records of a share group do not count.
+func (g *Group) Lag(at Place, log *Log) int64 {
+	if state, found := g.Shares[kafka.TopicPartition{Topic: at.Topic, Partition: at.Partition}]; found && log.End >= 0 {
+		return state.Lag(log.Start, log.End)
+	}
+	return log.Lag(at.Offset)
+}

@@ -1,0 +1,14 @@
+package view
+
+// ShareGroup has the details of a share group. The committed offsets of its [Group] are the first unfinished offsets.
+type ShareGroup struct {
+	Partitions []SharePartition `json:"partitions"` // in the order of the group's partitions
+	Held       []int            `json:"held"`       // number of acquired records, in the order of the group's members
+}
+
+// SharePartition describes the records in progress in one partition of a share group.
+type SharePartition struct {
+	Members    int `json:"members"`    // number of assigned members
+	Held       int `json:"held"`       // number of acquired records
+	Deliveries int `json:"deliveries"` // delivery count of the oldest unfinished record
+}

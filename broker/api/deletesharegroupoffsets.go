@@ -1,0 +1,42 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// deleteShareGroupOffsets serves DeleteShareGroupOffsets v0: a share group without members forgets whole topics.
+func (h *Handlers) deleteShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrDeleteShareGroupOffsetsRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	c, who, group := h.caller(req), whoOf(req.Conn), h.groupNamed(request.GroupID)
+	if err := c.need(access.Delete, acl.Group(group)); err != nil {
+		return refused(req, request, err)
+	}
+	topics := make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(request.Topics))
+	for i, asked := range request.Topics {
+		topics[i].Topic = asked.Topic
+		topics[i].TopicID, err = readableTopic(c, h.options.Metadata.Image(), asked.Topic)
+		topics[i].ErrorCode, topics[i].ErrorMessage = fail(err)
+	}
+	promised := h.options.Groups.DeleteShareStates(group, topics)
+	return afterwards(await(req, promised), func() {
+		response, err := responseSoFar[*kmsg.DeleteShareGroupOffsetsResponse](promised)
+		if err == nil {
+			err = kafka.Errno(response.ErrorCode)
+		}
+		for _, topic := range topics {
+			outcome := cmp.Or(kafka.Errno(topic.ErrorCode), kafka.CodeOf(err))
+			h.auditChange(who, outcome, "offsets deleted", "group", group, "topic", topic.Topic)
+		}
+	})
+}

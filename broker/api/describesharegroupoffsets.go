@@ -1,0 +1,113 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+// shareLags are the lag fields of a response that are still to be computed.
+type shareLags map[kafka.TopicPartition][]shareLag
+
+type shareLag struct {
+	state *sharestate.State
+	field *int64
+}
+
+// describeShareGroupOffsets serves DescribeShareGroupOffsets v0–v1: the start offsets of share groups, and from v1
+// their lag (KIP-1226). An unknown group, topic or partition has the offset -1 and no error.
+func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrDescribeShareGroupOffsetsRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	response, lags := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), shareLags{}
+	for _, asked := range request.Groups {
+		described := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: asked.GroupID}
+		described.Topics, err = h.shareOffsets(h.caller(req), h.groupNamed(asked.GroupID), asked.Topics, lags)
+		described.ErrorCode, described.ErrorMessage = fail(err)
+		response.Groups = append(response.Groups, described)
+	}
+	if request.Version == 0 {
+		return now(req, response)
+	}
+	return later(req, func(ctx context.Context) kmsg.Response {
+		h.computeShareLags(ctx, lags)
+		return response
+	})
+}
+
+// shareOffsets describes one group. Nil topics mean all that the caller may describe.
+func (h *Handlers) shareOffsets(c caller, group string, asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
+	lags shareLags,
+) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic, err error) {
+	if err := c.need(access.Describe, acl.Group(group)); err != nil {
+		return nil, err
+	}
+	stored, err := h.options.Groups.ShareStates(group)
+	if err != nil {
+		return nil, err
+	}
+	states, all := map[kafka.TopicPartition]*sharestate.State{}, map[string][]int32{}
+	for _, one := range stored {
+		states[one.TopicPartition], all[one.Topic] = one.Share, append(all[one.Topic], one.Partition)
+	}
+	if asked == nil {
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if c.SeesTopic(name) {
+				asked = append(asked, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: name, Partitions: all[name]})
+			}
+		}
+	}
+	for _, one := range asked {
+		partitions := make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(one.Partitions))
+		topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: one.Topic, Partitions: partitions}
+		denied := c.need(access.Describe, acl.Topic(one.Topic))
+		if found, _ := h.options.Metadata.Image().Heading(one.Topic); denied == nil {
+			topic.TopicID = found.ID
+		}
+		for i, number := range one.Partitions {
+			p, tp := &partitions[i], kafka.TopicPartition{Topic: one.Topic, Partition: number}
+			p.Partition, p.StartOffset, p.Lag, p.ErrorCode = number, sharestate.Undecided, -1, int16(kafka.CodeOf(denied))
+			if state := states[tp]; state != nil && denied == nil {
+				p.StartOffset, p.LeaderEpoch = state.Start, int32(max(state.LeaderEpoch, 0))
+				lags[tp] = append(lags[tp], shareLag{state, &p.Lag})
+			}
+		}
+		topics = append(topics, topic)
+	}
+	return topics, nil
+}
+
+// computeShareLags fills in the lags. Those of partitions whose leader does not respond stay at -1.
+func (h *Handlers) computeShareLags(ctx context.Context, lags shareLags) {
+	compute := func(tp kafka.TopicPartition, logStart, highWatermark int64) {
+		for _, lag := range lags[tp] {
+			*lag.field = lag.state.Lag(logStart, highWatermark)
+		}
+	}
+	var elsewhere []kafka.TopicPartition
+	for tp := range lags {
+		if p, found := h.options.Metadata.Image().Partition(tp); !found || p.Leader != h.options.BrokerID {
+			elsewhere = append(elsewhere, tp)
+		} else if logStart, highWatermark, ok := h.options.Replicas.Borders(tp); ok {
+			compute(tp, logStart, highWatermark)
+		}
+	}
+	if h.options.LeaderLogs == nil {
+		return
+	}
+	for tp, log := range h.options.LeaderLogs(ctx, elsewhere) {
+		if log.HighWatermark >= 0 {
+			compute(tp, log.LogStartOffset, log.HighWatermark)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// shareGroupDescribe serves ShareGroupDescribe v1: share groups with their members and assignments.
+func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrShareGroupDescribeRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	if len(request.GroupIDs) == 0 {
+		return now(req, kmsg.NewPtrShareGroupDescribeResponse())
+	}
+	c, promised := h.caller(req), make([]*promise, len(request.GroupIDs))
+	byName := map[string]*promise{} // a repeated name costs no second description
+	for i, name := range request.GroupIDs {
+		name = h.groupNamed(name)
+		if err := c.need(access.Describe, acl.Group(name)); err != nil {
+			byName[name] = kept(shareDescribeRefused(err, name))
+		} else if byName[name] == nil {
+			byName[name] = h.options.Groups.ShareDescribe(name)
+		}
+		promised[i] = byName[name]
+	}
+	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+		response := kmsg.NewPtrShareGroupDescribeResponse()
+		for i, body := range bodies {
+			described := body.(*kmsg.ShareGroupDescribeResponse).Groups[0]
+			if err := showShareMembers(c, described.Members); err != nil {
+				described = shareDescribeRefused(err, described.GroupID).Groups[0]
+			}
+			described.AuthorizedOperations = authorizedOperationsUnknown
+			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
+				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.GroupID))
+			}
+			described.GroupID = request.GroupIDs[i] // as the client compares it
+			response.Groups = append(response.Groups, described)
+		}
+		return response
+	})
+}
+
+// showShareMembers checks that the caller may describe all assigned topics, and makes the members' names valid UTF-8.
+func showShareMembers(c caller, members []kmsg.ShareGroupDescribeResponseGroupMember) error {
+	for i := range members {
+		member := &members[i]
+		for _, topic := range member.Assignment.TopicPartitions {
+			if err := c.need(access.Describe, acl.Topic(topic.Topic)); err != nil {
+				return err
+			}
+		}
+		validText(&member.MemberID, &member.ClientID)
+		member.RackID = validOptional(member.RackID)
+		for j := range member.SubscribedTopicNames {
+			validText(&member.SubscribedTopicNames[j])
+		}
+	}
+	return nil
+}
+
+func shareDescribeRefused(err error, groups ...string) *kmsg.ShareGroupDescribeResponse {
+	response, described := kmsg.NewPtrShareGroupDescribeResponse(), kmsg.NewShareGroupDescribeResponseGroup()
+	described.ErrorCode, described.ErrorMessage = fail(err)
+	for _, described.GroupID = range groups {
+		response.Groups = append(response.Groups, described)
+	}
+	return response
+}

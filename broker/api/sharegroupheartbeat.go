@@ -1,0 +1,29 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// shareGroupHeartbeat serves ShareGroupHeartbeat v1 (KIP-932): membership and assignment of share groups.
+func (h *Handlers) shareGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrShareGroupHeartbeatRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	c := h.caller(req)
+	if err := c.need(access.Read, acl.Group(request.GroupID)); err != nil {
+		return refused(req, request, err)
+	}
+	for _, topic := range request.SubscribedTopicNames {
+		if err := c.need(access.Describe, acl.Topic(topic)); err != nil {
+			return refused(req, request, err)
+		}
+	}
+	return await(req, h.options.Groups.ShareHeartbeat(request, h.clientOf(req)))
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// readShareGroupState serves ReadShareGroupState v0, with which a partition's leader opens it for a share group.
+func (h *Handlers) readShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrReadShareGroupStateRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	return await(req, h.options.Groups.ReadShareState(request))
+}
+
+// writeShareGroupState serves WriteShareGroupState v0–v1, with which that leader stores acknowledgements.
+func (h *Handlers) writeShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrWriteShareGroupStateRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	return await(req, h.options.Groups.WriteShareState(request))
+}
+
+// unusedShareGroupState rejects the requests that Kafka's group coordinator sends to its share coordinator. They are
+// advertised because clients infer a broker's release from its APIs.
+func (h *Handlers) unusedShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.RequestForKey(req.Key))
+	if err != nil {
+		return malformed(err)
+	}
+	return refused(req, request, fmt.Errorf("the group coordinator stores share group state: use "+
+		"DescribeShareGroupOffsets, AlterShareGroupOffsets or DeleteShareGroupOffsets: %w", kafka.InvalidRequest))
+}
+
+// refuseShareGroups is refusal for the APIs of share groups that have no top-level error.
+func refuseShareGroups(request kmsg.Request, err error) kmsg.Response {
+	code, message := fail(err)
+	switch request := request.(type) {
+	case *kmsg.ShareGroupDescribeRequest:
+		return shareDescribeRefused(err, request.GroupIDs...)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		response := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+		for _, asked := range request.Groups {
+			response.Groups = append(response.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{
+				GroupID: asked.GroupID, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
+	case *kmsg.ReadShareGroupStateRequest:
+		return group.ReadShareStateRefused(request, kafka.Errno(code))
+	case *kmsg.WriteShareGroupStateRequest:
+		return group.WriteShareStateRefused(request, kafka.Errno(code))
+	case *kmsg.InitializeShareGroupStateRequest:
+		response := kmsg.NewPtrInitializeShareGroupStateResponse()
+		for _, asked := range request.Topics {
+			topic := kmsg.InitializeShareGroupStateResponseTopic{TopicID: asked.TopicID}
+			for _, p := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.InitializeShareGroupStateResponseTopicPartition{
+					Partition: p.Partition, ErrorCode: code, ErrorMessage: message,
+				})
+			}
+			response.Topics = append(response.Topics, topic)
+		}
+		return response
+	case *kmsg.DeleteShareGroupStateRequest:
+		response := kmsg.NewPtrDeleteShareGroupStateResponse()
+		for _, asked := range request.Topics {
+			topic := kmsg.DeleteShareGroupStateResponseTopic{TopicID: asked.TopicID}
+			for _, p := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.DeleteShareGroupStateResponseTopicPartition{
+					Partition: p.Partition, ErrorCode: code, ErrorMessage: message,
+				})
+			}
+			response.Topics = append(response.Topics, topic)
+		}
+		return response
+	case *kmsg.ReadShareGroupStateSummaryRequest:
+		response := kmsg.NewPtrReadShareGroupStateSummaryResponse()
+		for _, asked := range request.Topics {
+			topic := kmsg.ReadShareGroupStateSummaryResponseTopic{TopicID: asked.TopicID}
+			for _, p := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.ReadShareGroupStateSummaryResponseTopicPartition{
+					Partition: p.Partition, ErrorCode: code, ErrorMessage: message, DeliveryCompleteCount: -1,
+				})
+			}
+			response.Topics = append(response.Topics, topic)
+		}
+		return response
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/streamsinfo"
+)
+
+// descriptionNotStored is the status of every topology description (KIP-1331).
+const descriptionNotStored = 1
+
+// streamsGroupDescribe serves StreamsGroupDescribe v0–v1 (KIP-1071). v1 adds the assignor's name.
+func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrStreamsGroupDescribeRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	if len(request.Groups) == 0 {
+		return now(req, kmsg.NewPtrStreamsGroupDescribeResponse())
+	}
+	seen := map[string]bool{} // each repetition of a name would copy a whole topology
+	request.Groups = slices.DeleteFunc(request.Groups, func(name string) (repeated bool) {
+		repeated, seen[name] = seen[name], true
+		return repeated
+	})
+	c, withStatus := h.caller(req), streamsinfo.WantsStatus(request)
+	promised := make([]*promise, len(request.Groups))
+	for i, name := range request.Groups {
+		name = h.groupNamed(name)
+		if c.need(access.Describe, acl.Group(name)) != nil {
+			denied := []kmsg.StreamsGroupDescribeResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
+			promised[i] = kept(&kmsg.StreamsGroupDescribeResponse{Groups: denied})
+			continue
+		}
+		promised[i] = h.options.Groups.StreamsDescribe(name, withStatus)
+	}
+	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+		resp := kmsg.NewPtrStreamsGroupDescribeResponse()
+		for i, body := range bodies {
+			described := body.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+			if err := c.needToDescribe(topicsOfTopology(described.Topology)); err != nil {
+				described = kmsg.NewStreamsGroupDescribeResponseGroup()
+				described.ErrorCode, described.ErrorMessage = fail(err)
+			}
+			described.Group, described.AuthorizedOperations = request.Groups[i], authorizedOperationsUnknown
+			for j := range described.Members {
+				m := &described.Members[j]
+				validText(&m.MemberID, &m.ClientID, &m.ProcessID)
+				m.InstanceID, m.RackID = validOptional(m.InstanceID), validOptional(m.RackID)
+			}
+			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
+				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.Group))
+			}
+			if request.IncludeTopologyDescription && described.ErrorCode == 0 {
+				described.TopologyDescriptionStatus = descriptionNotStored
+			}
+			resp.Groups = append(resp.Groups, described)
+		}
+		return resp
+	})
+}
+
+func topicsOfTopology(described *kmsg.StreamsGroupDescribeResponseGroupTopology) []string {
+	if described == nil {
+		return nil
+	}
+	var names []string
+	for _, s := range described.Subtopologies {
+		names = append(append(names, s.SourceTopics...), s.RepartitionSinkTopics...)
+		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
+			names = append(names, topic.Topic)
+		}
+	}
+	return names
+}
+
+func refuseStreamsGroups(request *kmsg.StreamsGroupDescribeRequest, err error) kmsg.Response {
+	response, described := kmsg.NewPtrStreamsGroupDescribeResponse(), kmsg.NewStreamsGroupDescribeResponseGroup()
+	described.ErrorCode, described.ErrorMessage = fail(err)
+	for _, described.Group = range request.Groups {
+		response.Groups = append(response.Groups, described)
+	}
+	return response
+}

@@ -1,0 +1,58 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// streamsTopicsTimeout bounds how long a heartbeat waits for the controller. The next heartbeat tries again.
+	streamsTopicsTimeout = 3 * time.Second
+	// streamsTopicsVersion is a version of CreateTopics that the mutation quota rejects instead of delaying it.
+	streamsTopicsVersion = 7
+)
+
+// createStreamsTopics creates internal topics as if the client had sent CreateTopics, so that its permissions and
+// mutation quota apply. It returns the first failure.
+func (h *Handlers) createStreamsTopics(client *wire.Conn, clientID string, topics []kmsg.TopicInfo) error {
+	request := &kmsg.CreateTopicsRequest{
+		Version: streamsTopicsVersion, TimeoutMillis: int32(streamsTopicsTimeout.Milliseconds()),
+	}
+	for _, topic := range topics {
+		wanted := kmsg.CreateTopicsRequestTopic{
+			Topic: topic.Topic, NumPartitions: topic.NumPartitions, ReplicationFactor: cmp.Or(topic.ReplicationFactor, -1),
+		}
+		for _, c := range topic.Configs {
+			wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
+		}
+		request.Topics = append(request.Topics, wanted)
+	}
+	ctx, cancel := context.WithTimeout(client.Context, streamsTopicsTimeout)
+	defer cancel()
+	req := &wire.Request{
+		Key: request.Key(), Version: request.Version, ClientID: clientID, Body: request.AppendTo(nil),
+		Conn: &wire.Conn{Context: ctx, Listener: client.Listener, Remote: client.Remote}, ReceivedAt: time.Now(),
+	}
+	req.Conn.SetPrincipal(client.Principal())
+	frame, err := serveWhole(ctx, req, h.routes[req.Key])
+	if err != nil {
+		return err
+	}
+	response := &kmsg.CreateTopicsResponse{Version: request.Version}
+	if err := readResponse(frame, response); err != nil {
+		return err
+	}
+	for _, topic := range response.Topics {
+		if code := kafka.Errno(topic.ErrorCode); code != kafka.None && code != kafka.TopicAlreadyExists {
+			return fmt.Errorf("%s: %s", topic.Topic, *cmp.Or(topic.ErrorMessage, new(code.Name())))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// unregisterController serves UnregisterController v0. Controllers have no registration beside their place in the
+// quorum, which drops a former voter automatically once it has stopped. So the request only checks that this applies.
+func (h *Handlers) unregisterController(_ context.Context, req *wire.Request) wire.Reply {
+	request, err := decode(req, kmsg.NewPtrUnregisterControllerRequest())
+	if err != nil {
+		return malformed(err)
+	}
+	return later(req, func(ctx context.Context) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+		defer cancel()
+		resp := kmsg.NewPtrUnregisterControllerResponse()
+		resp.ErrorCode, resp.ErrorMessage = fail(h.checkFormerVoter(ctx, kafka.BrokerID(request.ControllerID)))
+		return resp
+	})
+}
+
+func (h *Handlers) checkFormerVoter(ctx context.Context, id kafka.BrokerID) error {
+	quorum, err := h.options.Quorum.Quorum(ctx)
+	if err != nil {
+		return err
+	}
+	node, known := quorum.Node(id)
+	_, isBroker := h.options.Metadata.Image().Broker(id)
+	switch {
+	case node.Wanted || id == quorum.Leader:
+		return fmt.Errorf("controller %d is a voter: remove it with `firn cluster remove-voter` first: %w", id,
+			kafka.InvalidRequest)
+	case !known || isBroker:
+		return fmt.Errorf("node %d is not a controller; former voters are unregistered automatically: %w", id,
+			kafka.ControllerIDNotRegistered)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package membership
+
+import (
+	"slices"
+	"time"
+)
+
+// Timer names one of a member's deadlines.
+type Timer int
+
+// The deadlines of a member.
+const (
+	Session    Timer = iota // for the next heartbeat
+	Revocation              // for giving up partitions or tasks
+	Join                    // of a classic member: for rejoining in a rebalance
+	Sync                    // of a classic member: for requesting its assignment
+	timerCount
+)
+
+// Timers holds the deadlines of a group's members. They are not stored. The zero value has none.
+type Timers struct {
+	byMember map[string]*[timerCount]time.Time
+	next     time.Time // no deadline is earlier; zero if there is none
+}
+
+// Set sets a deadline.
+func (t *Timers) Set(member string, timer Timer, deadline time.Time) {
+	if t.byMember == nil {
+		t.byMember = map[string]*[timerCount]time.Time{}
+	}
+	if t.byMember[member] == nil {
+		t.byMember[member] = new([timerCount]time.Time)
+	}
+	t.byMember[member][timer] = deadline
+	t.next = Earlier(t.next, deadline)
+}
+
+// Clear removes a deadline.
+func (t *Timers) Clear(member string, timer Timer) { t.Set(member, timer, time.Time{}) }
+
+// IsSet reports whether a member has a deadline.
+func (t *Timers) IsSet(member string, timer Timer) bool {
+	return t.byMember[member] != nil && !t.byMember[member][timer].IsZero()
+}
+
+// Forget removes all deadlines of a member.
+func (t *Timers) Forget(member string) { delete(t.byMember, member) }
+
+// Next returns a time that no deadline precedes, or zero if there is none. Only Rearm moves it forward.
+func (t *Timers) Next() time.Time { return t.next }
+
+// Rearm makes Next exact.
+func (t *Timers) Rearm() {
+	t.next = time.Time{}
+	for _, deadlines := range t.byMember {
+		for _, deadline := range deadlines {
+			t.next = Earlier(t.next, deadline)
+		}
+	}
+}
+
+// Overdue returns the members that have missed a deadline, ordered by id.
+func Overdue[M any](t *Timers, members map[string]M, now time.Time) []M {
+	missed := func(deadline time.Time) bool { return !deadline.IsZero() && !deadline.After(now) }
+	var ids []string
+	for id, deadlines := range t.byMember {
+		if _, ok := members[id]; ok && slices.ContainsFunc(deadlines[:], missed) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	overdue := make([]M, len(ids))
+	for i, id := range ids {
+		overdue[i] = members[id]
+	}
+	return overdue
+}
+
+// Earlier returns the earlier of two deadlines, where zero means none.
+func Earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// MustWait reports whether an assignment that is allowed from a time on has to wait. A wait beyond the interval comes
+// from a coordinator whose clock was ahead, and is ignored.
+func MustWait(now, allowed time.Time, interval time.Duration) bool {
+	wait := allowed.Sub(now)
+	return wait > 0 && wait <= interval
+}

@@ -1,0 +1,180 @@
+package group
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/group/share"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+// stateChanges collects the changes of one request from a partition leader.
+type stateChanges struct {
+	group   *share.Group // nil if there is no such share group
+	updates share.Updates
+	missing kafka.Errno // the error for a partition without a state
+}
+
+func (t turn) stateChanges(missing kafka.Errno) stateChanges {
+	group, _ := t.slot.group.(*share.Group)
+	return stateChanges{group, share.Updates{}, missing}
+}
+
+// apply changes the state of one partition, and returns the result. An unchanged state is stored too:
+// its commit proves to the leader that neither it nor this coordinator has been replaced.
+func (c stateChanges) apply(tp kafka.TopicIDPartition, change func(sharestate.State) (sharestate.State, error)) (
+	sharestate.State, error,
+) {
+	if c.group == nil {
+		return sharestate.State{}, c.missing
+	}
+	before, found := c.group.State(tp)
+	if !found {
+		return before, c.missing
+	}
+	if pending := c.updates[tp]; pending != nil {
+		before = *pending
+	}
+	after, err := change(before)
+	if err == nil {
+		c.updates[tp] = &after
+	}
+	return after, err
+}
+
+func (c stateChanges) store(t turn) error {
+	if len(c.updates) == 0 {
+		return nil
+	}
+	return t.appendSteps(t.slot, c.group.Store(c.updates)...)
+}
+
+// ReadShareState serves ReadShareGroupState, with which a leader opens partitions (sharestate.State.Open). A partition
+// that the group was never assigned gets UNKNOWN_TOPIC_OR_PARTITION.
+func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *Answer {
+	refuse := func(err error) kmsg.Response { return ReadShareStateRefused(request, errorCode(err)) }
+	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
+		changes, response := t.stateChanges(kafka.UnknownTopicOrPartition), ReadShareStateRefused(request, kafka.None)
+		sourceStarts := sync.OnceValues(t.sourceStarts)
+		for i, topic := range request.Topics {
+			for j, p := range topic.Partitions {
+				tp, result := kafka.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}, &response.Topics[i].Partitions[j]
+				state, err := changes.apply(tp, func(state sharestate.State) (sharestate.State, error) {
+					log, err := sharestate.LogOf(&p.UnknownTags)
+					if err == nil && log.Attached {
+						state, err = inheritStart(state, tp, sourceStarts)
+					}
+					if err != nil {
+						return state, err
+					}
+					return state.Open(kafka.LeaderEpoch(p.LeaderEpoch), log)
+				})
+				if err != nil {
+					result.ErrorCode, result.ErrorMessage = int16(errorCode(err)), problem(err)
+					continue
+				}
+				result.StateEpoch, result.StartOffset = state.Epoch, state.Start
+				for _, r := range state.Ranges {
+					result.StateBatches = append(result.StateBatches, kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{
+						FirstOffset: r.Start, LastOffset: r.End - 1, DeliveryState: int8(r.Delivery), DeliveryCount: r.Count,
+					})
+				}
+			}
+		}
+		return response, changes.store(t)
+	})
+}
+
+type startOffsets = map[kafka.TopicIDPartition]int64
+
+// sourceStarts returns the group's offsets at the sources of the attached topics.
+func (t turn) sourceStarts() (startOffsets, error) {
+	starts, sources := startOffsets{}, t.coordinator.options.Sources
+	if sources == nil {
+		return starts, nil
+	}
+	commits, err := sources.Commits(t.slot.id)
+	for _, commit := range commits {
+		starts[kafka.TopicIDPartition{ID: commit.TopicID, Partition: commit.Partition}] = commit.Offset
+	}
+	return starts, err
+}
+
+// inheritStart gives a state that was never opened or reset the group's offset at the source, if there is one.
+func inheritStart(state sharestate.State, tp kafka.TopicIDPartition, sourceStarts func() (startOffsets, error)) (
+	sharestate.State, error,
+) {
+	if state.Start != sharestate.Undecided || state.LeaderEpoch != kafka.NoLeaderEpoch {
+		return state, nil
+	}
+	starts, err := sourceStarts()
+	if start, found := starts[tp]; found && start >= 0 {
+		state.Start = start
+	}
+	return state, err
+}
+
+// WriteShareState serves WriteShareGroupState, which merges a leader's changes (sharestate.State.Merge).
+func (c *Coordinator) WriteShareState(request *kmsg.WriteShareGroupStateRequest) *Answer {
+	refuse := func(err error) kmsg.Response { return WriteShareStateRefused(request, errorCode(err)) }
+	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
+		changes, response := t.stateChanges(kafka.FencedStateEpoch), WriteShareStateRefused(request, kafka.None)
+		for i, topic := range request.Topics {
+			for j, p := range topic.Partitions {
+				tp, result := kafka.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}, &response.Topics[i].Partitions[j]
+				_, err := changes.apply(tp, func(state sharestate.State) (sharestate.State, error) {
+					if err := state.CheckWriter(p.StateEpoch, kafka.LeaderEpoch(p.LeaderEpoch)); err != nil {
+						return state, err
+					}
+					return state.Merge(p.StartOffset, rangesOf(p.StateBatches))
+				})
+				if err != nil {
+					result.ErrorCode, result.ErrorMessage = int16(errorCode(err)), problem(err)
+				}
+			}
+		}
+		return response, changes.store(t)
+	})
+}
+
+func rangesOf(batches []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch) []sharestate.Range {
+	ranges := make([]sharestate.Range, len(batches))
+	for i, b := range batches {
+		ranges[i] = sharestate.Range{
+			Start: b.FirstOffset, End: b.LastOffset + 1, Delivery: sharestate.Delivery(b.DeliveryState), Count: b.DeliveryCount,
+		}
+	}
+	return ranges
+}
+
+// ReadShareStateRefused returns a response with the same code for each partition.
+func ReadShareStateRefused(request *kmsg.ReadShareGroupStateRequest, code kafka.Errno,
+) *kmsg.ReadShareGroupStateResponse {
+	response := kmsg.NewPtrReadShareGroupStateResponse()
+	for _, asked := range request.Topics {
+		topic := kmsg.ReadShareGroupStateResponseTopic{TopicID: asked.TopicID}
+		for _, p := range asked.Partitions {
+			topic.Partitions = append(topic.Partitions,
+				kmsg.ReadShareGroupStateResponseTopicPartition{Partition: p.Partition, ErrorCode: int16(code)})
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+// WriteShareStateRefused returns a response with the same code for each partition.
+func WriteShareStateRefused(request *kmsg.WriteShareGroupStateRequest, code kafka.Errno,
+) *kmsg.WriteShareGroupStateResponse {
+	response := kmsg.NewPtrWriteShareGroupStateResponse()
+	for _, asked := range request.Topics {
+		topic := kmsg.WriteShareGroupStateResponseTopic{TopicID: asked.TopicID}
+		for _, p := range asked.Partitions {
+			topic.Partitions = append(topic.Partitions,
+				kmsg.WriteShareGroupStateResponseTopicPartition{Partition: p.Partition, ErrorCode: int16(code)})
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}

@@ -1,0 +1,90 @@
+package group
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Sources describes the attached topics of a read replica.
+type Sources interface {
+	// Commits returns what a group has committed at the topics' sources, at most the ends of their buckets. The offsets
+	// of a topic are adjacent.
+	Commits(group string) ([]Committed, error)
+	// Ahead reports whether a position in an attached partition is beyond what the bucket has.
+	Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.LeaderEpoch) bool
+}
+
+// inherit returns the group's commits at the sources. If the group exists here, it appends those of the topics in which
+// it has no offset yet, so that later commits at the source do not move it.
+func (t turn) inherit() ([]Committed, error) {
+	c := t.coordinator
+	if c.options.Sources == nil {
+		return nil, nil
+	}
+	commits, err := c.options.Sources.Commits(t.slot.id)
+	if err != nil || len(commits) == 0 || t.slot.group == nil {
+		return commits, err
+	}
+	if c.awaitsOffsets(&kmsg.OffsetFetchRequestGroup{Group: t.slot.id}) { // its own come back after an undo
+		return nil, kafka.CoordinatorLoadInProgress
+	}
+	own := map[string]kafka.TopicID{}
+	err = t.eachOffset(t.slot.id, func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
+		own[key.Topic] = value.TopicID
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = t.commitSaved(t.slot, slices.DeleteFunc(slices.Clone(commits), func(commit Committed) bool {
+		id, has := own[commit.Topic]
+		return has && !differ(id, commit.TopicID) || t.shard.Staged(keyOf(&commit).Encode())
+	}))
+	if errors.Is(err, errChanged) {
+		err = kafka.CoordinatorLoadInProgress
+	}
+	return commits, err
+}
+
+// fetchInherited answers for a group that exists only at the sources.
+func fetchInherited(asked *kmsg.OffsetFetchRequestGroup, commits []Committed) *kmsg.OffsetFetchResponse {
+	topics, byPartition := asked.Topics, map[kafka.TopicPartition]Committed{}
+	for _, commit := range commits {
+		byPartition[kafka.TopicPartition{Topic: commit.Topic, Partition: commit.Partition}] = commit
+		if asked.Topics != nil {
+			continue
+		}
+		if n := len(topics); n == 0 || topics[n-1].Topic != commit.Topic {
+			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: commit.Topic})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, commit.Partition)
+	}
+	response := FetchRefused(asked.Group, kafka.None)
+	for _, topic := range topics {
+		answers := kmsg.OffsetFetchResponseGroupTopic{Topic: topic.Topic, TopicID: topic.TopicID}
+		for _, partition := range topic.Partitions {
+			answer := NoOffset(partition)
+			if commit, found := byPartition[kafka.TopicPartition{Topic: topic.Topic, Partition: partition}]; found {
+				answer.Offset, answer.LeaderEpoch, answer.Metadata = commit.Offset, int32(commit.LeaderEpoch), &commit.Metadata
+			}
+			answers.Partitions = append(answers.Partitions, answer)
+		}
+		response.Groups[0].Topics = append(response.Groups[0].Topics, answers)
+	}
+	return response
+}
+
+// dropEpochAhead removes the leader epoch of an offset beyond the end of an attached partition. With it, a consumer
+// would take the log to be truncated, or ignore metadata with a lower epoch.
+func (c *Coordinator) dropEpochAhead(key records.Key, value *kmsg.OffsetCommitValue) {
+	tp := kafka.TopicPartition{Topic: key.Topic, Partition: key.Partition}
+	if c.options.Sources != nil && c.options.Sources.Ahead(tp, value.Offset, kafka.LeaderEpoch(value.LeaderEpoch)) {
+		value.LeaderEpoch = int32(kafka.NoLeaderEpoch)
+	}
+}

@@ -1,0 +1,172 @@
+package streams
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/consumer"
+	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
+	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/broker/group/streams/sticky"
+	"github.com/firnlog/firn/broker/group/streams/topology"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Settings are the settings of a group: its own streams.*, or else the broker's group.streams.*.
+type Settings struct {
+	consumer.Intervals
+	InitialDelay          time.Duration // how long an empty group waits for more members before it assigns tasks
+	Standbys              int
+	MaxSize               int
+	TaskOffsetInterval    time.Duration // passed on to members
+	AcceptableRecoveryLag int64         // passed on to members
+	RequiredTags          []string      // members that lack one of these client tags get a warning
+}
+
+// Cluster provides the current topics and settings. A group calls it at each event.
+type Cluster struct {
+	Topics   func() consumer.Topics
+	Settings func(group string) Settings
+}
+
+// Group is one streams group.
+type Group struct {
+	id      string
+	cluster Cluster
+
+	// Stored in records.
+	metadata   records.StreamsMetadataValue
+	topology   *topology.Topology
+	members    map[string]*member
+	assignment records.ConsumerTargetValue // epoch and time of the target; in an empty group, when it became empty
+	target     map[string]tasks
+
+	// Derived from the records.
+	static    membership.Static
+	running   map[sticky.Task]int   // active replicas, including those being revoked
+	inProcess map[taskInProcess]int // replicas of any role, likewise
+	laidOut   *layout               // a cache
+	routes    *routes               // a cache
+
+	// Lost when the coordinator changes.
+	timers       membership.Timers
+	delayedUntil time.Time // the end of the initial delay
+	progress     map[string]progress
+}
+
+var _ machine.Group = (*Group)(nil)
+
+// New returns a group without members or records.
+func New(id string, cluster Cluster) *Group {
+	const unassigned = membership.FirstEpoch - 1
+	return &Group{
+		id: id, cluster: cluster,
+		metadata:   records.StreamsMetadataValue{Epoch: unassigned, ValidatedTopologyEpoch: notValidated},
+		assignment: records.ConsumerTargetValue{Epoch: unassigned},
+		members:    map[string]*member{}, target: map[string]tasks{}, static: membership.Static{},
+		running: map[sticky.Task]int{}, inProcess: map[taskInProcess]int{}, progress: map[string]progress{},
+	}
+}
+
+func (g *Group) settings() Settings { return g.cluster.Settings(g.id) }
+
+func (g *Group) memberIDs() []string { return slices.Sorted(maps.Keys(g.members)) }
+
+// Summary implements machine.Group.
+func (g *Group) Summary() machine.Summary {
+	summary := machine.Summary{
+		Type: machine.Streams, State: g.state(), ProtocolType: string(machine.Streams),
+		Members: len(g.members), Empty: len(g.members) == 0,
+	}
+	if !summary.Empty {
+		summary.Subscribed = g.topology.Reads
+	}
+	return summary
+}
+
+// NotReady is the state of a group whose topics do not fit its topology.
+const NotReady = "NotReady"
+
+func (g *Group) state() string {
+	switch {
+	case len(g.members) == 0:
+		return "Empty"
+	case g.metadata.ValidatedTopologyEpoch == notValidated:
+		return NotReady
+	case g.awaitsTarget():
+		return "Assigning"
+	}
+	for _, m := range g.members {
+		if !m.reconciledTo(g.assignment.Epoch) {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+// Expiry implements machine.Group, with the rules of consumer groups.
+func (g *Group) Expiry() machine.Expiry {
+	if len(g.members) == 0 {
+		return machine.Expiry{NotBefore: time.UnixMilli(g.assignment.TimestampMs)}
+	}
+	return machine.Expiry{Keep: g.topology.Reads}
+}
+
+// CheckCommit implements machine.Group. With an earlier epoch, a member may commit for the tasks that it has had active
+// since then (KAFKA-19779). In its first epoch it may not commit for the tasks of others, because a removed member that
+// rejoins before the next assignment gets its former epoch again.
+func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
+	if membership.CommitsFromOutside(by, len(g.members)) {
+		return nil, nil
+	}
+	m, err := membership.Find(g.id, g.members, by.MemberID)
+	switch {
+	case err != nil:
+		return nil, err
+	case !by.Transactional && by.Version < membership.CommitEpochVersion:
+		return nil, kafka.UnsupportedVersion
+	case by.Generation > m.epoch || by.Generation < 0:
+		return nil, kafka.StaleMemberEpoch
+	case by.Generation == m.epoch && m.previousEpoch != membership.JoinEpoch:
+		return nil, nil
+	}
+	return func(topic string, _ kafka.TopicID, partition int32) error {
+		hadTask := func(subtopology string) bool {
+			r := replica{taskOf(subtopology, partition), active}
+			since, ok := m.assigned[r]
+			if !ok {
+				since, ok = m.revoking[r]
+			}
+			return ok && since <= by.Generation
+		}
+		isActive := func(subtopology string) bool { return g.running[taskOf(subtopology, partition)] > 0 }
+		if g.topology.AnyReader(topic, hadTask) || by.Generation == m.epoch && !g.topology.AnyReader(topic, isActive) {
+			return nil
+		}
+		return kafka.StaleMemberEpoch
+	}, nil
+}
+
+// CheckFetch implements machine.Group.
+func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
+	if memberID == nil && memberEpoch < 0 {
+		return nil
+	}
+	m, err := membership.Find(g.id, g.members, orEmpty(memberID))
+	if err == nil && m.epoch != memberEpoch {
+		return kafka.StaleMemberEpoch
+	}
+	return err
+}
+
+// Tombstones implements machine.Group.
+func (g *Group) Tombstones() []coordinator.Record {
+	c := &change{Group: g}
+	for _, kind := range []records.Kind{records.StreamsTarget, records.StreamsTopology, records.StreamsMetadata} {
+		c.write(kind, "", nil)
+	}
+	return c.Records
+}

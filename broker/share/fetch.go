@@ -1,0 +1,219 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// maxEmptyReads bounds the reads of a partition in one attempt that find nothing to deliver. The fetch then returns
+// empty, and the next one continues.
+const maxEmptyReads = 4
+
+// Fetch holds the bounds of a ShareFetch request. With MaxRecords 0 it acquires nothing and does not wait.
+type Fetch struct {
+	MaxWait               time.Duration
+	MinBytes, MaxBytes    int
+	MaxRecords, BatchSize int64
+	Exact                 bool // see window.Request
+}
+
+func (c *Call) fetches() bool {
+	return c.request.Fetch != nil && c.request.Fetch.MaxRecords > 0 && c.request.Epoch != FinalEpoch
+}
+
+func (c *Call) isolation() replica.Isolation {
+	if c.rules.ReadCommitted {
+		return replica.ReadCommitted
+	}
+	return replica.ReadUncommitted
+}
+
+// attempt is one pass over the partitions of a fetch.
+type attempt struct {
+	records int64
+	bytes   int
+	last    *entry // that had records
+	respond bool
+	// What the fetch waits for, besides new records.
+	coordinator, loading bool
+}
+
+// fetch waits for records and acquires them. Beyond MaxWait it waits for those that exist but are not at hand.
+func (c *Call) fetch(began time.Time) {
+	options, bounds := &c.manager.options, c.request.Fetch
+	var keys []*replica.Partition
+	for i := range c.items {
+		if it := &c.items[i]; it.fetched && it.partition != nil {
+			keys = append(keys, it.queue.Partition)
+		}
+	}
+	var a attempt
+	await := func(timeout time.Duration, over func() bool) {
+		options.Replicas.AwaitCondition(c.ctx, timeout, keys, func() bool {
+			defer c.manager.saver.flush(c.request.Member.Group)
+			return over()
+		})
+	}
+	try := func() bool { a = c.attempt(); return a.respond }
+	await(bounds.MaxWait-time.Since(began), func() bool { return c.hasMinBytes() && try() })
+	if !a.respond {
+		await(options.WriteTimeout, func() bool { return try() || !a.coordinator })
+	}
+	if !a.respond && a.loading {
+		await(options.RemoteFetchMaxWait()-time.Since(began), func() bool { return try() || !a.loading })
+	}
+	if a.last != nil {
+		c.manager.rotate(c.session, a.last)
+	}
+}
+
+// want returns what to read in a partition. proven is false while the item waits for its proof.
+//
+// A leader that has been replaced without knowing it would hand out records that its successor has finished. Records
+// are therefore acquired only after a round that started after the request arrived. That is usually the round that
+// stores the request's acknowledgements.
+func (c *Call) want(it *item, records int64) (wanted window.Wanted, proven bool) {
+	if !it.fetched || it.Err != nil {
+		return wanted, true
+	}
+	p := it.partition
+	logStart, upTo, err := p.queue.Bounds(c.isolation())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err != nil:
+		it.Err = err
+		return wanted, true
+	case p.closed == errUnassigned:
+		return wanted, true
+	case p.closed != nil:
+		it.Err = p.closed
+		return wanted, true
+	case p.window == nil || p.saved < p.opened:
+		return wanted, false
+	}
+	if p.window.Trim(logStart) {
+		p.saveSoon()
+		p.changed()
+	}
+	wanted = p.window.Want(records, upTo, &c.rules)
+	if wanted.Records > 0 && p.needed < it.proof {
+		p.save()
+	}
+	it.loading = p.historyFor(wanted).loading
+	return wanted, p.saved >= it.proof || wanted.Records == 0 && !it.added
+}
+
+// requestProofs requests the rounds of as many partitions as will probably fill the response.
+func (c *Call) requestProofs(items []item) {
+	missing := c.request.Fetch.MaxRecords
+	for i := 0; i < len(items) && missing > 0; i++ {
+		if wanted, _ := c.want(&items[i], missing); !items[i].loading {
+			missing -= wanted.Records
+		}
+	}
+}
+
+// hasMinBytes reports whether an attempt is worthwhile before MaxWait has passed.
+func (c *Call) hasMinBytes() bool {
+	missing := min(c.request.Fetch.MinBytes, c.request.Fetch.MaxBytes)
+	if missing <= 1 {
+		return true
+	}
+	for i := 0; i < len(c.items) && missing > 0; i++ {
+		it := &c.items[i]
+		wanted, _ := c.want(it, 1)
+		if it.Err != nil {
+			return true
+		}
+		if wanted.Records > 0 {
+			records, cold := it.queue.Read(wanted.Start, missing+maxReadBytes, c.isolation())
+			missing -= records.Size()
+			if records.Release(); cold || records.Err != nil {
+				return true
+			}
+		}
+	}
+	return missing <= 0
+}
+
+func (c *Call) attempt() (a attempt) {
+	bounds := c.request.Fetch
+	for i := 0; i < len(c.items) && a.records < bounds.MaxRecords && (a.bytes == 0 || a.bytes < bounds.MaxBytes); i++ {
+		it := &c.items[i]
+		wanted, proven := c.want(it, bounds.MaxRecords-a.records)
+		a.coordinator = a.coordinator || !proven
+		if !proven && wanted.Records > 0 { // later partitions must not overtake it each time
+			if !a.respond {
+				c.requestProofs(c.items[i:])
+			}
+			return a
+		}
+		for reads := 1; wanted.Records > 0 && c.take(it, wanted, &a); reads++ {
+			if reads == maxEmptyReads {
+				a.respond = true
+				break
+			}
+			wanted, _ = c.want(it, bounds.MaxRecords-a.records)
+		}
+	}
+	// An error ends the wait only after the other partitions have had their turn.
+	for i := 0; i < len(c.items) && !a.respond && !a.coordinator; i++ {
+		a.respond = c.items[i].Err != nil
+	}
+	return a
+}
+
+// take reads and acquires records of a partition. It reports whether another read may find some.
+func (c *Call) take(it *item, wanted window.Wanted, a *attempt) (again bool) {
+	if _, it.Err = c.request.Find(it.ID); it.Err != nil {
+		return false
+	}
+	p, bounds := it.partition, c.request.Fetch
+	e, err := p.read(wanted, bounds.MaxBytes-a.bytes, c.isolation())
+	switch {
+	case errors.Is(err, kafka.OffsetOutOfRange):
+		if logStart, _, _ := p.queue.Bounds(c.isolation()); logStart > wanted.Start {
+			return true
+		}
+		it.Err = fmt.Errorf("%w: %w", kafka.KafkaStorageError, err) // share consumers do not know that code
+		return false
+	case e == nil:
+		it.Err, a.loading = err, a.loading || err == nil
+		return false
+	}
+	defer e.release()
+	got := c.acquire(p, e.within(wanted.Start, bounds.MaxBytes-a.bytes, a.bytes == 0), bounds.MaxRecords-a.records)
+	if got.Records == 0 {
+		return !a.respond
+	}
+	it.Acquired, it.Records = got.Ranges, e.slice(got.Ranges[0].Start, got.Ranges[len(got.Ranges)-1].End-1)
+	it.queue.CountFetch(&it.Records)
+	a.records, a.bytes, a.last, a.respond = a.records+got.Records, a.bytes+it.Records.Size(), it.entry, true
+	if got.Suspect {
+		a.records = bounds.MaxRecords
+	}
+	return false
+}
+
+func (c *Call) acquire(p *partition, read window.Read, records int64) window.Acquisition {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil || c.ctx.Err() != nil { // a session stops its fetch before it releases its records
+		return window.Acquisition{}
+	}
+	got := p.window.Acquire(read, window.Request{
+		Owner: c.session.owner, MaxRecords: records, BatchSize: c.request.Fetch.BatchSize, Exact: c.request.Fetch.Exact,
+		Now: c.manager.now(),
+	}, &c.rules)
+	if got.Skipped {
+		p.saveSoon()
+	}
+	p.changed()
+	return got
+}

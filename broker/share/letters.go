@@ -1,0 +1,202 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// DeadLetters writes to dead-letter topics (KIP-1191).
+type DeadLetters interface {
+	// Target returns where the letters of a source partition go, or an error that wraps ErrUnusableTopic.
+	Target(ctx context.Context, topic string, source int32) (Target, error)
+	// Append returns once a batch is committed.
+	Append(ctx context.Context, to kafka.TopicIDPartition, batch record.Batch) error
+}
+
+// Target is a partition of a dead-letter topic.
+type Target struct {
+	ID       kafka.TopicIDPartition
+	MaxBytes int // of a batch
+}
+
+// ErrUnusableTopic means that records are finished without dead letters.
+var ErrUnusableTopic = errors.New("it cannot take dead letters")
+
+// letterBatchBytes is the size at which a batch of dead letters is sent.
+const letterBatchBytes = 1 << 20
+
+// writeLetters runs while records wait for their dead letters.
+func (p *partition) writeLetters() {
+	m := p.manager
+	for backoff := newBackoff(); ; {
+		rules := m.options.Settings(p.group)
+		logStart, _, err := p.queue.Bounds(replica.ReadUncommitted)
+		if err != nil {
+			p.fail(err)
+			return
+		}
+		var letters []window.Letter
+		var stores round
+		p.update(func() {
+			p.window.Trim(logStart)
+			letters, stores = p.window.Dying(&rules), p.save()
+			if p.writingLetters = len(letters) > 0; !p.writingLetters {
+				p.lettersFailing = failure{}
+			}
+		})
+		if len(letters) == 0 {
+			return
+		}
+		// Until the rejection is stored, another leader may deliver the record and have it accepted.
+		saved := false
+		m.options.Replicas.AwaitCondition(p.ctx, m.options.WriteTimeout, []*replica.Partition{p.queue.Partition},
+			func() bool { saved, _ = p.outcome(stores); return saved })
+		if saved {
+			err = p.sendLetters(letters, &rules)
+		}
+		if saved && err == nil {
+			backoff.Reset()
+			continue
+		}
+		overdue := false
+		if p.update(func() { overdue = err != nil && p.lettersFailing.note(err) }); overdue {
+			m.logFailure("failed to write dead letters; retrying", p, err)
+		}
+		if retry.Sleep(p.ctx, backoff.Next()) != nil {
+			return
+		}
+	}
+}
+
+func (p *partition) sendLetters(letters []window.Letter, rules *settings.Delivery) error {
+	finish := func(letters []window.Letter) {
+		p.update(func() {
+			p.window.Finish(letters)
+			p.lettersFailing = failure{}
+			p.saveSoon()
+		})
+	}
+	if rules.DeadLetterTopic == "" { // the setting was removed
+		finish(letters)
+		return nil
+	}
+	m := p.manager
+	target, err := m.options.DeadLetters.Target(p.ctx, rules.DeadLetterTopic, p.queue.ID().Partition)
+	if errors.Is(err, ErrUnusableTopic) {
+		m.logFailure("dropped dead letters", p, err)
+		p.stats.noteLetters(len(letters), err)
+		finish(letters)
+		return nil
+	}
+	for err == nil && len(letters) > 0 {
+		var batch record.Batch
+		if batch, err = p.buildLetters(letters, target.MaxBytes, rules.CopyRecord); err != nil {
+			break
+		}
+		n := int(batch.Count())
+		if err = m.options.DeadLetters.Append(p.ctx, target.ID, batch); err == nil {
+			p.stats.noteLetters(n, nil)
+			finish(letters[:n])
+			letters = letters[n:]
+		}
+	}
+	return err
+}
+
+// buildLetters returns a batch of the first letters, at least one.
+func (p *partition) buildLetters(letters []window.Letter, maxBytes int, copyRecord bool) (record.Batch, error) {
+	builder, now := record.NewBuilder(record.PlainProducer()), p.manager.options.Now().UnixMilli()
+	source := sourceRecords{partition: p, end: letters[len(letters)-1].Offset + 1}
+	defer func() { source.extent.release() }()
+	for _, letter := range letters {
+		var key, value []byte
+		if copyRecord {
+			var err error
+			if key, value, err = source.find(letter.Offset); err != nil {
+				return nil, err
+			}
+		}
+		headers, size := p.letterHeaders(letter)
+		if record.HeaderSize+size+len(key)+len(value) > maxBytes {
+			key, value = nil, nil
+		}
+		if builder.Count() > 0 && builder.Size()+size+len(key)+len(value) > min(maxBytes, letterBatchBytes) {
+			break
+		}
+		builder.Append(now, key, value, headers...)
+	}
+	return builder.Build(), nil
+}
+
+// letterHeaders also returns an upper bound of the letter's size without key and value.
+func (p *partition) letterHeaders(letter window.Letter) (headers []record.Header, size int) {
+	const recordOverhead, headerOverhead = 21, 4 // attributes, deltas and lengths
+	// Consumers of dead letters match on these texts, so they are Kafka's.
+	message := "Offset delivery count exceeded the threshold."
+	if letter.Rejected {
+		message = "Offset rejected by client."
+	}
+	source := p.queue.TopicPartition()
+	headers = []record.Header{
+		{Key: "__dlq.errors.topic", Value: []byte(source.Topic)},
+		{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(source.Partition), 10)},
+		{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, letter.Offset, 10)},
+		{Key: "__dlq.errors.group", Value: []byte(p.group)},
+		{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(letter.Count), 10)},
+		{Key: "__dlq.errors.message", Value: []byte(message)},
+	}
+	for _, header := range headers {
+		size += headerOverhead + len(header.Key) + len(header.Value)
+	}
+	return headers, recordOverhead + size
+}
+
+// sourceRecords reads the records that dead letters copy, in offset order.
+type sourceRecords struct {
+	partition *partition
+	end       int64
+	extent    *extent
+	batchEnd  int64
+	records   record.Iterator
+	valid     bool // records is at a record
+}
+
+// find returns a record's key and value, which are valid until the next call. They are nil if the record has been
+// compacted away or cannot be decoded, which may be why it was rejected.
+func (s *sourceRecords) find(offset int64) (key, value []byte, err error) {
+	if s.extent == nil || offset >= s.extent.End {
+		s.extent.release()
+		if s.extent, err = s.partition.load(window.Wanted{Start: offset, End: s.end}, replica.ReadUncommitted); err != nil {
+			return nil, nil, err
+		}
+		if offset >= s.extent.End { // a new leader's high watermark is still below it
+			return nil, nil, kafka.OffsetNotAvailable
+		}
+	}
+	if i := s.extent.index(offset); offset >= s.batchEnd && i < len(s.extent.Batches) {
+		part := s.extent.slice(offset, offset)
+		defer part.Release()
+		batch := make([]byte, part.Size())
+		if copy(batch, part.Data) == 0 {
+			if _, err := part.Region.ReadAt(batch, 0); err != nil {
+				return nil, nil, err
+			}
+		}
+		s.batchEnd, s.valid = s.extent.Batches[i].End, s.records.Reset(batch) == nil && s.records.Next()
+	}
+	for s.valid && s.records.Offset() < offset {
+		s.valid = s.records.Next()
+	}
+	if !s.valid || s.records.Offset() != offset {
+		return nil, nil, nil
+	}
+	return s.records.Record().Key, s.records.Record().Value, nil
+}

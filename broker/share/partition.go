@@ -1,0 +1,216 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// saveDelay is how long changes that no client waits for may wait for the next write.
+const saveDelay = 500 * time.Millisecond
+
+// errUnassigned closes a partition for which the coordinator has no state. Fetches find it empty.
+var errUnassigned = errors.New("the partition was never assigned in the group")
+
+// round numbers a partition's requests to the coordinator. Each write carries the whole state. A round that succeeds
+// therefore stores all earlier changes, and proves that no other leader had opened the partition when it started.
+type round uint64
+
+// partition is one group's state in one partition, for one leader epoch and one state epoch.
+type partition struct {
+	manager  *Manager
+	group    string
+	queue    replica.Queue
+	stats    *stats
+	ctx      context.Context // ends when the partition is closed
+	cancel   context.CancelFunc
+	sessions int // guarded by the manager's mu
+
+	mu         sync.Mutex     // guards the fields below; never held during a read of the log
+	closed     error          // why it was closed
+	window     *window.Window // nil until the start offset is known
+	stateEpoch int32
+	deciding   bool // the start offset is being looked up
+
+	started, saved round         // the latest that has started, and that has succeeded
+	needed         round         // the latest that was requested
+	opened         round         // from which on the start offset is stored
+	saveBy         time.Duration // when changes without a requested round are due; 0 if there are none
+	failing        failure       // of the rounds
+
+	history        [2]history // for new records, and for those that come again
+	writingLetters bool
+	lettersFailing failure
+
+	timer   *time.Timer
+	timerAt time.Duration // 0 if it is not set
+}
+
+func newPartition(m *Manager, group string, queue replica.Queue) *partition {
+	p := &partition{manager: m, group: group, queue: queue, stats: m.groups.open(group)}
+	p.ctx, p.cancel = context.WithCancel(m.ctx) //nolint:gosec,nolintlint // close cancels it
+	return p
+}
+
+// save requests a round that has not started yet, and returns it. The caller holds mu, and flushes the saver later.
+func (p *partition) save() round {
+	if p.needed <= p.started && p.closed == nil && !p.deciding {
+		p.needed = p.started + 1
+		p.manager.saver.add(p)
+	}
+	return p.started + 1
+}
+
+func (p *partition) saveSoon() {
+	if p.saveBy == 0 {
+		p.saveBy = p.manager.now() + saveDelay
+	}
+}
+
+// nextRound returns the first round that has not started. It requests it to open the partition, and for a member that
+// is new to it: the group may have been reset, which nothing else reveals while there are no records to acquire.
+func (p *partition) nextRound(newMember bool) round {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if newMember || p.started == 0 {
+		p.save()
+	}
+	return p.started + 1
+}
+
+// outcome reports whether a round or a later one has succeeded, or else why none ever will.
+func (p *partition) outcome(r round) (saved bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.saved >= r {
+		return true, nil
+	}
+	return false, p.closed
+}
+
+// changed follows every change of the window or of a deadline. The caller holds mu.
+func (p *partition) changed() {
+	if p.closed != nil || p.window == nil {
+		return
+	}
+	p.stats.add(p.window.TakeCounts())
+	if p.window.HasDying() && !p.writingLetters {
+		p.writingLetters = p.manager.spawn(p.writeLetters)
+	}
+	deadlines := [...]time.Duration{0, p.saveBy, p.history[0].keepUntil, p.history[1].keepUntil}
+	if at, locked := p.window.Deadline(); locked {
+		deadlines[0] = at
+	}
+	for _, at := range deadlines {
+		if at == 0 || p.timerAt != 0 && p.timerAt <= at {
+			continue
+		}
+		if p.timerAt = at; p.timer == nil {
+			p.timer = time.AfterFunc(at-p.manager.now(), func() { p.manager.spawn(p.tick) })
+		} else {
+			p.timer.Reset(at - p.manager.now())
+		}
+	}
+}
+
+// update changes an open partition outside of a request, and then lets everything that waits for it continue.
+func (p *partition) update(change func()) {
+	p.mu.Lock()
+	if p.closed == nil {
+		change()
+		p.changed()
+	}
+	p.mu.Unlock()
+	p.queue.Wake()
+	p.manager.saver.flush(p.group)
+	p.manager.evict(p)
+}
+
+func (p *partition) tick() {
+	if err := p.queue.Err(); err != nil {
+		p.fail(err)
+		return
+	}
+	rules := p.manager.options.Settings(p.group)
+	p.update(func() {
+		now := p.manager.now()
+		p.timerAt = 0
+		if p.window.Expire(now, &rules) || p.saveBy != 0 && p.saveBy <= now {
+			p.saveBy = 0
+			p.save()
+		}
+		for i := range p.history {
+			if h := &p.history[i]; h.keepUntil <= now {
+				p.drop(h)
+			}
+		}
+	})
+}
+
+// acknowledge applies a member's acknowledgements, and returns the round that stores them. Those below the start offset
+// change nothing but wait too, because that start offset may not be stored yet.
+func (p *partition) acknowledge(owner window.Owner, acks []window.Acknowledgement, rules *settings.Delivery) (
+	round, error,
+) {
+	logStart, _, err := p.queue.Bounds(replica.ReadUncommitted)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err != nil:
+		return 0, err
+	case p.window == nil:
+		return 0, fmt.Errorf("this member holds no records of the partition: %w", kafka.InvalidRecordState)
+	case p.closed != nil:
+		return 0, p.closed
+	}
+	defer p.changed()
+	if p.window.Trim(logStart) {
+		p.saveSoon()
+	}
+	if err := p.window.Acknowledge(owner, acks, p.manager.now(), rules); err != nil {
+		return 0, err
+	}
+	return p.save(), nil
+}
+
+// release ends the deliveries of a session. They do not count if the broker has lost the partition.
+func (p *partition) release(owner window.Owner) {
+	rules := p.manager.options.Settings(p.group)
+	p.update(func() {
+		if p.window != nil && p.queue.Err() == nil && p.window.ReleaseAll(owner, &rules) {
+			p.save()
+		}
+	})
+}
+
+func (p *partition) holds(owner window.Owner) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closed == nil && p.window != nil && p.window.Held()[owner] > 0
+}
+
+// fail closes the partition and tells its waiters. The next request opens it again, if this broker still leads.
+func (p *partition) fail(err error) { p.update(func() { p.close(err) }) }
+
+// close needs mu.
+func (p *partition) close(err error) {
+	if p.closed != nil {
+		return
+	}
+	p.closed = err
+	p.cancel()
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	for i := range p.history {
+		p.drop(&p.history[i])
+	}
+	p.manager.groups.close(p.stats)
+}

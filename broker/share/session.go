@@ -1,0 +1,235 @@
+package share
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The session epochs that open and close a session.
+const (
+	InitialEpoch int32 = 0
+	FinalEpoch   int32 = -1
+)
+
+// maxUnknown bounds the partitions in a session that do not exist. Further ones get their error once.
+const maxUnknown = 1024
+
+// Member identifies a session. Another principal cannot use or replace it.
+type Member struct{ Principal, Group, ID string }
+
+// session is a member's set of partitions on this broker. The manager's mu guards it.
+type session struct {
+	member Member
+	owner  window.Owner
+	epoch  int32 // of the next request
+	ended  bool
+
+	connection context.Context
+	unwatch    func() bool
+	stopFetch  context.CancelFunc // of its latest fetch
+
+	entries map[kafka.TopicIDPartition]*entry
+	order   []*entry // the next fetch starts at the first
+}
+
+type entry struct {
+	id        kafka.TopicIDPartition
+	fetched   bool       // otherwise it stays only while the member holds records
+	partition *partition // nil unless this broker leads it
+}
+
+// admit finds or opens the session of a request, and advances its epoch. The caller holds mu.
+func (m *Manager) admit(r *Request) (*session, error) {
+	s := m.sessions[r.Member]
+	switch {
+	case r.Epoch == InitialEpoch && r.Fetch == nil:
+		return nil, fmt.Errorf("only ShareFetch can open a share session: %w", kafka.InvalidShareSessionEpoch)
+	case r.Epoch == InitialEpoch:
+		return m.openSession(r)
+	case s == nil:
+		return nil, kafka.ShareSessionNotFound
+	case r.Epoch != FinalEpoch && r.Epoch != s.epoch:
+		return nil, fmt.Errorf("the share session expects epoch %d: %w", s.epoch, kafka.InvalidShareSessionEpoch)
+	}
+	s.epoch = s.epoch%math.MaxInt32 + 1
+	return s, nil
+}
+
+// openSession opens a session, or restarts one whose member then keeps its records.
+func (m *Manager) openSession(r *Request) (*session, error) {
+	if slices.ContainsFunc(r.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
+		return nil, fmt.Errorf("a request that opens a share session cannot acknowledge records: %w", kafka.InvalidRequest)
+	}
+	s := m.sessions[r.Member]
+	if s == nil {
+		if len(m.sessions) >= m.options.MaxSessions {
+			return nil, fmt.Errorf("this broker has %d share sessions (group.share.max.share.sessions): %w",
+				len(m.sessions), kafka.ShareSessionLimitReached)
+		}
+		m.lastOwner++
+		s = &session{
+			member: r.Member, owner: m.lastOwner, entries: map[kafka.TopicIDPartition]*entry{},
+			unwatch: func() bool { return false }, stopFetch: func() {},
+		}
+		m.sessions[r.Member] = s
+	}
+	s.epoch = 1
+	for _, e := range s.order {
+		e.fetched = false
+	}
+	return s, nil
+}
+
+// watch ends a session with a connection, unless it has moved to another by then. The caller holds mu.
+func (m *Manager) watch(connection context.Context, s *session) {
+	if s.connection == connection {
+		return
+	}
+	s.unwatch()
+	s.connection = connection
+	s.unwatch = context.AfterFunc(connection, func() { m.spawn(func() { m.end(s, connection) }) })
+}
+
+// end closes a session and releases its records. lost is the connection that has closed, or nil.
+func (m *Manager) end(s *session, lost context.Context) { //nolint:revive // lost only identifies a connection
+	m.mu.Lock()
+	if s.ended || lost != nil && (s.connection != lost || m.draining) {
+		m.mu.Unlock()
+		return
+	}
+	s.ended = true
+	s.unwatch()
+	s.stopFetch()
+	delete(m.sessions, s.member)
+	var left []*partition
+	for _, e := range s.order {
+		left = e.detach(left)
+	}
+	m.mu.Unlock()
+	m.leave(s, left)
+}
+
+// detach moves the entry's partition to a list for leave.
+func (e *entry) detach(left []*partition) []*partition {
+	if e.partition != nil {
+		left, e.partition = append(left, e.partition), nil
+	}
+	return left
+}
+
+// leave removes a session from partitions. It releases its records first, so that they are stored before an eviction.
+func (m *Manager) leave(s *session, left []*partition) {
+	for _, p := range left {
+		p.release(s.owner)
+		m.mu.Lock()
+		p.sessions--
+		m.mu.Unlock()
+		m.evict(p)
+	}
+}
+
+// items updates the session's partitions, and returns those that a request concerns. The caller holds mu.
+func (s *session) items(r *Request) []item {
+	named := make(map[*entry][]window.Acknowledgement, len(r.Partitions))
+	added := map[*entry]bool{}
+	for _, asked := range r.Partitions {
+		e := s.entries[asked.ID]
+		if e == nil {
+			e = &entry{id: asked.ID}
+			s.entries[e.id], s.order = e, append(s.order, e)
+		}
+		if r.Fetch != nil && !e.fetched {
+			e.fetched, added[e] = true, true
+		}
+		named[e] = append(named[e], asked.Acks...)
+	}
+	for _, id := range r.Forgotten {
+		if e := s.entries[id]; e != nil {
+			e.fetched = false
+		}
+	}
+	items := make([]item, 0, len(s.order))
+	for _, e := range s.order {
+		acks, isNamed := named[e]
+		fetched := e.fetched && r.Fetch != nil && r.Epoch != FinalEpoch
+		if fetched || len(acks) > 0 || isNamed && r.Fetch == nil {
+			items = append(items, item{
+				Result: Result{ID: e.id}, entry: e, acks: acks, named: isNamed, added: added[e], fetched: fetched,
+			})
+		}
+	}
+	return items
+}
+
+// attach gives items their share partitions, and returns those that the session leaves. The caller holds mu.
+func (m *Manager) attach(s *session, items []item) (left []*partition) {
+	unknown := 0
+	for i := range items {
+		it := &items[i]
+		e := it.entry
+		if p := e.partition; p != nil && (p.ctx.Err() != nil || p.queue.Err() != nil) {
+			left, it.reopened = e.detach(left), true
+		}
+		switch code := kafka.CodeOf(it.Err); {
+		case it.Err != nil:
+			if code != kafka.NotLeaderOrFollower && e.partition == nil {
+				unknown++
+				e.fetched = e.fetched && unknown <= maxUnknown
+			}
+			continue
+		case s.ended || s.entries[e.id] != e || it.queue.Err() != nil: // changed since the look-up
+			it.Err = kafka.NotLeaderOrFollower
+			continue
+		case e.partition == nil:
+			e.partition = m.join(s.member.Group, it.queue)
+		}
+		it.partition, it.proof = e.partition, e.partition.nextRound(it.added)
+	}
+	return left
+}
+
+// prune removes the partitions that the member neither fetches nor holds records of.
+func (m *Manager) prune(s *session, left []*partition) {
+	m.mu.Lock()
+	s.order = slices.DeleteFunc(s.order, func(e *entry) bool {
+		if e.fetched || e.partition != nil && e.partition.holds(s.owner) {
+			return false
+		}
+		left = e.detach(left)
+		delete(s.entries, e.id)
+		return true
+	})
+	m.mu.Unlock()
+	m.leave(s, left)
+}
+
+// rotate makes the next fetch of a session start after an entry.
+func (m *Manager) rotate(s *session, served *entry) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if next := slices.Index(s.order, served) + 1; next < len(s.order) {
+		s.order = append(s.order[next:], s.order[:next]...)
+	}
+}
+
+// item is one partition of a request.
+type item struct {
+	Result
+	entry     *entry
+	queue     replica.Queue
+	partition *partition // nil if the look-up failed
+	acks      []window.Acknowledgement
+
+	named, added, fetched bool
+	reopened              bool // the member's records belonged to an earlier leader epoch or state epoch
+	loading               bool // its next records are being loaded
+
+	stores round // the acknowledgements; 0 without any
+	proof  round // must succeed before records are acquired
+}

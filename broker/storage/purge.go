@@ -1,0 +1,180 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Leftover describes a partition's directory for PurgeLeftovers.
+type Leftover struct {
+	TopicPartition kafka.TopicPartition // from its name, in which a long topic name may be shortened
+	TopicID        kafka.TopicID        // zero if it cannot be read
+	Unused         bool                 // it is stray, replaced or deleted
+	Path           string
+}
+
+// Purge says what PurgeLeftovers deletes.
+type Purge struct {
+	// Below returns the offset below which a directory must have no segment outside a log.
+	Below func(Leftover) int64
+	// Spare is asked before a stray log is deleted, because that may be the only copy of its records.
+	Spare func(Leftover) (bool, error)
+}
+
+// PurgeLeftovers deletes the stray, replaced and deleted logs that have a segment below an offset.
+// It fails while a directory that it cannot delete has such a segment outside its log, or a log
+// directory is offline. On success, all earlier deletions in the affected directories are durable.
+func (m *Manager) PurgeLeftovers(purge Purge) (first error) {
+	for _, dir := range m.dirs {
+		if err := m.purgeDirectory(dir, purge); first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+func (m *Manager) purgeDirectory(dir *directory, purge Purge) (first error) {
+	if err := dir.err(); err != nil {
+		return fmt.Errorf("repair log directory %s, or remove it from log.dirs: %w", dir.path, err)
+	}
+	names, err := m.env.fs.List(dir.path)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		// A directory that was renamed since the listing is an error too: the next call finds it under its new name.
+		if err := m.purgeFolder(dir, name, purge); first == nil {
+			first = err
+		}
+	}
+	return errors.Join(first, m.env.fs.SyncDir(dir.path))
+}
+
+func (m *Manager) purgeFolder(dir *directory, name string, purge Purge) error {
+	folder := path.Join(dir.path, name)
+	tp, plain := parseFolderName(name)
+	if !plain {
+		var named bool
+		if tp, named = parseFolderName(name[:max(strings.LastIndexByte(name, '.'), 0)]); !named {
+			return nil
+		}
+	}
+	if l, err := m.Log(tp); err == nil && l.folder().path() == folder {
+		return m.checkPurged(folder, min(purge.Below(Leftover{tp, l.id, false, folder}), l.LocalLogStartOffset()))
+	}
+	id, err := readPartitionMetadata(m.env.fs, folder) // if it is missing or corrupt, only the name counts
+	leftover := Leftover{tp, id, m.isDisposable(name), folder}
+	var unread *fs.PathError
+	if leftover.Unused && errors.As(err, &unread) && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	switch err := m.checkPurged(folder, purge.Below(leftover)); {
+	case !errors.Is(err, errNotPurged):
+		return err
+	case !leftover.Unused && strings.HasSuffix(name, damagedFolderSuffix):
+		return fmt.Errorf("%w: wait until the replica is in sync with another one, or delete the directory", err)
+	case !leftover.Unused:
+		return err
+	case strings.HasSuffix(name, strayFolderSuffix):
+		if spared, err := purge.Spare(leftover); spared || err != nil {
+			return errors.Join(err, m.env.fs.SyncDir(folder))
+		}
+	}
+	if err := m.env.fs.RemoveAll(folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	m.env.logger.Info("deleted an unused log for an erasure", "directory", folder)
+	return nil
+}
+
+// isDisposable reports whether nothing needs a directory. A replaced log is kept until its replica is in sync again.
+func (m *Manager) isDisposable(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return strings.HasSuffix(name, strayFolderSuffix) || strings.HasSuffix(name, deletedFolderSuffix) ||
+		strings.HasSuffix(name, damagedFolderSuffix) && m.damaged[name] == nil
+}
+
+var errNotPurged = errors.New("may still have erased records")
+
+// checkPurged fails if a directory has a file of batches whose base offset is below an offset.
+func (m *Manager) checkPurged(folder string, offset int64) error {
+	if offset <= 0 {
+		return nil
+	}
+	names, err := m.env.fs.List(folder)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if base, ok := parseBatchFileName(name); ok && base < offset {
+			return fmt.Errorf("%s %w", path.Join(folder, name), errNotPurged)
+		}
+	}
+	return m.env.fs.SyncDir(folder)
+}
+
+// parseBatchFileName returns the base offset of a segment's log file, also of one that is being written or deleted.
+func parseBatchFileName(name string) (int64, bool) {
+	stem, _, isLog := strings.Cut(name, logSuffix)
+	base, ok := parseSegmentName(stem, "")
+	return base, isLog && ok
+}
+
+// ScanLeftover visits the batches of an unused log until visit returns an error. Corruption is a *CorruptError.
+func (m *Manager) ScanLeftover(dir Leftover, visit func(record.Batch) error) error {
+	names, err := m.env.fs.List(dir.Path)
+	for _, name := range names {
+		if _, ok := parseBatchFileName(name); ok && err == nil {
+			err = m.scanBatchFile(path.Join(dir.Path, name), visit)
+		}
+	}
+	return err
+}
+
+func (m *Manager) scanBatchFile(name string, visit func(record.Batch) error) (err error) {
+	file, err := m.env.fs.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	end, err := file.Size()
+	if err != nil {
+		return err
+	}
+	var batch record.Batch
+	scan := newBatchScan(recoveryBufferSize)
+	for scan.reset(file, 0, end); scan.position < end; {
+		header, position, err := scan.next()
+		if err == nil {
+			err = scan.verify(header, position)
+		}
+		if size := scan.position - position; err == nil {
+			batch = slices.Grow(batch[:0], int(size))[:size]
+			_, err = io.ReadFull(io.NewSectionReader(file, position, size), batch)
+		}
+		if err == nil {
+			err = visit(batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HasName reports whether the directory can belong to a topic with a name.
+func (l Leftover) HasName(topic string) bool {
+	const longestSuffix = 64 // that asideName appends
+	named := l.TopicPartition.Topic
+	return named == topic || l.TopicID.IsZero() && len(named) > maxFolderNameSize-longestSuffix &&
+		strings.HasPrefix(topic, named)
+}

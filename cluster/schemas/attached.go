@@ -1,0 +1,38 @@
+package schemas
+
+import (
+	"maps"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Of returns the read-only registry of an attached cluster, or the cluster's own for a zero id. It also releases those
+// of detached clusters.
+func (s *Service) Of(source kafka.UUID) *Service {
+	img := s.options.Metadata.Image()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.attached, func(id kafka.UUID, _ *Service) bool {
+		_, found := img.Attachment(id)
+		return !found
+	})
+	if source.IsZero() {
+		return s
+	}
+	if s.attached[source] == nil {
+		s.attached[source] = &Service{options: s.options, source: source, reading: limit.NewGate(1)}
+	}
+	return s.attached[source]
+}
+
+// served returns the registry that clients get by default.
+func (s *Service) served() *Service { return s.Of(s.options.Metadata.Image().DefaultSchemas()) }
+
+func (s *Service) readOnlyError() error {
+	return registry.Errorf(registry.NotPermitted, "The registry is in read-only mode, because it serves the schemas of "+
+		"the attached cluster %s. Write to that cluster, or give this one a separate registry with `firn topic create %s "+
+		"-p 1 -c cleanup.policy=compact`.", s.source.Hex(), settings.RegistryTopic)
+}

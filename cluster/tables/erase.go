@@ -1,0 +1,130 @@
+package tables
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// ErasedCall tells the node that a job's table has none of the records of its erasure any more.
+	ErasedCall duplex.Method[Erased, struct{}] = 11
+	// DecodeKeysCall asks the export process for the forms that some keys have in a table.
+	DecodeKeysCall duplex.Method[Keys, DecodedKeys] = 12
+)
+
+// Erasure is what the export process needs of an image.Erasure.
+type Erasure struct {
+	// ID changes with a restore, which starts the erasure again.
+	ID        string
+	KeyList   string
+	Ends      []int64 // by partition
+	Epochs    map[int32]int32
+	OrderedAt int64
+}
+
+// Erased is the request of ErasedCall.
+type Erased struct {
+	Job  JobID
+	Rows int64
+}
+
+// Keys is the request of DecodeKeysCall.
+type Keys struct {
+	Table Table
+	Keys  [][]byte
+}
+
+// DecodedKeys is the response of DecodeKeysCall.
+type DecodedKeys struct {
+	Forms [][]byte
+	// Unknown counts the keys that name no schema of the registry, so the table may have them in other forms.
+	Unknown int
+}
+
+// dueErasure returns the id of the oldest erasure that waits for a topic's table, or zero.
+func dueErasure(img *image.Image, topic image.Heading, table string) kafka.UUID {
+	for _, e := range img.Erasures {
+		if e.TopicID == topic.ID && e.AwaitsTable(table) && !settings.IsHeld(topic.Configs) {
+			return e.ID
+		}
+	}
+	return kafka.UUID{}
+}
+
+func erasureOf(img *image.Image, id kafka.UUID) *Erasure {
+	e, found := img.Erasure(id)
+	if !found {
+		return nil
+	}
+	erasure := &Erasure{ID: id.Hex() + "-" + img.ClusterID.Hex(), KeyList: e.KeyList, OrderedAt: e.OrderedAt}
+	erasure.Epochs = map[int32]int32{}
+	for i, p := range e.Partitions {
+		erasure.Ends, erasure.Epochs[int32(i)] = append(erasure.Ends, p.End), int32(p.Epoch)
+	}
+	return erasure
+}
+
+func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err error) {
+	table, err := m.update(erased.Job, nil)
+	if err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	if _, err := m.options.Pin(ctx, table.TopicID, nil); err != nil { // that of a plan which the erasure has dropped
+		return none, err
+	}
+	return none, m.options.Confirm(ctx, command.ConfirmTable{ID: table.Erasure, Table: table.Table, Rows: erased.Rows})
+}
+
+// WithKeyDecoder calls use with a function that returns the forms that keys have in a topic's table. That takes an
+// export process of its own. The function is nil unless the topic has a table that decodes keys. The result
+// describes the rows that those forms may miss.
+func (m *Manager) WithKeyDecoder(ctx context.Context, topic *image.Topic,
+	use func(decode func(keys [][]byte) ([][]byte, error)) error,
+) (unreached []string, _ error) {
+	table := Table{Topic: topic.Name, TopicID: topic.ID, Export: settings.ExportOf(topic.Configs)}
+	if !table.DecodesKeys() {
+		return nil, use(nil)
+	}
+	if m.options.Launch == nil {
+		return nil, errEmbedded
+	}
+	stream, wait, err := m.options.Launch()
+	if err != nil {
+		return nil, fmt.Errorf("start the export process: %w", err)
+	}
+	conn := duplex.New(stream)
+	serveSchemas(conn, m.options.Schemas)
+	ctx, disconnect := context.WithCancel(ctx)
+	var running errgroup.Group
+	running.Go(func() error {
+		conn.Run(ctx)
+		return wait()
+	})
+	var failure error
+	unknown := 0
+	err = use(func(keys [][]byte) ([][]byte, error) {
+		decoded, err := DecodeKeysCall.Call(ctx, conn, Keys{table, keys})
+		unknown, failure = unknown+decoded.Unknown, err
+		return decoded.Forms, err
+	})
+	disconnect()
+	if died := running.Wait(); failure != nil {
+		return nil, fmt.Errorf("decode the keys for table %s: %w", table.Table, cmp.Or(died, failure))
+	}
+	if unknown > 0 {
+		unreached = []string{fmt.Sprintf("table %s, if it decoded a key with a schema that is deleted or is not the first "+
+			"type of a version of %s-key (keys without a known schema id: %d)", table.Table, topic.Name, unknown)}
+	}
+	return unreached, err
+}

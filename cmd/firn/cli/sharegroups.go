@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// CheckShareGroups returns an error unless the cluster serves share groups.
+func CheckShareGroups(client *Session) error {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = Software()
+	response, err := client.AskSeeds(request)
+	if err != nil {
+		return err
+	}
+	for _, api := range response.(*kmsg.ApiVersionsResponse).ApiKeys {
+		if api.ApiKey == kmsg.ShareGroupHeartbeat.Int16() {
+			return nil
+		}
+	}
+	return errors.New("share groups require feature level 7: upgrade all nodes, then run " +
+		"`kafka-features --bootstrap-server HOST:PORT upgrade --feature firn.version=7`")
+}
+
+// ShareOffsets returns the start offsets and the lag of a share group. Either is -1 where it is unknown.
+func ShareOffsets(client *Session, group string) (kadm.ShareOffsets, error) {
+	groups, err := client.Admin.DescribeShareGroupOffsets(client.Ctx, group)
+	found, ok := groups[group]
+	if err = cmp.Or(BrokerFailure(err), found.Err, MissingAnswer(ok)); err != nil {
+		return nil, fmt.Errorf("describe the offsets of share group %s: %w", group, err)
+	}
+	return found.Offsets, nil
+}

@@ -1,0 +1,209 @@
+package consume
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// shareBatch is how many records are acquired at a time. They must be printed before their locks expire.
+const shareBatch = 500
+
+const shareHelp = "With --share, take records from a share group (a queue) and accept them once they are written to\n" +
+	"the output. Without --follow, exit when the group has finished the records that existed at startup.\n" +
+	"A new share group starts at its share.auto.offset.reset, by default at the end.\n\n"
+
+// checkShare rejects the flags that do not apply to a share group.
+func (c *Request) checkShare(given func(flag string) bool) error {
+	if !given("share") {
+		return nil
+	}
+	if c.share == "" {
+		return errors.New("--share is empty")
+	}
+	const loses = "the group would lose the records that do not match"
+	for _, other := range []struct{ name, why string }{
+		{"group", "a group has one type"},
+		{"offset", "set the group's position with `firn group seek --share`"},
+		{"partitions", "the group assigns the partitions"},
+		{"regex", "share groups subscribe by name"},
+		{"isolation", "set share.isolation.level with `firn group config`"},
+		{"print-control-records", "transaction markers are not delivered"},
+		{"rack", "only leaders serve share groups"},
+		{"from-bucket", "only leaders serve share groups"},
+		{"filter-key", loses}, {"filter-value", loses}, {"filter-header", loses},
+	} {
+		if given(other.name) {
+			return fmt.Errorf("--share and --%s are mutually exclusive: %s", other.name, other.why)
+		}
+	}
+	return nil
+}
+
+// shareMember prints records as a member of a share group.
+type shareMember struct {
+	*Request
+	client   *cli.Session
+	render   records.Output
+	out      *bufio.Writer
+	spans    TopicSpans // with the end offsets at startup
+	left     int64      // records until the limit
+	failures chan error // the first failed acknowledgement since the last flush
+	note     func(string)
+}
+
+func (c *Request) runAsShareMember(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) (err error) {
+	m := &shareMember{
+		Request: c, render: output, out: bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16), left: cmp.Or(c.Limit, math.MaxInt64),
+		failures: make(chan error, 1), note: func(text string) { fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", text) },
+	}
+	if err := m.prepare(cmd.Context(), brokers); err != nil {
+		return err
+	}
+	m.client, err = brokers.Connect(cmd.Context(), kgo.ShareGroup(c.share), kgo.ConsumeTopics(c.Choice.Names...),
+		kgo.ShareMaxRecords(int32(min(m.left, shareBatch))), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(FetchMaxWait),
+		kgo.ShareAckCallback(m.acknowledged))
+	if err != nil {
+		return err
+	}
+	defer m.client.Close() // releases the records that were not printed
+	if err = m.consume(); c.Follow && cmd.Context().Err() != nil && errors.Is(err, context.Canceled) {
+		return nil // an interrupt ends --follow
+	}
+	return err
+}
+
+// checkGroupType rejects a group of another type, which the client would try to join forever.
+func (m *shareMember) checkGroupType(client *cli.Session) error {
+	// A broker that is down must not stop the command, so errors are ignored.
+	others, _ := client.Admin.ListGroupsByType(client.Ctx, []string{protocolClassic, protocolConsumer, "streams"})
+	if _, found := others[m.share]; found {
+		return fmt.Errorf("group %s is not a share group: use --group, or choose another name", m.share)
+	}
+	return nil
+}
+
+// prepare finds the end offsets, and explains why a new group may get no records.
+func (m *shareMember) prepare(ctx context.Context, brokers *cli.BrokerFlag) error {
+	client, err := brokers.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := cli.CheckShareGroups(client); err != nil {
+		return err
+	}
+	if m.spans, err = m.Spans(client); err != nil {
+		return err
+	}
+	starts, err := cli.ShareOffsets(client, m.share)
+	if err == nil && len(starts) == 0 {
+		err = m.checkGroupType(client)
+	}
+	for _, topic := range m.Choice.Names {
+		if err == nil && starts[topic] == nil {
+			m.note(fmt.Sprintf("group %s is new to %s and starts at its share.auto.offset.reset, by default at the end; "+
+				"`firn group seek` moves it", cli.Printable(m.share), topic))
+		}
+	}
+	return err
+}
+
+func (m *shareMember) consume() error {
+	for checked := time.Now(); m.left > 0; {
+		fetches, err := poll(m.client.Ctx, m.client)
+		if err != nil {
+			return err
+		}
+		printed, err := m.print(fetches)
+		if err = errors.Join(err, m.accept(printed)); err != nil {
+			return err
+		}
+		if !m.Follow && time.Since(checked) >= idleProbe {
+			if done, err := m.groupIsDone(); done || err != nil {
+				return err
+			}
+			checked = time.Now()
+		}
+	}
+	return nil
+}
+
+// print returns the records that the output has taken, also after an error.
+func (m *shareMember) print(fetches kgo.Fetches) (printed []*kgo.Record, err error) {
+	var line []byte
+	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
+		if err == nil && fetched.Err != nil && !isContextError(fetched.Err) {
+			err = fmt.Errorf("consume as share group %s: %w", m.share, fetched.Err)
+		}
+		for i := 0; i < len(fetched.Records) && m.left > 0 && err == nil; i++ {
+			var decoded *kgo.Record
+			if decoded, err = m.decoder.apply(fetched.Records[i]); err != nil {
+				return
+			}
+			if line, err = m.render(line[:0], &fetched.FetchPartition, decoded); err == nil {
+				_, _ = m.out.Write(line) // Flush returns the error
+				printed, m.left = append(printed, fetched.Records[i]), m.left-1
+			}
+		}
+	})
+	if err := m.out.Flush(); err != nil {
+		return nil, fmt.Errorf("write: %w", err)
+	}
+	return printed, err
+}
+
+// accept waits until the broker has confirmed records, even after an interrupt.
+func (m *shareMember) accept(printed []*kgo.Record) error {
+	if len(printed) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.client.Ctx), commitPatience)
+	defer cancel()
+	m.client.MarkAcks(kgo.AckAccept, printed...)
+	err := m.client.FlushAcks(ctx)
+	if err == nil && len(m.failures) > 0 {
+		err = <-m.failures
+	}
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("failed to accept printed records, which may be delivered again: %w", err)
+	if m.left == 0 || m.client.Ctx.Err() != nil {
+		return err
+	}
+	m.note(err.Error()) // as after a leader change
+	return nil
+}
+
+func (m *shareMember) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
+	if err := results.Error(); err != nil {
+		select {
+		case m.failures <- err:
+		default:
+		}
+	}
+}
+
+// groupIsDone reports whether the group has finished all records that existed at startup.
+func (m *shareMember) groupIsDone() (bool, error) {
+	starts, err := cli.ShareOffsets(m.client, m.share)
+	for topic, partitions := range m.spans {
+		for partition, span := range partitions {
+			if at, found := starts[topic][partition]; !found || at.StartOffset < span.End && at.Lag != 0 {
+				return false, err
+			}
+		}
+	}
+	return true, err
+}

@@ -1,0 +1,139 @@
+package erase
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+)
+
+// maxFileBytes are held in memory: 250 bytes for each key of the longest list.
+const maxFileBytes = 512 << 20
+
+var errNoMatch = errors.New("no record matches the file: check the topic, and that keys are exactly as in the " +
+	"records (--key-encoding)")
+
+type flags struct {
+	keys, encoding, offsets string
+	dryRun, wait            bool
+	server                  *cli.HTTPFlag
+}
+
+// Command is `firn erase`.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "erase TOPIC {--keys FILE | --offsets FILE}",
+		Short: "Permanently remove records from a topic, by key or offset",
+		Long: "Remove records from a tiered topic: from the bucket and its object versions, all replicas and caches,\n" +
+			"and the topic's table. Other records keep their offsets. There is no prompt and no undo.\n" +
+			"The command returns when the order is stored. With --dry-run or --wait, the exit status is 1 if no\n" +
+			"record matches. Requires feature level 6.",
+		Example: "  firn erase orders --keys customers.txt --dry-run\n  firn erase orders --keys customers.txt --wait",
+		Args:    cli.Takes(cobra.ExactArgs(1)),
+	}
+	f, set := &flags{server: cli.AddHTTPFlag(cmd)}, cmd.Flags()
+	set.Func("keys", "`FILE` with one key on each line; - is standard input", once(&f.keys))
+	set.StringVar(&f.encoding, "key-encoding", "text", "`ENCODING` of the keys in the file: text, hex or base64")
+	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
+	set.BoolVar(&f.dryRun, "dry-run", false, "count the records and check the bucket's permissions, but erase nothing")
+	set.BoolVar(&f.wait, "wait", false, "wait until the erasure is done, and print its receipt")
+	cli.CompleteFlag(cmd, "key-encoding", "text", "hex", "base64")
+	cmd.AddCommand(statusCommand())
+	return cli.PrintEither(cmd, func([]string) bool { return f.dryRun }, f.order, f.estimate)
+}
+
+// once sets a file name, and rejects a second one, which would silently replace it.
+func once(name *string) func(string) error {
+	return func(value string) error {
+		if *name != "" {
+			return errors.New("an erasure takes one file: concatenate them")
+		}
+		*name = value
+		return nil
+	}
+}
+
+// input returns the name and format of the file.
+func (f *flags) input() (string, keylist.Format, error) {
+	switch format := keylist.Format(f.encoding); {
+	case (f.keys == "") == (f.offsets == ""):
+		return "", "", errors.New("use either --keys FILE or --offsets FILE")
+	case f.dryRun && f.wait:
+		return "", "", errors.New("--dry-run starts nothing to wait for: omit --wait")
+	case !slices.Contains([]keylist.Format{keylist.Text, keylist.Hex, keylist.Base64}, format):
+		return "", "", fmt.Errorf("unknown --key-encoding %q: use text, hex or base64", f.encoding)
+	case f.keys != "":
+		return f.keys, format, nil
+	case format != keylist.Text:
+		return "", "", errors.New("--key-encoding requires --keys")
+	}
+	return f.offsets, keylist.Offsets, nil
+}
+
+// readFile returns the bytes of a file that the broker will accept.
+func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) {
+	if name == "-" {
+		name = "standard input"
+	} else {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		in = file
+	}
+	var content bytes.Buffer
+	_, _, err := keylist.Read(io.TeeReader(io.LimitReader(in, maxFileBytes+1), &content), format, nil)
+	if content.Len() > maxFileBytes {
+		err = fmt.Errorf("it is larger than %s: split it", cli.ByteSize(maxFileBytes))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return content.Bytes(), nil
+}
+
+func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error {
+	name, format, err := f.input()
+	if err != nil {
+		return cli.UsageError(cmd, err)
+	}
+	file, err := readFile(cmd.InOrStdin(), name, format)
+	if err != nil {
+		return err
+	}
+	return f.server.Upload(cmd.Context(), path+"/"+url.PathEscape(topic)+"?format="+string(format), file, response)
+}
+
+func (f *flags) estimate(cmd *cobra.Command, topics []string) (*estimate, error) {
+	found := new(estimate)
+	switch err := f.send(cmd, view.PathErasureDryRun, topics[0], found); {
+	case err != nil:
+		return nil, err
+	case found.Records == 0:
+		return found, errNoMatch
+	case len(found.Obstacles) > 0:
+		return found, fmt.Errorf("the erasure could not finish: %s", found.Obstacles[0])
+	}
+	return found, nil
+}
+
+func (f *flags) order(cmd *cobra.Command, topics []string) (*erasure, error) {
+	ordered := new(erasure)
+	if err := f.send(cmd, view.PathErase, topics[0], ordered); err != nil {
+		return nil, err
+	}
+	if !f.wait {
+		return ordered, nil
+	}
+	return await(cmd, f.server, ordered)
+}

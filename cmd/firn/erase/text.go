@@ -1,0 +1,104 @@
+package erase
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+type (
+	erasure  view.Erasure
+	erasures view.Erasures
+	estimate view.ErasureEstimate
+)
+
+func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+func entriesText(count int64, byOffset bool) string {
+	if byOffset {
+		return cli.Counted(int(count), "offset")
+	}
+	return cli.Counted(int(count), "key")
+}
+
+func writeList(w io.Writer, title string, items []string) {
+	if len(items) > 0 {
+		fmt.Fprintf(w, "\n%s:\n  - %s\n", title, strings.Join(items, "\n  - "))
+	}
+}
+
+// Busy reports whether the erasure is still running.
+func (e *erasure) Busy() bool { return e.State != view.ErasureDone }
+
+func (e *erasure) stateText() string {
+	text := e.State
+	if e.Percent < 100 {
+		text += fmt.Sprintf(" %d%%", e.Percent)
+	}
+	if e.Blocked {
+		text += " (blocked)"
+	}
+	return strings.Join(append([]string{text}, e.Waiting...), "; ")
+}
+
+// Progress returns a line for --wait.
+func (e *erasure) Progress() string { return cli.Printable("erasure " + e.ID + ": " + e.stateText()) }
+
+// WriteText prints the progress or the receipt.
+func (e *erasure) WriteText(w io.Writer) error {
+	line := func(name, format string, args ...any) {
+		fmt.Fprintf(w, "%-10s %s\n", name, fmt.Sprintf(format, args...))
+	}
+	line("Erasure", "%s", e.ID)
+	line("Topic", "%s", e.Topic)
+	line("State", "%s", e.stateText())
+	line("Ordered", "%s by %s, for %s", timeText(e.OrderedAt), e.Principal, entriesText(e.Entries, e.ByOffset))
+	line("Removed", "%s from %s", cli.Counted(int(e.Records), "record"), cli.Counted(int(e.Objects), "object"))
+	if e.Salt != "" {
+		line("Salt", "%s (shown only once: it links your file to the receipt)", e.Salt)
+	}
+	if r := e.Receipt; r != nil {
+		if r.Table != "" {
+			line("Table", "%s removed from %s", cli.Counted(int(r.TableRows), "row"), r.Table)
+		}
+		for _, confirmed := range r.Brokers {
+			line("Confirmed", "%s by broker %d", timeText(confirmed.At), confirmed.Broker)
+		}
+		line("Finished", "%s", timeText(r.FinishedAt))
+		line("Digest", "%s", r.InputDigest)
+		line("Receipt", "%s in the bucket", r.Object)
+		writeList(w, "firn cannot erase copies in", r.Unreached)
+	}
+	if writeList(w, "Notes", e.Notes); e.Busy() {
+		fmt.Fprintf(w, "\nFollow it with `firn erase status %s --wait`.\n", e.ID)
+	}
+	return nil
+}
+
+// WriteText prints a table.
+func (l *erasures) WriteText(w io.Writer) error {
+	if len(l.Erasures) == 0 {
+		fmt.Fprintln(w, "There are no erasures.")
+		return nil
+	}
+	var rows [][]string
+	for _, e := range l.Erasures {
+		state := (*erasure)(&e).stateText()
+		rows = append(rows, []string{e.ID, e.Topic, timeText(e.OrderedAt), cli.Decimal(e.Records), state})
+	}
+	return cli.Table(w, []string{"ID", "TOPIC", "ORDERED", "RECORDS", "STATE"}, rows)
+}
+
+// WriteText prints the counts.
+func (e *estimate) WriteText(w io.Writer) error {
+	fmt.Fprintf(w, "Would erase %s from topic %s, and rewrite %s (%s). Nothing was changed.\n",
+		cli.Counted(int(e.Records), "record"), e.Topic, cli.Counted(int(e.Objects), "object"), cli.ByteSize(e.Bytes))
+	fmt.Fprintf(w, "Without a record: %d of %s.\n", e.Unmatched, entriesText(e.Entries, e.ByOffset))
+	writeList(w, "Notes", e.Notes)
+	writeList(w, "Obstacles", e.Obstacles)
+	return nil
+}

@@ -1,0 +1,60 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+)
+
+// erasing is the state of a job's erasure. The node replaces the job once that is confirmed.
+type erasing struct {
+	failure error // of the last attempt
+	next    time.Time
+	backoff retry.Backoff
+}
+
+// eraseIfDue attempts the job's erasure. A failure does not stop the export, because retention does not wait for it.
+func (r *run) eraseIfDue(ctx context.Context, request export.Request) {
+	if r.job.Erasure == nil || time.Now().Before(r.erasing.next) {
+		return
+	}
+	if err := r.erase(ctx, request, r.job.Erasure); err != nil {
+		r.erasing.failure, r.erasing.next = fmt.Errorf("erase records: %w", err), time.Now().Add(r.erasing.backoff.Next())
+	} else {
+		r.erasing.failure, r.job.Erasure = nil, nil
+	}
+}
+
+func (r *run) erase(ctx context.Context, request export.Request, order *tables.Erasure) error {
+	bucket, closeBucket, err := r.OpenBucket(ctx, r.job.Config.Store)
+	if err != nil {
+		return err
+	}
+	list, err := keylist.Load(ctx, bucket, order.KeyList)
+	if _ = closeBucket(); err != nil { // it was only read
+		return err
+	}
+	rows, err := r.export.Erase(ctx, request, export.Erasure{
+		ID: order.ID, Ends: order.Ends, Epochs: order.Epochs, OrderedMs: order.OrderedAt,
+		Selects: func(partition int32, offset int64, key []byte) bool {
+			_, found := list.Find(partition, offset, key)
+			return found || r.job.Table.DecodesKeys() && list.HasAlias(key)
+		},
+	})
+	if err == nil {
+		_, err = tables.ErasedCall.Call(ctx, r.node, tables.Erased{Job: r.job.ID, Rows: rows})
+	}
+	return err
+}
+
+func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) (tables.DecodedKeys, error) {
+	layout := export.Layout{Schema: request.Table.Schema, Mode: request.Table.Mode}
+	schemas := tables.Schemas{Node: w.node, Table: request.Table}
+	forms, unknown, err := export.TableKeys(ctx, layout, schemas, request.Table.Topic, request.Keys)
+	return tables.DecodedKeys{Forms: forms, Unknown: unknown}, err
+}

@@ -1,0 +1,64 @@
+package settings
+
+import (
+	"maps"
+	"strings"
+)
+
+// The settings of read replicas and their sources.
+const (
+	Attach       = Prefix + "attach"
+	AttachPollMs = Prefix + "attach.poll.ms"
+	RemoteRollMs = Prefix + "remote.roll.ms"
+)
+
+// attachLevel is command.Level6, which this package cannot import.
+const attachLevel = 6
+
+// isReplicaOwned reports whether a read replica may set a setting on an attached topic. Reassignment tools set the
+// throttles on every topic that they move. The state machine depends on this rule, so it must never change.
+func isReplicaOwned(name string) bool {
+	return strings.HasPrefix(name, Prefix+"export.") || strings.HasSuffix(name, ".replication.throttled.replicas")
+}
+
+// WithReplicaOwned returns the overrides of an attached topic: from own those that a read replica may set, and from
+// copied all others.
+func WithReplicaOwned(copied, own map[string]string) map[string]string {
+	all := map[string]string{}
+	for name, value := range copied {
+		if !isReplicaOwned(name) {
+			all[name] = value
+		}
+	}
+	for name, value := range own {
+		if isReplicaOwned(name) {
+			all[name] = value
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+// CopiedFromSource returns the overrides that an attached topic takes from its source. It leaves out those about
+// replication, those that this release does not know, and firn's own except the highest schema id.
+func CopiedFromSource(source map[string]string) map[string]string {
+	copied := maps.Clone(source)
+	maps.DeleteFunc(copied, func(name, _ string) bool {
+		_, known := topicIndex.lookup(name)
+		return !known || strings.HasPrefix(name, Prefix) && name != RegistryLastID || isReplicaOwned(name) ||
+			name == "min.insync.replicas" || name == "unclean.leader.election.enable"
+	})
+	return copied
+}
+
+func attachRows() []row {
+	return []row{
+		{Attach, List, "", ReadOnly, nil, Acts,
+			"URLs of other clusters' object stores that this node attaches at startup, to serve their topics read-only. " +
+				"Removing a URL does not detach it. Requires feature level 6."},
+		{AttachPollMs, Long, "10000", ReadOnly, between(100, 3_600_000), Acts,
+			"Milliseconds between two checks for a new checkpoint of an attached cluster."},
+	}
+}

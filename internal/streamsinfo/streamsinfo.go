@@ -1,0 +1,104 @@
+package streamsinfo
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// statusTag is empty in a request. In a described group, it has a code (int8) and a compact string for each status.
+const statusTag = 10_000
+
+// Status is a condition that keeps a group from running its tasks.
+type Status = kmsg.StreamsGroupHeartbeatResponseStatus
+
+// NewRequest returns a request for the description and the statuses of a group.
+func NewRequest(group string) *kmsg.StreamsGroupDescribeRequest {
+	request := &kmsg.StreamsGroupDescribeRequest{Groups: []string{group}}
+	request.UnknownTags.Set(statusTag, nil)
+	return request
+}
+
+// WantsStatus reports whether a request comes from NewRequest.
+func WantsStatus(request *kmsg.StreamsGroupDescribeRequest) (wants bool) {
+	request.UnknownTags.Each(func(tag uint32, _ []byte) { wants = wants || tag == statusTag })
+	return wants
+}
+
+// SetStatus adds statuses to a description.
+func SetStatus(group *kmsg.StreamsGroupDescribeResponseGroup, all []Status) {
+	var value []byte
+	for _, one := range all {
+		value = kbin.AppendCompactString(kbin.AppendInt8(value, one.StatusCode), one.StatusDetail)
+	}
+	group.UnknownTags.Set(statusTag, value)
+}
+
+// StatusOf returns the text of each status in a description. The result is never nil.
+func StatusOf(group *kmsg.StreamsGroupDescribeResponseGroup) []string {
+	details := []string{}
+	group.UnknownTags.Each(func(tag uint32, value []byte) {
+		for b := (kbin.Reader{Src: value}); tag == statusTag && len(b.Src) > 0; {
+			b.Int8()
+			if detail := b.CompactString(); b.Ok() {
+				details = append(details, detail)
+			}
+		}
+	})
+	return details
+}
+
+// TaskNames returns tasks as Kafka Streams names them, such as 0_3. The result is never nil.
+func TaskNames(list []kmsg.TaskIDs) []string {
+	names := []string{}
+	for _, ids := range list {
+		for _, partition := range ids.Partitions {
+			names = append(names, fmt.Sprintf("%s_%d", ids.SubtopologyID, partition))
+		}
+	}
+	return names
+}
+
+// EndpointOf returns a member's application.server, or an empty string.
+func EndpointOf(m *kmsg.StreamsGroupDescribeResponseGroupMember) string {
+	if m.UserEndpoint == nil {
+		return ""
+	}
+	return net.JoinHostPort(m.UserEndpoint.Host, strconv.Itoa(int(m.UserEndpoint.Port)))
+}
+
+// Inputs has the source and repartition topics of each subtopology.
+type Inputs map[string][]string
+
+// InputsOf returns the inputs of a group's topology.
+func InputsOf(group *kmsg.StreamsGroupDescribeResponseGroup) Inputs {
+	inputs := Inputs{}
+	if group.Topology == nil {
+		return inputs
+	}
+	for _, s := range group.Topology.Subtopologies {
+		inputs[s.SubtopologyID] = append(inputs[s.SubtopologyID], s.SourceTopics...)
+		for _, topic := range s.RepartitionSourceTopics {
+			inputs[s.SubtopologyID] = append(inputs[s.SubtopologyID], topic.Topic)
+		}
+	}
+	return inputs
+}
+
+// Partitions returns the partitions that some tasks read, by topic. An input may have fewer partitions than tasks.
+func (in Inputs) Partitions(list []kmsg.TaskIDs, exists func(topic string, partition int32) bool) map[string][]int32 {
+	read := map[string][]int32{}
+	for _, ids := range list {
+		for _, topic := range in[ids.SubtopologyID] {
+			for _, partition := range ids.Partitions {
+				if exists(topic, partition) {
+					read[topic] = append(read[topic], partition)
+				}
+			}
+		}
+	}
+	return read
+}

@@ -1,0 +1,209 @@
+package command
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The commands of erasure require Level6. Those that name a stage are rejected with ErrTierMoved in any other.
+
+const (
+	// MaxRunningErasures bounds the erasures that are not done. Each reads its topic, so requests should be collected.
+	MaxRunningErasures = 64
+	// KeptErasures bounds all erasures in the metadata. The receipts of older ones stay in the bucket.
+	KeptErasures = 256
+)
+
+// StartErasure stores an order. It is rejected unless the order has the current leader epoch of each partition. With
+// Restored, it takes over an erasure from a checkpoint instead. Repeating it changes nothing.
+type StartErasure struct {
+	Erasure  image.Erasure
+	Restored bool
+}
+
+// Type is TypeStartErasure.
+func (StartErasure) Type() Type { return TypeStartErasure }
+
+func (c StartErasure) appendBody(dst []byte) []byte {
+	return AppendBool(AppendErasure(dst, &c.Erasure), c.Restored)
+}
+
+// ReplaceErased is a ReplaceRange that also counts the removed records. The result is the image.TierState.
+type ReplaceErased struct {
+	ID      kafka.UUID
+	Records int64
+	Replace ReplaceRange
+}
+
+// Type is TypeReplaceErased.
+func (ReplaceErased) Type() Type { return TypeReplaceErased }
+
+func (c ReplaceErased) appendBody(dst []byte) []byte {
+	return c.Replace.appendBody(binary.AppendVarint(append(dst, c.ID[:]...), c.Records))
+}
+
+// ErasureProgress records that a leader has found no more matches below an offset.
+type ErasureProgress struct {
+	ID          kafka.UUID
+	Stage       image.ErasureStage
+	Partition   int32
+	LeaderEpoch kafka.LeaderEpoch
+	Next        int64
+}
+
+// Type is TypeErasureProgress.
+func (ErasureProgress) Type() Type { return TypeErasureProgress }
+
+func (c ErasureProgress) appendBody(dst []byte) []byte {
+	return appendVarints(appendStage(dst, c.ID, c.Stage), int64(c.Partition), int64(c.LeaderEpoch), c.Next)
+}
+
+// ReportErasure records what a node waits for or, if ConfirmedAt is set, that its disks have no copy.
+type ReportErasure struct {
+	ID          kafka.UUID
+	Stage       image.ErasureStage
+	Node        kafka.BrokerID
+	ConfirmedAt int64
+	Cause       string
+	Blocked     bool
+}
+
+// Type is TypeReportErasure.
+func (ReportErasure) Type() Type { return TypeReportErasure }
+
+func (c ReportErasure) appendBody(dst []byte) []byte {
+	dst = appendVarints(appendStage(dst, c.ID, c.Stage), int64(c.Node), c.ConfirmedAt)
+	return AppendBool(AppendString(dst, c.Cause), c.Blocked)
+}
+
+// AdvanceErasure ends a stage. It is rejected while the stage waits for a partition, a broker or a table.
+type AdvanceErasure struct {
+	ID        kafka.UUID
+	Stage     image.ErasureStage
+	At        int64 // Unix milliseconds
+	ElapsedMs int64
+	Unreached []string // added to those of the erasure
+}
+
+// Type is TypeAdvanceErasure.
+func (AdvanceErasure) Type() Type { return TypeAdvanceErasure }
+
+func (c AdvanceErasure) appendBody(dst []byte) []byte {
+	return AppendList(appendVarints(appendStage(dst, c.ID, c.Stage), c.At, c.ElapsedMs), c.Unreached, AppendString)
+}
+
+// ConfirmTable records that a table has none of an erasure's records any more. Repeating it changes nothing.
+type ConfirmTable struct {
+	ID    kafka.UUID
+	Table string // the value of firn.export.table
+	Rows  int64
+}
+
+// Type is TypeConfirmTable.
+func (ConfirmTable) Type() Type { return TypeConfirmTable }
+
+func (c ConfirmTable) appendBody(dst []byte) []byte {
+	return binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows)
+}
+
+// IsErasure reports whether the type is one of the commands of erasure.
+func (t Type) IsErasure() bool { return t >= TypeStartErasure && t <= TypeConfirmTable }
+
+func readErasureBody(kind Type, c *Cursor) Command {
+	switch kind {
+	case TypeStartErasure:
+		return StartErasure{Erasure: *c.Erasure(), Restored: c.Bool()}
+	case TypeReplaceErased:
+		return ReplaceErased{ID: c.UUID(), Records: c.Int64(), Replace: readReplaceRange(c).(ReplaceRange)}
+	case TypeErasureProgress:
+		return ErasureProgress{
+			ID: c.UUID(), Stage: c.stage(), Partition: c.Int32(), LeaderEpoch: c.LeaderEpoch(), Next: c.Int64(),
+		}
+	case TypeReportErasure:
+		return ReportErasure{
+			ID: c.UUID(), Stage: c.stage(), Node: c.Broker(), ConfirmedAt: c.Int64(), Cause: c.String(), Blocked: c.Bool(),
+		}
+	case TypeAdvanceErasure:
+		return AdvanceErasure{
+			ID: c.UUID(), Stage: c.stage(), At: c.Int64(), ElapsedMs: c.Int64(), Unreached: readList(c, 1, (*Cursor).String),
+		}
+	default:
+		return ConfirmTable{ID: c.UUID(), Table: c.String(), Rows: c.Int64()}
+	}
+}
+
+func appendStage(dst []byte, id kafka.UUID, stage image.ErasureStage) []byte {
+	return append(append(dst, id[:]...), byte(stage))
+}
+
+func (c *Cursor) stage() image.ErasureStage {
+	stage := c.Uint8()
+	if stage > uint8(image.ErasureDone) {
+		c.Fail(fmt.Sprintf("unknown erasure stage %d", stage))
+		return 0
+	}
+	return image.ErasureStage(stage)
+}
+
+func appendVarints(dst []byte, numbers ...int64) []byte {
+	for _, number := range numbers {
+		dst = binary.AppendVarint(dst, number)
+	}
+	return dst
+}
+
+// AppendErasure appends the fields of an erasure, in the order of their declaration.
+func AppendErasure(dst []byte, e *image.Erasure) []byte {
+	dst = append(append(dst, e.ID[:]...), e.TopicID[:]...)
+	dst = binary.AppendVarint(AppendString(AppendString(dst, e.Topic), e.Principal), e.OrderedAt)
+	dst = binary.AppendVarint(AppendBool(AppendString(dst, e.KeyList), e.ByOffset), e.Entries)
+	dst = AppendUUIDs(AppendString(dst, e.Digest), e.Origins)
+	dst = AppendList(dst, e.Namesakes, func(dst []byte, n image.Namesake) []byte {
+		return AppendUUIDs(append(dst, n.ID[:]...), n.Origins)
+	})
+	dst = AppendList(dst, e.Partitions, AppendErasedPartition)
+	dst = binary.AppendVarint(binary.AppendUvarint(append(dst, byte(e.Stage)), e.StageIndex), e.StageMs)
+	dst = AppendList(dst, e.Nodes, func(dst []byte, n image.ErasureNode) []byte {
+		dst = append(AppendBool(binary.AppendVarint(dst, int64(n.ID)), n.Broker), byte(n.Confirmed))
+		return AppendBool(AppendString(binary.AppendVarint(dst, n.ConfirmedAt), n.Cause), n.Blocked)
+	})
+	dst = binary.AppendVarint(AppendBool(AppendString(dst, e.Table), e.TableErased), e.TableRows)
+	return binary.AppendVarint(AppendList(dst, e.Unreached, AppendString), e.FinishedAt)
+}
+
+// Erasure reads what AppendErasure has written.
+func (c *Cursor) Erasure() *image.Erasure {
+	const namesakeBytes, partitionBytes, nodeBytes = 17, 5, 6
+	return &image.Erasure{
+		ID: c.UUID(), TopicID: c.UUID(), Topic: c.String(), Principal: c.String(), OrderedAt: c.Int64(),
+		KeyList: c.String(), ByOffset: c.Bool(), Entries: c.Int64(), Digest: c.String(), Origins: c.UUIDs(),
+		Namesakes: readList(c, namesakeBytes, func(c *Cursor) image.Namesake {
+			return image.Namesake{ID: c.UUID(), Origins: c.UUIDs()}
+		}),
+		Partitions: readList(c, partitionBytes, (*Cursor).ErasedPartition),
+		Stage:      c.stage(), StageIndex: c.Uvarint(), StageMs: c.Int64(),
+		Nodes: readList(c, nodeBytes, func(c *Cursor) image.ErasureNode {
+			return image.ErasureNode{
+				ID: c.Broker(), Broker: c.Bool(), Confirmed: c.stage(), ConfirmedAt: c.Int64(), Cause: c.String(),
+				Blocked: c.Bool(),
+			}
+		}),
+		Table: c.String(), TableErased: c.Bool(), TableRows: c.Int64(),
+		Unreached: readList(c, 1, (*Cursor).String), FinishedAt: c.Int64(),
+	}
+}
+
+// AppendErasedPartition appends five numbers.
+func AppendErasedPartition(dst []byte, p image.ErasedPartition) []byte {
+	return appendVarints(dst, p.End, int64(p.Epoch), p.Next, p.Records, p.Objects)
+}
+
+// ErasedPartition reads what AppendErasedPartition has written.
+func (c *Cursor) ErasedPartition() image.ErasedPartition {
+	return image.ErasedPartition{
+		End: c.Int64(), Epoch: c.LeaderEpoch(), Next: c.Int64(), Records: c.Int64(), Objects: c.Int64(),
+	}
+}

@@ -1,0 +1,186 @@
+package image
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ErasureStage is the step that an erasure is at. The numbers are stored.
+type ErasureStage uint8
+
+// The stages, in order. Only a restore or a quorum recovery moves an erasure back.
+const (
+	// ErasureRewriting has the leaders upload the records, and replace the remote segments that have a match.
+	ErasureRewriting ErasureStage = iota
+	// ErasureDropping has every broker delete its local copies.
+	ErasureDropping
+	// ErasureVerifying has the leaders read the new remote segments.
+	ErasureVerifying
+	// ErasureCollecting has the controller delete the old objects. No broker or new pin returns an erased record.
+	ErasureCollecting
+	// ErasureConfirming has every broker check its disks again, and waits for the topic's table.
+	ErasureConfirming
+	// ErasureFinishing has the controller delete the key list and write the receipt.
+	ErasureFinishing
+	// ErasureDone is final.
+	ErasureDone
+)
+
+// String returns the name that users see.
+func (s ErasureStage) String() string {
+	return [...]string{"rewriting", "dropping", "verifying", "collecting", "confirming", "finishing", "done"}[s]
+}
+
+// OnLeaders reports whether the stage ends when each partition has been read.
+func (s ErasureStage) OnLeaders() bool { return s == ErasureRewriting || s == ErasureVerifying }
+
+// OnBrokers reports whether the stage ends when each registered broker has confirmed it.
+func (s ErasureStage) OnBrokers() bool { return s == ErasureDropping || s == ErasureConfirming }
+
+// Erasure is an order to remove some records of a topic, with its progress. It holds no keys. Times named At are Unix
+// milliseconds.
+type Erasure struct {
+	ID        kafka.UUID
+	TopicID   kafka.TopicID
+	Topic     string // its name at the order
+	Principal string
+	OrderedAt int64
+	KeyList   string // the object that lists the records
+	ByOffset  bool   // it lists offsets instead of keys
+	Entries   int64  // in the list
+	Digest    string // of the caller's input, with a salt that only the caller has
+	// Origins are the clusters that have written objects of the topic, this one at the end.
+	Origins []kafka.UUID
+	// Namesakes are the deleted topics that had the same name, and objects in the bucket, at the order.
+	Namesakes  []Namesake
+	Partitions []ErasedPartition
+
+	Stage ErasureStage
+	// StageIndex and StageMs are the index of the metadata log and the elapsed time at which the stage started.
+	StageIndex uint64
+	StageMs    int64
+	Nodes      []ErasureNode // by id
+	// Table is the table that the cluster maintains for the topic, if any. TableRows were removed from it.
+	Table       string
+	TableErased bool
+	TableRows   int64
+	Unreached   []string // copies that were found and cannot be erased, for the receipt
+	FinishedAt  int64
+}
+
+// Namesake is a deleted topic with the name of an erased one.
+type Namesake struct {
+	ID      kafka.TopicID
+	Origins []kafka.UUID
+}
+
+// ErasedPartition is the range of a partition that an erasure covers, and its progress.
+type ErasedPartition struct {
+	// End and Epoch are the high watermark and the leader epoch at the order. Batches of later epochs are not covered:
+	// after a loss of records, they reuse offsets below End.
+	End   int64
+	Epoch kafka.LeaderEpoch
+	// Next is the offset at which the current or last pass continues.
+	Next int64
+	// Records were removed by rewriting Objects.
+	Records, Objects int64
+}
+
+// ErasureNode is what a node has reported about an erasure.
+type ErasureNode struct {
+	ID kafka.BrokerID
+	// Broker is set if the node was a registered broker during the erasure, and so may have had a copy.
+	Broker bool
+	// Confirmed is the last stage for which it has confirmed that its disks have no copy, or 0.
+	Confirmed   ErasureStage
+	ConfirmedAt int64
+	// Cause is what it waits for in the current stage. Blocked says that time alone may not resolve that.
+	Cause   string
+	Blocked bool
+}
+
+// Node returns what a node has reported.
+func (e *Erasure) Node(id kafka.BrokerID) ErasureNode {
+	if i := slices.IndexFunc(e.Nodes, func(n ErasureNode) bool { return n.ID == id }); i >= 0 {
+		return e.Nodes[i]
+	}
+	return ErasureNode{ID: id}
+}
+
+// Unconfirmed returns the registered brokers that the current stage waits for.
+func (e *Erasure) Unconfirmed(img *Image) (brokers []kafka.BrokerID) {
+	for _, broker := range img.Brokers {
+		if e.Stage.OnBrokers() && e.Node(broker.ID).Confirmed != e.Stage {
+			brokers = append(brokers, broker.ID)
+		}
+	}
+	return brokers
+}
+
+// Unread returns the partitions that the current stage waits for. A topic that is gone for good has none.
+func (e *Erasure) Unread(img *Image) (partitions []int32) {
+	if !e.Stage.OnLeaders() || !img.Retains(e.TopicID) {
+		return nil
+	}
+	for i, p := range e.Partitions {
+		if p.Next < p.End {
+			partitions = append(partitions, int32(i))
+		}
+	}
+	return partitions
+}
+
+// AwaitsTable reports whether the records are now to be removed from the table that the topic has.
+func (e *Erasure) AwaitsTable(table string) bool {
+	due := e.Stage == ErasureCollecting || e.Stage == ErasureConfirming
+	return due && table != "" && !(e.TableErased && e.Table == table)
+}
+
+// Retains reports whether a topic exists or can be brought back.
+func (i *Image) Retains(id kafka.TopicID) bool {
+	_, deleted := i.Deleted(id)
+	return deleted || i.withID(id) != nil
+}
+
+// Erasure finds an erasure.
+func (i *Image) Erasure(id kafka.UUID) (*Erasure, bool) {
+	if at := slices.IndexFunc(i.Erasures, func(e *Erasure) bool { return e.ID == id }); at >= 0 {
+		return i.Erasures[at], true
+	}
+	return nil, false
+}
+
+// Erasing reports whether a topic has an erasure that is not done.
+func (i *Image) Erasing(topic kafka.TopicID) bool {
+	return slices.ContainsFunc(i.Erasures, func(e *Erasure) bool { return e.TopicID == topic && e.Stage != ErasureDone })
+}
+
+// ErasedBelow returns the offset below which local segments may have records that were erased from the remote ones.
+func (i *Image) ErasedBelow(tp kafka.TopicIDPartition) (end int64) {
+	for _, e := range i.Erasures {
+		if e.TopicID == tp.ID && e.Stage > ErasureRewriting && int(tp.Partition) < len(e.Partitions) {
+			end = max(end, e.Partitions[tp.Partition].End)
+		}
+	}
+	return end
+}
+
+// WithErasure adds an erasure, or replaces the one of the same id. It must not be changed afterwards.
+func (i *Image) WithErasure(e *Erasure) *Image {
+	next := i.WithoutErasure(e.ID)
+	at, _ := slices.BinarySearchFunc(next.Erasures, e, func(a, b *Erasure) int {
+		return cmp.Or(cmp.Compare(a.OrderedAt, b.OrderedAt), bytes.Compare(a.ID[:], b.ID[:]))
+	})
+	next.Erasures = slices.Insert(next.Erasures, at, e)
+	return next
+}
+
+// WithoutErasure removes an erasure.
+func (i *Image) WithoutErasure(id kafka.UUID) *Image {
+	next := *i
+	next.Erasures = slices.DeleteFunc(slices.Clone(i.Erasures), func(e *Erasure) bool { return e.ID == id })
+	return &next
+}

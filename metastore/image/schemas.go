@@ -1,0 +1,44 @@
+package image
+
+import (
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// SchemasTopic returns the topic with the schemas of an attached cluster, or with the cluster's own for a zero id.
+func (i *Image) SchemasTopic(source kafka.UUID) (*Topic, bool) {
+	name := settings.RegistryTopic
+	if attachment, found := i.Attachment(source); found {
+		name = attachment.SchemasTopic()
+	}
+	if topic, found := i.Topic(name); found && topic.Source == source {
+		return topic, true
+	}
+	return nil, false
+}
+
+// DefaultSchemas returns the attached cluster whose schemas the registry serves by default, or zero for its own.
+func (i *Image) DefaultSchemas() (source kafka.UUID) {
+	if all := i.Attachments(); len(all) == 1 {
+		_, own := i.SchemasTopic(source)
+		if _, attached := i.SchemasTopic(all[0].Cluster); attached && !own {
+			return all[0].Cluster
+		}
+	}
+	return source
+}
+
+// SchemasOf is DefaultSchemas for the records of a topic.
+func (i *Image) SchemasOf(topic string) (source kafka.UUID) {
+	if heading, _ := i.Heading(topic); heading.Attached() {
+		return heading.Source
+	}
+	return i.DefaultSchemas()
+}
+
+// HasSourceSchemas reports whether a topic is attached together with the schemas of its source.
+func (i *Image) HasSourceSchemas(topic string) bool {
+	heading, _ := i.Heading(topic)
+	_, found := i.SchemasTopic(heading.Source)
+	return found && heading.Attached()
+}

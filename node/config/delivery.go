@@ -1,0 +1,60 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Delivery is how partition leaders serve share groups.
+type Delivery struct {
+	// Default applies to groups without settings of their own. Min and Max bound the numbers that a group sets.
+	Default, Min, Max settings.Delivery
+
+	MaxSessions           int
+	WriteTimeout          time.Duration
+	DeadLetterPrefix      string
+	CreateDeadLetterTopic bool
+}
+
+func deliveryRows(d *Delivery) []row {
+	return slices.Concat([]row{
+		{"group.share.max.share.sessions", into(&d.MaxSessions, integer)},
+		{"share.coordinator.write.timeout.ms", into(&d.WriteTimeout, milliseconds)},
+		{"errors.deadletterqueue.topic.name.prefix", into(&d.DeadLetterPrefix, text)},
+		{"errors.deadletterqueue.auto.create.topics.enable", into(&d.CreateDeadLetterTopic, settings.ParseBool)},
+	}, lockRows("group.share.", &d.Default), lockRows("group.share.min.", &d.Min), lockRows("group.share.max.", &d.Max))
+}
+
+func lockRows(prefix string, of *settings.Delivery) []row {
+	return []row{
+		{prefix + "record.lock.duration.ms", into(&of.LockDuration, milliseconds)},
+		{prefix + "delivery.count.limit", into(&of.CountLimit, integer)},
+		{prefix + "partition.max.record.locks", into(&of.MaxLocks, integer)},
+	}
+}
+
+// OfGroup overlays a group's own settings on the defaults. The bounds take precedence: they may have changed since the
+// group's settings were checked.
+func (d *Delivery) OfGroup(own map[string]string) settings.Delivery {
+	group := d.Default
+	if text, set := own["share.record.lock.duration.ms"]; set {
+		group.LockDuration, _ = within(d.Min.LockDuration, d.Max.LockDuration)(text)
+	}
+	if text, set := own["share.delivery.count.limit"]; set {
+		limit, _ := integer[int16](text)
+		group.CountLimit = min(max(limit, d.Min.CountLimit), d.Max.CountLimit)
+	}
+	if text, set := own["share.partition.max.record.locks"]; set {
+		locks, _ := integer[int](text)
+		group.MaxLocks = min(max(locks, d.Min.MaxLocks), d.Max.MaxLocks)
+	}
+	word := func(name string) string { return strings.TrimSpace(own[name]) }
+	group.OffsetReset, group.DeadLetterTopic = word("share.auto.offset.reset"), word("errors.deadletterqueue.topic.name")
+	group.ReadCommitted = word("share.isolation.level") == "read_committed"
+	group.ForbidRenew = strings.EqualFold(word("share.renew.acknowledge.enable"), "false")
+	group.CopyRecord = strings.EqualFold(word("errors.deadletterqueue.copy.record.enable"), "true")
+	return group
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/erase"
+)
+
+func newEraser(b *base.Base, h *history, p *partitions) *erase.Eraser {
+	return erase.New(erase.Options{
+		Logger: b.Logger, NodeID: b.Config.NodeID, Now: b.Now, Heavy: b.Heavy, Metadata: b.Meta, Garbage: b.Meta,
+		Reserved: b.Meta.Reserved, Brokers: p.questions, Logs: b.Logs, Leader: p.erasedLeader, Bucket: h.bucket,
+		Tier: h.tier, Rewriter: h.rewriter, Checkpoint: h.checkpoints.Flush, Grace: b.Config.Tier.Grace,
+		Owns: func(ctx context.Context) error {
+			if !h.proof.Shared(b.Meta.Image()) {
+				return fmt.Errorf("the nodes do not share a bucket: see `firn cluster health`: %w", kafka.PolicyViolation)
+			}
+			return h.claim.Check(ctx)
+		},
+	})
+}
+
+// erasedLeader returns a partition that this broker leads, as an erasure sees it.
+func (p *partitions) erasedLeader(id kafka.TopicIDPartition) (erase.Leader, error) {
+	partition, err := p.replicas.PartitionByID(id)
+	if err != nil {
+		return erase.Leader{}, fmt.Errorf("this broker has no replica: %w", kafka.NotLeaderOrFollower)
+	}
+	epoch := partition.LeaderEpoch()
+	if err := partition.CheckLeader(epoch); err != nil {
+		return erase.Leader{}, err
+	}
+	log, err := partition.Log()
+	return erase.Leader{
+		Log: log, Epoch: epoch, UploadsPaused: partition.Config().RemoteCopyDisable,
+		HighWatermark: func(ctx context.Context) (int64, error) {
+			if partition.Behind() { // records with acks=1 wait only for the disk
+				if err := log.Flush(); err != nil {
+					return 0, err
+				}
+			}
+			query := replica.OffsetQuery{Timestamp: replica.TimestampLatest, CurrentLeaderEpoch: epoch}
+			latest, err := partition.FindOffset(ctx, query)
+			return latest.Offset, err
+		},
+	}, err
+}
+
+// Eraser returns what the routes of erasure use.
+func (i Inspector) Eraser() *erase.Eraser { return i.node.partitions.eraser }

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/metrics"
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// RestoreShareGroup stores the states of a share group on a node from StartRestored, which coordinates the group.
+func RestoreShareGroup(ctx context.Context, n *Node, saved checkpoint.Group) error {
+	level := n.base.Meta.Image().FeatureLevel(command.Feature)
+	if err := command.NeedLevel("a share group", command.Level7, level); err != nil {
+		return err
+	}
+	stored := n.partitions.coordinators.Groups.ResetShareStates(saved.Name, saved.Shares)
+	select {
+	case <-stored.Done():
+		return kerr.ErrorForCode(stored.Value().(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// lagCollectors returns the lag metrics of the groups that commit offsets, and those of share groups.
+func lagCollectors(b *base.Base, p *partitions) (offsets, shares *metrics.Collector) {
+	groups, limit := p.coordinators.Groups, b.Config.Metrics.MaxPartitions
+	return metrics.NewCollector(group.OffsetGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit),
+		metrics.NewShareCollector(group.ShareGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit)
+}

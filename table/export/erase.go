@@ -1,0 +1,260 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/maintain"
+	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// keyLostEnd is the property with the highest offset of each partition at which a diverged range has ended.
+const keyLostEnd = "firn.lost-end"
+
+// Erasure selects the records to remove from a table.
+type Erasure struct {
+	ID string
+	// Ends are the high watermarks at OrderedMs, in Unix milliseconds, by partition. Later records stay.
+	Ends      []int64
+	OrderedMs int64
+	// Epochs are the leader epochs at OrderedMs, by partition.
+	Epochs map[int32]int32
+	// Selects reports whether a record is meant. The key is as the topic has it, or as TableKeys returns it.
+	Selects func(partition int32, offset int64, key []byte) bool
+}
+
+// erasing is one attempt of an Erasure.
+type erasing struct {
+	*Export
+	Erasure
+	last      *Plan
+	lost      Marks
+	epochEnds map[int32]EpochEnd // of Epochs
+}
+
+// Erase removes records from the table of a request's topic: their rows and dead letters, all earlier snapshots,
+// uncommitted files and object versions. The Source must no longer have the records. It can be repeated, and returns
+// the number of rows that all attempts have removed.
+func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (rows int64, err error) {
+	if last, _, err := e.Table.Last(ctx); last == nil {
+		return 0, err
+	}
+	x := &erasing{Export: e, Erasure: erasure}
+	if x.last, err = e.Table.committed(); err != nil {
+		return 0, err
+	}
+	if err := e.accept(x.last, request); errors.Is(err, ErrOtherTopic) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	if err := x.findLost(ctx); err != nil {
+		return 0, err
+	}
+	rows, err = maintain.Erase(ctx, e.Table.Catalog, maintain.Erasure{
+		ID: erasure.ID, Filter: x.filter, Abandon: e.Table.abandon, Summary: wholePosition,
+	})
+	if err != nil {
+		return 0, err
+	}
+	if err := x.filterDeadLetters(ctx, DeadFolder+request.TopicID.Hex()); err != nil {
+		return 0, err
+	}
+	for _, prefix := range []string{"data/", "metadata/", LedgerFolder + "/"} {
+		if _, err := objectstore.Purge(ctx, e.Work().Bucket, prefix, nil); err != nil {
+			return 0, err
+		}
+	}
+	return rows, nil
+}
+
+// lostEnds returns a table's keyLostEnd with more diverged ranges.
+func lostEnds(table *iceberg.Table, diverged []Range) (ends Marks) {
+	_ = ends.UnmarshalText([]byte(table.Properties[keyLostEnd])) // it keeps the marks before an invalid one
+	for _, r := range diverged {
+		ends[r.Partition] = Mark{Offset: max(ends[r.Partition].Offset, r.To), Epoch: noEpoch}
+	}
+	return ends
+}
+
+func (x *erasing) findLost(ctx context.Context) error {
+	diverged, _, err := x.divergences(ctx, x.last.Table.Next)
+	x.lost = lostEnds(x.Table.loaded, diverged)
+	if err == nil && x.Lineage != nil {
+		x.epochEnds, err = x.Lineage.EpochEnds(ctx, x.Epochs)
+	}
+	return err
+}
+
+// erases reports whether a record is to be removed. One that the log has lost can be older than the erasure although
+// its offset is above the end, and one that reuses a lost offset can be newer although it is below.
+func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte) bool {
+	if end, known := x.epochEnds[partition]; known && offset >= end.Offset && timestampMs >= x.OrderedMs {
+		return false
+	}
+	older := partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||
+		offset < x.lost[partition].Offset && timestampMs < x.OrderedMs
+	return older && x.Selects(partition, offset, key)
+}
+
+// filter implements maintain.Erasure.Filter.
+func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
+	int64, []iceberg.DataFile, error,
+) {
+	erased, err := x.findRows(ctx, table, &file)
+	if err != nil || erased.Len() == 0 {
+		return 0, nil, err
+	}
+	omitted, err := rewrite.Deleted(ctx, table.Storage, &file, deletes)
+	if err != nil {
+		return 0, nil, err
+	}
+	for row := range file.Rows {
+		if erased.Has(row) {
+			omitted.Add(row)
+		}
+	}
+	rest, err := rewrite.Rewriter{
+		FS: x.FS, Scratch: x.Scratch, Compression: x.last.Layout.Compression, Prefix: table.NamePrefix() + "erased-",
+	}.Without(ctx, table, []iceberg.DataFile{file}, func(*iceberg.DataFile) (*rewrite.Positions, error) {
+		return omitted, nil
+	})
+	return erased.Len(), rest, err
+}
+
+// findRows reads only the columns that identify a record.
+func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile) (
+	*rewrite.Positions, error,
+) {
+	found := &rewrite.Positions{}
+	if len(x.last.Columns) == 0 { // no record was exported, so the file is another writer's
+		return found, nil
+	}
+	var schema columns.Schema
+	for _, part := range []columns.Part{columns.Partition, columns.Offset, columns.Key, columns.Time, columns.Headers} {
+		column := *x.last.Columns.Of(part)
+		column.Required = false
+		schema = append(schema, column)
+	}
+	r, err := rewrite.Open(ctx, table.Storage, file, schema)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	for leaf, column := range schema[:3] {
+		if !r.Has(leaf) {
+			return nil, fmt.Errorf("%s lacks the column %s, so its rows cannot be identified", file.Path, column.Name)
+		}
+	}
+	var cells [4]rewrite.Scalar
+	scratch := columns.NewRows(schema, "")
+	for row := range file.Rows {
+		for leaf := range cells {
+			if cells[leaf], err = r.Scalar(row, leaf); err != nil {
+				return nil, err
+			}
+		}
+		partition, offset, key, micros := cells[0], cells[1], cells[2], cells[3]
+		var other []byte
+		if x.last.Layout.Schema == SchemaRegistry {
+			if other, err = qualifiedKey(r, row, key.Bytes, scratch); err != nil {
+				return nil, err
+			}
+		}
+		erases := func(key []byte) bool {
+			return x.erases(int32(partition.Number), offset.Number, micros.Number/1000, key)
+		}
+		if !offset.Null && (erases(key.Bytes) || other != nil && erases(other)) {
+			found.Add(row)
+		}
+	}
+	return found, nil
+}
+
+// wholePosition returns the summary of a snapshot that has the position of all partitions.
+func wholePosition(table *iceberg.Table) (map[string]string, error) {
+	switch p, _, err := positionOf(table); {
+	case err != nil:
+		return nil, err
+	case p.plan != "":
+		return p.values(), nil
+	case table.Properties[keyPlan] != "":
+		return nil, errors.New("the table was rolled back to before its first export, and has not been written since")
+	}
+	return nil, nil
+}
+
+// abandon implements maintain.Erasure.Abandon. It lists before it drops the open plans, so each listed file belongs to
+// a plan that is committed or dropped.
+func (t *Table) abandon(ctx context.Context) (paths []string, err error) {
+	data, dataErr := t.list(ctx, "data/")
+	metadata, metadataErr := t.list(ctx, "metadata/")
+	work, workErr := t.list(ctx, workPrefix)
+	if err := errors.Join(dataErr, metadataErr, workErr); err != nil {
+		return nil, err
+	}
+	own, shared, err := t.dropAll(ctx, work)
+	if err != nil {
+		return nil, err
+	}
+	// The name of a plan's file does not tell its table, and a catalog may give several tables the same location.
+	shared = !t.loaded.InDirectory && (shared || slices.ContainsFunc(metadata, t.loaded.MayBeOfOther))
+	for _, key := range slices.Concat(data, metadata, work) {
+		if plan := planOfKey(key); t.loaded.Named(key) || plan != "" && (!shared || own[plan]) {
+			paths = append(paths, t.loaded.Storage.Path(key))
+		}
+	}
+	return paths, nil
+}
+
+// dropAll drops the table's open plans among some keys. It returns the ids of the plans that are known to be the
+// table's, and reports whether another table has one.
+func (t *Table) dropAll(ctx context.Context, work []string) (own map[string]bool, shared bool, err error) {
+	owners := map[string]string{}
+	for _, key := range work {
+		if note, ok := strings.CutPrefix(key, droppedPrefix); ok {
+			var owner string
+			_, plan, _ := strings.Cut(note, "-")
+			_, err = t.ledger().read(ctx, key, &owner)
+			owners[plan] = owner
+		} else if strings.HasPrefix(key, openPlanPrefix) {
+			var open *Plan
+			if open, err = t.openPlan(ctx, key); open != nil {
+				if owners[open.ID] = open.Table.UUID; open.Table.UUID == t.loaded.UUID {
+					err = t.drop(ctx, open)
+				}
+			}
+		}
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	own = map[string]bool{}
+	for plan, owner := range owners {
+		own[plan], shared = owner == t.loaded.UUID, shared || owner != t.loaded.UUID
+	}
+	for _, s := range t.loaded.Snapshots {
+		own[s.Summary[keyPlan]] = true
+	}
+	return own, shared, nil
+}
+
+// planOfKey returns the id of the plan whose data file or receipt has a key, or "".
+func planOfKey(key string) (id string) {
+	const idDigits = 32
+	if rest, ok := strings.CutPrefix(key, workPrefix); ok {
+		id, _, _ = strings.Cut(rest, "/")
+	} else if rest, ok := strings.CutPrefix(key, "data/"); ok {
+		id, _, _ = strings.Cut(rest, "-")
+	}
+	if len(id) != idDigits || strings.Trim(id, "0123456789abcdef") != "" {
+		return ""
+	}
+	return id
+}

@@ -1,0 +1,72 @@
+package export
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// deadBufferBytes of dead letters are read with one request.
+const deadBufferBytes = 512 << 10
+
+// filterDeadLetters overwrites or deletes the files under a prefix that have erased records.
+func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
+	bucket, kept := x.Work().Bucket, spool{fs: x.FS, folder: x.Scratch}
+	defer kept.close()
+	in, out := bufio.NewReaderSize(nil, deadBufferBytes), bufio.NewWriter(&kept)
+	return bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
+		kept.size = 0
+		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
+		switch err := x.copyDeadLetters(in, out); {
+		case err != nil:
+			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
+		case kept.size == info.Size:
+			return nil
+		case kept.size == 0:
+			return bucket.Delete(ctx, info.Key)
+		}
+		return bucket.Put(ctx, info.Key, kept.file, kept.size, objectstore.PutOptions{})
+	})
+}
+
+func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) error {
+	for number := 1; ; number++ {
+		line, err := in.ReadBytes('\n')
+		if err != nil && err != io.EOF { // a failed request may wrap io.EOF
+			return err
+		}
+		if len(line) == 0 {
+			return out.Flush()
+		}
+		var letter records.JSON
+		var key []byte
+		if err = json.Unmarshal(line, &letter); err == nil && letter.Key != nil {
+			if key = []byte(*letter.Key); letter.KeyEncoding != "" {
+				key, err = base64.StdEncoding.DecodeString(*letter.Key)
+			}
+		}
+		if err != nil { // its text could quote the record
+			return fmt.Errorf("line %d is not a dead letter: repair or delete the file", number)
+		}
+		if !x.erases(letter.Partition, letter.Offset, letter.Timestamp, key) {
+			_, _ = out.Write(line) // Flush returns the error
+		}
+	}
+}
+
+type objectReader struct {
+	ctx    context.Context
+	bucket objectstore.Bucket
+	key    string
+}
+
+// ReadAt implements io.ReaderAt.
+func (o objectReader) ReadAt(dst []byte, position int64) (int, error) {
+	return o.bucket.Get(o.ctx, o.key, position, dst)
+}

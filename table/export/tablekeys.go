@@ -1,0 +1,120 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/typed"
+	"github.com/firnlog/firn/table/upsert"
+)
+
+// TableKeys returns the decoded forms that some keys of a topic have in a table with a layout. It also counts the keys
+// that do not name a schema of the table's registry, and so may have other forms.
+func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic string, keys [][]byte) (
+	forms [][]byte, unknown int, err error,
+) {
+	var decoder upsert.Decoder = &connect.Decoder{
+		Schemas: layout.Schema == SchemaConnect, Debezium: layout.Mode == ModeDebezium,
+	}
+	var versions []keySchema
+	if layout.Schema == SchemaRegistry {
+		decoder = typed.NewSchemas(registry).Decoder(ctx, typed.Options{})
+		if versions, err = keySchemas(ctx, registry, topic); err != nil {
+			return nil, 0, err
+		}
+	}
+	for _, key := range keys {
+		switch form, err := decodeKey(decoder, key, nil); {
+		case err != nil:
+			return nil, 0, err
+		case form != nil:
+			forms = append(forms, bytes.Clone(form))
+			continue
+		case layout.Schema == SchemaRegistry:
+			unknown++
+		}
+		for _, version := range versions {
+			form, err := decodeKey(decoder, key, version.headers)
+			if err != nil {
+				return nil, 0, err
+			}
+			for _, id := range version.ids {
+				if form != nil {
+					forms = append(forms, qualified(id, form))
+				}
+			}
+		}
+	}
+	return forms, unknown, nil
+}
+
+// decodeKey returns nil unless a key has another form.
+func decodeKey(decoder upsert.Decoder, key []byte, headers []columns.Header) (form []byte, _ error) {
+	event, reason := decoder.Decode(&columns.Record{Key: key, Headers: headers})
+	if typed.EndsRun(reason) {
+		return nil, reason
+	}
+	if reason == nil && !bytes.Equal(event.Record.Key, key) {
+		form = event.Record.Key
+	}
+	return form, nil
+}
+
+// qualified returns the form of a key whose schema id is in a header. It includes that id, because the same bytes can
+// be somebody else's key in another schema.
+func qualified(id schema.ID, key []byte) []byte { return fmt.Appendf(nil, "\xff%s\xff%s", id, key) }
+
+// qualifiedKey returns that form of a row's key, or nil. The last two leaves of scratch are the headers.
+func qualifiedKey(r *rewrite.Reader, row int64, key []byte, scratch *columns.Rows) ([]byte, error) {
+	names := len(scratch.Leaves) - 2
+	scratch.Reset()
+	if err := r.Read(row, names, names+2, scratch); err != nil {
+		return nil, err
+	}
+	values := scratch.Leaves[names+1].Cells
+	for i, name := range slices.Backward(scratch.Leaves[names].Cells) {
+		if i < len(values) && string(scratch.Bytes(name)) == schema.KeyHeader {
+			if frame, framed := schema.Unframe(key, scratch.Bytes(values[i])); framed {
+				return qualified(frame.ID, key), nil
+			}
+			break
+		}
+	}
+	return nil, nil
+}
+
+// keySchema names a version of a topic's key schema.
+type keySchema struct {
+	headers []columns.Header // of a record that uses it
+	ids     []schema.ID      // its number, and any GUID
+}
+
+func keySchemas(ctx context.Context, registry schema.Source, topic string) (versions []keySchema, _ error) {
+	subject := topic + "-key"
+	numbers, err := registry.Versions(ctx, subject)
+	if err != nil && !errors.Is(err, schema.ErrNotFound) {
+		return nil, err
+	}
+	for _, number := range numbers {
+		stored, err := registry.Version(ctx, subject, number)
+		if err != nil {
+			return nil, err
+		}
+		ids := []schema.ID{{Number: stored.ID}}
+		if guid, err := schema.ParseID(stored.GUID); err == nil {
+			ids = append(ids, guid)
+		}
+		// The last byte selects the first message of a Protobuf schema.
+		value := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(stored.ID)), 0)
+		versions = append(versions, keySchema{[]columns.Header{{Key: []byte(schema.KeyHeader), Value: value}}, ids})
+	}
+	return versions, nil
+}

@@ -1,0 +1,214 @@
+package maintain
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+const (
+	// propertyErasure holds the erasureState of the table's last erasure.
+	propertyErasure = "firn.erasure"
+	// erasureCommitBytes of files are rewritten for one commit, which bounds the work that a crash loses.
+	erasureCommitBytes = 1 << 30
+)
+
+// Erasure removes rows from a table and from its history.
+type Erasure struct {
+	ID string
+	// Filter returns how many rows of a data file are to be erased, including deleted ones. If there are any, it writes
+	// the other undeleted rows into new files.
+	Filter func(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
+		erased int64, rest []iceberg.DataFile, err error)
+	// Abandon returns the paths of all files that may be orphans. It must ensure that no writer other than maintenance
+	// adds one of them after the table's next commit.
+	Abandon func(ctx context.Context) ([]string, error)
+	// Summary returns the values for a snapshot that will have no ancestors.
+	Summary func(*iceberg.Table) (map[string]string, error)
+}
+
+type erasureState struct {
+	ID string `json:"id"`
+	// Attempt changes the property even if a repeated erasure changes nothing else, so that running rewrites give up.
+	Attempt string `json:"attempt"`
+	Rows    int64  `json:"rows"`
+	Done    bool   `json:"done,omitempty"`
+}
+
+type eraser struct {
+	Erasure
+	catalog iceberg.Catalog
+	table   *iceberg.Table // the last version seen
+	attempt string
+	clean   map[string]bool // the paths of data files without a row to erase
+}
+
+// Erase rewrites the files that have erased rows, expires all earlier snapshots, and deletes their files and the
+// orphans. It returns how many rows all attempts with this id have removed. No writer may add such rows again.
+func Erase(ctx context.Context, catalog iceberg.Catalog, erasure Erasure) (rows int64, err error) {
+	e := &eraser{Erasure: erasure, catalog: catalog, attempt: iceberg.NewUUID(), clean: map[string]bool{}}
+	if e.table, err = catalog.Load(ctx); err != nil {
+		return 0, err
+	}
+	if state := e.state(e.table); state.Done {
+		return state.Rows, nil
+	}
+	if err := checkErasable(e.table); err != nil {
+		return 0, err
+	}
+	orphans, err := e.Abandon(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for sealed := false; !sealed; {
+		if err := e.removeRows(ctx); err != nil {
+			return 0, fmt.Errorf("rewrite files: %w", err)
+		}
+		if sealed, err = e.seal(ctx); err != nil {
+			return 0, fmt.Errorf("rewrite manifests: %w", err)
+		}
+	}
+	if err := e.forget(ctx, orphans); err != nil {
+		return 0, fmt.Errorf("expire snapshots: %w", err)
+	}
+	state := e.state(e.table)
+	state.Done = true
+	_, err = iceberg.Transact(ctx, catalog, func(t *iceberg.Table) (*iceberg.Commit, error) {
+		done := iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: state.property()}
+		return &iceberg.Commit{Requirements: t.Unchanged(), Updates: []iceberg.TableUpdate{done}}, nil
+	})
+	return state.Rows, err
+}
+
+func checkErasable(t *iceberg.Table) error {
+	if sharesFiles(t.Metadata) {
+		return errors.New("the table's property gc.enabled is false, so its files must not be deleted: remove the property")
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Refs)) {
+		if name != iceberg.Main {
+			return fmt.Errorf("the table's %s %.100q keeps old rows: drop it", t.Refs[name].Type, name)
+		}
+	}
+	return nil
+}
+
+// state returns what a table records about this erasure.
+func (e *eraser) state(t *iceberg.Table) (state erasureState) {
+	if json.Unmarshal([]byte(t.Properties[propertyErasure]), &state) != nil || state.ID != e.ID {
+		state = erasureState{ID: e.ID}
+	}
+	state.Attempt = e.attempt
+	return state
+}
+
+func (s erasureState) property() map[string]string {
+	text, _ := json.Marshal(s) // it cannot fail
+	return map[string]string{propertyErasure: string(text)}
+}
+
+// update commits a change that erases some rows.
+func (e *eraser) update(ctx context.Context, rows int64, decide func(*iceberg.Table) (*iceberg.Change, error)) (
+	err error,
+) {
+	e.table, err = iceberg.Update(ctx, e.catalog, func(t *iceberg.Table) (*iceberg.Change, error) {
+		change, err := decide(t)
+		if change == nil || err != nil {
+			return nil, err
+		}
+		state := e.state(t)
+		state.Rows += rows
+		change.Properties = state.property()
+		change.Summary, err = e.Summary(t)
+		return change, err
+	})
+	return err
+}
+
+func (e *eraser) isUnchecked(f iceberg.DataFile) bool {
+	return f.Content != iceberg.PositionDeletes && !e.clean[f.Path]
+}
+
+// removeRows checks files until it has enough for a commit, and replaces those that have erased rows.
+func (e *eraser) removeRows(ctx context.Context) error {
+	t := e.table
+	files, err := t.Files(ctx, t.Current())
+	if err != nil {
+		return err
+	}
+	if hasEqualityDeletes(files) {
+		return errors.New("another writer has added equality deletes: compact the table with that engine")
+	}
+	w := &rewrite{base: t, inputs: map[string]bool{}, deletes: iceberg.DeletesOf(files)}
+	var rows, bytes int64
+	for _, f := range files {
+		if !e.isUnchecked(f) || bytes >= erasureCommitBytes {
+			continue
+		}
+		erased, rest, err := e.Filter(ctx, t, f, w.deletes[f.Path])
+		if w.outputs = append(w.outputs, rest...); erased > 0 && f.SpecID != t.DefaultSpecID {
+			err = fmt.Errorf("%s has an earlier partitioning: rewrite it with the engine that changed that", f.Path)
+		}
+		if err != nil {
+			discard(ctx, t, w.outputs)
+			return err
+		}
+		if e.clean[f.Path] = erased == 0; erased > 0 {
+			w.inputs[f.Path], rows, bytes = true, rows+erased, bytes+f.Size
+		}
+	}
+	for _, f := range w.outputs {
+		e.clean[f.Path] = true
+	}
+	return e.update(ctx, rows, func(t *iceberg.Table) (*iceberg.Change, error) { return w.change(ctx, t) })
+}
+
+// seal commits a snapshot without the manifest entries of removed files, whose bounds may be erased values. It reports
+// false, and commits nothing, while a file is unchecked.
+func (e *eraser) seal(ctx context.Context) (sealed bool, err error) {
+	err = e.update(ctx, 0, func(t *iceberg.Table) (*iceberg.Change, error) {
+		files, err := t.Files(ctx, t.Current())
+		if sealed = !slices.ContainsFunc(files, e.isUnchecked); err != nil || !sealed {
+			return nil, err
+		}
+		change := &iceberg.Change{Rewrite: true}
+		list, err := t.Storage.Manifests(ctx, t.Current())
+		for _, m := range list {
+			if m.DeletedFiles > 0 {
+				change.MergeManifests = append(change.MergeManifests, m.Path)
+			}
+		}
+		return change, err
+	})
+	return sealed, err
+}
+
+// forget expires all snapshots but the sealed one and its successors, and deletes the files that those do not have.
+func (e *eraser) forget(ctx context.Context, orphans []string) error {
+	sealed := e.table.Current()
+	r := &run{catalog: e.catalog, table: e.table, expiring: func(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
+		if err := checkErasable(t); err != nil {
+			return nil, err
+		}
+		kept := map[int64]bool{}
+		for s := range t.Ancestors() {
+			if kept[s.ID] = true; s.ID == sealed.ID {
+				return slices.DeleteFunc(slices.Clone(t.Snapshots), func(s *iceberg.Snapshot) bool { return kept[s.ID] }), nil
+			}
+		}
+		return nil, errors.New("the table was rolled back during the erasure")
+	}}
+	for range len(e.table.Snapshots)/maxExpiredPerCommit + 1 {
+		if err := r.expire(ctx); err != nil {
+			return err
+		}
+	}
+	if left, err := r.expiring(r.table); err != nil || len(left) > 0 {
+		return errors.Join(errors.New("the table still has older snapshots"), err)
+	}
+	return r.deleteUnused(ctx, orphans)
+}

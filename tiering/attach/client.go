@@ -1,0 +1,108 @@
+package attach
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Request says what to attach.
+type Request struct {
+	URL     string // of the source's object store
+	Cluster string // its id; empty if the store has only one other cluster
+	Topics  string // a regular expression for whole topic names; empty matches all
+	Prefix  string // of the topics' names in this cluster
+}
+
+// Status describes an attachment as the controller sees it. Times are Unix milliseconds, and 0 is never.
+type Status struct {
+	Cluster             string // hexadecimal id of the source when it was attached
+	Current             string // that of the cluster that is followed, which differs after a restore of the source
+	URL, Topics, Prefix string
+
+	TopicCount, PartitionCount int
+	Bytes                      int64 // of the remote segments
+
+	CheckpointAt int64  // when the source wrote the checkpoint that is served; an idle source writes none
+	PolledAt     int64  // when this controller last found the attachment up to date
+	Error        string // why the last poll failed, or empty
+	FailingSince int64
+	NewerFormat  bool // the error is that the source writes a format that this release does not read
+	Skipped      []Skipped
+}
+
+// Skipped is a topic of the source that matches the pattern but is not attached.
+type Skipped struct {
+	Topic    string // its name at the source
+	Reason   string
+	Conflict bool // its name or id cannot be used here; otherwise it has no records in the bucket
+}
+
+// call is the request of rpc.Attachments. Without any field it returns the status of all attachments.
+type call struct {
+	Attach  *Request
+	Ensure  bool    // Attach leaves an existing attachment as it is, except for its URL
+	Detach  *string // a cluster id
+	Refresh *string // a cluster id
+}
+
+const method = rpc.Method[call, []Status](rpc.Attachments)
+
+// Controller reaches the controller; metastore.Store does.
+type Controller interface {
+	Image() *image.Image
+	Ask(ctx context.Context, kind rpc.Kind, request []byte) ([]byte, error)
+}
+
+// Client manages attachments from any node. It checks no permissions. Requests that cannot succeed fail with
+// INVALID_REQUEST, and those for which the store is unreachable or has no checkpoint with KAFKA_STORAGE_ERROR.
+type Client struct {
+	Controller Controller
+}
+
+// Attach attaches a cluster, and returns once its topics exist. For a cluster that is already attached, it sets the URL
+// and the pattern, and looks for segments that are newer than the checkpoint.
+func (c Client) Attach(ctx context.Context, request Request) (Status, error) {
+	all, err := c.call(ctx, call{Attach: &request})
+	if err != nil || len(all) == 0 {
+		return Status{}, err
+	}
+	return all[0], nil
+}
+
+// ensure attaches the cluster in a store with all its topics, unless it is attached already.
+func (c Client) ensure(ctx context.Context, url string) error {
+	for _, a := range c.Controller.Image().Attachments() {
+		if a.URL == url {
+			return nil
+		}
+	}
+	_, err := c.call(ctx, call{Attach: &Request{URL: url}, Ensure: true})
+	return err
+}
+
+// Detach removes the topics of a cluster, which is named by either id of its Status.
+func (c Client) Detach(ctx context.Context, cluster string) error {
+	_, err := c.call(ctx, call{Detach: &cluster})
+	return err
+}
+
+// Status describes all attachments. It sends no request if there are none.
+func (c Client) Status(ctx context.Context) ([]Status, error) {
+	if len(c.Controller.Image().Attachments()) == 0 {
+		return nil, nil
+	}
+	return c.call(ctx, call{})
+}
+
+func (c Client) call(ctx context.Context, request call) ([]Status, error) {
+	level := c.Controller.Image().FeatureLevel(command.Feature)
+	if err := command.NeedLevel("a read replica", command.Level6, level); err != nil {
+		return nil, err
+	}
+	data, err := c.Controller.Ask(ctx, rpc.Attachments, method.Encode(request))
+	result := method.Decode(rpc.Result[[]byte]{Response: data, Err: err})
+	return result.Response, result.Err
+}

@@ -1,0 +1,76 @@
+package attach
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// workers is how many requests a pass sends at a time.
+	workers = 32
+	// maxTails bounds the segment tails for which a pass delays its manifests. One that adds partitions reads only
+	// workers of them. Later passes read the rest.
+	maxTails = 1024
+	// maxEpochs bounds the leader epochs of a partition in the metadata. The oldest are dropped.
+	maxEpochs = 256
+)
+
+func lacksEpochs(m command.AttachedManifest) bool { return len(m.Epochs) == 0 && len(m.Items) > 0 }
+
+// readEpochs fills in leader epochs from the newest segment of each manifest. A partition can be served without them.
+func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
+	left := maxTails
+	if p.added {
+		left = workers
+	}
+	trees := manifest.New(manifest.Options{Source: p.read, Bucket: p.bucket, ClusterID: p.read.Root.ClusterID})
+	var group errgroup.Group
+	group.SetLimit(workers)
+	for i := range all {
+		if !lacksEpochs(all[i]) {
+			continue
+		}
+		if left--; left < 0 {
+			break
+		}
+		group.Go(func() error {
+			err := p.readEpochsOf(ctx, trees, &all[i])
+			if segment.IsCorrupt(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived) {
+				return nil // another attempt would fail too, and reads of the object report it
+			}
+			return err
+		})
+	}
+	p.tailErr = group.Wait()
+	p.unfinished = p.unfinished || p.tailErr != nil || left < 0
+}
+
+func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, m *command.AttachedManifest) (err error) {
+	items := m.Items
+	for newest(items).Level > 0 {
+		if items, err = trees.Open(ctx, m.Partition, items[len(items)-1].(command.Reference)); err != nil {
+			return err
+		}
+	}
+	entry := items[len(items)-1].(command.SegmentEntry)
+	topic, _ := p.read.Image().HeadingByID(m.Partition.ID)
+	key := segment.KeyOf(topic.OriginID(p.read.Root.ClusterID, entry.Origin()), m.Partition, entry)
+	tail, err := segment.ReadTail(ctx, p.bucket, key.String(), entry.ObjectBytes, entry.TailBytes)
+	if err != nil {
+		return err
+	}
+	for _, start := range tail.LeaderEpochs[max(len(tail.LeaderEpochs)-maxEpochs, 0):] {
+		if start.StartOffset < m.End {
+			m.Epochs = append(m.Epochs, command.EpochStart{Epoch: start.Epoch, StartOffset: start.StartOffset})
+			m.LeaderEpoch = max(m.LeaderEpoch, start.Epoch)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,249 @@
+package attach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	// claimPolls is how many polls share one look for a claim. An idle source then costs eight requests a minute.
+	claimPolls = 3
+	// quietPolls without a new checkpoint, five minutes by default, may mean that the source died after an upload.
+	quietPolls = 30
+)
+
+// reason says why a source is polled.
+type reason int
+
+const (
+	regular   reason = iota
+	afterMiss        // a read has missed an object
+	requested        // by an operator
+)
+
+// follower keeps one attachment up to date.
+type follower struct {
+	options *Options
+	cluster kafka.UUID
+
+	turn     chan struct{} // holds one token during a poll, which owns the next fields
+	reader   checkpoint.Follower
+	read     *checkpoint.Checkpoint // the newest one that could be read
+	revision uint64                 // of the attachment, if it has all of read; otherwise 0
+	applied  *checkpoint.Checkpoint // by the last pass, unless a read has missed an object since
+	polls    int
+	quiet    int   // polls since read has changed
+	rolled   bool  // there is no need to roll forward
+	rollErr  error // why that has failed, until there is a new checkpoint
+
+	mu     sync.Mutex // guards status
+	status Status     // the fields that the metadata does not have
+}
+
+func (f *follower) run(ctx context.Context) {
+	for {
+		wait := f.options.Interval
+		if err := f.poll(ctx, regular); errors.Is(err, errNoBroker) {
+			wait = min(wait, retryPause)
+		}
+		if retry.Sleep(ctx, wait) != nil {
+			return
+		}
+	}
+}
+
+// poll brings the attachment up to date. The error is also in the status.
+func (f *follower) poll(ctx context.Context, why reason) error {
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	img := f.options.Metadata.Image()
+	a, attached := img.Attachment(f.cluster)
+	switch {
+	case !attached:
+		return nil
+	case len(controller.AttachedBrokers(img)) == 0:
+		return errNoBroker
+	}
+	f.polls++
+	f.quiet++
+	if why == afterMiss {
+		f.revision, f.applied = 0, nil
+	}
+	f.rolled = f.rolled && why != requested && f.quiet != quietPolls && a.Checkpoint != ""
+	err := f.update(ctx, a, why == afterMiss || f.polls%claimPolls == 0)
+	if ctx.Err() == nil && !errors.Is(err, command.ErrTierMoved) && !errors.Is(err, errNoBroker) {
+		f.note(ctx, err)
+	}
+	return err
+}
+
+func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool) error {
+	bucket, err := f.options.Stores.open(ctx, a.URL)
+	if err != nil {
+		return err
+	}
+	read, readErr := f.newest(ctx, bucket, a, claims)
+	if read == nil {
+		return readErr
+	}
+	if read != f.read {
+		f.read, f.revision, f.quiet, f.rollErr = read, 0, 0, nil
+	}
+	if f.rolled && f.revision == a.Revision {
+		return cmp.Or(readErr, f.rollErr)
+	}
+	f.revision = 0
+	p, err := newPass(f.options, bucket, a, read)
+	if err != nil {
+		return err
+	}
+	p.repeated = f.rolled && f.applied == read
+	if !f.rolled {
+		if f.rollErr = p.rollForward(ctx); f.rollErr != nil {
+			f.quiet = 0 // listing all partitions costs too much to repeat at every poll
+		}
+	}
+	if err := p.apply(ctx); err != nil {
+		return err
+	}
+	if f.rolled, f.applied = true, read; p.added {
+		f.quiet = 0
+	}
+	if !p.unfinished {
+		f.revision = p.revision
+	}
+	f.mu.Lock()
+	f.status.Skipped = p.skipped
+	f.mu.Unlock()
+	return cmp.Or(readErr, f.rollErr, p.tailErr)
+}
+
+// newest returns the checkpoint to apply, or nil. It returns one with an error if a newer one cannot be read.
+func (f *follower) newest(ctx context.Context, bucket objectstore.Bucket, a *image.Attachment, claims bool) (
+	*checkpoint.Checkpoint, error,
+) {
+	var claimErr error
+	if claims || !f.rolled || f.failing() {
+		var read *checkpoint.Checkpoint
+		if read, claimErr = f.ofSuccessor(ctx, bucket, a); read != nil || claimErr != nil && !isUnreadable(claimErr) {
+			return read, claimErr
+		}
+	}
+	read, err := f.reader.Newest(ctx, bucket, a.Current)
+	switch {
+	case err == nil && read.Root.Key() < a.Checkpoint:
+		return nil, fmt.Errorf("the store no longer lists %s, which was already applied, or a newer checkpoint",
+			a.Checkpoint)
+	case !isUnreadable(err):
+		return read, cmp.Or(err, claimErr)
+	case a.Checkpoint == "": // nothing is served yet, and the source may never write another checkpoint
+		read, _ = checkpoint.Read(ctx, bucket, a.Current)
+	case f.read != nil && f.read.Root.Key() == a.Checkpoint:
+		read = f.read
+	}
+	return read, err
+}
+
+func isUnreadable(err error) bool {
+	_, corrupt := errors.AsType[*checkpoint.CorruptError](err)
+	return corrupt
+}
+
+// ofSuccessor returns the checkpoint of the last cluster that was restored from the current one, or nil.
+func (f *follower) ofSuccessor(ctx context.Context, bucket objectstore.Bucket, a *image.Attachment) (
+	*checkpoint.Checkpoint, error,
+) {
+	from := a.Current
+	if !f.rolled {
+		from = a.Cluster // `firn restore --take-over` replaces a claim
+	}
+	claims, err := checkpoint.Claims(ctx, bucket, from)
+	if err != nil {
+		return nil, err
+	}
+	for _, claim := range slices.Backward(claims) {
+		switch claim.Successor {
+		case a.Current:
+			return nil, nil
+		case f.options.Metadata.Image().ClusterID:
+			return nil, errors.New("this cluster has taken over the source in a restore: detach the source")
+		}
+		var reader checkpoint.Follower
+		switch read, err := reader.Newest(ctx, bucket, claim.Successor); {
+		case errors.Is(err, checkpoint.ErrNone): // the restore is not finished
+		case err != nil:
+			return nil, err
+		case follows(read, claim):
+			f.reader = reader
+			return read, nil
+		}
+	}
+	return nil, nil
+}
+
+// follows reports whether a checkpoint is from after a claim. Topics can be restored into an existing cluster.
+func follows(read *checkpoint.Checkpoint, claim *checkpoint.TakenError) bool {
+	return read.Root.WrittenAt >= claim.At.UnixMilli() ||
+		slices.ContainsFunc(read.Topics, func(t checkpoint.Topic) bool { return slices.Contains(t.Origins, claim.Cluster) })
+}
+
+func (f *follower) failing() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.status.Error != ""
+}
+
+// note records the outcome of a poll, and logs the first of a series of failures.
+func (f *follower) note(ctx context.Context, err error) {
+	if failing := f.failing(); err != nil && !failing {
+		f.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to follow an attached cluster, retrying",
+			"cluster", f.cluster.Hex(), "err", err)
+	} else if err == nil && failing {
+		f.options.Logger.Info("following an attached cluster again", "cluster", f.cluster.Hex())
+	}
+	now := f.options.Now().UnixMilli()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		f.status = Status{PolledAt: now, Skipped: f.status.Skipped}
+		return
+	}
+	f.status.Error, f.status.FailingSince = err.Error(), cmp.Or(f.status.FailingSince, now)
+	f.status.NewerFormat = errors.Is(err, checkpoint.ErrNewerFormat)
+}
+
+func (f *follower) describe(img *image.Image, a *image.Attachment) Status {
+	f.mu.Lock()
+	status := f.status
+	f.mu.Unlock()
+	status.Cluster, status.Current, status.CheckpointAt = a.Cluster.Hex(), a.Current.Hex(), a.CheckpointAt
+	status.URL, status.Topics, status.Prefix = a.URL, a.Topics, a.Prefix
+	live, _ := img.AttachedTopics(a.Cluster)
+	for _, heading := range live {
+		topic, _ := img.TopicByID(heading.ID)
+		status.TopicCount++
+		status.PartitionCount += len(topic.Partitions)
+		for _, p := range topic.Partitions {
+			if p.Tier != nil {
+				status.Bytes += p.Tier.Bytes
+			}
+		}
+	}
+	return status
+}

@@ -1,0 +1,80 @@
+package attach
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// fewSegments is the average number of segments in a partition up to which one listing of the whole topic is faster
+// than parallel listings of its partitions.
+const fewSegments = 8
+
+// rollForward finds the segments that were uploaded after the checkpoint. It keeps what it has found despite an error.
+func (p *pass) rollForward(ctx context.Context) error {
+	edges := make([][]checkpoint.Edge, len(p.wanted))
+	err := inParallel(ctx, len(p.wanted), func(ctx context.Context, i int) (err error) {
+		edges[i], err = p.edges(ctx, p.wanted[i])
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	all := slices.Concat(edges...)
+	found := make([]*checkpoint.Forward, len(all))
+	err = inParallel(ctx, len(all), func(ctx context.Context, i int) (err error) {
+		found[i], err = checkpoint.RollForward(ctx, p.bucket, all[i])
+		return err
+	})
+	// A successor may give other records to the offsets of what the old cluster still uploads.
+	if claims, claimErr := checkpoint.Claims(ctx, p.bucket, p.read.Root.ClusterID); claimErr != nil || len(claims) > 0 {
+		return claimErr
+	}
+	p.forward = map[kafka.TopicIDPartition][]command.SegmentEntry{}
+	for i, forward := range found {
+		if forward != nil {
+			p.forward[all[i].Partition] = forward.Entries
+		}
+	}
+	return err
+}
+
+func inParallel(ctx context.Context, count int, do func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(workers)
+	for i := range count {
+		group.Go(func() error { return do(ctx, i) })
+	}
+	return group.Wait()
+}
+
+// edges returns the ends of the partitions of a topic that may have later segments.
+func (p *pass) edges(ctx context.Context, topic *checkpoint.Topic) (edges []checkpoint.Edge, err error) {
+	cluster, segments := p.read.Root.ClusterID, int64(0)
+	for i := range topic.Partitions {
+		from := &topic.Partitions[i]
+		segments += from.Segments
+		edges = append(edges, checkpoint.Edge{
+			ClusterID: cluster, Partition: kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, End: from.End,
+			LeaderEpoch: newest(from.Items).LeaderEpoch,
+		})
+	}
+	if len(edges) == 1 || segments > fewSegments*int64(len(edges)) {
+		return edges, nil
+	}
+	ends := map[kafka.TopicIDPartition]int64{}
+	err = p.bucket.List(ctx, segment.TopicPrefix(cluster, topic.ID), "", func(object objectstore.ObjectInfo) error {
+		if key, err := segment.ParseKey(object.Key); err == nil {
+			ends[key.Partition] = max(ends[key.Partition], key.EndOffset)
+		}
+		return nil
+	})
+	return slices.DeleteFunc(edges, func(edge checkpoint.Edge) bool { return ends[edge.Partition] <= edge.End }), err
+}

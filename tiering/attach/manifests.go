@@ -1,0 +1,130 @@
+package attach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// changedManifests returns the manifests that differ from the metadata's.
+func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]command.AttachedManifest, error) {
+	var changed, withoutEpochs []command.AttachedManifest
+	for _, topic := range p.wanted {
+		heading, _ := img.HeadingByID(topic.ID)
+		for i := range topic.Partitions {
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			before, err := p.served(img, tp)
+			if err != nil {
+				return nil, err
+			}
+			p.added = p.added || before.End < 0
+			var forward []command.Item
+			for _, entry := range p.forward[tp] {
+				forward = append(forward, entry.WithOrigin(len(p.origins(topic))-1))
+			}
+			keepEnd := before.End > topic.Partitions[i].End && (p.repeated || p.hasEnd(ctx, heading, before))
+			switch next := nextManifest(before, &topic.Partitions[i], forward, keepEnd); {
+			case next.Start != before.Start || next.End != before.End || next.LeaderEpoch != before.LeaderEpoch ||
+				!slices.Equal(next.Items, before.Items):
+				changed = append(changed, next)
+			case lacksEpochs(next):
+				withoutEpochs = append(withoutEpochs, next)
+			}
+		}
+	}
+	all := slices.Concat(changed, withoutEpochs)
+	p.readEpochs(ctx, all)
+	return all[:len(changed)+len(slices.DeleteFunc(all[len(changed):], lacksEpochs))], nil
+}
+
+// hasEnd reports whether the newest segment of a manifest is still valid although the checkpoint lacks it. It is not
+// if the source has deleted it, or was restored without it.
+func (p *pass) hasEnd(ctx context.Context, topic image.Heading, m command.AttachedManifest) bool {
+	cluster := p.read.Root.ClusterID
+	if len(m.Items) == 0 || topic.OriginID(kafka.UUID{}, newest(m.Items).Origin()) != cluster {
+		return false
+	}
+	_, err := p.bucket.Stat(ctx, segment.KeyOfItem(cluster, m.Partition, m.Items[len(m.Items)-1]).String())
+	return !errors.Is(err, objectstore.ErrNotFound)
+}
+
+// served returns the manifest that the metadata has of a partition. Its End is −1 if there is none.
+func (p *pass) served(img *image.Image, tp kafka.TopicIDPartition) (m command.AttachedManifest, err error) {
+	m = command.AttachedManifest{Partition: tp, End: -1}
+	if known, found := img.PartitionByID(tp); found && known.Tier != nil {
+		m.LeaderEpoch, m.Start, m.End, m.Epochs = known.Epoch, known.Tier.Start, known.Tier.End, known.SourceEpochs
+		_, m.Items, err = p.options.Metadata.Items(tp)
+	}
+	return m, err
+}
+
+// nextManifest returns a checkpoint's manifest with the segments that were found beyond it: now, or if keepEnd is set,
+// earlier. Records that the source hides are left out.
+func nextManifest(before command.AttachedManifest, from *checkpoint.Partition, forward []command.Item, keepEnd bool,
+) command.AttachedManifest {
+	items := extend(from.Items, forward)
+	if keepEnd {
+		items = extend(items, before.Items)
+	}
+	if breakage.AttachOnlyAppends {
+		items = extend(before.Items, items)
+	}
+	next := command.AttachedManifest{
+		Partition: before.Partition, End: max(from.End, newest(items).EndOffset),
+		LeaderEpoch: max(before.LeaderEpoch, from.LeaderEpoch, newest(items).LeaderEpoch),
+	}
+	if before.End <= from.Undo.ShownStart(from.Start) { // it may have no items left to show for its end
+		next.End = max(next.End, before.End)
+	}
+	next.Start = min(from.Undo.ShownStart(from.Start), next.End)
+	if breakage.AttachShowsHidden {
+		next.Start = from.Start
+	}
+	first := slices.IndexFunc(items, func(item command.Item) bool { return item.Summary().EndOffset > next.Start })
+	if first < 0 {
+		next.Start = next.End
+		return next
+	}
+	next.Items, next.Start = items[first:], max(next.Start, items[first].Summary().BaseOffset)
+	switch last, n := newest(items), len(before.Epochs); {
+	case last.LeaderEpoch == 0:
+		next.Epochs = []command.EpochStart{{}}
+	case n > 0 && before.Epochs[n-1].Epoch == last.LeaderEpoch, last.UploadID == newest(before.Items).UploadID:
+		next.Epochs = before.Epochs
+	}
+	return next
+}
+
+// newest returns the summary of the last item, or zero.
+func newest(items []command.Item) command.Summary {
+	if len(items) == 0 {
+		return command.Summary{}
+	}
+	return items[len(items)-1].Summary()
+}
+
+// extend returns as many of items as possible, followed by the rest of a run that ends later. Leaders may cut the same
+// records into different segments, so the two are joined at their last common boundary.
+func extend(items, longer []command.Item) []command.Item {
+	if newest(longer).EndOffset <= newest(items).EndOffset {
+		return items
+	}
+	for i, item := range slices.Backward(items) {
+		at, found := slices.BinarySearchFunc(longer, item.Summary().EndOffset, func(other command.Item, end int64) int {
+			return cmp.Compare(other.Summary().BaseOffset, end)
+		})
+		if found {
+			return slices.Concat(items[:i+1], longer[at:])
+		}
+	}
+	return longer
+}

@@ -1,0 +1,128 @@
+package attach
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Opener opens a source's object store for reading, and returns the function that closes it.
+type Opener func(ctx context.Context, url string) (objectstore.Bucket, func() error, error)
+
+// Stores reads each object from the store that has it: a source's, or the cluster's own. It has no method that writes.
+type Stores struct {
+	own     segment.Getter
+	client  Client
+	opener  Opener
+	refresh limit.Log // allows one refresh in an interval
+
+	mu     sync.Mutex // guards opened
+	opened map[string]*store
+}
+
+// store is a source's store, which is opened on first use.
+type store struct {
+	turn   chan struct{} // holds one token while the fields below are used
+	bucket objectstore.Bucket
+	close  func() error
+}
+
+// refreshInterval bounds both how often a node asks for a refresh and how long a read waits for one.
+const refreshInterval = 5 * time.Second
+
+// NewStores returns the stores of a node. It opens none yet.
+func NewStores(own segment.Getter, controller Controller, opener Opener) *Stores {
+	return &Stores{
+		own: own, client: Client{controller}, opener: opener, opened: map[string]*store{},
+		refresh: limit.Log{Lines: 1, Interval: refreshInterval},
+	}
+}
+
+// Get implements segment.Getter. If a source lacks an object, the controller reads the newest checkpoint first, so that
+// the caller's second attempt has the manifest that replaced it.
+func (s *Stores) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	a, attached := attachmentOf(s.client.Controller.Image(), key)
+	if !attached {
+		return s.own.Get(ctx, key, offset, dst)
+	}
+	bucket, err := s.open(ctx, a.URL)
+	if err != nil {
+		return 0, err
+	}
+	n, err := bucket.Get(ctx, key, offset, dst)
+	if !errors.Is(err, objectstore.ErrNotFound) {
+		return n, err
+	}
+	if allowed, _ := s.refresh.Allow(); allowed {
+		ctx, cancel := context.WithTimeout(ctx, refreshInterval)
+		defer cancel()
+		_, _ = s.client.call(ctx, call{Refresh: new(a.Cluster.Hex())}) // after a failure, the next poll does it
+	}
+	return n, err
+}
+
+func attachmentOf(img *image.Image, key string) (*image.Attachment, bool) {
+	if len(img.Attachments()) == 0 {
+		return nil, false
+	}
+	parsed, err := segment.ParseKey(key)
+	if err != nil {
+		return nil, false
+	}
+	topic, _ := img.HeadingByID(parsed.Partition.ID)
+	return img.Attachment(topic.Source)
+}
+
+func (s *Stores) open(ctx context.Context, url string) (objectstore.Bucket, error) {
+	s.mu.Lock()
+	if s.opened[url] == nil {
+		s.opened[url] = &store{turn: make(chan struct{}, 1)}
+	}
+	one := s.opened[url]
+	s.mu.Unlock()
+	select {
+	case one.turn <- struct{}{}:
+		defer func() { <-one.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if one.bucket == nil {
+		bucket, closeBucket, err := s.opener(ctx, url)
+		if err != nil {
+			return nil, err
+		}
+		one.bucket, one.close = bucket, closeBucket
+	}
+	return one.bucket, nil
+}
+
+// closeUnused closes the stores that no attachment has. It leaves those that are being opened to the next call.
+func (s *Stores) closeUnused(attachments []*image.Attachment) (err error) {
+	s.mu.Lock()
+	opened := maps.Clone(s.opened)
+	s.mu.Unlock()
+	for _, a := range attachments {
+		delete(opened, a.URL)
+	}
+	for _, one := range opened {
+		select {
+		case one.turn <- struct{}{}:
+			if one.bucket != nil {
+				err, one.bucket = errors.Join(err, one.close()), nil
+			}
+			<-one.turn
+		default:
+		}
+	}
+	return err
+}
+
+// Close closes the sources' stores, once nothing reads any more.
+func (s *Stores) Close() error { return s.closeUnused(nil) }

@@ -1,0 +1,79 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// ErrNewerFormat says that an intact object of a checkpoint cannot be read by this release.
+var ErrNewerFormat = errors.New("a newer release has written it")
+
+// Follower reads a cluster's checkpoints one after the other, and downloads only the shards that have changed. The zero
+// value is ready. It is not safe for concurrent use.
+type Follower struct {
+	last   *Checkpoint
+	shards map[string][]byte // by key
+}
+
+// Newest returns the newest checkpoint, and never falls back to an older one. While that stays the same, it takes one
+// request and returns the same pointer.
+func (f *Follower) Newest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
+	roots, err := listRoots(ctx, bucket, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if len(roots) == 0 {
+		return nil, fmt.Errorf("cluster %s: %w", cluster.Hex(), ErrNone)
+	}
+	newest := roots[len(roots)-1]
+	if f.last != nil && f.last.Root.Key() == newest.Key {
+		return f.last, nil
+	}
+	cache := &objectCache{Bucket: bucket, known: f.shards, used: map[string][]byte{}}
+	read, err := readAt(ctx, cache, cluster, newest)
+	if err != nil {
+		return nil, err
+	}
+	f.last, f.shards = read, cache.used
+	return read, nil
+}
+
+// objectCache serves reads of whole immutable objects from memory.
+type objectCache struct {
+	objectstore.Bucket
+	known map[string][]byte
+
+	mu   sync.Mutex // guards used
+	used map[string][]byte
+}
+
+// Get implements objectstore.Bucket. It keeps dst.
+func (c *objectCache) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	if known, found := c.known[key]; found {
+		copy(dst, known)
+	} else if n, err := c.Bucket.Get(ctx, key, offset, dst); err != nil {
+		return n, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used[key] = dst
+	return len(dst), nil
+}
+
+// Claims returns the chain of claims from a cluster to its present owner.
+func Claims(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (claims []*TakenError, err error) {
+	for owner := cluster; len(claims) < maxSuccessions; {
+		taken, err := successor(ctx, bucket, owner)
+		if err != nil || taken == nil {
+			return claims, err
+		}
+		claims, owner = append(claims, taken), taken.Successor
+	}
+	return claims, fmt.Errorf("the chain of claims on cluster %s does not end: one of them was created manually",
+		cluster.Hex())
+}

@@ -1,0 +1,172 @@
+package erase
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// listTimeout bounds the transfer of a key list, or the listing of a partition.
+const listTimeout = 10 * time.Minute
+
+// collect deletes every object and version that may have an erased record. The manifests have had none since the stage
+// started, so later garbage is of no concern. It returns the copies that it has found and must not delete.
+func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreached []string, err error) {
+	if err := c.checkpoint(ctx, e.StageIndex, checkpointsNeeded); err != nil {
+		return nil, err
+	}
+	// It also lets a PUT complete that a broker had sent before it deleted its copy.
+	if c.options.Metadata.ElapsedMs() < e.StageMs+c.options.Grace.Milliseconds() {
+		return nil, waitingFor("the grace period of %s before old objects are deleted (firn.tier.gc.grace.ms)",
+			c.options.Grace)
+	}
+	img, err := c.current(ctx)
+	if err == nil {
+		err = worse(c.awaitGarbage(e), c.awaitDeleted(ctx, img, e))
+	}
+	list := c.lazyList(ctx, e)
+	for i := 0; i < len(e.Partitions) && err == nil; i++ {
+		err = c.deleteOrphans(ctx, e, int32(i), list)
+	}
+	if err == nil {
+		err = c.purge(ctx, e, e.TopicID, e.Origins, func(name string) bool {
+			key, err := segment.ParseKey(name)
+			return err != nil || mayHaveCovered(e, key, img.ClusterID)
+		})
+	}
+	for i := 0; i < len(e.Namesakes) && err == nil; i++ {
+		var left []string
+		left, err = c.collectNamesake(ctx, e, e.Namesakes[i])
+		unreached = append(unreached, left...)
+	}
+	return unreached, err
+}
+
+func mayHaveCovered(e *image.Erasure, key segment.Key, own kafka.UUID) bool {
+	partition := int(key.Partition.Partition)
+	return key.Kind == segment.KindSegment && partition < len(e.Partitions) &&
+		(key.BaseOffset < e.Partitions[partition].End || key.ClusterID != own)
+}
+
+// awaitGarbage waits for the garbage collector to delete the segments that had left the log when the stage started.
+func (c controllerRole) awaitGarbage(e *image.Erasure) error {
+	garbage, err := c.options.Garbage.Garbage()
+	if err != nil {
+		return err
+	}
+	garbage = slices.DeleteFunc(garbage, func(g command.Garbage) bool {
+		return g.Partition.ID != e.TopicID || g.Index > e.StageIndex ||
+			g.Kind != command.RemovedSegment && g.Kind != command.ExpiredTree
+	})
+	if len(garbage) == 0 {
+		return nil
+	}
+	first := garbage[0]
+	return worse(c.awaitCollector(), c.checkPins(first.Partition, first.BaseOffset, first.EndOffset))
+}
+
+func (c controllerRole) awaitCollector() error {
+	c.options.Tier.Collect()
+	if err := c.options.Tier.Collection().Err; err != nil {
+		return fmt.Errorf("garbage collection failed: %w", err)
+	}
+	return waitingFor("garbage collection: see `firn tier gc`")
+}
+
+// checkPins fails if a bulk read has pinned a part of a range.
+func (c controllerRole) checkPins(tp kafka.TopicIDPartition, from, to int64) error {
+	pins, err := c.options.Garbage.Pins()
+	for _, pin := range pins {
+		if pin.TopicID == tp.ID && slices.ContainsFunc(pin.Ranges, func(r command.PartitionRange) bool {
+			return r.Partition == tp.Partition && r.From < to && from < r.To
+		}) {
+			return fmt.Errorf("pin %s of a bulk read or an export keeps old objects: let it finish, or stop it", pin.ID)
+		}
+	}
+	return err
+}
+
+// awaitDeleted waits until the namesakes, and the topic if it was deleted, are dropped and collected.
+func (c controllerRole) awaitDeleted(ctx context.Context, img *image.Image, e *image.Erasure) error {
+	markers, err := c.options.Garbage.DeletedTopics()
+	for _, marker := range markers {
+		isMarked := func(n image.Namesake) bool { return n.ID == marker.ID }
+		if marker.ID != e.TopicID && !slices.ContainsFunc(e.Namesakes, isMarked) {
+			continue
+		}
+		if deleted, found := img.Deleted(marker.ID); found {
+			return waitError(undoable(deleted)) // Describe reports it as blocking
+		}
+		if !marker.Kept {
+			return worse(c.checkpoint(ctx, marker.Index, checkpointsNeeded), c.awaitCollector())
+		}
+	}
+	return err
+}
+
+// mayDelete is called before each deletion.
+func (c controllerRole) mayDelete(ctx context.Context, e *image.Erasure) error {
+	img, err := c.current(ctx)
+	if err != nil {
+		return err
+	}
+	if cause := paused(img, e); cause != "" {
+		return waitError(cause)
+	}
+	if img.Controller != c.options.NodeID {
+		return waitingFor("the new controller")
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return c.options.Owns(ctx)
+}
+
+// purge deletes old versions of a topic's objects. A purge that times out has made progress.
+func (c controllerRole) purge(ctx context.Context, e *image.Erasure, topic kafka.TopicID, origins []kafka.UUID,
+	match func(key string) bool,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	for _, cluster := range origins {
+		if err := c.mayDelete(ctx, e); err != nil {
+			return err
+		}
+		if _, err := objectstore.Purge(ctx, c.options.Bucket, segment.TopicPrefix(cluster, topic), match); err != nil {
+			return fmt.Errorf("delete old object versions: %w", err)
+		}
+	}
+	return nil
+}
+
+// collectNamesake deletes the old versions of a dropped topic, and returns what is left of it.
+func (c controllerRole) collectNamesake(ctx context.Context, e *image.Erasure, n image.Namesake) ([]string, error) {
+	img := c.options.Metadata.Image()
+	if topic, found := img.HeadingByID(n.ID); found {
+		return []string{fmt.Sprintf("topic %s, which was deleted as %s and brought back", topic.Name, e.Topic)}, nil
+	}
+	if err := c.awaitDeleted(ctx, img, e); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	var left []string
+	for _, cluster := range n.Origins {
+		prefix := segment.TopicPrefix(cluster, n.ID)
+		err := c.options.Bucket.List(ctx, prefix, "", func(objectstore.ObjectInfo) error {
+			left = append(left, "the objects under "+prefix+" of a deleted topic that the cluster no longer manages")
+			return fs.SkipAll
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return left, c.purge(ctx, e, n.ID, n.Origins, nil)
+}

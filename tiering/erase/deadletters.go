@@ -1,0 +1,33 @@
+package erase
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// maxDeadLetterTopics bounds the names in a receipt, which the metadata stores.
+const maxDeadLetterTopics = 100
+
+// deadLetterTopics names, for the receipt, the topics that share groups may have copied records to. The groups'
+// settings cannot narrow them down, because they may have changed since.
+func deadLetterTopics(img *image.Image, e *image.Erasure) []string {
+	var names []string
+	for topic := range img.Headings() {
+		if topic.ID == e.TopicID || topic.Attached() || topic.Configs[settings.DeadLetters] == "" {
+			continue
+		}
+		names = append(names, topic.Name) // also if the setting is false now
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	if more := len(names) - maxDeadLetterTopics; more > 0 {
+		names = append(names[:maxDeadLetterTopics], fmt.Sprintf("and %d more", more))
+	}
+	return []string{"the dead-letter topics of share groups: " + strings.Join(names, ", ")}
+}

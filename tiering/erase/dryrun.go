@@ -1,0 +1,205 @@
+package erase
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Estimate is what an erasure would do now.
+type Estimate struct {
+	Entries, Unmatched int64 // keys or offsets in the list, and those without a record
+	Records            int64 // that match, aborted and hidden ones included
+	Objects, Bytes     int64 // of the remote segments that would be rewritten
+	Notes              []string
+	Obstacles          []string // that would keep the erasure from finishing
+}
+
+// Notes returns what the users of a topic should know about an erasure.
+func Notes(img *image.Image, id kafka.TopicID) []string {
+	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
+	topic, _ := img.HeadingByID(id)
+	policy, set := topic.Configs["cleanup.policy"]
+	if first, found := img.PartitionByID(kafka.TopicIDPartition{ID: id}); strings.Contains(policy, "compact") ||
+		!set && found && first.Tier != nil && first.Tier.Undo.CleanAfterMs != image.NotCompacted {
+		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
+			"one for each key after starting the erasure.")
+	}
+	return notes
+}
+
+// maxObstacles bounds the unreadable objects that an estimate names.
+const maxObstacles = 10
+
+// count is a dry run in progress.
+type count struct {
+	*Eraser
+	matched []atomic.Bool // by entry of the list
+
+	mu       sync.Mutex // guards the field below
+	estimate Estimate
+}
+
+// DryRun reads the whole topic on this node, and counts the matching records. It does not change the topic.
+func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) {
+	select {
+	case r.counting <- struct{}{}:
+		defer func() { <-r.counting }()
+	case <-ctx.Done():
+		return Estimate{}, fmt.Errorf("wait for another dry run: %w", ctx.Err())
+	}
+	img, topic, err := r.erasable(ctx, request.Topic)
+	var ends []image.ErasedPartition
+	if err == nil {
+		err = persist(ctx, func() (err error) { ends, err = r.highWatermarks(ctx, topic.ID); return err })
+	}
+	if err != nil {
+		return Estimate{}, err
+	}
+	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), estimate: Estimate{
+		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID), Obstacles: r.obstacles(ctx, img, topic),
+	}}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(partitionsAtOnce)
+	for i, covered := range ends {
+		t := &target{list: request.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
+		group.Go(func() (err error) {
+			for t.covered.Next < t.covered.End && err == nil {
+				err = persist(ctx, func() error { return c.step(ctx, topic.ID, t) })
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return Estimate{}, fmt.Errorf("read topic %q: %w", topic.Name, err)
+	}
+	for i := range c.matched {
+		if !c.matched[i].Load() {
+			c.estimate.Unmatched++
+		}
+	}
+	return c.estimate, nil
+}
+
+func (r *Eraser) obstacles(ctx context.Context, img *image.Image, topic *image.Topic) (found []string) {
+	if err := objectstore.CheckPurge(ctx, r.options.Bucket); err != nil {
+		found = append(found, "cannot delete old object versions: "+err.Error())
+	}
+	for deleted := range img.DeletedTopics() {
+		if deleted.Topic.Name == topic.Name {
+			found = append(found, undoable(deleted))
+		}
+	}
+	for _, broker := range img.Brokers {
+		if broker.Fenced {
+			found = append(found, fmt.Sprintf("broker %d is down", broker.ID))
+		}
+	}
+	return found
+}
+
+// step counts some more records, and moves t.covered.Next past them. After an error, it has counted none.
+func (c *count) step(ctx context.Context, topic kafka.TopicID, t *target) error {
+	tp := kafka.TopicIDPartition{ID: topic, Partition: t.partition}
+	p, found := c.options.Metadata.Image().PartitionByID(tp)
+	if !found {
+		return fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
+	}
+	if p.Tier != nil {
+		tree, entries, err := c.segments(ctx, tp, t.covered.Next, t.covered.End)
+		if err != nil {
+			return err
+		}
+		if len(entries) > 0 {
+			return c.countRemote(ctx, t, tree, entries)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	response, err := logsRPC.Call(ctx, c.options.Brokers, p.Leader,
+		logsRequest{Topic: topic, Read: []position{{t.partition, t.covered.Next}}})
+	if err != nil {
+		return err
+	}
+	var local Estimate
+	visit, next := c.counter(t, &local), t.covered.End
+	for rest := response.Batches; len(rest) > 0; {
+		var batch record.Batch
+		if batch, rest, err = record.Next(rest); err == nil {
+			next, err = batch.NextOffset(), visit(batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.add(t, next, local)
+	return nil
+}
+
+// counter returns a visitor that skips the batches that are counted already: a merge may have joined them with others.
+func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
+	visit := t.visitor(func(entry int) error {
+		c.matched[entry].Store(true)
+		into.Records++
+		return nil
+	})
+	return func(batch record.Batch) error {
+		if batch.NextOffset() <= t.covered.Next {
+			return nil
+		}
+		return visit(batch)
+	}
+}
+
+func (c *count) countRemote(ctx context.Context, t *target, tree *manifest.Tree, entries []command.SegmentEntry) error {
+	parts := make([]Estimate, len(entries))
+	var group errgroup.Group
+	group.SetLimit(readsAtOnce)
+	for i, entry := range entries {
+		if !t.mayBeIn(tree, entry) {
+			continue
+		}
+		group.Go(func() error {
+			part := &parts[i]
+			err := c.confirmDamage(ctx, tree, entry, c.options.Rewriter.Scan(ctx, stored(tree, entry), c.counter(t, part)))
+			if isDamage(err) {
+				part.Obstacles, err = []string{fmt.Sprintf("partition %d: %v", t.partition, err)}, nil
+			}
+			if part.Records > 0 {
+				part.Objects, part.Bytes = 1, entry.ObjectBytes
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	c.add(t, entries[len(entries)-1].EndOffset, parts...)
+	return nil
+}
+
+func (c *count) add(t *target, next int64, parts ...Estimate) {
+	t.covered.Next = next
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, part := range parts {
+		c.estimate.Records += part.Records
+		c.estimate.Objects += part.Objects
+		c.estimate.Bytes += part.Bytes
+		if len(c.estimate.Obstacles) < maxObstacles {
+			c.estimate.Obstacles = slices.Concat(c.estimate.Obstacles, part.Obstacles)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package erase
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/gc"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/rewrite"
+)
+
+// Metadata is the cluster's metadata; metastore.Store is one.
+type Metadata interface {
+	Image() *image.Image
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+	ElapsedMs() int64
+	WaitReady(ctx context.Context) error
+}
+
+// Tier is the node's tiering.Manager.
+type Tier interface {
+	Manifests() *manifest.Manifests
+	PurgeCaches(ctx context.Context, topics []kafka.TopicID) error
+	Collect()
+	Collection() gc.Status
+}
+
+// Leader is the log of a partition that this broker leads.
+type Leader struct {
+	Log   *storage.Log
+	Epoch kafka.LeaderEpoch
+	// HighWatermark returns an offset above every committed record. It fails while a new leader does not know one.
+	HighWatermark func(ctx context.Context) (int64, error)
+	UploadsPaused bool // remote.log.copy.disable
+}
+
+// Options are the dependencies of an Eraser.
+type Options struct {
+	Logger   *slog.Logger
+	NodeID   kafka.BrokerID
+	Now      func() time.Time
+	Heavy    *heavy.Budget
+	Metadata Metadata
+	Garbage  gc.Source
+	Reserved func(kafka.TopicIDPartition) ([]kafka.UUID, error)
+	Brokers  rpc.Brokers
+	Logs     *storage.Manager
+	Leader   func(kafka.TopicIDPartition) (Leader, error)
+	Bucket   objectstore.Bucket
+	Tier     Tier
+	Rewriter *rewrite.Rewriter
+	// Owns fails unless all nodes use this bucket, and no restored cluster has taken it over.
+	Owns func(ctx context.Context) error
+	// Checkpoint has the controller write a checkpoint now, if one is due.
+	Checkpoint func(ctx context.Context) error
+	Grace      time.Duration // firn.tier.gc.grace.ms
+}
+
+// Eraser starts erasures, and does this node's part of them.
+type Eraser struct {
+	options  Options
+	needed   chan struct{} // has room for one: the metadata has an erasure
+	counting chan struct{} // held by a dry run, which bounds their memory
+	loops    []*loop
+
+	// A request can outlast Run, after which the node closes its state database.
+	stopMu  sync.RWMutex
+	stopped bool
+}
+
+// New returns an Eraser, and registers its RPC.
+func New(options Options) *Eraser {
+	r := &Eraser{options: options, needed: make(chan struct{}, 1), counting: make(chan struct{}, 1)}
+	// Each role has its own loop, so that neither a long pass nor a hung disk delays the others.
+	for _, role := range []role{
+		&leaderRole{Eraser: r, clean: map[kafka.UUID]*cleanSet{}},
+		&brokerRole{
+			Eraser: r, temporary: map[step][]string{}, caughtUp: map[kafka.UUID]bool{}, spared: map[strayLog]bool{},
+		},
+		controllerRole{r},
+	} {
+		r.loops = append(r.loops, &loop{Eraser: r, role: role, wake: make(chan struct{}, 1)})
+	}
+	logsRPC.Serve(options.Brokers, r.serveLogs)
+	return r
+}
+
+// Apply takes note of a change of the metadata. It does not block.
+func (r *Eraser) Apply(img *image.Image, delta image.Delta) {
+	changed := delta.Reset || len(delta.ErasuresChanged)+len(delta.BrokersChanged)+len(delta.ConfigsChanged) > 0
+	if len(img.Erasures) == 0 || !changed && !slices.ContainsFunc(img.Erasures, isRunning) {
+		return
+	}
+	signal(r.needed)
+	for _, l := range r.loops {
+		signal(l.wake)
+	}
+}
+
+func isRunning(e *image.Erasure) bool { return e.Stage != image.ErasureDone }
+
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run works on erasures until ctx ends.
+func (r *Eraser) Run(ctx context.Context) error {
+	defer func() {
+		r.stopMu.Lock()
+		defer r.stopMu.Unlock()
+		r.stopped = true
+	}()
+	select {
+	case <-r.needed:
+	case <-ctx.Done():
+		return nil
+	}
+	var group sync.WaitGroup
+	for _, l := range r.loops {
+		group.Go(func() { l.run(ctx) })
+	}
+	group.Wait()
+	return nil
+}
+
+// requestTimeout bounds a proposal, or a request for a small object. Each can be repeated.
+const requestTimeout = 30 * time.Second
+
+func (r *Eraser) propose(ctx context.Context, cmd command.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := r.options.Metadata.Propose(ctx, cmd)
+	return err
+}
+
+// current returns an image with every command that was committed before the call.
+func (r *Eraser) current(ctx context.Context) (*image.Image, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := r.options.Metadata.WaitReady(ctx)
+	return r.options.Metadata.Image(), err
+}
+
+// checkpointed fails unless a number of checkpoints have reached an index of the metadata log.
+func (r *Eraser) checkpointed(index uint64, needed int) error {
+	r.stopMu.RLock()
+	defer r.stopMu.RUnlock()
+	if r.stopped {
+		return context.Canceled
+	}
+	checkpoints, err := r.options.Garbage.Checkpoints()
+	if err == nil && (len(checkpoints) < needed || checkpoints[len(checkpoints)-needed].Index < index) {
+		return waitingFor("a checkpoint")
+	}
+	return err
+}
+
+func partitionOf(e *image.Erasure, partition int32) kafka.TopicIDPartition {
+	return kafka.TopicIDPartition{ID: e.TopicID, Partition: partition}
+}

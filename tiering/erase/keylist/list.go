@@ -1,0 +1,88 @@
+package keylist
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"math/bits"
+	"slices"
+)
+
+const (
+	// MaxEntries bounds a list, which takes about 20 bytes of memory for each entry.
+	MaxEntries = 2_000_000
+	saltBytes  = 16
+)
+
+// entry is the first 128 bits of a key's salted SHA-256, or a partition and an offset.
+type entry struct{ high, low uint64 }
+
+func compare(a, b entry) int {
+	if a.high != b.high {
+		return cmp.Compare(a.high, b.high)
+	}
+	return cmp.Compare(a.low, b.low)
+}
+
+// List is an immutable set of keys or offsets.
+type List struct {
+	byOffset bool
+	salt     [saltBytes]byte
+	entries  []entry // sorted and distinct
+	aliases  []entry // sorted and distinct: keys in the form in which a table stores them
+	starts   []int32 // by high>>shift: the first entry with at least that prefix
+	shift    int     // leaves about one hash for each prefix
+	padded   int     // text keys with quotes or invisible characters at an end; not stored
+}
+
+// Len returns the number of distinct keys or offsets.
+func (l *List) Len() int { return len(l.entries) }
+
+// ByOffset reports whether the list has offsets instead of keys.
+func (l *List) ByOffset() bool { return l.byOffset }
+
+func (l *List) index() {
+	l.shift = bits.LeadingZeros64(uint64(len(l.entries)))
+	l.starts = make([]int32, 1<<(64-l.shift)+1)
+	for _, e := range l.entries {
+		l.starts[e.high>>l.shift+1]++
+	}
+	for i := 1; i < len(l.starts); i++ {
+		l.starts[i] += l.starts[i-1]
+	}
+}
+
+func (l *List) hash(key []byte) entry {
+	var buffer [256]byte
+	sum := sha256.Sum256(append(append(buffer[:0], l.salt[:]...), key...))
+	return entry{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+// Find returns the number, below Len, of the entry that names a record. No key matches a null key.
+func (l *List) Find(partition int32, offset int64, key []byte) (int, bool) {
+	wanted := entry{uint64(partition), uint64(offset)}
+	if !l.byOffset {
+		if key == nil {
+			return 0, false
+		}
+		wanted = l.hash(key)
+	}
+	prefix := wanted.high >> l.shift
+	at, found := slices.BinarySearchFunc(l.entries[l.starts[prefix]:l.starts[prefix+1]], wanted, compare)
+	return int(l.starts[prefix]) + at, found
+}
+
+// MayMatch reports whether the list can name a record in the offsets [from, to) of a partition.
+func (l *List) MayMatch(partition int32, from, to int64) bool {
+	if !l.byOffset {
+		return true
+	}
+	at, _ := slices.BinarySearchFunc(l.entries, entry{uint64(partition), uint64(from)}, compare)
+	return at < len(l.entries) && compare(l.entries[at], entry{uint64(partition), uint64(to)}) < 0
+}
+
+// HasAlias reports whether a key is one of the aliases that Read was given.
+func (l *List) HasAlias(key []byte) bool {
+	_, found := slices.BinarySearchFunc(l.aliases, l.hash(key), compare)
+	return found && key != nil
+}

@@ -1,0 +1,87 @@
+package keylist
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// An encoded list is the magic, version 1, a byte that is 1 for offsets, the salt, the number of entries in 4 bytes,
+// the entries, the aliases and a CRC-32C of all that. Numbers are big endian.
+const (
+	magic       = "FIRNKEYS\x01"
+	headerBytes = len(magic) + 1 + saltBytes + 4
+	entryBytes  = 16
+	// MaxBytes is the size of the longest encoded list.
+	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + crc32.Size
+)
+
+func encodedBytes(entries int) int { return headerBytes + entries*entryBytes + crc32.Size }
+
+func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
+
+// Encode returns the stored form of the list.
+func (l *List) Encode() []byte {
+	data := append(append(make([]byte, 0, encodedBytes(l.Len()+len(l.aliases))), magic...), 0)
+	if l.byOffset {
+		data[len(magic)] = 1
+	}
+	data = binary.BigEndian.AppendUint32(append(data, l.salt[:]...), uint32(l.Len()))
+	for _, entries := range [][]entry{l.entries, l.aliases} {
+		for _, e := range entries {
+			data = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(data, e.high), e.low)
+		}
+	}
+	return binary.BigEndian.AppendUint32(data, checksum(data))
+}
+
+// Decode checks and reads what Encode has returned.
+func Decode(data []byte) (*List, error) {
+	count, end := (len(data)-encodedBytes(0))/entryBytes, len(data)-crc32.Size
+	switch {
+	case count < 1 || len(data) > MaxBytes || len(data) != encodedBytes(count):
+		return nil, fmt.Errorf("a key list cannot have %d bytes", len(data))
+	case string(data[:len(magic)]) != magic || data[len(magic)] > 1:
+		return nil, errors.New("the format of the key list is not supported by this release")
+	case checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]):
+		return nil, errors.New("the key list is corrupt: its checksum does not match")
+	}
+	listed, all := int(binary.BigEndian.Uint32(data[headerBytes-4:])), make([]entry, count)
+	if listed < 1 || listed > min(count, MaxEntries) {
+		return nil, fmt.Errorf("a key list of %d bytes cannot have %d entries", len(data), listed)
+	}
+	for i := range all {
+		at := data[headerBytes+i*entryBytes:]
+		all[i] = entry{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}
+		if i > 0 && i != listed && compare(all[i-1], all[i]) >= 0 {
+			return nil, errors.New("the key list is corrupt: its entries are not sorted")
+		}
+	}
+	l := &List{
+		byOffset: data[len(magic)] == 1, salt: [saltBytes]byte(data[len(magic)+1:]), entries: all[:listed],
+		aliases: all[listed:],
+	}
+	l.index()
+	return l, nil
+}
+
+// Load reads a stored list.
+func Load(ctx context.Context, bucket objectstore.Bucket, key string) (*List, error) {
+	object, err := bucket.Stat(ctx, key)
+	data := make([]byte, min(object.Size, int64(MaxBytes)))
+	if err == nil {
+		_, err = bucket.Get(ctx, key, 0, data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the key list: %w", err)
+	}
+	list, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", key, err)
+	}
+	return list, nil
+}

@@ -1,0 +1,173 @@
+package keylist
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+// Format says what each line of a file is.
+type Format string
+
+// The formats.
+const (
+	Text    Format = "text" // a key in UTF-8, with any spaces around it
+	Hex     Format = "hex"
+	Base64  Format = "base64"  // standard or URL-safe, with or without padding
+	Offsets Format = "offsets" // partition:offset
+)
+
+// maxLineBytes holds, in hexadecimal, a key that fills a batch of the default maximum size.
+const maxLineBytes = 2 << 20
+
+// Proof links a receipt to a file. Digest is the SHA-256 of the text of Salt followed by the file's bytes. Only the
+// caller keeps Salt, so the receipt does not help to guess the keys.
+type Proof struct{ Salt, Digest string }
+
+// Alias returns the other forms in which the topic's table stores some keys.
+type Alias func(keys [][]byte) ([][]byte, error)
+
+// aliasBatchBytes of keys are passed to an Alias at a time.
+const aliasBatchBytes = 256 << 10
+
+// aliasBatch collects the keys for the next call of an Alias.
+type aliasBatch struct {
+	alias Alias
+	keys  [][]byte
+	bytes int
+}
+
+func (b *aliasBatch) add(l *List, key []byte) error {
+	if b.alias == nil {
+		return nil
+	}
+	if b.keys, b.bytes = append(b.keys, bytes.Clone(key)), b.bytes+len(key); b.bytes < aliasBatchBytes {
+		return nil
+	}
+	return b.flush(l)
+}
+
+func (b *aliasBatch) flush(l *List) error {
+	if len(b.keys) == 0 {
+		return nil
+	}
+	forms, err := b.alias(b.keys)
+	if b.keys, b.bytes = nil, 0; len(l.aliases)+len(forms) > MaxEntries {
+		return fmt.Errorf("the keys have more than %d forms in the topic's table: split the file", MaxEntries)
+	}
+	for _, form := range forms {
+		l.aliases = append(l.aliases, l.hash(form))
+	}
+	return err
+}
+
+// Read reads one key or offset from each line that is not empty. It accepts byte order marks, UTF-16 and CRLF.
+// alias may be nil.
+func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
+	if !slices.Contains([]Format{Text, Hex, Base64, Offsets}, format) {
+		return nil, Proof{}, fmt.Errorf("unknown key encoding %q: use text, hex or base64", format)
+	}
+	l := &List{byOffset: format == Offsets, salt: kafka.NewUUID()}
+	salt, digest := kafka.NewUUID().Hex(), sha256.New()
+	digest.Write([]byte(salt))
+	lines := bufio.NewScanner(textfile.NewReader(io.TeeReader(in, digest)))
+	lines.Buffer(nil, maxLineBytes)
+	number, batch := 1, &aliasBatch{alias: alias}
+	for ; lines.Scan(); number++ {
+		if err := l.add(lines.Bytes(), format, batch); err != nil {
+			return nil, Proof{}, fmt.Errorf("line %d: %w", number, err)
+		}
+	}
+	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		return nil, Proof{}, fmt.Errorf("line %d is longer than %d bytes: put one key on each line", number, maxLineBytes)
+	case err != nil:
+		return nil, Proof{}, err
+	case len(l.entries) == 0:
+		return nil, Proof{}, errors.New("the file is empty: put one key or offset on each line")
+	}
+	if err := batch.flush(l); err != nil {
+		return nil, Proof{}, err
+	}
+	slices.SortFunc(l.entries, compare)
+	slices.SortFunc(l.aliases, compare)
+	l.entries, l.aliases = slices.Compact(l.entries), slices.Compact(l.aliases)
+	l.index()
+	return l, Proof{Salt: salt, Digest: hex.EncodeToString(digest.Sum(nil))}, nil
+}
+
+func (l *List) add(line []byte, format Format, batch *aliasBatch) error {
+	line = bytes.TrimPrefix(line, []byte("\ufeff")) // of files that were concatenated
+	if format != Text {
+		line = bytes.TrimSpace(line)
+	}
+	switch {
+	case len(line) == 0:
+		return nil
+	case len(l.entries) == MaxEntries:
+		return fmt.Errorf("one erasure takes at most %d keys or offsets: split the file", MaxEntries)
+	case bytes.IndexByte(line, 0) >= 0 || !utf8.Valid(line):
+		return errors.New("the text is not UTF-8: save the file as UTF-8, and use --key-encoding hex for binary keys")
+	case bytes.IndexByte(line, '\r') >= 0:
+		return errors.New("a carriage return is inside the line: end lines with LF or CRLF, or use --key-encoding hex")
+	case bytes.ContainsRune(line, utf8.RuneError):
+		return errors.New("the text has U+FFFD, a sign of a wrong encoding: save it again, or use --key-encoding hex")
+	case len(bytes.TrimSpace(line)) == 0:
+		return errors.New("the line has only white space: remove it, or use --key-encoding hex for such a key")
+	case format == Text && len(bytes.TrimFunc(line, isPadding)) < len(line):
+		l.padded++
+	}
+	parsed, err := l.parse(line, format, batch)
+	l.entries = append(l.entries, parsed)
+	return err
+}
+
+func isPadding(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(` "',;`, r) }
+
+// Notes returns warnings about the file that Read has read.
+func (l *List) Notes() []string {
+	if l.padded == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Lines that start or end with a space, quote, separator or invisible character: %d. "+
+		"That character is part of the key, so records without it are not erased.", l.padded)}
+}
+
+// parse does not pass on the errors of decoders, which quote their input.
+func (l *List) parse(line []byte, format Format, batch *aliasBatch) (_ entry, err error) {
+	switch format {
+	case Offsets:
+		left, right, _ := strings.Cut(string(line), ":")
+		partition, leftErr := strconv.ParseUint(strings.TrimSpace(left), 10, 31)
+		offset, rightErr := strconv.ParseUint(strings.TrimSpace(right), 10, 63)
+		if leftErr != nil || rightErr != nil {
+			return entry{}, errors.New("expected partition:offset, such as 0:1234")
+		}
+		return entry{partition, offset}, nil
+	case Hex:
+		line, err = hex.AppendDecode(nil, line)
+	case Base64:
+		encoding := base64.RawStdEncoding
+		if bytes.ContainsAny(line, "-_") {
+			encoding = base64.RawURLEncoding
+		}
+		line, err = encoding.AppendDecode(nil, bytes.TrimRight(line, "="))
+	}
+	if err != nil || len(line) == 0 {
+		return entry{}, fmt.Errorf("the key is not valid %s: check --key-encoding", format)
+	}
+	return l.hash(line), batch.add(l, line)
+}

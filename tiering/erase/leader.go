@@ -1,0 +1,106 @@
+package erase
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+)
+
+const (
+	// partitionsAtOnce bounds the temporary segments. Each partition reads readsAtOnce objects, with 8 MiB for each.
+	partitionsAtOnce, readsAtOnce = 2, 4
+	// maxClean bounds a cleanSet to about 10 MB. Further objects are read twice.
+	maxClean = 1 << 18
+)
+
+// leaderRole reads and rewrites the remote segments of the partitions that the broker leads.
+type leaderRole struct {
+	*Eraser
+	clean map[kafka.UUID]*cleanSet // by erasure
+}
+
+// cleanSet has the upload ids of objects without a match, so that the second pass reads only new ones.
+type cleanSet struct {
+	mu  sync.Mutex // guards the field below
+	ids map[kafka.UUID]bool
+}
+
+func (c *cleanSet) has(id kafka.UUID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.ids[id]
+}
+
+func (c *cleanSet) add(id kafka.UUID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.ids) < maxClean {
+		c.ids[id] = true
+	}
+}
+
+func (l *leaderRole) due(img *image.Image) []*image.Erasure {
+	maps.DeleteFunc(l.clean, func(id kafka.UUID, _ *cleanSet) bool {
+		e, found := img.Erasure(id)
+		return !found || e.Stage > image.ErasureVerifying
+	})
+	return slices.DeleteFunc(slices.Clone(img.Erasures), func(e *image.Erasure) bool { return len(l.led(img, e)) == 0 })
+}
+
+// led returns the partitions that wait for this broker.
+func (l *leaderRole) led(img *image.Image, e *image.Erasure) []int32 {
+	return slices.DeleteFunc(e.Unread(img), func(partition int32) bool {
+		p, found := img.PartitionByID(partitionOf(e, partition))
+		return !found || p.Leader != l.options.NodeID
+	})
+}
+
+func (l *leaderRole) work(ctx context.Context, e *image.Erasure) (worst error) {
+	if e.Stage == image.ErasureRewriting { // a restore must know the order before any record is removed
+		if err := l.checkpointed(e.StageIndex, 1); err != nil {
+			return err
+		}
+	}
+	if l.clean[e.ID] == nil {
+		l.clean[e.ID] = &cleanSet{ids: map[kafka.UUID]bool{}}
+	}
+	clean, list := l.clean[e.ID], l.lazyList(ctx, e)
+	partitions := l.led(l.options.Metadata.Image(), e)
+	errs := make([]error, len(partitions))
+	var group errgroup.Group
+	group.SetLimit(partitionsAtOnce)
+	for i, partition := range partitions {
+		group.Go(func() error {
+			p := &pass{Eraser: l.Eraser, erasure: e, tp: partitionOf(e, partition), list: list, clean: clean}
+			if err := p.run(ctx); err != nil {
+				errs[i] = fmt.Errorf("partition %d: %w", partition, err)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in errs
+	for _, err := range errs {
+		worst = worse(worst, err)
+	}
+	return worst
+}
+
+// lazyList returns a function that reads the key list at its first call.
+func (r *Eraser) lazyList(ctx context.Context, e *image.Erasure) func() (*keylist.List, error) {
+	return sync.OnceValues(func() (*keylist.List, error) {
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		if err := r.options.Owns(ctx); err != nil {
+			return nil, err
+		}
+		return keylist.Load(ctx, r.options.Bucket, e.KeyList)
+	})
+}

@@ -1,0 +1,138 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// role is the work of a leader, a broker or the controller. Only its loop calls it.
+type role interface {
+	// due returns the erasures in which this node has work, and forgets what it kept of those that have moved on.
+	due(img *image.Image) []*image.Erasure
+	// work does the node's part of the current stage, or returns what prevents that.
+	work(ctx context.Context, e *image.Erasure) error
+}
+
+// waitError is a condition that time resolves.
+type waitError string
+
+func (e waitError) Error() string { return string(e) }
+
+func waitingFor(format string, args ...any) error {
+	return waitError("waiting for " + fmt.Sprintf(format, args...))
+}
+
+// isWait reports whether an error is part of normal operation.
+func isWait(err error) bool {
+	var wait waitError
+	return errors.As(err, &wait) || errors.Is(err, storage.ErrSegmentsChanged) || errors.Is(err, command.ErrTierMoved) ||
+		errors.Is(err, kafka.NotLeaderOrFollower) || errors.Is(err, kafka.FencedLeaderEpoch)
+}
+
+// worse returns the first error, unless only the second is a failure.
+func worse(first, second error) error {
+	if first == nil || second != nil && isWait(first) && !isWait(second) {
+		return second
+	}
+	return first
+}
+
+const (
+	minRetry = 100 * time.Millisecond
+	// A wait is cheap to check. An attempt after a failure may read objects.
+	maxWaitRetry, maxFailureRetry = 2 * time.Second, 30 * time.Second
+	// reportAfter keeps short waits and single failures out of the metadata.
+	reportAfter = time.Second
+	// maxCauseBytes bounds a cause in the metadata.
+	maxCauseBytes = 1024
+)
+
+// loop runs a role, retries it, and reports what it waits for.
+type loop struct {
+	*Eraser
+	role role
+	wake chan struct{} // has room for one
+}
+
+type step struct {
+	id    kafka.UUID
+	stage image.ErasureStage
+}
+
+// attempts are the unsuccessful attempts at a step.
+type attempts struct {
+	since, retryAt time.Time
+	backoff        retry.Backoff
+}
+
+func (l *loop) run(ctx context.Context) {
+	var pending map[step]*attempts
+	for {
+		next, wait := map[step]*attempts{}, time.Hour
+		for _, e := range l.role.due(l.options.Metadata.Image()) {
+			if tried := l.attempt(ctx, e, pending[step{e.ID, e.Stage}]); tried != nil {
+				next[step{e.ID, e.Stage}] = tried
+			}
+		}
+		for _, tried := range next {
+			wait = min(wait, time.Until(tried.retryAt))
+		}
+		if pending = next; retry.SleepUntil(ctx, wait, l.wake) != nil || ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// attempt returns nil if there is nothing to retry.
+func (l *loop) attempt(ctx context.Context, e *image.Erasure, tried *attempts) *attempts {
+	switch {
+	case paused(l.options.Metadata.Image(), e) != "":
+		return nil
+	case tried == nil:
+		tried = &attempts{since: time.Now(), backoff: retry.Backoff{Min: minRetry, Max: maxFailureRetry}}
+	case time.Now().Before(tried.retryAt):
+		return tried
+	}
+	err := l.role.work(ctx, e)
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	delay := tried.backoff.Next()
+	if isWait(err) {
+		delay = min(delay, maxWaitRetry)
+	}
+	if time.Since(tried.since) >= reportAfter {
+		l.report(ctx, e, err)
+	}
+	tried.retryAt = time.Now().Add(delay)
+	return tried
+}
+
+func (l *loop) report(ctx context.Context, e *image.Erasure, err error) {
+	cause := strings.ReplaceAll(err.Error(), "\n", "; ")
+	cause = strings.ToValidUTF8(cause[:min(len(cause), maxCauseBytes)], "")
+	now, found := l.options.Metadata.Image().Erasure(e.ID)
+	if !found || now.Stage != e.Stage || now.Node(l.options.NodeID).Cause == cause {
+		return
+	}
+	if !isWait(err) {
+		l.options.Logger.Warn("failed to continue an erasure, retrying", "erasure", e.ID.Hex(), "topic", e.Topic,
+			"stage", e.Stage.String(), "err", err)
+	}
+	// In the stages of leaders and brokers, the node's cause belongs to that role.
+	if _, controls := l.role.(controllerRole); !isRunning(e) || controls && (e.Stage.OnLeaders() || e.Stage.OnBrokers()) {
+		return
+	}
+	_ = l.propose(ctx, command.ReportErasure{ // the next attempt reports again
+		ID: e.ID, Stage: e.Stage, Node: l.options.NodeID, Cause: cause, Blocked: !isWait(err),
+	})
+}

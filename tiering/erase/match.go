@@ -1,0 +1,160 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/rewrite"
+)
+
+// target names the records of one partition that are erased.
+type target struct {
+	list      *keylist.List
+	partition int32
+	covered   image.ErasedPartition
+	heavy     *heavy.Budget
+	// lost includes the records of earlier leader epochs above the end offset, which a restore has left behind.
+	lost bool
+}
+
+func (t *target) covers(batch record.Batch) bool {
+	return !batch.IsControl() && batch.Count() > 0 && batch.LeaderEpoch() <= t.covered.Epoch
+}
+
+// find returns the entry of the list that names a record of a covered batch.
+func (t *target) find(batch record.Batch, r *record.Record) (int, bool) {
+	offset := batch.BaseOffset() + int64(r.OffsetDelta)
+	if offset >= t.covered.End && !(t.lost && batch.LeaderEpoch() < t.covered.Epoch) {
+		return 0, false
+	}
+	return t.list.Find(t.partition, offset, r.Key)
+}
+
+// mayBeIn reports whether a remote segment has to be read. The first one can start with records below its range.
+func (t *target) mayBeIn(tree *manifest.Tree, entry command.SegmentEntry) bool {
+	if entry.BaseOffset <= tree.Start {
+		entry.BaseOffset = 0
+	}
+	return t.list.MayMatch(t.partition, entry.BaseOffset, entry.EndOffset)
+}
+
+// visitor returns a function that calls match for each matching record of a batch. It is for one goroutine.
+func (t *target) visitor(match func(entry int) error) func(record.Batch) error {
+	var records record.Iterator
+	seen := 0
+	return func(batch record.Batch) error {
+		if !t.covers(batch) {
+			return nil
+		}
+		_ = records.Reset(batch) // Err returns it
+		for records.Next() {
+			if seen++; seen%record.ChooserRecords == 0 {
+				t.heavy.Yield()
+			}
+			if entry, found := t.find(batch, records.Record()); found {
+				if err := match(entry); err != nil {
+					return err
+				}
+			}
+		}
+		return asDamage(batch, records.Err())
+	}
+}
+
+func asDamage(batch record.Batch, err error) error {
+	if err == nil {
+		return nil
+	}
+	base := batch.BaseOffset()
+	return &rewrite.DamagedError{BaseOffset: base, Err: fmt.Errorf("read the batch at offset %d: %w", base, err)}
+}
+
+func isDamage(err error) bool {
+	var damaged *rewrite.DamagedError
+	return errors.As(err, &damaged)
+}
+
+var errMatch = errors.New("found a match")
+
+// hasMatch reads an object up to its first matching record.
+func (r *Eraser) hasMatch(ctx context.Context, t *target, object rewrite.Stored) (bool, error) {
+	err := r.options.Rewriter.Scan(ctx, object, t.visitor(func(int) error { return errMatch }))
+	if err == errMatch {
+		return true, nil
+	}
+	return false, err
+}
+
+func stored(tree *manifest.Tree, entry command.SegmentEntry) rewrite.Stored {
+	return rewrite.Stored{Key: tree.Key(entry), Bytes: entry.ObjectBytes, TailBytes: entry.TailBytes}
+}
+
+// filter removes the matching records from one remote segment.
+type filter struct {
+	*target
+	erasure   kafka.UUID
+	producers map[int64]storage.LastRecord
+	remoteEnd int64
+
+	records record.Filter
+	batch   record.Batch
+	keep    [record.ChooserRecords]bool
+	removed int64
+}
+
+// Append implements rewrite.Filter. Some clients do not get past an empty batch, so only two kinds stay: a producer's
+// last one, which has its sequence number, and the last remote one, without which no consumer reaches the end offset.
+func (f *filter) Append(dst []byte, batch record.Batch) ([]byte, error) {
+	if !f.covers(batch) {
+		return append(dst, batch...), nil
+	}
+	f.batch = batch
+	last, known := f.producers[batch.ProducerID()]
+	out, kept, err := f.records.Append(dst, batch, record.FilterOptions{
+		Choose: f, DeleteHorizon: record.NoTimestamp,
+		RetainEmpty: known && last.LastDataOffset == batch.LastOffset() || batch.NextOffset() == f.remoteEnd,
+	})
+	f.removed += int64(batch.Count() - kept.Records)
+	if breakage.EraseWholeBatch && !kept.Unchanged && kept.Records > 0 {
+		out = dst
+	}
+	return out, asDamage(batch, err)
+}
+
+// See implements record.Chooser.
+func (f *filter) See(at int, r *record.Record) {
+	_, found := f.find(f.batch, r)
+	f.keep[at] = !found
+}
+
+// Choose implements record.Chooser.
+func (f *filter) Choose(keep []bool) {
+	f.heavy.Yield()
+	copy(keep, f.keep[:])
+}
+
+// Command implements rewrite.Filter.
+func (f *filter) Command(replace command.ReplaceRange) command.Command {
+	return command.ReplaceErased{ID: f.erasure, Records: f.removed, Replace: replace}
+}
+
+// coveredEnd returns the offset from which a log has no record that an erasure covers.
+func coveredEnd(log *storage.Log, covered image.ErasedPartition) int64 {
+	end := min(covered.End, log.EndOffset())
+	for _, entry := range log.Epochs() {
+		if entry.Epoch > covered.Epoch {
+			return min(end, entry.StartOffset)
+		}
+	}
+	return end
+}

@@ -1,0 +1,78 @@
+package erase
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// logsRPC reaches the local logs of the partitions that a broker leads.
+const logsRPC = rpc.Method[logsRequest, logsResponse](rpc.ErasureLogs)
+
+// readBytes is the size of a response with batches, unless one batch is larger.
+const readBytes = 4 << 20
+
+type position struct {
+	Partition int32
+	Offset    int64
+}
+
+type logsRequest struct {
+	Topic kafka.TopicID
+	Ends  []int32    // partitions whose high watermarks are returned
+	Seal  []position // the records below these are to be uploaded
+	Read  []position // at most one: committed batches are returned from there, hidden ones included
+}
+
+type logsResponse struct {
+	Ends    []image.ErasedPartition
+	Batches []byte
+}
+
+func (r *Eraser) serveLogs(ctx context.Context, request logsRequest) (response logsResponse, worst error) {
+	with := func(partition int32, do func(Leader) error) {
+		leader, err := r.options.Leader(kafka.TopicIDPartition{ID: request.Topic, Partition: partition})
+		if err == nil {
+			err = do(leader)
+		}
+		worst = worse(worst, err)
+	}
+	for _, partition := range request.Ends {
+		with(partition, func(leader Leader) error {
+			end, err := leader.HighWatermark(ctx)
+			response.Ends = append(response.Ends, image.ErasedPartition{End: end, Epoch: leader.Epoch})
+			return err
+		})
+	}
+	for _, at := range request.Seal {
+		with(at.Partition, func(leader Leader) error {
+			if leader.UploadsPaused {
+				return leader.awaitUpload(at.Offset)
+			}
+			return seal(leader.Log, at.Offset)
+		})
+	}
+	for _, at := range request.Read {
+		with(at.Partition, func(leader Leader) (err error) {
+			response.Batches, err = readBatches(leader.Log, at.Offset)
+			return err
+		})
+	}
+	return response, worst
+}
+
+func readBatches(log *storage.Log, offset int64) ([]byte, error) {
+	read, err := log.Read(storage.ReadRequest{
+		Offset: max(offset, log.LogStartOffset()), MaxBytes: readBytes, AtLeastOne: true, UpTo: log.HighWatermark(),
+	})
+	if err != nil || read.Size == 0 {
+		return nil, err
+	}
+	defer read.Region.Release()
+	batches := make([]byte, read.Size)
+	_, err = read.Region.ReadAt(batches, 0)
+	return batches, err
+}

@@ -1,0 +1,148 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase/keylist"
+)
+
+// Request says what to erase. The caller has authorized it.
+type Request struct {
+	Topic     string
+	List      *keylist.List
+	Principal string
+	Digest    string // keylist.Proof.Digest
+	// Unreached are copies that the list may miss, for the receipt.
+	Unreached []string
+}
+
+// retryFor outlasts a leader election.
+const retryFor = 15 * time.Second
+
+func listPrefix(cluster kafka.UUID) string { return cluster.Hex() + "/erasing/" }
+
+func listKey(cluster kafka.UUID, orderedAt int64, id kafka.UUID) string {
+	return fmt.Sprintf("%s%020d-%s.keys", listPrefix(cluster), orderedAt, id.Hex())
+}
+
+// Start stores an order to erase the listed records below the current high watermarks. The cluster then carries it out.
+func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
+	img, topic, err := r.erasable(ctx, request.Topic)
+	if err != nil {
+		return Status{}, err
+	}
+	order := image.Erasure{
+		ID: kafka.NewUUID(), TopicID: topic.ID, Principal: request.Principal, OrderedAt: r.options.Now().UnixMilli(),
+		ByOffset: request.List.ByOffset(), Entries: int64(request.List.Len()), Digest: request.Digest,
+		Unreached: request.Unreached,
+	}
+	order.KeyList = listKey(img.ClusterID, order.OrderedAt, order.ID)
+	if err := r.put(ctx, order.KeyList, request.List.Encode()); err != nil {
+		return Status{}, fmt.Errorf("store the key list: %w", err)
+	}
+	if err := r.store(ctx, order); err != nil {
+		return Status{}, err
+	}
+	img = r.options.Metadata.Image()
+	e, found := img.Erasure(order.ID)
+	if !found {
+		return Status{}, fmt.Errorf("erasure %s is not known here yet: %w", order.ID.Hex(), kafka.RequestTimedOut)
+	}
+	r.options.Logger.Info("started erasure", "erasure", e.ID.Hex(), "topic", e.Topic, "entries", e.Entries)
+	_ = persist(ctx, func() error { return r.checkpointed(e.StageIndex, 1) }) // otherwise the status reports it
+	return Describe(img, e), nil
+}
+
+// store proposes an order. If that has certainly failed, it deletes the key list.
+func (r *Eraser) store(ctx context.Context, order image.Erasure) error {
+	unknown := false
+	err := persist(ctx, func() (err error) {
+		if order.Partitions, err = r.highWatermarks(ctx, order.TopicID); err != nil {
+			return err
+		}
+		err = r.propose(ctx, command.StartErasure{Erasure: order})
+		unknown = unknown || !isFinal(err) && !errors.Is(err, kafka.FencedLeaderEpoch)
+		return err
+	})
+	switch {
+	case err == nil:
+		return nil
+	case unknown:
+		return fmt.Errorf("erasure %s may have started: see `firn erase status`: %w", order.ID.Hex(), err)
+	}
+	_ = r.deleteList(ctx, order.KeyList) // otherwise a later erasure deletes it
+	return err
+}
+
+func isFinal(err error) bool {
+	return err == nil || errors.Is(err, kafka.PolicyViolation) || errors.Is(err, kafka.UnknownTopicID) || isDamage(err)
+}
+
+// persist repeats a call for up to retryFor.
+func persist(ctx context.Context, call func() error) error {
+	backoff, err := retry.Backoff{Min: minRetry / 4, Max: time.Second}, call()
+	for until := time.Now().Add(retryFor); !isFinal(err) && time.Now().Before(until); err = call() {
+		if retry.Sleep(ctx, backoff.Next()) != nil {
+			break
+		}
+	}
+	return err
+}
+
+// erasable finds a topic, and checks that its records can be erased.
+func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *image.Topic, error) {
+	img, err := r.current(ctx)
+	if err == nil {
+		err = command.NeedLevel("erasure", command.Level6, img.FeatureLevel(command.Feature))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	topic, found := img.Topic(name)
+	if !found {
+		return nil, nil, fmt.Errorf("topic %q does not exist; `firn undo drop` removes a deleted one for good: %w", name,
+			kafka.UnknownTopicOrPartition)
+	}
+	if topic.Attached() {
+		return nil, nil, image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+	}
+	if err := settings.CheckErasable(name, topic.Configs); err != nil {
+		return nil, nil, err
+	}
+	return img, topic, r.options.Owns(ctx)
+}
+
+// highWatermarks asks the leaders of a topic for the ranges that an erasure covers.
+func (r *Eraser) highWatermarks(ctx context.Context, id kafka.TopicID) ([]image.ErasedPartition, error) {
+	topic, found := r.options.Metadata.Image().TopicByID(id)
+	if !found {
+		return nil, fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
+	}
+	requests := map[kafka.BrokerID]logsRequest{}
+	for i, p := range topic.Partitions {
+		if p.Leader == kafka.NoBroker {
+			return nil, fmt.Errorf("partition %d has no leader: %w", i, kafka.LeaderNotAvailable)
+		}
+		requests[p.Leader] = logsRequest{Topic: id, Ends: append(requests[p.Leader].Ends, int32(i))}
+	}
+	ctx, cancel := context.WithTimeout(ctx, retryFor)
+	defer cancel()
+	ends := make([]image.ErasedPartition, len(topic.Partitions))
+	for _, result := range logsRPC.CallEach(ctx, r.options.Brokers, requests) {
+		if result.Err != nil {
+			return nil, fmt.Errorf("get the high watermarks from broker %d: %w", result.Broker, result.Err)
+		}
+		for i, partition := range requests[result.Broker].Ends {
+			ends[partition] = result.Response.Ends[i]
+		}
+	}
+	return ends, nil
+}

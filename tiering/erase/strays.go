@@ -1,0 +1,47 @@
+package erase
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+type strayLog struct {
+	erasure kafka.UUID
+	path    string
+}
+
+// spare returns a function that reports whether a stray log certainly has no record that an erasure lists.
+func (b *brokerRole) spare(ctx context.Context, e *image.Erasure) func(storage.Leftover) (bool, error) {
+	list := b.lazyList(ctx, e)
+	return func(dir storage.Leftover) (_ bool, err error) {
+		stray := strayLog{e.ID, dir.Path}
+		if b.spared[stray] || !isRunning(e) { // a finished erasure has no key list
+			return b.spared[stray], nil
+		}
+		t := &target{
+			partition: dir.TopicPartition.Partition, heavy: b.options.Heavy, lost: true,
+			covered: image.ErasedPartition{End: math.MaxInt64, Epoch: math.MaxInt32},
+		}
+		if dir.TopicID == e.TopicID && int(t.partition) < len(e.Partitions) {
+			t.covered = e.Partitions[t.partition]
+		}
+		if t.list, err = list(); err != nil {
+			return false, err
+		}
+		visit := t.visitor(func(int) error { return errMatch })
+		err = b.options.Logs.ScanLeftover(dir, func(batch record.Batch) error { return cmp.Or(ctx.Err(), visit(batch)) })
+		var corrupt *storage.CorruptError
+		if errors.Is(err, errMatch) || errors.As(err, &corrupt) || isDamage(err) {
+			return false, nil
+		}
+		b.spared[stray] = err == nil
+		return err == nil, err
+	}
+}

@@ -1,0 +1,127 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+)
+
+// Versions is implemented by a Bucket whose store can keep data that List does not show. It is optional. A wrapper that
+// neither changes keys nor restricts access can instead have a method Unwrap() Bucket.
+type Versions interface {
+	// ListVersions visits, in any order, all that the store keeps under a prefix except the current objects. An error
+	// from visit ends the listing and is returned as it is. visit must not block.
+	ListVersions(ctx context.Context, prefix string, visit func(Version) error) error
+	// DeleteVersion permanently deletes a version. One that does not exist is no error.
+	DeleteVersion(ctx context.Context, version Version) error
+}
+
+// Version is something that a store keeps for a key besides the current object.
+type Version struct {
+	Key, ID string
+	Kind    VersionKind
+}
+
+// VersionKind says what a Version is.
+type VersionKind int
+
+// The kinds of versions.
+const (
+	// Noncurrent is the content of an object that was deleted or overwritten.
+	Noncurrent VersionKind = iota
+	// DeleteMarker hides the older versions of its key. Deleting it first would bring the object back.
+	DeleteMarker
+	// UnfinishedUpload is the parts of a multipart upload.
+	UnfinishedUpload
+)
+
+// VersionsOf returns the versions of a bucket. One that does not implement Versions has none.
+func VersionsOf(bucket Bucket) Versions {
+	switch b := bucket.(type) {
+	case Versions:
+		return b
+	case interface{ Unwrap() Bucket }:
+		return VersionsOf(b.Unwrap())
+	}
+	return noVersions{}
+}
+
+type noVersions struct{}
+
+func (noVersions) ListVersions(context.Context, string, func(Version) error) error { return nil }
+func (noVersions) DeleteVersion(context.Context, Version) error                    { return nil }
+
+// maxPurgeBatch bounds the memory of a purge to about 50 MB. More versions take more listings.
+const maxPurgeBatch = 100_000
+
+// Purge permanently deletes the versions that exist under a prefix when it is called, and returns their number. If
+// match is not nil, it selects the keys. Current objects stay, and an upload in progress starts again.
+func Purge(ctx context.Context, bucket Bucket, prefix string, match func(key string) bool) (deleted int, err error) {
+	return purge(ctx, VersionsOf(bucket), prefix, match, maxPurgeBatch)
+}
+
+func purge(ctx context.Context, store Versions, prefix string, match func(string) bool, limit int) (int, error) {
+	deleted, previous := 0, map[Version]bool{}
+	// The first complete listing finds the data. The second proves that it is gone, so that its markers can be deleted.
+	for complete := 0; complete < 2; {
+		batch, more, err := purgeBatch(ctx, store, prefix, match, limit)
+		if err != nil || len(batch) == 0 {
+			return deleted, err
+		}
+		if i := slices.IndexFunc(batch, func(v Version) bool { return previous[v] }); i >= 0 {
+			return deleted, fmt.Errorf("version %s of %s still exists after its deletion: %w", batch[i].ID, batch[i].Key,
+				errMisbehaves)
+		}
+		clear(previous)
+		for _, version := range batch {
+			if err := store.DeleteVersion(ctx, version); err != nil {
+				return deleted, err
+			}
+			deleted, previous[version] = deleted+1, true
+		}
+		if !more {
+			complete++
+		}
+	}
+	return deleted, nil
+}
+
+// purgeBatch returns versions that can be deleted in any order, and reports whether the limit has left some out.
+func purgeBatch(ctx context.Context, store Versions, prefix string, match func(string) bool, limit int) (
+	batch []Version, more bool, err error,
+) {
+	var markers []Version
+	hasData := map[string]bool{}
+	err = store.ListVersions(ctx, prefix, func(v Version) error {
+		switch {
+		case match != nil && !match(v.Key):
+		case v.Kind == DeleteMarker && len(markers) == limit:
+			more = true
+		case v.Kind == DeleteMarker:
+			markers = append(markers, v)
+		case len(batch) == limit:
+			return fs.SkipAll
+		default:
+			batch, hasData[v.Key] = append(batch, v), true
+		}
+		return nil
+	})
+	if err != nil {
+		return batch, true, ignoreSkipAll(err)
+	}
+	return append(batch, slices.DeleteFunc(markers, func(v Version) bool { return hasData[v.Key] })...), more, nil
+}
+
+// CheckPurge returns why Purge would fail in a bucket, such as ErrDenied or ErrLocked. It writes and deletes one small
+// object.
+func CheckPurge(ctx context.Context, bucket Bucket) error {
+	const key = "probe/purge"
+	content := []byte("firn was here")
+	err := bucket.Put(ctx, key, readerAt(content), int64(len(content)), PutOptions{})
+	if err = errors.Join(err, bucket.Delete(ctx, key)); err == nil {
+		_, err = Purge(ctx, bucket, key, nil)
+	}
+	return err
+}

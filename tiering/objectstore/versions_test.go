@@ -1,0 +1,65 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+)
+
+// withHistory returns a bucket in which each key was written twice, and all but t/live were then deleted.
+func withHistory(t *testing.T) *Memory {
+	m := NewVersionedMemory()
+	keys := []string{"t/live", "t/a", "t/b", "t/c", "t/spared", "u/a"}
+	for _, key := range keys {
+		if err := errors.Join(putString(t.Context(), m, key, "old"), putString(t.Context(), m, key, "new")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := m.Delete(t.Context(), keys[1:]...); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestAnInterruptedPurgeBringsNoObjectBack(t *testing.T) {
+	match := func(key string) bool { return key != "spared" }
+	for _, limit := range []int{1, 2, 100} {
+		for call, failed := 1, true; failed; call++ {
+			m := withHistory(t)
+			before := m.String()
+			bucket := NewPrefixed(NewFaulty(m, nil, Rule{Times(call, call, Always()), LoseAnswer()}), "t")
+			_, err := purge(t.Context(), bucket, "", match, limit)
+			if failed = err != nil; failed {
+				_, err = purge(t.Context(), bucket, "", match, limit)
+			}
+			var left []string
+			for key, data := range m.AllVersions() {
+				left = append(left, key+" "+string(data))
+			}
+			want := []string{"t/spared old", "t/spared new", "u/a old", "u/a new", "t/live new"}
+			if err != nil || m.String() != before || !slices.Equal(left, want) || len(m.versions("")) != 6 {
+				t.Fatalf("limit %d, call %d: %v, left %q and %v", limit, call, err, left, m.versions(""))
+			}
+		}
+	}
+}
+
+type ignoringDeletes struct{ *Memory }
+
+func (ignoringDeletes) DeleteVersion(context.Context, Version) error { return nil }
+
+func TestPurgeFailsIfVersionsRemain(t *testing.T) {
+	locked := withHistory(t)
+	locked.SetLocked(true)
+	for want, bucket := range map[error]Bucket{
+		ErrLocked: &Store{Bucket: locked}, ErrDenied: readOnly{Bucket: withHistory(t)}, errMisbehaves: ignoringDeletes{withHistory(t)},
+	} {
+		if _, err := Purge(t.Context(), bucket, "t/", nil); !errors.Is(err, want) {
+			t.Errorf("purge: got %v, want %v", err, want)
+		}
+		if err := CheckPurge(t.Context(), bucket); !errors.Is(err, want) {
+			t.Errorf("check: got %v, want %v", err, want)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// plannedTopic is a topic of the plan, which may stay deleted. Of an attached one, the offsets are not known.
+type plannedTopic struct {
+	*Topic
+	deleted, attached bool
+}
+
+func (p *planner) topicsByID() map[kafka.TopicID]plannedTopic {
+	topics := map[kafka.TopicID]plannedTopic{}
+	for i := range p.plan.Topics {
+		topics[p.plan.Topics[i].ID] = plannedTopic{Topic: &p.plan.Topics[i]}
+	}
+	for i := range p.plan.Deleted {
+		topics[p.plan.Deleted[i].Topic.ID] = plannedTopic{Topic: &p.plan.Deleted[i].Topic, deleted: true}
+	}
+	for _, a := range p.plan.Attachments {
+		for _, topic := range a.Attached {
+			topics[topic.ID] = plannedTopic{Topic: &Topic{Name: topic.Name}, attached: true}
+		}
+	}
+	return topics
+}
+
+// cutShares returns the states of a share group in the restored topics, cut at the restored ends. Otherwise the new
+// records at those offsets would count as done.
+func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]plannedTopic) []sharestate.Partition {
+	var restored []sharestate.Partition
+	for _, share := range group.Shares {
+		topic, found := topics[share.ID]
+		if topic.attached { // the source has lost nothing
+			restored = append(restored, share)
+			continue
+		}
+		if !found || share.Partition < 0 || int(share.Partition) >= len(topic.Partitions) {
+			continue
+		}
+		partition := &topic.Partitions[share.Partition]
+		partition.LeaderEpoch = max(partition.LeaderEpoch, share.LeaderEpoch)
+		if share.End() > partition.End && !topic.deleted {
+			p.plan.Clamps = append(p.plan.Clamps, Clamp{
+				Group: group.Name, Topic: topic.Name, Partition: share.Partition, Committed: share.End(), Restored: partition.End,
+			})
+		}
+		if share.State = share.Cut(partition.End); partition.End == 0 {
+			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch} // its leader epochs may restart too
+		}
+		restored = append(restored, share)
+	}
+	return restored
+}
+
+// rewindShares is rewindGroups for share groups. Each partition returns to its state in the older groups, or else to
+// the log start.
+func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
+	type key struct {
+		group string
+		tp    kafka.TopicIDPartition
+	}
+	older, topics := map[key]sharestate.State{}, p.topicsByID()
+	for _, group := range olderGroups {
+		for _, share := range group.Shares {
+			older[key{group.Name, share.TopicIDPartition}] = share.State
+		}
+	}
+	for _, group := range p.plan.Groups {
+		for i := range group.Shares {
+			share := &group.Shares[i]
+			topic := topics[share.ID]
+			target, found := older[key{group.Name, share.TopicIDPartition}]
+			if !found || target.Start == sharestate.Undecided {
+				if target = share.Cut(0); !topic.attached {
+					target = share.Cut(topic.Partitions[share.Partition].ShownStart())
+				}
+			}
+			if target = target.Cut(share.End()); target.Start > share.Start { // the group was reset since
+				target = share.Cut(share.Start)
+			}
+			if topic.deleted || target.Start == share.Start && slices.Equal(target.Ranges, share.Ranges) {
+				continue
+			}
+			p.plan.Rewinds = append(p.plan.Rewinds, Clamp{
+				Group: group.Name, Topic: topic.Name, Partition: share.Partition, Committed: share.End(), Restored: target.Start,
+			})
+			share.State = target
+		}
+	}
+}

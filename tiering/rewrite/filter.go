@@ -1,0 +1,106 @@
+package rewrite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Stored names a segment object, which need not be in a manifest.
+type Stored struct {
+	Key       segment.Key
+	Bytes     int64
+	TailBytes int32 // 0 if it is not known
+}
+
+// Scan visits the batches of an object until visit returns an error. An unreadable object is a *DamagedError.
+func (r *Rewriter) Scan(ctx context.Context, object Stored, visit func(record.Batch) error) error {
+	key := object.Key.String()
+	reading, cancel := context.WithTimeout(ctx, requestTimeout)
+	tail, err := segment.ReadTail(reading, r.options.Bucket, key, object.Bytes, object.TailBytes)
+	cancel()
+	if err != nil {
+		return asDamage(object.Key.BaseOffset, fmt.Errorf("read %s: %w", key, err))
+	}
+	return r.scan(ctx, key, tail, visit)
+}
+
+func (r *Rewriter) scan(ctx context.Context, key string, tail *segment.Tail, visit func(record.Batch) error) error {
+	source := &Source{log: &Log{Rewriter: r}, key: key, tail: tail, unit: readUnit(tail)}
+	if memory, reused := r.buffers.Get().(*[]byte); reused {
+		source.memory = *memory
+	}
+	defer func() { r.buffers.Put(new(source.memory)) }()
+	for {
+		batch, err := source.nextBatch(ctx)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return asDamage(tail.BaseOffset, fmt.Errorf("read %s: %w", key, err))
+		}
+		if err := visit(batch); err != nil {
+			return err
+		}
+	}
+}
+
+// Filter removes records from one object.
+type Filter interface {
+	// Append appends what is kept of a batch. It must keep transaction markers.
+	Append(dst []byte, batch record.Batch) ([]byte, error)
+	// Command returns the command that commits the replacement.
+	Command(replace command.ReplaceRange) command.Command
+}
+
+// filterBytes is the size of the writes to the temporary segment.
+const filterBytes = 1 << 20
+
+// Filter replaces an object with what a filter keeps of it. If the object is no longer part of the log, the error is
+// storage.ErrSegmentsChanged.
+func (l *Log) Filter(ctx context.Context, old command.SegmentEntry, filter Filter) error {
+	tail, err := l.tail(ctx, old)
+	if err != nil {
+		return asDamage(old.BaseOffset, fmt.Errorf("read %s: %w", l.key(old), err))
+	}
+	s, err := l.replace([]command.SegmentEntry{old}, old.BaseOffset, old.EndOffset)
+	if err != nil {
+		return err
+	}
+	defer s.Abort()
+	s.aborted, s.command = tail.AbortedTransactions, filter.Command
+	s.wanted = func(logStart int64) bool { return logStart < old.EndOffset }
+	var kept []byte
+	err = l.scan(ctx, l.key(old), tail, func(batch record.Batch) (err error) {
+		if kept, err = filter.Append(kept, batch); err == nil && len(kept) >= filterBytes {
+			kept, err = kept[:0], s.Append(kept)
+		}
+		return err
+	})
+	if err == nil && len(kept) > 0 {
+		err = s.Append(kept)
+	}
+	if err != nil {
+		return err
+	}
+	return s.commit(ctx)
+}
+
+// Temporary returns the paths of the temporary files of rewrites and uploads in progress. The deletion of all others is
+// durable.
+func (r *Rewriter) Temporary() ([]string, error) {
+	names, err := r.options.FS.List(r.options.Dir)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range names {
+		names[i] = path.Join(r.options.Dir, name)
+	}
+	return names, errors.Join(r.options.FS.SyncDir(r.options.Dir), r.options.FS.SyncDir(path.Dir(r.options.Dir)))
+}
