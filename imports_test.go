@@ -332,7 +332,7 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
-		testsMay: "cluster/registration cmd/firn/export/worker",
+		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker",
 	},
 }
 
