@@ -238,6 +238,10 @@ var imports = []importRow{
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
+	{
+		packages: "cluster/link", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/record cluster/link/source metastore/command metastore/controller metastore/image",
+	},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
 		packages: "cluster/rebalance",

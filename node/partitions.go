@@ -95,9 +95,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
-	p.producerIDs = txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) {
-		return producerIDBlock(ctx, b)
-	})
+	p.producerIDs = newProducerIDs(b)
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
 		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
@@ -203,6 +201,15 @@ func (p *partitions) logEvents(tier *tiering.Manager) storage.Events {
 
 // producerIDBlockSize is how many producer ids one command of the metastore hands out.
 const producerIDBlockSize = 1000
+
+// newProducerIDs returns an allocator that drops its block when a link moves the cluster to another range.
+func newProducerIDs(b *base.Base) *txn.ProducerIDs {
+	ids := txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) { return producerIDBlock(ctx, b) })
+	ids.Usable = func(id int64) bool {
+		return image.ProducerIDRange(id) == image.ProducerIDRange(b.Meta.Image().NextProducerID)
+	}
+	return ids
+}
 
 func producerIDBlock(ctx context.Context, b *base.Base) (first, end int64, err error) {
 	result, err := b.Meta.Propose(ctx, command.AllocateProducerIDs{Broker: b.Config.NodeID, Count: producerIDBlockSize})

@@ -1,0 +1,104 @@
+package link
+
+import (
+	"context"
+	"time"
+
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// DefaultTimeout is how long a promotion waits by default.
+const DefaultTimeout = time.Minute
+
+// Change is a request to promote, pause or resume.
+type Change struct {
+	Link     string
+	Topics   []string      // empty is the whole link
+	Timeout  time.Duration // of a promotion; 0 is DefaultTimeout
+	Now      bool          // promote without waiting for the source
+	CopyAnew bool          // resume: replace the named topics, or else all stopped ones, with new copies
+	Discard  bool          // resume: delete what was written here since the promotion
+}
+
+// call is the request of rpc.Links. Without any field it returns the status of all links.
+type call struct {
+	Create                         *image.Link
+	Promote, Pause, Resume, Delete *Change
+}
+
+type response struct {
+	Links     []Status
+	Promotion Promotion
+	Topics    []string
+}
+
+const method = rpc.Method[call, response](rpc.Links)
+
+// Controller reaches the controller; metastore.Store does.
+type Controller interface {
+	Image() *image.Image
+	Ask(ctx context.Context, kind rpc.Kind, request []byte) ([]byte, error)
+}
+
+// Client manages links from any node. It checks no permissions. Its errors carry INVALID_REQUEST for bad input,
+// RESOURCE_NOT_FOUND for an unknown link or topic, POLICY_VIOLATION if the state does not allow the request, and
+// NETWORK_EXCEPTION for an unreachable source.
+type Client struct {
+	Controller Controller
+}
+
+// Create creates a link from the name, addresses and options, and returns once its topics exist.
+func (c Client) Create(ctx context.Context, link image.Link) (Status, error) {
+	result, err := c.call(ctx, call{Create: &link})
+	if err != nil || len(result.Links) == 0 {
+		return Status{}, err
+	}
+	return result.Links[0], nil
+}
+
+// Status describes all links. It sends no request if there are none.
+func (c Client) Status(ctx context.Context) ([]Status, error) {
+	if len(c.Controller.Image().Links()) == 0 {
+		return nil, nil
+	}
+	result, err := c.call(ctx, call{})
+	return result.Links, err
+}
+
+// Promote opens topics for writes, all or none. After the timeout, the error names what it has waited for.
+func (c Client) Promote(ctx context.Context, change Change) (Promotion, error) {
+	result, err := c.call(ctx, call{Promote: &change})
+	return result.Promotion, err
+}
+
+// Pause stops copying, and returns the topics that it has paused.
+func (c Client) Pause(ctx context.Context, change Change) ([]string, error) {
+	result, err := c.call(ctx, call{Pause: &change})
+	return result.Topics, err
+}
+
+// Resume continues copying, and returns the topics that it has resumed. It includes open topics only if they are named
+// or all topics are open, and topics that were deleted here only if they are named.
+func (c Client) Resume(ctx context.Context, change Change) ([]string, error) {
+	result, err := c.call(ctx, call{Resume: &change})
+	return result.Topics, err
+}
+
+// Delete removes a link, and returns its topics that were not promoted. They stay read-only until a new link continues
+// them, or Promote with Now and the old link's name opens them.
+func (c Client) Delete(ctx context.Context, name string) ([]string, error) {
+	result, err := c.call(ctx, call{Delete: &Change{Link: name}})
+	return result.Topics, err
+}
+
+func (c Client) call(ctx context.Context, request call) (response, error) {
+	level := c.Controller.Image().FeatureLevel(command.Feature)
+	if err := command.NeedLevel("a cluster link", command.Level8, level); err != nil {
+		return response{}, err
+	}
+	data, err := c.Controller.Ask(ctx, rpc.Links, method.Encode(request))
+	result := method.Decode(rpc.Result[[]byte]{Response: data, Err: err})
+	return result.Response, result.Err
+}
