@@ -237,6 +237,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
+	{packages: "cluster/link/source", may: "broker/record", testsMay: "broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
 	{
 		packages: "cluster/link", never: pebbleAndRaft + " " + buckets + " net os",
@@ -267,13 +268,12 @@ var imports = []importRow{
 	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire firntest"}, // the docs list the APIs
 	{packages: "firntest", may: "."},
 	{packages: "cmd/firn/httpapi", may: "admin/view"},
-	{packages: "cmd/firn/clientconfig"},
 	{packages: "cmd/firn/user", may: "cmd/firn/cli broker/auth/login"},
 	{packages: "cmd/firn/acl", may: "cmd/firn/cli broker/auth/acl broker/auth/audit"},
 	{packages: "cmd/firn/schemas", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/quota", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/security", may: "cmd/firn/cli"},
-	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi cmd/firn/clientconfig"}, // what the commands have in common
+	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi"}, // what the commands have in common
 	{packages: "cmd/firn/group", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{
