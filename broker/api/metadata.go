@@ -97,7 +97,7 @@ func markSources(img *image.Image, topics []kmsg.MetadataResponseTopic) {
 			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
 		}
 		if topic.Linked() && topics[i].ErrorCode == 0 {
-			brokerinfo.AddLink(&topics[i], topic.Link.Name)
+			brokerinfo.AddLink(&topics[i], topic.Link.Name, topic.Link.SourceCluster)
 		}
 	}
 }

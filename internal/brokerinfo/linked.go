@@ -2,20 +2,29 @@ package brokerinfo
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// linkTag is the tagged field of a topic that names its link.
-const linkTag = tag + 1
+// The tagged fields of a linked topic.
+const (
+	linkTag       = tag + 1
+	linkSourceTag = tag + 2
+)
 
 // AddLink marks a topic in a Metadata response as a copy that is not promoted yet.
-func AddLink(topic *kmsg.MetadataResponseTopic, link string) {
+func AddLink(topic *kmsg.MetadataResponseTopic, link, sourceCluster string) {
 	topic.UnknownTags.Set(linkTag, []byte(link))
+	topic.UnknownTags.Set(linkSourceTag, []byte(sourceCluster))
 }
 
-// LinkIn returns the name that AddLink has set, or "".
-func LinkIn(topic *kmsg.MetadataResponseTopic) (link string) {
+// LinkIn returns the link's name that AddLink has set, or "".
+func LinkIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkTag) }
+
+// LinkSourceIn returns the cluster id that AddLink has set, or "".
+func LinkSourceIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkSourceTag) }
+
+func topicField(topic *kmsg.MetadataResponseTopic, wanted uint32) (text string) {
 	topic.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == linkTag {
-			link = string(value)
+		if key == wanted {
+			text = string(value)
 		}
 	})
-	return link
+	return text
 }

@@ -97,6 +97,27 @@ func (l *TopicLink) Is(state LinkState) bool {
 	return l == nil && state == LinkNone || l != nil && l.State == state
 }
 
+// Unsealed returns a copy of a link, which may be nil, in the state before LinkSealed.
+func (l *TopicLink) Unsealed() *TopicLink {
+	if l == nil || l.State == LinkSealed && l.Before == LinkNone {
+		return nil
+	}
+	next := *l
+	if next.Cuts = slices.Clone(l.Cuts); l.State == LinkSealed {
+		next.State, next.Before = l.Before, LinkNone
+	}
+	return &next
+}
+
+// Recovered is Unsealed for a cluster that may have lost its latest metadata, and so copies nothing unasked.
+func (l *TopicLink) Recovered() *TopicLink {
+	next := l.Unsealed()
+	if next.Is(LinkCopying) {
+		next.State = LinkPaused
+	}
+	return next
+}
+
 // Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
 func (t *Topic) Linked() bool { return t.Link != nil && t.Link.State != LinkOpen }
 

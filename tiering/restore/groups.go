@@ -3,6 +3,7 @@ package restore
 import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
@@ -103,7 +104,10 @@ func (p *planner) finish() {
 				continue
 			}
 			for _, producer := range producers {
-				next = max(next, producer.ProducerID+1)
+				// An id far ahead was copied by a link, and belongs to the range of another cluster.
+				if image.ProducerIDRange(producer.ProducerID) <= image.ProducerIDRange(p.plan.NextProducerID+producerMargin) {
+					next = max(next, producer.ProducerID+1)
+				}
 			}
 		}
 	}
