@@ -245,6 +245,10 @@ var imports = []importRow{
 	},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
+		packages: "cluster/link/copier", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/fetcher broker/record broker/replica broker/storage cluster/link cluster/link/source metastore/command metastore/image",
+	},
+	{
 		packages: "cluster/rebalance",
 		may:      "broker/replica cluster/balance/... metastore/command metastore/controller metastore/image",
 		never:    pebbleAndRaft + " " + buckets + " net os",

@@ -52,6 +52,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	if err != nil {
 		return Appended{}, record.Summary{}, err
 	}
+	if state.linked() { // every client retries this
+		return Appended{}, record.Summary{}, p.errLinked(state, kafka.NotEnoughReplicas)
+	}
 	if log.EndOffset() < state.hiddenEnd() {
 		return Appended{}, record.Summary{}, p.errAppendHidden()
 	}
@@ -107,6 +110,9 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 ) (Appended, error) {
 	if p.Attached() { // the broker's own batches
 		return Appended{}, p.errReadOnly(kafka.InvalidTopic)
+	}
+	if state.linked() && !batch.IsControl() {
+		return Appended{}, p.errLinked(state, kafka.NotEnoughReplicas)
 	}
 	p.manager.options.Heavy.BeginLive(len(batch))
 	defer p.manager.options.Heavy.EndLive()
