@@ -20,6 +20,7 @@ const (
 	Links            Kind = 'N' // creates, changes or describes cluster links; needs feature level 8
 	LinkReports      Kind = 'n' // the progress of the linked partitions that a broker leads; needs feature level 8
 	LinkGroups       Kind = 'o' // copies or describes a link's groups on a coordinator; needs feature level 8
+	LinkProbe        Kind = 'O' // whether a broker reaches a link's source, and its free space; needs feature level 8
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
@@ -89,6 +90,7 @@ func Table() []Spec {
 		{Links, "Links", ToController, JSON, ""},
 		{LinkReports, "LinkReports", ToBroker, Gob, ""},
 		{LinkGroups, "LinkGroups", ToBroker, Gob, ""},
+		{LinkProbe, "LinkProbe", ToBroker, Gob, ""},
 		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
