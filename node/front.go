@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
@@ -43,6 +44,7 @@ type front struct {
 	membership *membership
 	network    network.Network
 	handlers   *api.Handlers
+	links      *link.Service
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
@@ -70,7 +72,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.RegistryListener = f.advertisedRegistry
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
-	f.handlers = handlers
+	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -144,6 +146,7 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	f.registry.run(parts, f.base)
 	if !f.base.Restoring {
 		parts.Run("tables", f.tables.Run)
+		parts.Run("links", f.links.Run)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
+	"github.com/firnlog/firn/cluster/link/copier"
+	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/cluster/peers"
 	"github.com/firnlog/firn/cluster/rebalance"
 	"github.com/firnlog/firn/cluster/schemas"
@@ -43,6 +45,8 @@ type partitions struct {
 	questions    *peers.Questions
 	replicas     *replica.Manager
 	fetcher      *fetcher.Fetcher // has the partitions that others lead follow them
+	sources      *source.Clients  // of links
+	copier       *copier.Copier
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
@@ -95,6 +99,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
+	p.addLinks(parts, b, deps)
 	p.producerIDs = newProducerIDs(b)
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,

@@ -41,6 +41,7 @@ func (n *Node) run() {
 	parts.Run("rebalancing", p.rebalancer.Run)
 	if !b.Restoring {
 		parts.Run("attachments", h.attachments.Run)
+		parts.Run("link copies", p.copier.Run)
 	}
 	if b.Config.JoinsVoters() && !b.Restoring {
 		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })

@@ -1,9 +1,13 @@
 package link
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -22,15 +26,26 @@ type Change struct {
 	Discard  bool          // resume: delete what was written here since the promotion
 }
 
-// call is the request of rpc.Links. Without any field it returns the status of all links.
+// call is the request of rpc.Links.
 type call struct {
-	Create                         *image.Link
-	Promote, Pause, Resume, Delete *Change
+	Action string
+	Link   image.Link // to create
+	Change Change
 }
+
+const (
+	actionStatus  = "status"
+	actionCreate  = "create"
+	actionPromote = "promote"
+	actionPause   = "pause"
+	actionResume  = "resume"
+	actionDelete  = "delete"
+)
 
 type response struct {
 	Links     []Status
 	Promotion Promotion
+	Blockers  []string // why an attempt to promote has not succeeded
 	Topics    []string
 }
 
@@ -44,14 +59,14 @@ type Controller interface {
 
 // Client manages links from any node. It checks no permissions. Its errors carry INVALID_REQUEST for bad input,
 // RESOURCE_NOT_FOUND for an unknown link or topic, POLICY_VIOLATION if the state does not allow the request, and
-// NETWORK_EXCEPTION for an unreachable source.
+// no code for an unreachable source.
 type Client struct {
 	Controller Controller
 }
 
 // Create creates a link from the name, addresses and options, and returns once its topics exist.
 func (c Client) Create(ctx context.Context, link image.Link) (Status, error) {
-	result, err := c.call(ctx, call{Create: &link})
+	result, err := c.call(ctx, call{Action: actionCreate, Link: link})
 	if err != nil || len(result.Links) == 0 {
 		return Status{}, err
 	}
@@ -63,33 +78,60 @@ func (c Client) Status(ctx context.Context) ([]Status, error) {
 	if len(c.Controller.Image().Links()) == 0 {
 		return nil, nil
 	}
-	result, err := c.call(ctx, call{})
+	result, err := c.call(ctx, call{Action: actionStatus})
 	return result.Links, err
 }
 
-// Promote opens topics for writes, all or none. After the timeout, the error names what it has waited for.
+// maxAttemptPause is the longest wait between two attempts to promote.
+const maxAttemptPause = time.Second
+
+// Promote opens topics for writes, all or none. It repeats its attempt until the timeout, also across a change of the
+// controller, and then names what it has waited for. The last attempt may outlast the timeout.
 func (c Client) Promote(ctx context.Context, change Change) (Promotion, error) {
-	result, err := c.call(ctx, call{Promote: &change})
-	return result.Promotion, err
+	timeout := cmp.Or(change.Timeout, DefaultTimeout)
+	backoff, start := retry.Backoff{Min: maxAttemptPause / 16, Max: maxAttemptPause}, time.Now()
+	var decided Promotion
+	for {
+		result, err := c.call(ctx, call{Action: actionPromote, Change: change})
+		switch kafka.CodeOf(err) {
+		case kafka.InvalidRequest, kafka.ResourceNotFound, kafka.PolicyViolation, kafka.UnsupportedVersion:
+			return decided, err
+		}
+		if len(decided.Topics) == 0 {
+			decided = result.Promotion
+		}
+		switch {
+		case err == nil && len(result.Blockers) == 0:
+			return decided, nil
+		case time.Since(start) < timeout && retry.Sleep(ctx, backoff.Next()) == nil:
+			continue
+		case err != nil:
+			return decided, fmt.Errorf("the outcome of the promotion is unknown, see `firn link status`: %w", err)
+		case len(decided.Topics) > 0:
+			return decided, conflict("the topics are promoted, but open only once their transactions are ended: %s",
+				listed(result.Blockers))
+		}
+		return decided, conflict("nothing was promoted within %s: %s", timeout, listed(result.Blockers))
+	}
 }
 
 // Pause stops copying, and returns the topics that it has paused.
 func (c Client) Pause(ctx context.Context, change Change) ([]string, error) {
-	result, err := c.call(ctx, call{Pause: &change})
+	result, err := c.call(ctx, call{Action: actionPause, Change: change})
 	return result.Topics, err
 }
 
 // Resume continues copying, and returns the topics that it has resumed. It includes open topics only if they are named
 // or all topics are open, and topics that were deleted here only if they are named.
 func (c Client) Resume(ctx context.Context, change Change) ([]string, error) {
-	result, err := c.call(ctx, call{Resume: &change})
+	result, err := c.call(ctx, call{Action: actionResume, Change: change})
 	return result.Topics, err
 }
 
 // Delete removes a link, and returns its topics that were not promoted. They stay read-only until a new link continues
 // them, or Promote with Now and the old link's name opens them.
 func (c Client) Delete(ctx context.Context, name string) ([]string, error) {
-	result, err := c.call(ctx, call{Delete: &Change{Link: name}})
+	result, err := c.call(ctx, call{Action: actionDelete, Change: Change{Link: name}})
 	return result.Topics, err
 }
 
@@ -98,7 +140,12 @@ func (c Client) call(ctx context.Context, request call) (response, error) {
 	if err := command.NeedLevel("a cluster link", command.Level8, level); err != nil {
 		return response{}, err
 	}
-	data, err := c.Controller.Ask(ctx, rpc.Links, method.Encode(request))
-	result := method.Decode(rpc.Result[[]byte]{Response: data, Err: err})
-	return result.Response, result.Err
+	const attempts = 5 // of a change that a poll of the source has overtaken
+	for attempt := 1; ; attempt++ {
+		data, err := c.Controller.Ask(ctx, rpc.Links, method.Encode(request))
+		if kafka.CodeOf(err) != kafka.InvalidUpdateVersion || attempt == attempts {
+			result := method.Decode(rpc.Result[[]byte]{Response: data, Err: err})
+			return result.Response, result.Err
+		}
+	}
 }

@@ -11,6 +11,8 @@ type ReportRequest struct {
 	Topics []kafka.TopicID
 	// Flush counts as a reader that waits for the logs' ends, so that the high watermarks reach them.
 	Flush bool
+	// Examine asks for Report.LastEpoch and Report.Producers, and LastBatch for the field of that name.
+	Examine, LastBatch bool
 }
 
 // Report is what the leader of a partition knows about its log and its copy.
@@ -23,6 +25,10 @@ type Report struct {
 	// epoch, so none of them has a longer log.
 	Settled bool
 	Open    []OpenTransaction
+
+	LastEpoch kafka.LeaderEpoch // of the last batch, or -1
+	Producers []int64           // that have written transactions
+	LastBatch Fingerprint       // zero if the log is empty or its end is not committed
 
 	// The rest is known only while the partition is copied.
 	SourceEnd      int64         // the source's high watermark at the last contact, or -1

@@ -62,6 +62,7 @@ type TopicStatus struct {
 type Skipped struct {
 	Topic, Reason string
 	Deliberate    bool // it was deleted here, or is a copy itself
+	pending       bool // a later poll may take it
 }
 
 // Warning is a failure that does not stop the copy of records.

@@ -70,7 +70,7 @@ type TopicLink struct {
 	CopiedAgain   bool  // the topic has replaced an earlier copy
 	Erased        bool  // an erasure was ordered for the topic
 	State         LinkState
-	Before        LinkState // to which LinkSealed returns if the controller does not go on
+	Before        LinkState // to which LinkSealed, or a stop for StopGone, returns
 	Reason        string    // of LinkStopped: one of the Stop constants
 	// Configs are the settings that were last taken from the source; see FollowConfigs.
 	Configs map[string]string
@@ -210,6 +210,6 @@ func (i *Image) LinkTopics(name string) (topics []Heading) {
 	return topics
 }
 
-// ProducerIDRange returns the number of the range of 2³² ids that has a producer id. Each cluster allocates from a range
+// ProducerIDRange returns the number of the range of 2^32 ids that has a producer id. Each cluster uses a range
 // of its own. Range 0 is that of Apache Kafka, and of clusters that an early release has created.
 func ProducerIDRange(id int64) int64 { return id >> 32 }

@@ -24,6 +24,7 @@ type Topic struct {
 	ID         kafka.TopicID // zero before Kafka 2.8
 	Internal   bool
 	Link       string // the link through which a firn source itself copies the topic, until its promotion
+	LinkSource string // the cluster id of that link's source
 	Err        error
 	Partitions []Partition // by index
 }
@@ -90,7 +91,7 @@ func (l *Line) metadata(ctx context.Context, topics []string) (*Metadata, error)
 			Name: textOf(t.Topic), ID: t.TopicID, Internal: t.IsInternal, Err: errorOf(t.ErrorCode),
 			Partitions: slices.Repeat([]Partition{{Leader: -1, LeaderEpoch: kafka.NoLeaderEpoch}}, len(t.Partitions)),
 		}
-		topic.Link = brokerinfo.LinkIn(&t)
+		topic.Link, topic.LinkSource = brokerinfo.LinkIn(&t), brokerinfo.LinkSourceIn(&t)
 		for _, p := range t.Partitions {
 			if p.Partition < 0 || int(p.Partition) >= len(t.Partitions) { // the broker knows only some of them yet
 				topic.Err = kafka.LeaderNotAvailable
