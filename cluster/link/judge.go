@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -114,7 +115,7 @@ func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoc
 		return fmt.Sprintf("%s is stopped: %s", tp, r.Reason)
 	case end.Err != nil:
 		return fmt.Sprintf("the end offset of %s at the source is unknown: %v", tp, end.Err)
-	case r.HighWatermark < end.Value.Offset:
+	case r.HighWatermark < end.Value.Offset && !breakage.LinkPromotesEarly:
 		return fmt.Sprintf("%s is %d records behind the source", tp, end.Value.Offset-r.HighWatermark)
 	case epochEnd.Err != nil:
 		return fmt.Sprintf("the leader epochs of %s at the source are unknown: %v", tp, epochEnd.Err)

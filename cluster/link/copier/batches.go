@@ -65,3 +65,13 @@ func compareBatches(ours, theirs record.Batch) likeness {
 	}
 	return undecided
 }
+
+// withoutAborts implements breakage.LinkDropsAborts. The last batch stays, or it would be fetched again and again.
+func withoutAborts(records []byte) (kept []byte) {
+	for batch, rest, err := record.Next(records); err == nil; batch, rest, err = record.Next(rest) {
+		if marker, ends, _ := batch.EndMarker(); !ends || marker.Type != record.Abort || len(rest) == 0 {
+			kept = append(kept, batch...)
+		}
+	}
+	return kept
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -118,6 +119,9 @@ func (s *stream) take(response replica.Fetched) error {
 	}
 	if len(response.Records) == 0 && s.from > s.Local.EndOffset() && response.HighWatermark == s.from {
 		records = record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
+	}
+	if breakage.LinkDropsAborts {
+		records = withoutAborts(records)
 	}
 	s.noteSource(response)
 	size, err := s.append(records, response.HighWatermark)
