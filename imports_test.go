@@ -243,6 +243,10 @@ var imports = []importRow{
 		packages: "cluster/link", never: pebbleAndRaft + " " + buckets + " net os",
 		may: "broker/record cluster/link/source metastore/command metastore/controller metastore/image",
 	},
+	{
+		packages: "cluster/link/check", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/record broker/storage cluster/link cluster/link/source metastore/command metastore/image",
+	},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{
 		packages: "cluster/link/copier", never: pebbleAndRaft + " " + buckets + " net os",

@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/check"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
@@ -45,6 +46,7 @@ type front struct {
 	network    network.Network
 	handlers   *api.Handlers
 	links      *link.Service
+	linkCheck  *check.Checker
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
@@ -73,6 +75,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
 	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
+	f.linkCheck = newLinkChecker(b, p, f.links, deps)
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged

@@ -138,15 +138,6 @@ func (p *pass) examine(ctx context.Context, topic image.Heading, from *source.To
 	return p.checkPrefix(ctx, topic, same)
 }
 
-// CheckExisting returns nil if a link would continue an existing topic that is not its own. It runs on any node, and
-// uses only the Metadata and Brokers of the options. A lasting conflict carries POLICY_VIOLATION.
-func CheckExisting(ctx context.Context, o *Options, client *source.Client, link *image.Link, from *source.Topic) error {
-	p := &pass{task: &task{Options: o, client: client}, link: link}
-	topic, _ := o.Metadata.Image().Heading(from.Name)
-	_, err := p.examine(ctx, topic, from)
-	return err
-}
-
 // checkPrefix checks that the source has the last batch of each partition, unless that is known.
 func (p *pass) checkPrefix(ctx context.Context, topic image.Heading, known bool) (logs, error) {
 	found := p.collect(ctx, []image.Heading{topic}, ReportRequest{Flush: true, LastBatch: !known})
