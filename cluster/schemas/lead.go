@@ -49,6 +49,9 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	decision registry.Decision, end int64, err error,
 ) {
 	end = journal.AwaitTarget()
+	if err := s.checkWritable(); err != nil {
+		return decision, end, err
+	}
 	hidden := journal.HiddenEnd() > 0 // before the log is read, in case an undo follows
 	if err := s.awaitCommit(ctx, journal, end); err != nil {
 		return decision, end, err
