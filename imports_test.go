@@ -128,6 +128,10 @@ var imports = []importRow{
 		packages: "admin/attachments", may: screens + " tiering/attach", testsMay: "metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
+	{
+		packages: "admin/links", may: screens + " admin/health cluster/link/... metastore/command",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
 	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/topics", may: screens + " compaction cluster/tables metastore/command", never: pebbleAndRaft + " " + buckets + " os"},
@@ -306,6 +310,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/erase", may: "cmd/firn/cli cmd/firn/httpapi admin/view tiering/erase/keylist"},
+	{packages: "cmd/firn/link", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/undo", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{
