@@ -241,6 +241,14 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
+	{
+		packages: "cluster/link/groups", may: "broker/group cluster/link cluster/link/source metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
+		packages: "cluster/link/security", may: "broker/auth/acl cluster/link/source metastore/command metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	{packages: "cluster/link/source", may: "broker/record", testsMay: "broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
 	{

@@ -27,13 +27,13 @@ func sourceOptions(b *base.Base, deps Dependencies) source.Options {
 func (p *partitions) addLinks(parts *lifecycle.Parts, b *base.Base, deps Dependencies) {
 	p.sources = source.NewClients(sourceOptions(b, deps))
 	parts.OnClose("the sources of links", func() error { p.sources.Close(); return nil })
-	p.copier = newCopier(b, p.replicas, func(l *image.Link) *source.Client {
-		return p.sources.For(source.Link{Name: l.Name, Addresses: l.Bootstrap, ClusterID: l.SourceCluster})
-	})
+	p.copier = newCopier(b, p.replicas, p.sourceOf)
+	p.linkGroups = newLinkGroups(b, p)
 }
 
 // newLinks returns the service that manages links on the controller.
 func newLinks(b *base.Base, p *partitions, handlers *api.Handlers, deps Dependencies) *link.Service {
+	p.linkGroups.CreateOffsetsTopic = handlers.CreateOffsetsTopic
 	view := metastore.ControllerView{Store: b.Meta}
 	service := link.New(link.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: view, Brokers: p.questions, Now: b.Now,
@@ -42,9 +42,7 @@ func newLinks(b *base.Base, p *partitions, handlers *api.Handlers, deps Dependen
 		Settings: func(img *image.Image) settings.BrokerLookup { return b.Layers(img).Lookup },
 		Connect:  func(l source.Link) *source.Client { return source.New(sourceOptions(b, deps), l) },
 
-		SyncGroups: func(context.Context, string, []string) error { return nil },
-		Groups:     func(context.Context, string) ([]link.Group, error) { return nil, nil },
-		CopyAccess: func(context.Context, *image.Link) error { return nil },
+		SyncGroups: p.linkGroups.Sync, Groups: p.linkGroups.Status, CopyAccess: newLinkSecurity(b, p).Copy,
 	}, b.Meta)
 	view.Watch(service.Apply)
 	return service

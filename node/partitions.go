@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/cluster/link/copier"
+	"github.com/firnlog/firn/cluster/link/groups"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/cluster/peers"
 	"github.com/firnlog/firn/cluster/rebalance"
@@ -46,6 +47,7 @@ type partitions struct {
 	replicas     *replica.Manager
 	fetcher      *fetcher.Fetcher // has the partitions that others lead follow them
 	sources      *source.Clients  // of links
+	linkGroups   *groups.Follower
 	copier       *copier.Copier
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
@@ -115,7 +117,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec, ShareIntervals: b.Config.ShareIntervals,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Recommitted:  h.checkpoints.HurryOffsets,
-		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,
+		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs, Links: p.linkGroups,
 		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})
 	parts.OnStop(p.coordinators.Drain)

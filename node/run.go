@@ -22,6 +22,7 @@ func (n *Node) run() {
 	parts.Run("connections to brokers", p.peers.Run)
 	parts.Run("replication", p.fetcher.Run)
 	parts.Run("groups", p.coordinators.Groups.Run)
+	parts.Run("linked groups", p.linkGroups.Run)
 	parts.Run("transactions", p.coordinators.Transactions.Run)
 	parts.Run("orphaned transactions", p.coordinators.EndOrphans)
 	parts.Run("tiering", h.tier.Run)
@@ -56,6 +57,7 @@ func (n *Node) follow() {
 		n.partitions.coordinators.Apply, // leads the journals that are led
 		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
 		n.applySettings,
+		n.partitions.linkGroups.Apply,
 		n.partitions.upkeep.WakeForDue(n.partitions.retention),
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,

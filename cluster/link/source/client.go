@@ -40,11 +40,14 @@ type Client struct {
 	closed    bool
 }
 
+// ClientID returns the client.id of a link, for which the source can set a quota.
+func ClientID(link string) string { return "firn-link-" + link }
+
 // New returns a client, which connects at its first request.
 func New(options Options, link Link) *Client {
 	return &Client{
 		options: options, link: link, clusterID: link.ClusterID,
-		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID("firn-link-" + link.Name)),
+		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(ClientID(link.Name))),
 	}
 }
 
