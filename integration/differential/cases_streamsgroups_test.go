@@ -148,7 +148,12 @@ func askStreamsTopics(s *script) {
 	m.ask("a missing source")
 	s.dissolve(group, "m")
 
+	// Kafka's group coordinator learns of a new topic later than its leader does.
 	source := s.createWith("in", 2)
+	m = s.streamsMember(group, "m", reading(source))
+	s.poll("the coordinator does not find the source", func() bool { return len(m.beat().Status) == 0 })
+	s.dissolve(group, "m")
+
 	m = s.streamsMember(group, "m", apitest.Aggregation(group, source)...)
 	m.ask("missing internal topics")
 	s.await(group+"-repartition", 2)
