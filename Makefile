@@ -42,7 +42,7 @@ IN_PROCESS = $(shell $(GO) list ./... | grep -v /integration/)
 RACE ?= $(IN_PROCESS)
 RACE_CI := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
 	./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
-	./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
+	./broker/share/... ./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
 	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
 	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
 # These take longest under the detector, and are left to `make integration-long`. `make ci` runs a sample of the first.

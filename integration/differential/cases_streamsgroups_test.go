@@ -83,6 +83,16 @@ func (s *script) dissolve(group string, members ...string) {
 	quiet[kmsg.Response](s, &kmsg.DeleteGroupsRequest{Groups: []string{group}}, 2)
 }
 
+// createSource creates a topic with two partitions, and waits until the group's coordinator knows it. In Kafka, that
+// happens later than on the topic's leader.
+func (s *script) createSource(group string) string {
+	source := s.createWith("in", 2)
+	m := s.streamsMember(group, "probe", reading(source))
+	s.poll("the coordinator does not find the source", func() bool { return len(m.beat().Status) == 0 })
+	s.dissolve(group, "probe")
+	return source
+}
+
 func askInvalidStreamsHeartbeats(s *script) {
 	topic, group := s.filled(), s.group("g")
 	ask := func(step string, modify func(*streamsRequest)) {
@@ -118,7 +128,8 @@ func askInvalidStreamsHeartbeats(s *script) {
 }
 
 func askStreamsMembers(s *script) {
-	topology, group := reading(s.createWith("in", 2)), s.group("g")
+	group := s.group("g")
+	topology := reading(s.createSource(group))
 	defer s.dissolve(group, "c")
 	a, b, c := s.streamsMember(group, "a", topology), s.streamsMember(group, "b", topology), s.streamsMember(group, "c", reading(s.filled()))
 	a.ask("the first joins")
@@ -148,12 +159,7 @@ func askStreamsTopics(s *script) {
 	m.ask("a missing source")
 	s.dissolve(group, "m")
 
-	// Kafka's group coordinator learns of a new topic later than its leader does.
-	source := s.createWith("in", 2)
-	m = s.streamsMember(group, "m", reading(source))
-	s.poll("the coordinator does not find the source", func() bool { return len(m.beat().Status) == 0 })
-	s.dissolve(group, "m")
-
+	source := s.createSource(group)
 	m = s.streamsMember(group, "m", apitest.Aggregation(group, source)...)
 	m.ask("missing internal topics")
 	s.await(group+"-repartition", 2)
