@@ -122,6 +122,8 @@ func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, in
 
 // memoryStore is a coordinator.Store in memory.
 type memoryStore struct {
+	scanned atomic.Int64 // entries
+
 	mu    sync.Mutex // guards the fields below
 	data  map[string][]byte
 	reads int
@@ -143,6 +145,7 @@ func (s *memoryStore) Scan(prefix []byte, visit func(key, value []byte) error) e
 		if !strings.HasPrefix(key, string(prefix)) {
 			continue
 		}
+		s.scanned.Add(1)
 		if err := visit([]byte(key), data[key]); err != nil {
 			return err
 		}

@@ -33,6 +33,9 @@ func (t turn) inherit() ([]Committed, error) {
 	if c.awaitsOffsets(&kmsg.OffsetFetchRequestGroup{Group: t.slot.id}) { // its own come back after an undo
 		return nil, kafka.CoordinatorLoadInProgress
 	}
+	if t.hasInherited(commits) {
+		return commits, nil
+	}
 	own := map[string]kafka.TopicID{}
 	err = t.eachOffset(t.slot.id, func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
 		own[key.Topic] = value.TopicID
@@ -49,6 +52,19 @@ func (t turn) inherit() ([]Committed, error) {
 		err = kafka.CoordinatorLoadInProgress
 	}
 	return commits, err
+}
+
+// hasInherited reports whether the group has an offset for the first commit of each topic, which saves a scan.
+func (t turn) hasInherited(commits []Committed) bool {
+	for i := range commits {
+		if i > 0 && commits[i].Topic == commits[i-1].Topic {
+			continue
+		}
+		if own, err := t.fetchOne(keyOf(&commits[i]), commits[i].TopicID, false); err != nil || own.Offset < 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // fetchInherited answers for a group that exists only at the sources.
