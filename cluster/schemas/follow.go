@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,10 +50,19 @@ type position struct {
 	// firstEnd is the end of the log when the load started. Compaction above it may have removed an unread tombstone.
 	firstEnd int64
 	readAt   time.Time
+	// origins are those of the topic. They change when the source of an attached one is restored, maybe without some
+	// of the records that were read.
+	origins []kafka.UUID
 }
 
 func startOf(topic kafka.TopicID) position {
 	return position{state: registry.NewState(), topic: topic, offset: -1, epoch: kafka.NoLeaderEpoch}
+}
+
+// continues reports whether reading a topic can go on from the position.
+func (p *position) continues(topic *image.Topic) bool {
+	return p.topic == topic.ID && slices.Equal(p.origins, topic.Origins) &&
+		(p.offset >= p.firstEnd || time.Since(p.readAt) <= maxLoadPause)
 }
 
 var errReload = errors.New("the log was truncated, compacted or extended by an undo, and is being read again")
@@ -88,15 +98,16 @@ func (s *Service) readToEnd(ctx context.Context, topic *image.Topic) error {
 			topic.Name, len(topic.Partitions))
 	}
 	p := &s.position
-	if p.topic != topic.ID || p.offset < p.firstEnd && time.Since(p.readAt) > maxLoadPause {
+	if !p.continues(topic) {
 		*p = startOf(topic.ID)
+		p.origins = topic.Origins
 	}
 	for end := int64(-1); end < 0 || p.offset < end; {
 		response, err := s.read(ctx, topic.Partitions[0].Leader, readRequest{p.topic, p.offset, p.epoch})
 		switch {
 		case err != nil:
 			return err
-		case response.Diverged || response.Start < p.start:
+		case response.Diverged || response.Start < p.start || topic.Attached() && response.End < p.offset:
 			return errReload
 		case p.offset < 0:
 			p.start, p.offset, p.firstEnd = response.Start, response.Start, response.End
@@ -134,9 +145,7 @@ func (s *Service) serveRead(ctx context.Context, request readRequest) (readRespo
 		return readResponse{}, err
 	}
 	name := partition.TopicPartition().Topic
-	if partition.Attached() && strings.HasPrefix(name, settings.RegistryTopic) {
-		request.Epoch = kafka.NoLeaderEpoch // uploaded records never diverge
-	} else if name != settings.RegistryTopic {
+	if name != settings.RegistryTopic && !(partition.Attached() && strings.HasPrefix(name, settings.RegistryTopic)) {
 		return readResponse{}, fmt.Errorf("%s is not the topic of the schema registry: %w", name, kafka.InvalidRequest)
 	}
 	read, err := partition.ReadCommitted(ctx, request.Offset, request.Epoch, readBytes)

@@ -1,0 +1,60 @@
+package readreplica
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func (h *host) subjects() string {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: h.dial}}
+	response, err := client.Get("http://" + h.name + ":8081/subjects")
+	h.must(err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	h.must(err)
+	return strings.TrimSpace(string(body))
+}
+
+// uploadSchemas writes a schema for each id to the source. Its subject is that id.
+func (w *world) uploadSchemas(ids string) {
+	client := w.source.client()
+	defer client.Close()
+	for id := range strings.FieldsSeq(ids) {
+		version := `{"subject":"` + id + `","version":1,`
+		w.must(client.ProduceSync(w.ctx(), &kgo.Record{
+			Topic: "_schemas", Key: []byte(version + `"keytype":"SCHEMA","magic":1}`),
+			Value: []byte(version + `"id":` + id + `,"schema":"\"int\"","deleted":false}`),
+		}).FirstErr())
+	}
+	settle()
+}
+
+func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
+	for later, want := range map[string]string{"": `["1"]`, "4 5": `["1","4","5"]`, "4 5 6": `["1","4","5","6"]`} {
+		t.Run(later, func(t *testing.T) {
+			run(t, func(w *world) {
+				w.source.create("_schemas", 1)
+				w.uploadSchemas("1")
+				topic, _ := w.source.image().Heading("_schemas")
+				cluster := w.source.image().ClusterID
+				w.source.own.SetRules(refuse("/meta/"))
+				w.uploadSchemas("2 3")
+				w.source.stop()
+				r := w.replica("firn.registry.listener=replica1:8081")
+				w.equal("subjects", r.subjects(), `["1","2","3"]`)
+
+				w.seen.SetRules(refuse(""))
+				w.withhold(w.keys(topic.ID.Hex())[1:]...)
+				w.source = w.newSource("restored", w.bucket).restore(cluster)
+				w.uploadSchemas(later)
+				w.seen.SetRules()
+				settle()
+				w.equal("subjects after the restore", r.subjects(), want)
+			})
+		})
+	}
+}
