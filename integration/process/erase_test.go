@@ -183,7 +183,8 @@ func (p *erasureProof) erase(person int) {
 	}
 	p.awaitInSync()
 	records := strings.Count(strings.Join(p.lines, ""), connectKey(markerOf(person)))
-	if r := status.Receipt; status.Records != int64(records) || r.TableRows != 1 || len(r.Brokers) != 3 {
-		p.t.Errorf("%d records with the receipt %+v, want %d records and 1 row", status.Records, r, records)
+	rows := 1 + strings.Count(strings.Join(p.lines, ""), "torn "+markerOf(person)) // with the dead letters
+	if r := status.Receipt; status.Records != int64(records) || r.TableRows != int64(rows) || len(r.Brokers) != 3 {
+		p.t.Errorf("%d records with the receipt %+v, want %d records and %d rows", status.Records, r, records, rows)
 	}
 }

@@ -40,7 +40,7 @@ type erasing struct {
 
 // Erase removes records from the table of a request's topic: their rows and dead letters, all earlier snapshots,
 // uncommitted files and object versions. The Source must no longer have the records. It can be repeated, and returns
-// the number of rows that all attempts have removed.
+// the number of rows and dead letters that all attempts have removed.
 func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (rows int64, err error) {
 	if last, _, err := e.Table.Last(ctx); last == nil {
 		return 0, err
@@ -57,13 +57,18 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if err := x.findLost(ctx); err != nil {
 		return 0, err
 	}
+	dead := DeadFolder + request.TopicID.Hex()
+	letters, err := x.countDeadLetters(ctx, dead)
+	if err != nil {
+		return 0, err
+	}
 	rows, err = maintain.Erase(ctx, e.Table.Catalog, maintain.Erasure{
-		ID: erasure.ID, Filter: x.filter, Abandon: e.Table.abandon, Summary: wholePosition,
+		ID: erasure.ID, OtherRows: letters, Filter: x.filter, Abandon: e.Table.abandon, Summary: wholePosition,
 	})
 	if err != nil {
 		return 0, err
 	}
-	if err := x.filterDeadLetters(ctx, DeadFolder+request.TopicID.Hex()); err != nil {
+	if err := x.filterDeadLetters(ctx, dead); err != nil {
 		return 0, err
 	}
 	for _, prefix := range []string{"data/", "metadata/", LedgerFolder + "/"} {

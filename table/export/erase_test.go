@@ -110,7 +110,7 @@ func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
 				_, err = w.erase(objectstore.NewFaulty(w.bucket, nil,
 					objectstore.Rule{When: objectstore.Times(n, n, objectstore.Always()), Then: objectstore.LoseAnswer()},
 					objectstore.Rule{When: objectstore.Times(n, math.MaxInt, objectstore.Always()), Then: objectstore.Refuse()}), erasure)
-				if rows, err := w.erase(w.bucket, erasure); rows != 2 || err != nil {
+				if rows, err := w.erase(w.bucket, erasure); rows != 5 || err != nil { // three are dead letters
 					t.Fatalf("%s, request %d: erased %d rows: %v", mode, n, rows, err)
 				}
 				w.checkErased()
@@ -163,7 +163,7 @@ func TestErasureKeepsLaterRecordsButNotThoseThatTheLogHasLost(t *testing.T) {
 	erasure := w.order()
 	w.put(0, secret, "later")
 	w.export()
-	if rows, err := w.erase(w.bucket, erasure); rows != 3 || err != nil {
+	if rows, err := w.erase(w.bucket, erasure); rows != 6 || err != nil {
 		t.Fatalf("erased %d rows: %v", rows, err)
 	}
 	w.checkState()
@@ -292,5 +292,25 @@ func TestErasureDecodesAKeyOnlyWithTheSchemaOfItsRow(t *testing.T) {
 	}
 	if rows, err := w.erase(w.bucket, erasure); err != nil || rows != 2 || !slices.Equal(erased, []int64{2, 3}) {
 		t.Errorf("erased %d rows at %v: %v", rows, erased, err)
+	}
+}
+
+func TestARegistryFailureDoesNotQuoteAKey(t *testing.T) {
+	registry := &typedtest.Registry{FailAt: 2}
+	key := []byte(typedtest.Prefix(123456789) + "rest")
+	_, _, err := TableKeys(t.Context(), Layout{Schema: SchemaRegistry}, registry, "t", [][]byte{key})
+	if !errors.Is(err, schema.ErrUnavailable) || strings.Contains(err.Error(), "123456789") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestErasureCountsDeadLetters(t *testing.T) {
+	w := newSecretWorld(t, ModeAppend)
+	erasure := w.order()
+	erasure.Selects = func(_ int32, _ int64, key []byte) bool { return string(key) == "dead" }
+	for range 2 {
+		if rows, err := w.erase(w.bucket, erasure); rows != 1 || err != nil {
+			t.Fatalf("erased %d rows: %v", rows, err)
+		}
 	}
 }

@@ -15,6 +15,21 @@ import (
 // deadBufferBytes of dead letters are read with one request.
 const deadBufferBytes = 512 << 10
 
+// countDeadLetters counts the erased records in the files under a prefix.
+func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (count int64, err error) {
+	bucket, in, out := x.Work().Bucket, bufio.NewReaderSize(nil, deadBufferBytes), bufio.NewWriter(io.Discard)
+	err = bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
+		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
+		erased, err := x.copyDeadLetters(in, out)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
+		}
+		count += erased
+		return nil
+	})
+	return count, err
+}
+
 // filterDeadLetters overwrites or deletes the files under a prefix that have erased records.
 func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
 	bucket, kept := x.Work().Bucket, spool{fs: x.FS, folder: x.Scratch}
@@ -23,7 +38,7 @@ func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
 	return bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
 		kept.size = 0
 		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
-		switch err := x.copyDeadLetters(in, out); {
+		switch _, err := x.copyDeadLetters(in, out); {
 		case err != nil:
 			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
 		case kept.size == info.Size:
@@ -35,14 +50,14 @@ func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
 	})
 }
 
-func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) error {
+func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased int64, _ error) {
 	for number := 1; ; number++ {
 		line, err := in.ReadBytes('\n')
 		if err != nil && err != io.EOF { // a failed request may wrap io.EOF
-			return err
+			return 0, err
 		}
 		if len(line) == 0 {
-			return out.Flush()
+			return erased, out.Flush()
 		}
 		var letter records.JSON
 		var key []byte
@@ -52,9 +67,11 @@ func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) error {
 			}
 		}
 		if err != nil { // its text could quote the record
-			return fmt.Errorf("line %d is not a dead letter: repair or delete the file", number)
+			return 0, fmt.Errorf("line %d is not a dead letter: repair or delete the file", number)
 		}
-		if !x.erases(letter.Partition, letter.Offset, letter.Timestamp, key) {
+		if x.erases(letter.Partition, letter.Offset, letter.Timestamp, key) {
+			erased++
+		} else {
 			_, _ = out.Write(line) // Flush returns the error
 		}
 	}

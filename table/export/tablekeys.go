@@ -2,6 +2,7 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,9 @@ import (
 	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
 )
+
+var errKeySchema = fmt.Errorf("look up the schema of a key: %w, denies access or has no schemas: check it, and retry",
+	schema.ErrUnavailable)
 
 // TableKeys returns the decoded forms that some keys of a topic have in a table with a layout. It also counts the keys
 // that do not name a schema of the table's registry, and so may have other forms.
@@ -33,8 +37,8 @@ func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic
 	}
 	for _, key := range keys {
 		switch form, err := decodeKey(decoder, key, nil); {
-		case err != nil:
-			return nil, 0, err
+		case err != nil: // its text has the schema id, which is a part of the key
+			return nil, 0, cmp.Or(ctx.Err(), errKeySchema)
 		case form != nil:
 			forms = append(forms, bytes.Clone(form))
 			continue

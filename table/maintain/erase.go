@@ -21,6 +21,8 @@ const (
 // Erasure removes rows from a table and from its history.
 type Erasure struct {
 	ID string
+	// OtherRows are removed by the caller afterwards. The first attempt that commits adds them to the count.
+	OtherRows int64
 	// Filter returns how many rows of a data file are to be erased, including deleted ones. If there are any, it writes
 	// the other undeleted rows into new files.
 	Filter func(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
@@ -100,7 +102,7 @@ func checkErasable(t *iceberg.Table) error {
 // state returns what a table records about this erasure.
 func (e *eraser) state(t *iceberg.Table) (state erasureState) {
 	if json.Unmarshal([]byte(t.Properties[propertyErasure]), &state) != nil || state.ID != e.ID {
-		state = erasureState{ID: e.ID}
+		state = erasureState{ID: e.ID, Rows: e.OtherRows}
 	}
 	state.Attempt = e.attempt
 	return state
