@@ -383,3 +383,44 @@ func TestErasureDryRunCountsAndRejects(t *testing.T) {
 		}
 	})
 }
+
+func TestErasureByOffsetWarnsOfOlderValuesInACompactedTopic(t *testing.T) {
+	whileErasing(t, nil, func(e *erasing) {
+		e.configure(4, "t", "cleanup.policy=compact")
+		for _, route := range []string{view.PathErasureDryRun, view.PathErase} {
+			if _, body := e.send(4, http.MethodPost, route+"/t?format=offsets", "0:385"); !strings.Contains(body, "older value") {
+				t.Errorf("%s: %s", route, body)
+			}
+		}
+	})
+}
+
+func TestErasureResumesWithItsFileAfterTheKeyListIsLost(t *testing.T) {
+	whileErasing(t, nil, func(e *erasing) {
+		post := func(query, body string, want int) string {
+			t.Helper()
+			status, response := e.send(4, http.MethodPost, view.PathErase+"/t?"+query, body)
+			if status != want {
+				t.Fatalf("%s: %d %s", query, status, response)
+			}
+			return response
+		}
+		e.members[1].bucket.SetRules(objectstore.Rule{When: objectstore.KeyContains("/erasing/"), Then: objectstore.Refuse()})
+		var order view.Erasure
+		file := hex.EncodeToString([]byte(erasedKey))
+		must(t, json.Unmarshal([]byte(post("format=hex", file, http.StatusOK)), &order))
+		e.id = e.inspect(4).Image().Erasures[0].ID
+		must(t, e.bucket.Delete(e.context(), e.progress().KeyList))
+		e.members[1].bucket.SetRules()
+		e.expectBlocked("--resume")
+		post("resume=true&format=hex", order.Salt+"\n00", http.StatusConflict)
+		post("resume=true&format=text", order.Salt+"\n"+file, http.StatusBadRequest)
+		post("resume=true&format=hex", file, http.StatusBadRequest)
+		e.expectBlocked("--resume")
+		for range 2 { // once it is done, no list is stored
+			post("resume=true&format=hex", order.Salt+"\n"+file, http.StatusOK)
+			e.expectErased()
+		}
+		e.expectKept("t")
+	})
+}

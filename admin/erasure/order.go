@@ -1,8 +1,12 @@
 package erasure
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -57,7 +61,8 @@ func (a *API) Routes() []call.Route {
 			Pattern: "POST " + view.PathErase + "/{topic}", Permission: call.AlterCluster,
 			Handler: withFile(orders, call.UntimedJSON(a.order)),
 			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
-				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic.",
+				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic. With `resume=true`, " +
+				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list.",
 		},
 		{
 			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
@@ -84,7 +89,7 @@ func withFile(orders *limit.Gate, handler call.Handler) call.Handler {
 }
 
 // read authorizes a request and hashes its file. It also returns the salt of the digest.
-func (a *API) read(r *http.Request, c *call.Caller) (request erase.Request, salt string, err error) {
+func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.Request, salt string, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), rpc.MaxTimeout)
 	defer cancel()
 	if err := a.Metadata.CatchUp(ctx); err != nil {
@@ -96,12 +101,15 @@ func (a *API) read(r *http.Request, c *call.Caller) (request erase.Request, salt
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	format := cmp.Or(keylist.Format(query.Get("format")), keylist.Text)
+	if resume {
+		query.Del("resume")
+	}
 	if query.Del("format"); err != nil || len(query) > 0 { // it may be meant to ask for a dry run
 		return request, "", call.Refuse(http.StatusBadRequest, "this route takes no parameter but format")
 	}
 	var proof keylist.Proof
 	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
-		if request.List, proof, err = keylist.Read(r.Body, format, decode); err != nil {
+		if request.List, proof, err = readBody(r.Body, format, decode, resume); err != nil {
 			return call.Refuse(http.StatusBadRequest, "%w", err)
 		}
 		return nil
@@ -117,6 +125,21 @@ func (a *API) read(r *http.Request, c *call.Caller) (request erase.Request, salt
 	return request, proof.Salt, nil
 }
 
+// readBody hashes a file. The salt of an order to resume precedes it, because URLs are logged.
+func readBody(body io.Reader, format keylist.Format, alias keylist.Alias, resume bool) (
+	*keylist.List, keylist.Proof, error,
+) {
+	if !resume {
+		return keylist.Read(body, format, alias)
+	}
+	in := bufio.NewReader(body)
+	salt, err := in.ReadSlice('\n')
+	if err != nil {
+		return nil, keylist.Proof{}, errors.New("the body must start with a line that has the salt")
+	}
+	return keylist.Reread(in, format, alias, string(bytes.TrimSpace(salt)))
+}
+
 // notes says what a request may miss.
 func notes(request erase.Request) []string {
 	list := request.List.Notes()
@@ -127,24 +150,32 @@ func notes(request erase.Request) []string {
 }
 
 func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
-	request, salt, err := a.read(r, c)
+	resume, start := r.URL.Query().Get("resume") == "true", a.Eraser.Start
+	if resume {
+		start = a.Eraser.Resume
+	}
+	request, salt, err := a.read(r, c, resume)
 	if err != nil {
 		return view.Erasure{}, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
 	defer cancel()
-	status, err := a.Eraser.Start(ctx, request)
+	status, err := start(ctx, request)
+	if errors.Is(err, erase.ErrOtherFile) {
+		err = call.Refuse(http.StatusConflict, "%w", err)
+	}
 	if err != nil {
 		return view.Erasure{}, err
 	}
 	shown := show(status)
-	shown.Salt, shown.Notes = salt, slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID))
+	shown.Salt = salt
+	shown.Notes = slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID, status.ByOffset))
 	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
 	return shown, nil
 }
 
 func (a *API) dryRun(r *http.Request, c *call.Caller) (view.ErasureEstimate, error) {
-	request, _, err := a.read(r, c)
+	request, _, err := a.read(r, c, false)
 	if err != nil {
 		return view.ErasureEstimate{}, err
 	}

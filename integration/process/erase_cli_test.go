@@ -57,6 +57,9 @@ func TestEraseCommand(t *testing.T) {
 	if want := fmt.Sprintf("%x", sha256.Sum256([]byte(byKey.Salt+"zoë\n"))); byKey.Receipt.InputDigest != want {
 		t.Errorf("the digest is %s, want %s", byKey.Receipt.InputDigest, want)
 	}
+	erase("t --offsets FILE --resume "+byOffset.Salt, "0:4\n", 0, byOffset.ID)
+	erase("t --offsets FILE --resume "+byOffset.Salt, "0:3\n", 1, "unchanged file")
+	erase("t --offsets FILE --resume=", "0:3\n", 1, "salt is incomplete")
 	t.Log(erase("status --wait "+byOffset.ID, "", 0, "1 record from 1 object"))
 	erase("status --wait "+none.ID, "", 1, "no record matches")
 	erase("status", "", 0, byKey.ID)

@@ -40,3 +40,23 @@ func TestAReplicaDropsErasedRecordsAtItsNextCheckpoint(t *testing.T) {
 		w.equal("a batch leads consumers to the end", len(r.fetch("orders", 2, time.Second).RecordBatches) > 0, true)
 	})
 }
+
+func TestAReplicaFollowsAnErasureOfSegmentsThatItFoundWithoutACheckpoint(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a1 b1")
+		cluster := w.source.image().ClusterID
+		w.source.own.SetRules(refuse("/meta/"))
+		w.upload("a2 b2")
+		w.source.stop()
+		running, stopped := w.replica(), w.replica()
+		w.equal("records", running.read("orders"), "0:a1 1:b1 2:a2 3:b2")
+		stopped.stop()
+		w.source = w.newSource("restored", w.bucket).restore(cluster)
+		w.source.post("/api/v1/erasures/topics/orders", "a")
+		time.Sleep(time.Minute)
+		w.equal("state", w.source.image().Erasures[0].Stage, "done")
+		for _, r := range []*host{running, stopped.start(), w.replica()} {
+			w.equal("records at "+r.name, r.read("orders"), "1:b1 3:b2")
+		}
+	})
+}

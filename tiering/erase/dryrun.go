@@ -28,16 +28,27 @@ type Estimate struct {
 }
 
 // Notes returns what the users of a topic should know about an erasure.
-func Notes(img *image.Image, id kafka.TopicID) []string {
+func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
-	topic, _ := img.HeadingByID(id)
-	policy, set := topic.Configs["cleanup.policy"]
-	if first, found := img.PartitionByID(kafka.TopicIDPartition{ID: id}); strings.Contains(policy, "compact") ||
-		!set && found && first.Tier != nil && first.Tier.Undo.CleanAfterMs != image.NotCompacted {
+	switch {
+	case !isCompacted(img, id):
+	case byOffset:
+		notes = append(notes, "The topic is compacted. Erasing a key's newest record or tombstone can make an older value "+
+			"current again: erase by key instead, or produce a new value or tombstone for each such key.")
+	default:
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
 			"one for each key after starting the erasure.")
 	}
 	return notes
+}
+
+func isCompacted(img *image.Image, id kafka.TopicID) bool {
+	topic, _ := img.HeadingByID(id)
+	if policy, set := topic.Configs["cleanup.policy"]; set {
+		return strings.Contains(policy, "compact")
+	}
+	first, found := img.PartitionByID(kafka.TopicIDPartition{ID: id})
+	return found && first.Tier != nil && first.Tier.Undo.CleanAfterMs != image.NotCompacted
 }
 
 // maxObstacles bounds the unreadable objects that an estimate names.
@@ -69,7 +80,8 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 		return Estimate{}, err
 	}
 	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), estimate: Estimate{
-		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID), Obstacles: r.obstacles(ctx, img, topic),
+		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID, request.List.ByOffset()),
+		Obstacles: r.obstacles(ctx, img, topic),
 	}}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(partitionsAtOnce)

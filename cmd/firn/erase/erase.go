@@ -24,6 +24,7 @@ var errNoMatch = errors.New("no record matches the file: check the topic, and th
 
 type flags struct {
 	keys, encoding, offsets string
+	salt                    string // of the order to resume
 	dryRun, wait            bool
 	server                  *cli.HTTPFlag
 }
@@ -46,6 +47,7 @@ func Command() *cobra.Command {
 	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
 	set.BoolVar(&f.dryRun, "dry-run", false, "count the records and check the bucket's permissions, but erase nothing")
 	set.BoolVar(&f.wait, "wait", false, "wait until the erasure is done, and print its receipt")
+	set.StringVar(&f.salt, "resume", "", "continue the erasure that printed this `SALT`, if its key list is lost")
 	cli.CompleteFlag(cmd, "key-encoding", "text", "hex", "base64")
 	cmd.AddCommand(statusCommand())
 	return cli.PrintEither(cmd, func([]string) bool { return f.dryRun }, f.order, f.estimate)
@@ -104,6 +106,10 @@ func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) 
 
 func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error {
 	name, format, err := f.input()
+	resume := cmd.Flags().Changed("resume") // an empty salt must not start another erasure
+	if resume && f.dryRun {
+		err = errors.New("use either --resume or --dry-run")
+	}
 	if err != nil {
 		return cli.UsageError(cmd, err)
 	}
@@ -111,7 +117,11 @@ func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error
 	if err != nil {
 		return err
 	}
-	return f.server.Upload(cmd.Context(), path+"/"+url.PathEscape(topic)+"?format="+string(format), file, response)
+	path += "/" + url.PathEscape(topic) + "?format=" + string(format)
+	if resume {
+		path, file = path+"&resume=true", append([]byte(f.salt+"\n"), file...)
+	}
+	return f.server.Upload(cmd.Context(), path, file, response)
 }
 
 func (f *flags) estimate(cmd *cobra.Command, topics []string) (*estimate, error) {

@@ -69,6 +69,9 @@ func Decode(data []byte) (*List, error) {
 	return l, nil
 }
 
+// ErrLost means that a stored list is missing or corrupt.
+var ErrLost = errors.New("the key list is lost: restore the object, or repeat `firn erase` with --resume SALT")
+
 // Load reads a stored list.
 func Load(ctx context.Context, bucket objectstore.Bucket, key string) (*List, error) {
 	object, err := bucket.Stat(ctx, key)
@@ -76,12 +79,15 @@ func Load(ctx context.Context, bucket objectstore.Bucket, key string) (*List, er
 	if err == nil {
 		_, err = bucket.Get(ctx, key, 0, data)
 	}
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil, fmt.Errorf("%w: %w", ErrLost, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read the key list: %w", err)
 	}
 	list, err := Decode(data)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", key, err)
+		return nil, fmt.Errorf("%w: read %s: %w", ErrLost, key, err)
 	}
 	return list, nil
 }

@@ -77,11 +77,27 @@ func (b *aliasBatch) flush(l *List) error {
 // Read reads one key or offset from each line that is not empty. It accepts byte order marks, UTF-16 and CRLF.
 // alias may be nil.
 func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
+	return Reread(in, format, alias, kafka.NewUUID().Hex()+saltSuffix(format))
+}
+
+// saltSuffix makes the digest depend on the format, because the same file has other keys in another one.
+func saltSuffix(format Format) string {
+	if format == Text {
+		return ""
+	}
+	return "-" + string(format)
+}
+
+// Reread is Read with the salt of an earlier Proof. The digest is the same only for the same file and format.
+func Reread(in io.Reader, format Format, alias Alias, salt string) (*List, Proof, error) {
 	if !slices.Contains([]Format{Text, Hex, Base64, Offsets}, format) {
 		return nil, Proof{}, fmt.Errorf("unknown key encoding %q: use text, hex or base64", format)
 	}
+	if digits := 2 * saltBytes; len(salt) < digits || salt[digits:] != saltSuffix(format) {
+		return nil, Proof{}, errors.New("the salt is incomplete or for another format: use the salt and flags of the order")
+	}
 	l := &List{byOffset: format == Offsets, salt: kafka.NewUUID()}
-	salt, digest := kafka.NewUUID().Hex(), sha256.New()
+	digest := sha256.New()
 	digest.Write([]byte(salt))
 	lines := bufio.NewScanner(textfile.NewReader(io.TeeReader(in, digest)))
 	lines.Buffer(nil, maxLineBytes)
