@@ -424,20 +424,3 @@ func TestErasureResumesWithItsFileAfterTheKeyListIsLost(t *testing.T) {
 		e.expectKept("t")
 	})
 }
-
-// In a compacted topic, a tombstone must not be erased before the values that it deletes.
-func TestErasureOverlapsRewritesUnlessTheTopicIsCompacted(t *testing.T) {
-	for policy, want := range map[string]bool{"delete": true, "compact": false} {
-		whileErasing(t, map[string]string{"internal.segment.bytes": "3000"}, func(e *erasing) {
-			e.configure(4, "t", "cleanup.policy="+policy)
-			rewriting := e.holdUp(1, objectstore.And(segmentPuts(), objectstore.KeyContains(fmt.Sprintf("/%020d-", 20))), 10*time.Second)
-			e.order()
-			rewriting()
-			if e.sleep(3 * time.Second); e.progress().Objects > 0 != want {
-				t.Errorf("%s: %d objects were replaced before the first one", policy, e.progress().Objects)
-			}
-			e.expectErased()
-			e.expectKept("t")
-		})
-	}
-}

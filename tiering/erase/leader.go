@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// Each of partitionsAtOnce reads readsAtOnce objects, with 8 MiB for each, or has rewritesAtOnce temporary segments:
-	// one is downloaded while the other is uploaded.
-	partitionsAtOnce, readsAtOnce, rewritesAtOnce = 2, 4, 2
+	// partitionsAtOnce bounds the temporary segments. Each partition reads readsAtOnce objects, with 8 MiB for each.
+	partitionsAtOnce, readsAtOnce = 2, 4
 	// maxClean bounds a cleanSet to about 10 MB. Further objects are read twice.
 	maxClean = 1 << 18
 )

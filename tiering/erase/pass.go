@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -112,7 +111,7 @@ func (r *Eraser) segments(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	return tree, entries, ctx.Err()
 }
 
-// cleanse searches remote segments concurrently, and rewrites those with a match.
+// cleanse searches remote segments concurrently, and rewrites those with a match one by one.
 func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []command.SegmentEntry) (bool, error) {
 	list, err := p.list()
 	if err != nil {
@@ -134,10 +133,12 @@ func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []comma
 		})
 	}
 	_ = group.Wait() // the errors are in errs
-	p.rewriteAll(matches, errs, func(i int) error { return p.rewrite(ctx, t, entries[i], tree.End) })
 	rewritten := false
 	for i, entry := range entries {
-		rewritten = rewritten || matches[i] && errs[i] == nil
+		if matches[i] {
+			errs[i] = p.rewrite(ctx, t, entry, tree.End)
+			rewritten = rewritten || errs[i] == nil
+		}
 		if err := p.confirmDamage(ctx, tree, entry, errs[i]); isDamage(err) {
 			p.damage = cmp.Or(p.damage, err)
 		} else if err != nil {
@@ -145,30 +146,6 @@ func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []comma
 		}
 	}
 	return rewritten, nil
-}
-
-// rewriteAll rewrites the objects with a match, and sets their errors. It stops at a failure other than damage.
-func (p *pass) rewriteAll(matches []bool, errs []error, rewrite func(i int) error) {
-	var group errgroup.Group
-	group.SetLimit(rewritesAtOnce)
-	if isCompacted(p.options.Metadata.Image(), p.tp.ID) {
-		group.SetLimit(1) // a tombstone must outlast the values that it deletes
-	}
-	var failure atomic.Pointer[error]
-	for i := range matches {
-		group.Go(func() error {
-			if earlier := failure.Load(); earlier != nil {
-				errs[i] = *earlier
-			} else if matches[i] {
-				errs[i] = rewrite(i)
-			}
-			if err := errs[i]; err != nil && !isDamage(err) {
-				failure.Store(&err)
-			}
-			return nil
-		})
-	}
-	_ = group.Wait() // the errors are in errs
 }
 
 // confirmDamage returns storage.ErrSegmentsChanged for an unreadable object that has left the log.
