@@ -167,6 +167,9 @@ func (b bodyBuilder) field(dst []byte, f *field) []byte {
 	if f.kind == kindString || f.kind == kindNullableString || f.kind == kindBytes {
 		return b.length(dst, f.kind, 0)
 	}
+	if f.kind == kindStructure {
+		return b.structure(dst, f.elements, 0)
+	}
 	if f.kind == kindNullableStructure {
 		return b.structure(append(dst, 1), f.elements, 0)
 	}
@@ -203,9 +206,13 @@ func arraysOf(fields []field, version int16) []*field {
 	var arrays []*field
 	for i := range fields {
 		f := &fields[i]
-		if (f.kind == kindArray || f.kind == kindNullableArray) && version >= f.from && version <= f.until {
-			arrays = append(append(arrays, f), arraysOf(f.elements, version)...)
+		if version < f.from || version > f.until {
+			continue
 		}
+		if f.kind == kindArray || f.kind == kindNullableArray {
+			arrays = append(arrays, f)
+		}
+		arrays = append(arrays, arraysOf(f.elements, version)...)
 	}
 	return arrays
 }
