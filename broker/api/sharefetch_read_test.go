@@ -223,3 +223,28 @@ func TestShareRecordsWithoutAUsableDeadLetterTopicAreDone(t *testing.T) {
 		}
 	})
 }
+
+func TestShareDeadLettersGetKeysInACompactedTopic(t *testing.T) {
+	withQueue(t, func(t *testing.T, q *queue) {
+		q.rules.DeadLetterTopic, q.rules.CopyRecord = "dlq.a", true
+		q.createTopic("dlq.a", 1, settings.DeadLetters, "true", "cleanup.policy", "compact", "max.message.bytes", "1000")
+		q.produce("a", 0, strings.Repeat("x", 1000), "y")
+		a := q.member("a")
+		a.fetch("0-1x1")
+		a.ack(0, acked(0, 1, window.Reject))
+		time.Sleep(2 * time.Second)
+		q.wantStart(2)
+		var got []string
+		var records record.Iterator
+		for _, b := range q.fetchAll("dlq.a", 0, 0).batches(t) {
+			for check(t, records.Reset(b)); records.Next(); {
+				if letter := records.Record(); letter.Value != nil { // compaction would remove a tombstone
+					got = append(got, string(letter.Key)+"="+string(letter.Value))
+				}
+			}
+		}
+		if want := []string{"a:0:0:g=", "k=y"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}

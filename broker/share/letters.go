@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/firnlog/firn/broker/record"
@@ -23,8 +24,9 @@ type DeadLetters interface {
 
 // Target is a partition of a dead-letter topic.
 type Target struct {
-	ID       kafka.TopicIDPartition
-	MaxBytes int // of a batch
+	ID        kafka.TopicIDPartition
+	MaxBytes  int // of a batch
+	Compacted bool
 }
 
 // ErrUnusableTopic means that records are finished without dead letters.
@@ -98,7 +100,7 @@ func (p *partition) sendLetters(letters []window.Letter, rules *settings.Deliver
 	}
 	for err == nil && len(letters) > 0 {
 		var batch record.Batch
-		if batch, err = p.buildLetters(letters, target.MaxBytes, rules.CopyRecord); err != nil {
+		if batch, err = p.buildLetters(letters, target, rules.CopyRecord); err != nil {
 			break
 		}
 		n := int(batch.Count())
@@ -112,7 +114,7 @@ func (p *partition) sendLetters(letters []window.Letter, rules *settings.Deliver
 }
 
 // buildLetters returns a batch of the first letters, at least one.
-func (p *partition) buildLetters(letters []window.Letter, maxBytes int, copyRecord bool) (record.Batch, error) {
+func (p *partition) buildLetters(letters []window.Letter, target Target, copyRecord bool) (record.Batch, error) {
 	builder, now := record.NewBuilder(record.PlainProducer()), p.manager.options.Now().UnixMilli()
 	source := sourceRecords{partition: p, end: letters[len(letters)-1].Offset + 1}
 	defer func() { source.extent.release() }()
@@ -125,15 +127,28 @@ func (p *partition) buildLetters(letters []window.Letter, maxBytes int, copyReco
 			}
 		}
 		headers, size := p.letterHeaders(letter)
-		if record.HeaderSize+size+len(key)+len(value) > maxBytes {
-			key, value = nil, nil
+		key, value = p.ensureKey(target, letter, key, value)
+		if record.HeaderSize+size+len(key)+len(value) > target.MaxBytes {
+			key, value = p.ensureKey(target, letter, nil, nil)
 		}
-		if builder.Count() > 0 && builder.Size()+size+len(key)+len(value) > min(maxBytes, letterBatchBytes) {
+		if builder.Count() > 0 && builder.Size()+size+len(key)+len(value) > min(target.MaxBytes, letterBatchBytes) {
 			break
 		}
 		builder.Append(now, key, value, headers...)
 	}
 	return builder.Build(), nil
+}
+
+// ensureKey gives a keyless letter for a compacted topic a key of its own, and a value so that it is no tombstone.
+func (p *partition) ensureKey(target Target, letter window.Letter, key, value []byte) (newKey, newValue []byte) {
+	if key != nil || !target.Compacted {
+		return key, value
+	}
+	if value == nil {
+		value = []byte{}
+	}
+	source := p.queue.TopicPartition()
+	return fmt.Appendf(nil, "%s:%d:%d:%s", source.Topic, source.Partition, letter.Offset, p.group), value
 }
 
 // letterHeaders also returns an upper bound of the letter's size without key and value.

@@ -80,8 +80,9 @@ func (t *LetterTopics) find(name string, source int32) (Target, error) {
 		err = fmt.Errorf("the topic lacks %s=true, so %w", settings.DeadLetters, ErrUnusableTopic)
 	}
 	return Target{
-		ID:       kafka.TopicIDPartition{ID: topic.ID, Partition: source % int32(len(topic.Partitions))},
-		MaxBytes: int(min(int64(config.MaxMessageBytes), config.SegmentBytes, maxLetterBytes)),
+		ID:        kafka.TopicIDPartition{ID: topic.ID, Partition: source % int32(len(topic.Partitions))},
+		MaxBytes:  int(min(int64(config.MaxMessageBytes), config.SegmentBytes, maxLetterBytes)),
+		Compacted: config.CleanupCompact,
 	}, err
 }
 
