@@ -29,7 +29,7 @@ func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
 		if maxBytes, throttle = quotas.MayFetch(time.Now()); throttle > 0 {
 			asked.Fetch.MaxRecords = 0
 		}
-		asked.Fetch.MaxBytes = min(asked.Fetch.MaxBytes, maxBytes)
+		asked.Fetch.MaxBytes = min(asked.Fetch.MaxBytes, max(maxBytes, 1))
 	}
 	call, err := h.startShare(req, request.GroupID, request.MemberID, asked)
 	if err != nil {

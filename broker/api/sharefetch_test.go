@@ -56,6 +56,8 @@ func TestShareFetchBounds(t *testing.T) {
 		a.fetch("20-34x1")
 		a.ShareAcquireMode, a.MaxRecords, a.BatchSize = 0, 40, 12
 		a.fetch("35-49x1 50-69x1 70-79x1")
+		a.MaxBytes = 0
+		a.fetch("")
 		a.MaxBytes = 1
 		a.fetch("80-89x1")
 		a.MaxBytes, a.MinBytes, a.MaxWaitMillis, a.BatchSize = 1<<20, 2000, 700, 500

@@ -15,6 +15,7 @@ import (
 const maxEmptyReads = 4
 
 // Fetch holds the bounds of a ShareFetch request. With MaxRecords 0 it acquires nothing and does not wait.
+// With MaxBytes 0 it acquires nothing but waits, as in Kafka. Any other MaxBytes allows at least one batch.
 type Fetch struct {
 	MaxWait               time.Duration
 	MinBytes, MaxBytes    int
@@ -144,7 +145,7 @@ func (c *Call) hasMinBytes() bool {
 
 func (c *Call) attempt() (a attempt) {
 	bounds := c.request.Fetch
-	for i := 0; i < len(c.items) && a.records < bounds.MaxRecords && (a.bytes == 0 || a.bytes < bounds.MaxBytes); i++ {
+	for i := 0; i < len(c.items) && a.records < bounds.MaxRecords && a.bytes < bounds.MaxBytes; i++ {
 		it := &c.items[i]
 		wanted, proven := c.want(it, bounds.MaxRecords-a.records)
 		a.coordinator = a.coordinator || !proven
