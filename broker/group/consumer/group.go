@@ -162,12 +162,33 @@ func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.Partitio
 		return nil, err
 	case !m.classic() && !by.Transactional && by.Version < membership.CommitEpochVersion:
 		return nil, kafka.UnsupportedVersion
+	case by.Generation == m.epoch && g.awaitsFirstAssignment(m):
+		return g.unowned(), nil
 	case by.Generation == m.epoch:
 		return nil, nil
 	case by.Generation > m.epoch || by.Generation < 0:
 		return nil, m.stale()
 	}
 	return g.sinceEpoch(m, by.Generation), nil
+}
+
+// awaitsFirstAssignment reports whether a member may be in an epoch that it has had before: a removed member that
+// rejoins before the next assignment gets its former epoch again. Classic members rejoin under a new id.
+func (g *Group) awaitsFirstAssignment(m *member) bool {
+	return !m.classic() && m.previousEpoch == membership.JoinEpoch && m.epoch < g.epoch &&
+		len(m.assigned) == 0 && len(m.revoking) == 0
+}
+
+// unowned accepts commits for the partitions that no member has.
+func (g *Group) unowned() machine.PartitionCheck {
+	topics := g.topics()
+	return func(topic string, _ kafka.TopicID, partition int32) error {
+		named, _ := topics.Named(topic)
+		if _, taken := g.owners[kafka.TopicIDPartition{ID: named.ID, Partition: partition}]; taken {
+			return kafka.StaleMemberEpoch
+		}
+		return nil
+	}
 }
 
 // stale is what a member is told that is behind its group, in the words of its protocol.
