@@ -24,6 +24,7 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrConsumerGroupDescribeResponse())
 	}
+	request.Groups = limitRepeats(request.Groups)
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
 		name = h.groupNamed(name)

@@ -25,9 +25,16 @@ func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Re
 	}
 	c := h.caller(req)
 	img := h.options.Metadata.Image()
-	resp := kmsg.NewPtrDescribeConfigsResponse()
+	type resource struct {
+		kind kmsg.ConfigResourceType
+		name string
+	}
+	resp, named := kmsg.NewPtrDescribeConfigsResponse(), repeats[resource]{}
 	for i := range request.Resources {
 		asked := &request.Resources[i]
+		if len(asked.ConfigNames) == 0 && named.tooMany(resource{asked.ResourceType, asked.ResourceName}) {
+			continue
+		}
 		answer := kmsg.NewDescribeConfigsResponseResource()
 		answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
 		var entries []settings.Entry

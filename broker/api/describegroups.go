@@ -25,6 +25,7 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDescribeGroupsResponse())
 	}
+	request.Groups = limitRepeats(request.Groups)
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
 		name = h.groupNamed(name)

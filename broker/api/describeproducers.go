@@ -17,11 +17,14 @@ func (h *Handlers) describeProducers(_ context.Context, req *wire.Request) wire.
 	if err != nil {
 		return malformed(err)
 	}
-	resp := kmsg.NewPtrDescribeProducersResponse()
+	resp, named := kmsg.NewPtrDescribeProducersResponse(), repeats[kafka.TopicPartition]{}
 	for i := range request.Topics {
 		topic := kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic = request.Topics[i].Topic
 		for _, partition := range request.Topics[i].Partitions {
+			if named.tooMany(kafka.TopicPartition{Topic: topic.Topic, Partition: partition}) {
+				continue
+			}
 			topic.Partitions = append(topic.Partitions, h.producersOf(h.caller(req), topic.Topic, partition))
 		}
 		resp.Topics = append(resp.Topics, topic)

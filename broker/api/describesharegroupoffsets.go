@@ -30,10 +30,21 @@ func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Reques
 		return malformed(err)
 	}
 	response, lags := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), shareLags{}
+	named, groups := repeats[string]{}, map[string]*shareOffsets{}
 	for _, asked := range request.Groups {
+		if asked.Topics == nil && named.tooMany(asked.GroupID) {
+			continue
+		}
+		stored := groups[asked.GroupID]
+		if stored == nil {
+			stored = h.readShareOffsets(h.caller(req), h.groupNamed(asked.GroupID))
+			groups[asked.GroupID] = stored
+		}
 		described := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: asked.GroupID}
-		described.Topics, err = h.shareOffsets(h.caller(req), h.groupNamed(asked.GroupID), asked.Topics, lags)
-		described.ErrorCode, described.ErrorMessage = fail(err)
+		described.ErrorCode, described.ErrorMessage = fail(stored.err)
+		if stored.err == nil {
+			described.Topics = h.describeShareTopics(h.caller(req), stored, asked.Topics, lags)
+		}
 		response.Groups = append(response.Groups, described)
 	}
 	if request.Version == 0 {
@@ -45,21 +56,30 @@ func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Reques
 	})
 }
 
-// shareOffsets describes one group. Nil topics mean all that the caller may describe.
-func (h *Handlers) shareOffsets(c caller, group string, asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
-	lags shareLags,
-) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic, err error) {
+// shareOffsets is the state of one group, which a request reads only once.
+type shareOffsets struct {
+	states     map[kafka.TopicPartition]*sharestate.State
+	partitions map[string][]int32
+	err        error
+}
+
+func (h *Handlers) readShareOffsets(c caller, group string) *shareOffsets {
 	if err := c.need(access.Describe, acl.Group(group)); err != nil {
-		return nil, err
+		return &shareOffsets{err: err}
 	}
 	stored, err := h.options.Groups.ShareStates(group)
-	if err != nil {
-		return nil, err
-	}
 	states, all := map[kafka.TopicPartition]*sharestate.State{}, map[string][]int32{}
 	for _, one := range stored {
 		states[one.TopicPartition], all[one.Topic] = one.Share, append(all[one.Topic], one.Partition)
 	}
+	return &shareOffsets{states: states, partitions: all, err: err}
+}
+
+// describeShareTopics describes one group. Nil topics mean all that the caller may describe.
+func (h *Handlers) describeShareTopics(c caller, stored *shareOffsets,
+	asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, lags shareLags,
+) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
+	states, all := stored.states, stored.partitions
 	if asked == nil {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			if c.SeesTopic(name) {
@@ -84,7 +104,7 @@ func (h *Handlers) shareOffsets(c caller, group string, asked []kmsg.DescribeSha
 		}
 		topics = append(topics, topic)
 	}
-	return topics, nil
+	return topics
 }
 
 // computeShareLags fills in the lags. Those of partitions whose leader does not respond stay at -1.

@@ -25,7 +25,7 @@ func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wi
 	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrDescribeTransactionsResponse()
-		for _, id := range request.TransactionalIDs {
+		for _, id := range limitRepeats(request.TransactionalIDs) {
 			described, err := h.visibleTransaction(ctx, c, h.transactionNamed(ctx, id))
 			resp.TransactionStates = append(resp.TransactionStates, describedTransaction(id, described, err))
 		}

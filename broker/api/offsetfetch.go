@@ -30,6 +30,10 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	}
 	c := h.caller(req)
 	img, asked, stale := h.options.Metadata.Image(), fetchedGroups(request), false
+	named := repeats[string]{}
+	asked = slices.DeleteFunc(asked, func(one kmsg.OffsetFetchRequestGroup) bool {
+		return one.Topics == nil && named.tooMany(one.Group)
+	})
 	if slices.ContainsFunc(asked, func(one kmsg.OffsetFetchRequestGroup) bool { return mayLackTopics(img, &one) }) {
 		req.Conn.BeforeWait()
 		stale = h.options.Metadata.CatchUp(req.Conn.Context) != nil

@@ -19,16 +19,15 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 	if len(request.GroupIDs) == 0 {
 		return now(req, kmsg.NewPtrShareGroupDescribeResponse())
 	}
+	request.GroupIDs = limitRepeats(request.GroupIDs)
 	c, promised := h.caller(req), make([]*promise, len(request.GroupIDs))
-	byName := map[string]*promise{} // a repeated name costs no second description
 	for i, name := range request.GroupIDs {
 		name = h.groupNamed(name)
 		if err := c.need(access.Describe, acl.Group(name)); err != nil {
-			byName[name] = kept(shareDescribeRefused(err, name))
-		} else if byName[name] == nil {
-			byName[name] = h.options.Groups.ShareDescribe(name)
+			promised[i] = kept(shareDescribeRefused(err, name))
+			continue
 		}
-		promised[i] = byName[name]
+		promised[i] = h.options.Groups.ShareDescribe(name)
 	}
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		response := kmsg.NewPtrShareGroupDescribeResponse()

@@ -25,11 +25,7 @@ func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wi
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrStreamsGroupDescribeResponse())
 	}
-	seen := map[string]bool{} // each repetition of a name would copy a whole topology
-	request.Groups = slices.DeleteFunc(request.Groups, func(name string) (repeated bool) {
-		repeated, seen[name] = seen[name], true
-		return repeated
-	})
+	request.Groups = limitRepeats(request.Groups)
 	c, withStatus := h.caller(req), streamsinfo.WantsStatus(request)
 	promised := make([]*promise, len(request.Groups))
 	for i, name := range request.Groups {
