@@ -2,20 +2,30 @@ package api
 
 import "slices"
 
-// maxDescriptions is how often one response describes the same resource. Kafka has no limit, so a few bytes of a
-// request can copy a whole group each. Two keeps Kafka's response for a name that is repeated by accident.
-const maxDescriptions = 2
+// maxRepeats is how many repeated names of one request the response describes again. Kafka has no limit, so a few bytes
+// of a request can copy a whole group each.
+const maxRepeats = 1000
 
-// repeats counts how often a request has named each resource.
-type repeats[K comparable] map[K]int
+// repeats counts the entries of a request that name a resource again.
+type repeats[K comparable] struct {
+	seen  map[K]bool
+	count int
+}
 
 // tooMany counts one more entry, and reports whether the response omits it.
-func (r repeats[K]) tooMany(key K) bool {
-	r[key]++
-	return r[key] > maxDescriptions
+func (r *repeats[K]) tooMany(key K) bool {
+	if r.seen[key] {
+		r.count++
+		return r.count > maxRepeats
+	}
+	if r.seen == nil {
+		r.seen = map[K]bool{}
+	}
+	r.seen[key] = true
+	return false
 }
 
 // limitRepeats removes the names that the response omits.
 func limitRepeats(names []string) []string {
-	return slices.DeleteFunc(names, repeats[string]{}.tooMany)
+	return slices.DeleteFunc(names, new(repeats[string]).tooMany)
 }

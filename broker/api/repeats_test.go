@@ -9,12 +9,12 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// repeated returns the first entry a hundred times, followed by the others.
+// repeated returns the first entry more often than maxRepeats, followed by the others.
 func repeated[E any](first E, others ...E) []E {
-	return append(slices.Repeat([]E{first}, 100), others...)
+	return append(slices.Repeat([]E{first}, maxRepeats+10), others...)
 }
 
-func TestARepeatedNameIsDescribedAtMostTwice(t *testing.T) {
+func TestRepeatedNamesAreDescribedUpToALimit(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.raiseLevel(command.Level7)
 	names := repeated("a", "b")
@@ -48,8 +48,8 @@ func TestARepeatedNameIsDescribedAtMostTwice(t *testing.T) {
 		"DescribeConfigs":           len(ask[*kmsg.DescribeConfigsResponse](n, configs, 4).Resources),
 		"DescribeProducers":         len(producers[0].Partitions) + len(producers[1].Partitions),
 	} {
-		if entries != 3 {
-			t.Errorf("%s: got %d entries, want 3", api, entries)
+		if entries != maxRepeats+2 {
+			t.Errorf("%s: got %d entries, want %d", api, entries, maxRepeats+2)
 		}
 	}
 }
