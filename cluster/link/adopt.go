@@ -134,7 +134,7 @@ func (p *pass) examine(ctx context.Context, topic image.Heading, from *source.To
 	case len(from.Partitions) < int(topic.PartitionCount):
 		return nil, conflict("a topic of that name exists here with more partitions; delete it to copy the source's")
 	}
-	same := left && topic.Link.SourceCluster == p.link.SourceCluster && !from.ID.IsZero() && topic.Link.SourceID == from.ID
+	same := left && topic.Link.SourceCluster == p.link.SourceCluster && !replaced(topic, from)
 	return p.checkPrefix(ctx, topic, same)
 }
 
@@ -146,12 +146,15 @@ func (p *pass) checkPrefix(ctx context.Context, topic image.Heading, known bool)
 		if r == nil {
 			return nil, errors.New(noReport(tp))
 		}
-		if known || r.End == 0 || r.Start == r.End && topic.Linked() {
+		if known || r.End == 0 {
 			continue
 		}
 		read, err := p.source(p.link).Read(ctx, tp, r.End-1, 1)
 		if err != nil && !errors.Is(err, kafka.OffsetOutOfRange) {
 			return nil, fmt.Errorf("failed to compare %s with the source: %w", tp, err)
+		}
+		if err != nil && r.Start == r.End && topic.Linked() { // both sides have deleted all that was copied
+			continue
 		}
 		if err == nil && len(read.RecordBatches) == 0 && read.HighWatermark >= r.End && r.Start < r.End {
 			return nil, fmt.Errorf("failed to compare %s with the source, which has not returned its records yet", tp)

@@ -69,8 +69,10 @@ func (r *resumption) selectTopics() (err error) {
 	}
 	r.cmd.Link = new(*r.link)
 	if len(r.change.Topics) == 0 {
-		r.cmd.Link.Paused, r.cmd.Link.Promoted, r.topics = false, false, r.img.LinkTopics(r.name)
-		if !r.link.Promoted && (r.link.Paused || slices.ContainsFunc(r.topics, image.Heading.Linked)) {
+		r.cmd.Link.Paused, r.topics = false, r.img.LinkTopics(r.name)
+		if !r.link.Paused && !slices.ContainsFunc(r.topics, image.Heading.Linked) {
+			r.cmd.Link.Promoted = false
+		} else {
 			r.topics = slices.DeleteFunc(r.topics, func(topic image.Heading) bool { return !topic.Linked() })
 		}
 		return nil

@@ -30,14 +30,14 @@ func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic 
 	restored, _ := b.Meta.Image().Heading(topic.Name) // it has a new id if it was not tiered
 	change := command.LinkChange{ID: restored.ID, Link: link}
 	for i := range link.Cuts {
-		// New records may follow the restored end, if that is below the cut.
-		if end := int64(0); i < len(topic.Partitions) {
-			if topic.Tiered {
-				end = topic.Partitions[i].End
-			}
-			link.Cuts[i].Offset = min(link.Cuts[i].Offset, end)
+		cut, end := &link.Cuts[i], int64(0)
+		if topic.Tiered && i < len(topic.Partitions) {
+			end = topic.Partitions[i].End
 		}
-		change.Epochs = append(change.Epochs, link.Cuts[i].Epoch)
+		if end < cut.Offset { // new records follow the restored end, where other transactions may be open
+			cut.Offset, cut.Commit = end, nil
+		}
+		change.Epochs = append(change.Epochs, cut.Epoch)
 	}
 	_, err := b.Meta.Propose(ctx, command.ChangeLink{Topics: []command.LinkChange{change}})
 	return err
