@@ -135,3 +135,20 @@ func (p *promotion) warnOfTorn(found logs, topics []image.Heading, view sourceVi
 		}
 	}
 }
+
+// recall repeats what earlier promotions with --now have cost, because their response may have been lost.
+func (p *promotion) recall(promoted []image.Heading) {
+	promoted = slices.DeleteFunc(promoted, func(topic image.Heading) bool { return !topic.Link.Forced })
+	for _, topic := range promoted {
+		for i, cut := range topic.Link.Cuts {
+			if cut.SourceEnd > cut.Offset {
+				tp := kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
+				p.result.Missing = append(p.result.Missing, Range{tp, cut.Offset, cut.SourceEnd})
+			}
+		}
+	}
+	if len(promoted) > 0 {
+		p.warn("already promoted with --now, which has logged any ended transactions on the controller: %s",
+			listed(namesOf(promoted)))
+	}
+}

@@ -34,7 +34,7 @@ type promotion struct {
 // promote makes one attempt. If that returns blockers and a result with topics, the promotion is decided but not done.
 func (t *task) promote(ctx context.Context, change Change) (result Promotion, blockers []string, err error) {
 	p := &promotion{task: t, change: change}
-	all, err := p.selectTopics()
+	_, err = p.selectTopics()
 	if err != nil && change.Now {
 		return result, nil, err
 	}
@@ -42,23 +42,32 @@ func (t *task) promote(ctx context.Context, change Change) (result Promotion, bl
 	defer p.showPromoting()
 	if !change.Now && p.link != nil && (err != nil || len(p.topics) > 0 || p.link.Active() && p.whole()) {
 		blockers = p.refresh(ctx)
-		if all, err = p.selectTopics(); err == nil && len(blockers) == 0 {
+		if _, err = p.selectTopics(); err == nil && len(blockers) == 0 {
 			blockers, err = p.prepare(ctx)
 		}
 	}
 	if err != nil || len(blockers) > 0 {
 		return result, blockers, err
 	}
-	leave, err := t.enter(ctx)
+	return p.carryOut(ctx)
+}
+
+// carryOut is the part of an attempt that changes the topics.
+func (p *promotion) carryOut(ctx context.Context) (result Promotion, blockers []string, err error) {
+	leave, err := p.enter(ctx)
 	if err != nil {
 		return result, nil, err
 	}
 	defer leave()
-	if change.Now || len(inState(all, image.LinkSealed)) > 0 {
-		if all, err = p.selectTopics(); err != nil {
-			return result, nil, err
-		}
+	prepared := namesOf(p.topics)
+	all, err := p.selectTopics()
+	if err != nil {
+		return result, nil, err
 	}
+	if !p.change.Now && !(slices.Equal(prepared, namesOf(p.topics)) && len(inState(all, image.LinkStopped)) == 0) {
+		return result, []string{"the link's topics have changed during the last attempt"}, nil
+	}
+	p.recall(inState(all, image.LinkEnding, image.LinkOpen))
 	if blockers, err = p.decide(ctx); err != nil || len(blockers) > 0 {
 		return result, blockers, err
 	}

@@ -176,6 +176,7 @@ func TestPromoteNowListsTheMissingRecords(t *testing.T) {
 		w.Equal("lag", w.status().Progress.RecordsBehind, 2)
 		missing := w.forcePromotion().Missing
 		w.Equal("missing", []any{len(missing), missing[0].Topic, missing[0].Start, missing[0].End}, "[1 a 1 3]")
+		w.Equal("missing in a repeated request", w.forcePromotion().Missing[0].End, 3)
 	})
 }
 
