@@ -32,6 +32,13 @@ func (c *Coordinator) StartCopy(group string) (Copy, error) {
 	return Copy{coordinator: c, shard: shard, group: group, since: shard.End()}, nil
 }
 
+// Final makes the copy the last one before a promotion of the sorted topics. It also serves the members that are still
+// waiting for their offsets.
+func (c Copy) Final(topics []string) Copy {
+	c.claim = topics
+	return c
+}
+
 // storedTopic is what a group has in one topic.
 type storedTopic struct {
 	offsets map[int32]Committed

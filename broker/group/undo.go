@@ -58,10 +58,7 @@ func (c *Coordinator) endsOf(topic string) Ends {
 // an offset if no coordinator saw the topic as deleted.
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
 	c.dropEpochAhead(key, value)
-	linked := c.linked(key.Topic, key.Partition)
-	if linked.cutOffset(key.Group, value); linked.Linked { // the link copies the missing records again
-		return value
-	}
+	c.linked(key.Topic, key.Partition).cutOffset(key.Group, value)
 	ends := c.endsOf(key.Topic)
 	if p := int(key.Partition); p >= 0 && p < len(ends.Offsets) && value.Offset > ends.Offsets[p] &&
 		value.CommitTimestamp <= ends.AtMs && !differ(value.TopicID, ends.TopicID) && !kafka.IsImportPosition(key.Group) {

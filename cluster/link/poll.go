@@ -97,7 +97,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 	if err := p.adopt(ctx, existing); err != nil {
 		return err
 	}
-	if err := p.follow(ctx, fresh, p.missedTombstones(found)); err != nil {
+	if err := p.follow(ctx, fresh, p.withoutUsed(ctx, p.missedTombstones(found))); err != nil {
 		return err
 	}
 	p.watch(ctx)
@@ -209,6 +209,18 @@ func (p *pass) missedTombstones(found logs) (again []image.Heading) {
 		}
 	}
 	return again
+}
+
+// withoutUsed drops the topics that groups have read here. A new copy would move them back to the source's offsets.
+func (p *pass) withoutUsed(ctx context.Context, topics []image.Heading) []image.Heading {
+	if len(topics) == 0 {
+		return nil
+	}
+	used, err := p.UsedTopics(ctx, p.name, namesOf(topics))
+	if err != nil {
+		return nil // the next poll asks again
+	}
+	return slices.DeleteFunc(topics, func(topic image.Heading) bool { return slices.Contains(used, topic.Name) })
 }
 
 // sortNew returns the selected topics that the link does not copy yet: those to create, and those that exist here.

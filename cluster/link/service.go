@@ -51,6 +51,8 @@ type Options struct {
 	SyncGroups func(ctx context.Context, link string, topics []string) error
 	Groups     func(ctx context.Context, link string) ([]Group, error)
 	CopyAccess func(context.Context, *image.Link) error // ACLs and quotas
+	// UsedTopics returns those of the topics in which a group has a position of its own here.
+	UsedTopics func(ctx context.Context, link string, topics []string) ([]string, error)
 }
 
 // Service manages the links while its node is the controller.

@@ -157,7 +157,7 @@ func TestOffsetsPendingInATransactionAreAskedForAgain(t *testing.T) {
 		id, epoch, err := producer.ProducerID(w.Ctx())
 		w.Must(err)
 		topic, _ := w.source.Image().Heading("orders")
-		for _, group := range []string{"known", "first"} {
+		stage := func(group string) {
 			commit := kmsg.TxnOffsetCommitRequest{
 				TransactionalID: "processor", Group: group, ProducerID: id, ProducerEpoch: epoch, Generation: -1,
 				Topics: []kmsg.TxnOffsetCommitRequestTopic{{
@@ -169,13 +169,22 @@ func TestOffsetsPendingInATransactionAreAskedForAgain(t *testing.T) {
 			w.Must(kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
 			w.Equal(group, w.target.groupOffset(group), "UNSTABLE_OFFSET_COMMIT")
 		}
+		blocksPromotion := func(group string) {
+			_, err = w.target.links().Promote(w.Ctx(), link.Change{Link: "old", Timeout: time.Second})
+			w.Rejected(err, kafka.PolicyViolation, fmt.Sprintf("group %q: its offset in orders-0 is in an open transaction", group))
+			w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+		}
+		stage("known")
 		member := w.target.groupMember("known")
 		w.Equal("records meanwhile", w.Poll(member), "")
-		_, err = w.target.links().Promote(w.Ctx(), link.Change{Link: "old", Timeout: time.Second})
-		w.Rejected(err, kafka.PolicyViolation, `group "known": its offset in orders-0 is in an open transaction`)
-
-		w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+		blocksPromotion("known")
 		w.Equal("records", w.Poll(member), "5:f")
+
+		w.Must(producer.BeginTransaction(), w.Send(producer, "output", 0, "y"))
+		id, epoch, err = producer.ProducerID(w.Ctx())
+		w.Must(err)
+		stage("first")
+		blocksPromotion("first")
 		w.Equal("the first offset of a group", w.target.groupOffset("first"), 5)
 	})
 }
@@ -330,6 +339,45 @@ func TestOffsetsOfARecreatedSourceTopicAreNotCopied(t *testing.T) {
 	})
 }
 
+func TestATopicThatAGroupUsesHereIsNotCopiedAgainAutomatically(t *testing.T) {
+	run(t, func(w *world) {
+		w.createCompacted()
+		w.source.Write("t", 0, "a b")
+		w.source.Commit("g", "t", 0, 1)
+		w.link()
+		w.awaitCopied("t")
+		w.target.Commit("g", "t", 0, 2)
+		w.whileAway(func() {
+			w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
+			w.source.Write("t", 0, "c")
+			time.Sleep(70 * time.Second)
+		})
+		w.awaitStates("t=stopped")
+		time.Sleep(twoGroupPolls)
+		w.Equal("while it is stopped", w.target.Committed("g"), "[t-0@2]")
+		w.mustChange(w.target.links().Resume(w.Ctx(), link.Change{Link: "old", CopyAnew: true}))
+		w.awaitCopied("t")
+		w.Eventually("in the new copy", func() any { return w.target.Committed("g") }, "[t-0@1]")
+	})
+}
+
+func TestAnUndoneDeletionKeepsWhichGroupsFollowTheSource(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.linkSixOrders()
+		w.source.Commit("unused", "orders", 0, 8) // beyond the end of the copy
+		w.source.Commit("moved", "orders", 0, 2)
+		w.target.Commit("moved", "orders", 0, 5)
+		time.Sleep(twoGroupPolls)
+		w.target.DeleteTopic("orders")
+		time.Sleep(5 * time.Second)
+		UNDO
+		w.source.Commit("unused", "orders", 0, 9)
+		time.Sleep(twoGroupPolls)
+		w.Equal("unused", w.target.Committed("unused"), "[orders-0@9]")
+		w.Equal("moved", w.target.Committed("moved"), "[orders-0@5]")
+	})
+}
+
 func (c *cluster) setShareStart(group string, offset int64) {
 	c.Helper()
 	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
@@ -351,6 +399,7 @@ func (c *cluster) takeShared(group string) string {
 func TestAShareGroupContinuesAtItsStartOffset(t *testing.T) {
 	run(t, func(w *world) {
 		w.linkSixOrders()
+		w.target.NewEpoch() // which the source's log does not have
 		w.source.setShareStart("workers", 1)
 		time.Sleep(twoGroupPolls)
 		w.Equal("groups", w.status().Groups, []link.Group{{Group: "workers", Share: true}})

@@ -24,13 +24,15 @@ const activeFor = time.Minute
 
 type request struct {
 	Link   string
-	Sync   bool     // otherwise the groups are described
-	Topics []string // of Sync
+	Used   bool // asks which of the topics groups have used here
+	Sync   bool // without either, the groups are described
+	Topics []string
 }
 
 type response struct {
 	Partitions []int32 // of __consumer_offsets, which the broker has served throughout
 	Groups     []link.Group
+	Used       []string
 	Problem    string // of the last poll
 }
 
@@ -57,6 +59,15 @@ func (f *Follower) Status(ctx context.Context, name string) (groups []link.Group
 	}
 	slices.SortStableFunc(groups, func(a, b link.Group) int { return cmp.Compare(a.Group, b.Group) })
 	return slices.CompactFunc(groups, func(a, b link.Group) bool { return a.Group == b.Group }), err
+}
+
+// Used returns those of the topics in which a group has a position of its own here.
+func (f *Follower) Used(ctx context.Context, name string, topics []string) (used []string, err error) {
+	responses, err := f.callCoordinators(ctx, request{Link: name, Used: true, Topics: topics})
+	for _, one := range responses {
+		used = append(used, one.Used...)
+	}
+	return used, err
 }
 
 // callCoordinators fails unless the responses cover all groups.
@@ -99,6 +110,12 @@ func (f *Follower) serve(ctx context.Context, asked request) (result response, e
 	}
 	before, _ := f.options.Coordinator().Runtime().Shards()
 	switch {
+	case asked.Used:
+		used := map[string]bool{}
+		err = f.eachPosition(func(one group.Committed) {
+			used[one.Topic] = used[one.Topic] || one.LeaderEpoch != sharestate.Copied
+		})
+		result.Used = slices.DeleteFunc(asked.Topics, func(topic string) bool { return !used[topic] })
 	case !asked.Sync:
 		result, err = f.describe(l)
 	case len(asked.Topics) == 0:
@@ -149,6 +166,10 @@ func (f *Follower) usage(l *image.Link) (map[string]link.Group, error) {
 			groups[one.Group] = link.Group{Group: one.Group, Share: one.Share != nil, Here: here}
 		}
 	}
+	return groups, f.eachPosition(add)
+}
+
+func (f *Follower) eachPosition(visit func(group.Committed)) error {
 	coordinator := f.options.Coordinator()
-	return groups, errors.Join(coordinator.EachOffset(add), group.ShareGroups{Coordinator: coordinator}.EachOffset(add))
+	return errors.Join(coordinator.EachOffset(visit), group.ShareGroups{Coordinator: coordinator}.EachOffset(visit))
 }

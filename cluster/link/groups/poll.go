@@ -106,11 +106,30 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	// A poll takes the last committed offsets: those of a busy transactional group are pending most of the time.
 	readings := f.read(ctx, l, byKind[false], false, source.CommitQuery{Unstable: final == nil})
 	maps.Copy(readings, f.read(ctx, l, byKind[true], true, source.CommitQuery{}))
+	f.readFirstOffsets(ctx, l, seen, readings, final)
 	seen.note(readings, state.seen.Load())
 	seen.err = cmp.Or(seen.err, eachGroup(readings, func(id string, read reading) error {
 		return store(ctx, copies[id], seen.groups[id], read, final)
 	}))
 	return seen
+}
+
+// readFirstOffsets asks again for the groups that exist without any offset. Their first ones may be pending, which the
+// source reports only for named partitions.
+func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *survey, readings map[string]reading,
+	final map[string]bool,
+) {
+	const maxOffsets = 100_000 // in one response
+	partitions, _ := f.partitionsOf(f.options.Metadata.Image(), l, slices.Sorted(maps.Keys(final)))
+	if len(partitions) == 0 {
+		return
+	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(readings)), func(id string) bool {
+		return !readings[id].absent || !seen.groups[id].listed || seen.groups[id].share
+	})
+	for chunk := range slices.Chunk(ids, max(maxOffsets/len(partitions), 1)) {
+		maps.Copy(readings, f.read(ctx, l, chunk, false, source.CommitQuery{Partitions: partitions}))
+	}
 }
 
 func store(ctx context.Context, copying group.Copy, there sourceGroup, read reading, final map[string]bool) error {
@@ -122,7 +141,13 @@ func store(ctx context.Context, copying group.Copy, there sourceGroup, read read
 	case there.share:
 		return copying.StoreStarts(ctx, read.offsets)
 	}
-	pending, err := copying.Store(ctx, read.offsets)
+	var topics []string // sorted like the offsets
+	for _, one := range read.offsets {
+		if final[one.Topic] {
+			topics = append(topics, one.Topic)
+		}
+	}
+	pending, err := copying.Final(slices.Compact(topics)).Store(ctx, read.offsets)
 	for _, one := range pending {
 		if final[one.Topic] {
 			return fmt.Errorf("its offset in %s is in an open transaction at the source", one.TopicPartition)
