@@ -139,5 +139,6 @@ func advice(img *image.Image, t *link.TopicStatus) string {
 		return keep + " If the source has a new topic of this name, `firn link resume " + arguments +
 			" --copy-anew` replaces the copy. Otherwise you can delete it."
 	}
-	return "To replace the copy, run `firn link resume " + arguments + " --copy-anew`. " + keep
+	return "To replace the copy, run `firn link resume " + arguments + " --copy-anew`. Its groups then return to " +
+		"their offsets at the source. " + keep
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
@@ -341,17 +342,20 @@ func TestOffsetsOfARecreatedSourceTopicAreNotCopied(t *testing.T) {
 
 func TestATopicThatAGroupUsesHereIsNotCopiedAgainAutomatically(t *testing.T) {
 	run(t, func(w *world) {
-		w.createCompacted()
+		w.source.Create("t", 1, "cleanup.policy=compact", "max.compaction.lag.ms=1000", "delete.retention.ms=1000")
 		w.source.Write("t", 0, "a b")
 		w.source.Commit("g", "t", 0, 1)
 		w.link()
 		w.awaitCopied("t")
 		w.target.Commit("g", "t", 0, 2)
-		w.whileAway(func() {
-			w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
-			w.source.Write("t", 0, "c")
-			time.Sleep(70 * time.Second)
-		})
+		heal := w.cut()
+		time.Sleep(time.Second)
+		w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
+		time.Sleep(2 * time.Second)
+		w.source.Write("t", 0, "c")
+		time.Sleep(70 * time.Second)
+		w.Equal("the source", w.source.Read("t"), "1:b 3:c")
+		heal()
 		w.awaitStates("t=stopped")
 		time.Sleep(twoGroupPolls)
 		w.Equal("while it is stopped", w.target.Committed("g"), "[t-0@2]")
@@ -370,7 +374,7 @@ func TestAnUndoneDeletionKeepsWhichGroupsFollowTheSource(t *testing.T) {
 		time.Sleep(twoGroupPolls)
 		w.target.DeleteTopic("orders")
 		time.Sleep(5 * time.Second)
-		UNDO
+		w.target.Post(view.PathUndoTopic+"/orders", "{}")
 		w.source.Commit("unused", "orders", 0, 9)
 		time.Sleep(twoGroupPolls)
 		w.Equal("unused", w.target.Committed("unused"), "[orders-0@9]")
