@@ -12,8 +12,9 @@ func newLinkChecker(b *base.Base, p *partitions, links *link.Service, deps Depen
 		Source: sourceOptions(b, deps), Brokers: p.questions, Image: b.Meta.Image, Layers: b.Layers, Now: b.Now,
 		Authorizer: b.Authorizer != nil, Links: links, Logs: b.Logs.Logs,
 		FreeBytes: func() (free int64) {
+			const unlimited = 1 << 50 // elastic file systems report so much that a sum would overflow
 			for _, dir := range logDirectories(b) {
-				free += max(dir.UsableBytes-b.Config.Log.ReserveBytes, 0)
+				free += min(max(dir.UsableBytes-b.Config.Log.ReserveBytes, 0), unlimited)
 			}
 			return free
 		},
