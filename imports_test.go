@@ -129,7 +129,7 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/links", may: screens + " admin/health cluster/link/... metastore/command",
+		packages: "admin/links", may: screens + " admin/health cluster/link cluster/link/check metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},

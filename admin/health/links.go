@@ -55,7 +55,7 @@ func (j *judge) linkStates(link *view.Link, status string) {
 	j.find("link_paused", view.Notice, s, name+" is paused for "+s.topics.text("topic")+".",
 		"Run `firn link resume "+link.Name+"` before the source's retention deletes uncopied records.")
 
-	if len(link.Warnings) > 0 {
+	if len(link.Warnings) > 0 && link.State != view.LinkWaiting {
 		j.find("link_incomplete", view.Warning, &subject{count: len(link.Warnings)},
 			name+" fails to copy some settings, group offsets, ACLs or quotas.", status+" shows the errors.")
 	}

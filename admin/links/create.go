@@ -1,16 +1,14 @@
 package links
 
 import (
-	"cmp"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/cluster/link"
-	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -71,14 +69,6 @@ func (a *API) check(r *http.Request, _ *call.Caller) (view.LinkCheck, error) {
 	return shown, nil
 }
 
-func validate(planned *image.Link) error {
-	_, err := link.Select(planned)
-	if err := cmp.Or(source.ValidateName(planned.Name), source.ValidateAddresses(planned.Bootstrap), err); err != nil {
-		return call.Refuse(http.StatusBadRequest, "%w", err)
-	}
-	return nil
-}
-
 func (a *API) linkToCheck(r *http.Request) (*image.Link, error) {
 	var options view.LinkOptions
 	if err := call.Read(r, &options); err != nil {
@@ -86,7 +76,12 @@ func (a *API) linkToCheck(r *http.Request) (*image.Link, error) {
 	}
 	planned := newLink(r.PathValue("name"), options)
 	if len(options.From) > 0 {
-		return planned, validate(planned)
+		// The command that checked a link before its creation keeps working.
+		stored, found := a.Metadata.Image().Link(planned.Name)
+		if found && slices.Equal(stored.Bootstrap, planned.Bootstrap) {
+			planned.SourceCluster = stored.SourceCluster
+		}
+		return planned, nil
 	}
 	if !reflect.DeepEqual(planned, &image.Link{Name: planned.Name}) {
 		return nil, call.Refuse(http.StatusBadRequest, "options require --from: an existing link is checked with its own")

@@ -51,9 +51,11 @@ func followGuide(t *testing.T, page, source, target string) func(words ...string
 func (s shell) awaitOutput(t *testing.T, line, want string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if got := firn(t, "", s.args(line)...); strings.Contains(got.out, want) {
+		got := firn(t, "", s.args(line)...)
+		if strings.Contains(got.out, want) {
 			return
-		} else if time.Now().After(deadline) {
+		}
+		if time.Now().After(deadline) {
 			t.Fatalf("firn %s: %+v, want %q", line, got, want)
 		}
 	}
@@ -86,15 +88,19 @@ func TestTheMigrationGuideMovesASecuredCluster(t *testing.T) {
 	} {
 		expect(t, 0, line)
 	}
-	t.Setenv("FIRN_COMMAND_CONFIG", "")
 	dir, _ := os.Getwd()
-	s := startLinkNode(t, "firn.link.config.dir="+dir, "super.users=User:ANONYMOUS",
+	s := startLinkNode(t, "firn.link.config.dir="+dir, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
+		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="word";`,
+		"firn.http.security.listener=SASL_PLAINTEXT", "super.users=User:admin",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	writeFile("target", "http.url=http://"+s.http, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+		"sasl.username=admin", "sasl.password=word")
+	t.Setenv("FIRN_COMMAND_CONFIG", "target")
 	properties := regexp.MustCompile("(?s)```properties\n(.*?)```").FindStringSubmatch(links)[1]
 	writeFile("old.properties", strings.NewReplacer("OLD:9092", source.saslTLS, "/etc/firn/links", dir, "secret", "word").Replace(properties))
 	writeFile("metadata.txt", dump)
 
-	next := followGuide(t, page, source.saslTLS, s.broker)
+	next := followGuide(t, page, source.saslTLS+" --acls --quotas", s.broker)
 	next("1 topic, 1 partition, 1 group", "No errors")
 	next("Created link old")
 	next("orders following 1 0")
@@ -104,6 +110,7 @@ func TestTheMigrationGuideMovesASecuredCluster(t *testing.T) {
 	if got := s.ok(t, "", "consume orders -g billing -n 1 -f %o"); got != "1" {
 		t.Errorf("the group continues at offset %s, want 1", got)
 	}
+	s.awaitOutput(t, "link status", "1 here")
 	next("1 here, 0 on both sides")
 	produced := s.produceWaiting(t, "orders", "moved\n")
 	next("No errors")
@@ -157,6 +164,7 @@ func TestLinkedSchemasAreReadOnlyUntilThePromotion(t *testing.T) {
 	expect(t, 1, "link check old", "does not exist", "--from")
 	expect(t, 0, "link create old --from "+source.broker)
 	expect(t, 0, "link status --wait")
+	expect(t, 0, "link check old --from "+source.broker, "No errors")
 	expect(t, 0, "topic describe _schemas", "read-only until `firn link promote old`")
 	expect(t, 0, "schema add money money.avsc", "with id 1")
 	expect(t, 1, "schema add pay pay.proto", "read-only", "firn link promote old _schemas")

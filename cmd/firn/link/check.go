@@ -32,7 +32,11 @@ func checkCommand() *cobra.Command {
 		if len(options.From) == 0 {
 			return nil, cli.UsageError(cmd, errors.New("specify the name of a link, or --from HOST:PORT"))
 		}
-		return check(cmd, server, unnamed, options)
+		result, err := check(cmd, server, unnamed, options)
+		if result != nil && result.Source == "" && err != nil {
+			err = fmt.Errorf("%w; to connect with the nodes' NAME.properties, run `firn link check NAME --from …`", err)
+		}
+		return result, err
 	})
 }
 

@@ -26,7 +26,7 @@ func TestStatusShowsEveryProblem(t *testing.T) {
 	var out strings.Builder
 	s.WriteText(&out)
 	for _, want := range []string{
-		"900 records behind, 2.0 KiB/s, about 1m30s left", "a copying 3 900 1m10s 2.0 KiB/s 1m30s", "by 250ms",
+		"1 of 2 topics stopped, 900 records behind, 2.0 KiB/s, about 1m30s left", "a copying 3 900 1m10s 2.0 KiB/s 1m30s", "by 250ms",
 		"b is stopped: source topic gone Delete it.", `both sides: g\nh`, "c is not copied: in use", "and 2 more",
 		"lacks offsets 5 to 8 of a-0", "dropped offset 5 of a-1",
 	} {

@@ -28,14 +28,28 @@ func (s *status) WriteText(w io.Writer) error {
 		if err := writeTopics(w, link.Topics); err != nil {
 			return err
 		}
-		writeSome(w, link.Transactions, func(t view.LinkTransaction) string { return "open transaction: " + transaction(t) })
-		writeWarnings(w, link)
+		var notes strings.Builder
+		writeSome(&notes, link.Transactions, func(t view.LinkTransaction) string {
+			return "open transaction: " + transaction(t)
+		})
+		if writeWarnings(&notes, link); notes.Len() > 0 {
+			fmt.Fprint(w, "\n", &notes)
+		}
 	}
 	return nil
 }
 
 func summary(link *view.Link) string {
 	text, p := "link "+link.Name+": "+link.State, link.Progress
+	inState := 0
+	for _, topic := range link.Topics {
+		if topic.State == link.State {
+			inState++
+		}
+	}
+	if inState > 0 && inState < len(link.Topics) {
+		text = fmt.Sprintf("link %s: %d of %d topics %s", link.Name, inState, len(link.Topics), link.State)
+	}
 	if link.State != view.LinkOpen && p.RecordsBehind >= 0 {
 		text += ", " + records(p.RecordsBehind) + " behind"
 	}
@@ -87,7 +101,7 @@ func writeWarnings(w io.Writer, link *view.Link) {
 		line(w, "note: a quota at the source delays requests by %v", time.Duration(link.ThrottledMs)*time.Millisecond)
 	}
 	for _, t := range link.Topics {
-		if t.Reason != "" && t.Reason != link.Reason {
+		if t.Reason != "" && (link.Reason == "" || t.State != view.LinkWaiting) {
 			line(w, "warning: topic %s is %s: %s", t.Topic, t.State, t.Reason)
 		}
 		if t.Advice != "" {

@@ -109,7 +109,7 @@ const problems = ({ reason, topics, groups, skipped, warnings, throttled_ms }: v
     .filter((g) => g.active === view.LinkGroupOnBoth)
     .map((g) => `Group ${g.group} is active on both sides. Stop its consumers at the source.`),
   ...topics
-    .filter((t) => t.reason && t.reason !== reason)
+    .filter((t) => t.reason && !(reason && t.state === view.LinkWaiting))
     .map((t) => `Topic ${t.topic} is ${t.state}: ${t.reason}. ${t.advice ?? ""}`),
   ...skipped.map((s) => `Topic ${s.topic} is not copied: ${s.reason}`),
   ...warnings,
