@@ -44,19 +44,19 @@ func TestAReplicaDropsErasedRecordsAtItsNextCheckpoint(t *testing.T) {
 func TestAReplicaFollowsAnErasureOfSegmentsThatItFoundWithoutACheckpoint(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a1 b1")
-		cluster := w.source.image().ClusterID
-		w.source.own.SetRules(refuse("/meta/"))
+		cluster := w.source.Image().ClusterID
+		w.source.Bucket.SetRules(refuse("/meta/"))
 		w.upload("a2 b2")
-		w.source.stop()
+		w.source.Stop()
 		running, stopped := w.replica(), w.replica()
-		w.equal("records", running.read("orders"), "0:a1 1:b1 2:a2 3:b2")
-		stopped.stop()
+		w.Equal("records", running.Read("orders"), "0:a1 1:b1 2:a2 3:b2")
+		stopped.Stop()
 		w.source = w.newSource("restored", w.bucket).restore(cluster)
-		w.source.post("/api/v1/erasures/topics/orders", "a")
+		w.source.Post("/api/v1/erasures/topics/orders", "a")
 		time.Sleep(time.Minute)
-		w.equal("state", w.source.image().Erasures[0].Stage, "done")
+		w.Equal("state", w.source.Image().Erasures[0].Stage, "done")
 		for _, r := range []*host{running, stopped.start(), w.replica()} {
-			w.equal("records at "+r.name, r.read("orders"), "1:b1 3:b2")
+			w.Equal("records at "+r.Name, r.Read("orders"), "1:b1 3:b2")
 		}
 	})
 }
