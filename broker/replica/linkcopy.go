@@ -99,6 +99,22 @@ func (c Copy) HeaderAt(offset int64) record.Batch {
 	return header
 }
 
+// LoadHeaderAt is HeaderAt for a committed batch that may be only in the bucket.
+func (c Copy) LoadHeaderAt(ctx context.Context, offset int64) (record.Batch, error) {
+	read := Queue{c.Partition, c.Epoch}.Load(ctx, offset, record.HeaderSize, ReadUncommitted)
+	defer read.Release()
+	if read.Size() < record.HeaderSize {
+		return nil, read.Err
+	}
+	header := make(record.Batch, record.HeaderSize)
+	if copy(header, read.Data) == 0 {
+		if n, err := read.Region.ReadAt(header, 0); n < len(header) {
+			return nil, err
+		}
+	}
+	return header, nil
+}
+
 // FollowStart moves the log start offset to the source's, which is at most the high watermark. With Keep it only skips
 // offsets that never had a record here.
 func (c Copy) FollowStart(ctx context.Context, offset int64) error {

@@ -23,7 +23,7 @@ func (w *world) awaitReplicaEpochs(want string) {
 			p, _ := h.Image().Partition(firstOfT)
 			for _, r := range h.Inspect().Replicas() {
 				if r.Topic == "t" && len(p.ISR) == len(w.target.nodes) {
-					return fmt.Sprint(r.Epochs(), r.End)
+					return fmt.Sprintf("%d %d", r.Epochs(), r.End)
 				}
 			}
 			return "out of sync"
@@ -145,6 +145,22 @@ func TestTopicRecreatedWithoutIDsIsNeitherAppendedNorTruncated(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTopicRecreatedWithoutIDsIsComparedWithTheBucket(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=1000", "log.local.retention.ms=1"}}, func(w *world) {
+		w.hideTopicIDs()
+		w.copyWords("a b", keepHistory)
+		w.Eventually("uploads", w.target.uploadedEnd, 2)
+		w.Eventually("local segments", func() any { return w.target.segmentFiles() }, 1)
+		w.target.Stop()
+		w.source.DeleteTopic("t")
+		w.source.Create("t", 1)
+		w.source.Write("t", 0, "x y z")
+		w.target.Start()
+		w.awaitCopyStop(image.StopGone, "")
+		w.Equal("records", w.target.Read("t"), "0:a 1:b")
+	})
 }
 
 func TestLowerHighWatermarkOfANewSourceLeaderIsNoTruncation(t *testing.T) {

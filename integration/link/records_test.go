@@ -19,6 +19,8 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase"
+	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -146,7 +148,9 @@ func TestCompactionGapsAndEmptiedBatchesAreCopied(t *testing.T) {
 	run(t, func(w *world) {
 		w.createCompacted()
 		w.source.Write("t", 0, "a1 b1 a2 a3")
-		w.source.Write("t", 0, "a4 c1")
+		w.source.Write("t", 0, "a4")
+		time.Sleep(2 * time.Second)
+		w.source.Write("t", 0, "c1")
 		w.Eventually("compaction", func() any { return w.source.Read("t") }, "1:b1 4:a4 5:c1")
 		w.link()
 		w.awaitCopied("t")
@@ -170,6 +174,7 @@ func TestCompactedTopicThatMayLackTombstonesIsCopiedAgain(t *testing.T) {
 				}
 				w.whileAway(func() {
 					w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
+					time.Sleep(2 * time.Second)
 					w.source.Write("t", 0, "c")
 					time.Sleep(70 * time.Second)
 					w.Equal("the source", w.source.Read("t"), "1:b 3:c")
@@ -243,6 +248,71 @@ func TestKeepRetainsWhatTheSourceDeletes(t *testing.T) {
 		})
 		w.awaitCopyStop(image.StopGap, "at offset 5 is unknown")
 		w.Equal("offsets", w.target.offsetRange(), "1-6")
+	})
+}
+
+func TestSourceThatStartsInsideABatchAtAHighOffset(t *testing.T) {
+	const base = 5_000_000_000 // out of reach for a segment that starts at 0
+	for _, keep := range []bool{false, true} {
+		t.Run(fmt.Sprint("keep=", keep), func(t *testing.T) {
+			l, want := layout{targetNodes: 3}, "5000000001:b"
+			if keep {
+				l.target, want = []string{withBucket, "firn.tier.roll.ms=1000"}, "5000000000:a "+want
+			}
+			runWith(t, l, func(w *world) {
+				w.source.Create("t", 1)
+				b := record.NewBuilder(record.BuilderOptions{BaseOffset: base})
+				b.Append(time.Now().UnixMilli(), nil, []byte("a"))
+				b.Append(time.Now().UnixMilli(), nil, []byte("b"))
+				w.serveOnly(b.Build(), base+1)
+				w.link(func(l *image.Link) { l.Keep = keep })
+				w.Eventually("offsets", w.target.offsetRange, want[:10]+"-5000000002")
+				if keep {
+					w.Eventually("uploads", w.target.uploadedEnd, base+2)
+				}
+				leader := w.target.leader("t", 0)
+				leader.Crash(machine.LoseSome)
+				w.awaitWords(want)
+				leader.Start()
+				w.awaitReplicaEpochs("[{0 " + want[:10] + "}] 5000000002")
+			})
+		})
+	}
+}
+
+// serveOnly makes the source's only partition appear to have one batch.
+func (w *world) serveOnly(batch record.Batch, start int64) {
+	rewrite(w, func(request *kmsg.ListOffsetsRequest, response *kmsg.ListOffsetsResponse) {
+		if response.Topics[0].Partitions[0].Offset = start; request.Topics[0].Partitions[0].Timestamp == -1 {
+			response.Topics[0].Partitions[0].Offset = batch.NextOffset()
+		}
+	})
+	rewrite(w, func(_ *kmsg.OffsetForLeaderEpochRequest, response *kmsg.OffsetForLeaderEpochResponse) {
+		response.Topics[0].Partitions[0].EndOffset = batch.NextOffset()
+	})
+	rewrite(w, func(request *kmsg.FetchRequest, response *kmsg.FetchResponse) {
+		time.Sleep(500 * time.Millisecond)
+		p := kmsg.NewFetchResponseTopicPartition()
+		p.LogStartOffset, p.HighWatermark = start, batch.NextOffset()
+		if len(request.Topics) > 0 && request.Topics[0].Partitions[0].FetchOffset < batch.NextOffset() {
+			p.RecordBatches = batch
+		}
+		response.Topics[0].Partitions[0] = p
+	})
+}
+
+func TestErasedRecordsOfALinkedTopicDoNotComeBack(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.hideTopicIDs() // the erased batch is then compared with the source's
+		w.copyWords("b a", keepHistory)
+		keys, _, err := keylist.Read(strings.NewReader("a\n"), keylist.Text, nil)
+		w.Must(err)
+		_, err = w.target.Inspect().Eraser().Start(w.Ctx(), erase.Request{Topic: "t", List: keys})
+		w.Must(err)
+		w.awaitWords("0:b")
+		w.target.NewEpoch()
+		w.source.Write("t", 0, "c")
+		w.awaitWords("0:b 2:c")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link"
@@ -75,7 +76,11 @@ func (c *comparison) conclude(ctx context.Context) error {
 		return c.errOtherLog("the source's log ends at offset %d instead of %d, without an election", s.common, end)
 	}
 	if last := s.common - 1; last >= c.start {
-		if header := c.HeaderAt(last); header != nil && header.BaseOffset() <= last {
+		header, err := c.findWitness(ctx, last)
+		if err != nil {
+			return fmt.Errorf("read the last copied batch from the object store: %w", err)
+		}
+		if header != nil && header.BaseOffset() <= last {
 			s.witness = header
 		}
 	}
@@ -89,6 +94,18 @@ func (c *comparison) conclude(ctx context.Context) error {
 	}
 	c.begin(s)
 	return nil
+}
+
+// findWitness returns the header of the batch at an offset, or nil. It reads the bucket only if no topic id identifies
+// the source's topic.
+func (c *comparison) findWitness(ctx context.Context, offset int64) (_ record.Batch, err error) {
+	if !c.Link.SourceID.IsZero() || offset < c.Local.ShownStartOffset() || offset >= c.Local.LocalLogStartOffset() {
+		return c.HeaderAt(offset), nil
+	}
+	if c.remoteWitness == nil || c.remoteWitness.LastOffset() != offset {
+		c.remoteWitness, err = c.LoadHeaderAt(ctx, offset)
+	}
+	return c.remoteWitness, err
 }
 
 // begin hands a stream to the fetcher. A fetch session may never mention an idle partition, so the stream first takes

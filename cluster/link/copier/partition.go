@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/link"
 )
@@ -51,7 +52,8 @@ type partition struct {
 	totals *totals
 	// writing holds a token while a stream takes a response, so that no comparison sees a log that is still growing.
 	writing       chan struct{}
-	followedStart int64 // only task.followStarts uses it
+	followedStart int64        // only task.followStarts uses it
+	remoteWitness record.Batch // only comparisons use it
 
 	mu sync.Mutex // guards the fields below; those of a task and a broker are taken under it
 	progress
