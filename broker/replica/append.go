@@ -87,6 +87,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 		return Appended{}, summary, fmt.Errorf("a batch of %d bytes for %s exceeds segment.bytes=%d: %w",
 			len(batch), p.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
+	if err := p.checkOrderAtPromotion(state, batch, now); err != nil {
+		return Appended{}, summary, err
+	}
 	breakage.Stall() // the leadership may end here
 	appended, err := p.append(log, state, batch, summary, request,
 		storage.AppendOptions{AppendedAt: now, Guard: request.Guard})
