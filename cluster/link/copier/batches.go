@@ -13,6 +13,7 @@ type run struct {
 	records, end int64
 	epoch        kafka.LeaderEpoch // the highest
 	compacted    bool              // some offsets have no record
+	intact       int               // the size of the batches before the first such offset
 	err          error             // of what follows them, unless that is only cut off
 }
 
@@ -33,7 +34,9 @@ func prepare(records []byte, offset int64, latest kafka.LeaderEpoch) run {
 		}
 		r.compacted = r.compacted || batch.BaseOffset() > r.end || batch.Count() <= batch.LastOffsetDelta()
 		r.end, r.epoch = batch.NextOffset(), max(r.epoch, batch.LeaderEpoch())
-		r.size += len(batch)
+		if r.size += len(batch); !r.compacted {
+			r.intact = r.size
+		}
 		r.records += int64(batch.Count())
 	}
 	return r

@@ -115,6 +115,9 @@ func (c *comparison) begin(s *stream) {
 	if !c.closed {
 		c.stream, c.comparing, c.contact = s, false, time.Now()
 	}
+	if c.firstStart < 0 {
+		c.firstStart = c.start
+	}
 	c.mu.Unlock()
 	if s.witness == nil && c.end >= c.Local.EndOffset() {
 		s.handle(replica.Fetched{HighWatermark: c.end, LogStartOffset: c.start})

@@ -15,6 +15,10 @@ import (
 // The wait before a partition is compared with the source again doubles between these, until a fetch succeeds.
 const minBackoff, maxBackoff = 20 * time.Millisecond, 30 * time.Second
 
+// firstContact is how soon a topic's first leaders start to copy. A later one cannot tell what the source had when the
+// topic was linked, and reports all that an empty log has missed.
+const firstContact = time.Minute
+
 // stopError is a failure that a retry in this leader epoch would not help.
 type stopError struct{ code, reason string }
 
@@ -76,11 +80,17 @@ type progress struct {
 	caughtUp, targetAt time.Time
 	target             int64
 	emptyAt            time.Time // when the log was last seen without records
+	// firstStart is the source's log start offset when the topic was linked, or -1 before that is known.
+	firstStart int64
+	firstEnd   int64 // of the log, when this broker began to copy
 }
 
 func newPartition(t *task, current replica.Copy, before *partition) *partition {
 	p := &partition{Copy: current, task: t, totals: &totals{}, writing: make(chan struct{}, 1)}
-	p.progress = progress{sourceEnd: -1, begun: time.Now()}
+	p.progress = progress{sourceEnd: -1, begun: time.Now(), firstStart: -1, firstEnd: current.Local.EndOffset()}
+	if current.Local.NowMs()-current.Link.LinkedAt > firstContact.Milliseconds() {
+		p.firstStart = 0
+	}
 	if before != nil {
 		before.mu.Lock()
 		p.totals, p.progress = before.totals, before.progress

@@ -3,6 +3,7 @@ package copier
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -23,6 +24,8 @@ const (
 	commitWait   = 10 * time.Millisecond
 	// minTombstoneLife is the least delete.retention.ms that is acted on. No copy could keep up with much less.
 	minTombstoneLife = time.Minute
+	// defaultTombstoneLife is Kafka's default.
+	defaultTombstoneLife = 24 * time.Hour
 )
 
 // stream fetches a partition from one leader of the source, in one of its leader epochs, until anything fails. It
@@ -158,16 +161,19 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 		if err := s.checkTombstones(); err != nil {
 			return 0, err
 		}
+		if err := s.checkMarkers(); err != nil {
+			if run.intact == 0 {
+				return 0, err
+			}
+			return s.append(records[:run.intact], sourceEnd) // the markers may be among them
+		}
 	}
 	if run.end >= sourceEnd {
 		sourceEnd = 0 // live traffic
 	}
 	err := s.Append(records[:run.size], sourceEnd)
-	if end > 0 && s.from > end && s.Local.EndOffset() > end {
-		s.totals.skipped.Add(s.from - end)
-		s.noteEvent(link.EventGap, end, s.from)
-		s.task.logger.Warn("the source deleted records before they were copied", "partition", s.TopicPartition().String(),
-			"from", end, "to", s.from)
+	if s.from > end && s.Local.EndOffset() > end {
+		s.noteGap(end)
 	}
 	if err != nil {
 		return 0, err
@@ -178,6 +184,60 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 	return run.size, run.err
 }
 
+// noteGap reports the offsets that were skipped after the previous end of the log.
+func (s *stream) noteGap(end int64) {
+	if end == 0 {
+		s.mu.Lock()
+		end = s.firstStart
+		s.mu.Unlock()
+	}
+	if s.from > end {
+		s.totals.skipped.Add(s.from - end)
+		s.noteEvent(link.EventGap, end, s.from)
+		s.task.logger.Warn("the source deleted records before they were copied", "partition", s.TopicPartition().String(),
+			"from", end, "to", s.from)
+	}
+}
+
+// tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
+func (s *stream) tombstoneLifeMs() int64 {
+	const name = "delete.retention.ms"
+	life := s.Config().DeleteRetentionMs
+	if topic, _ := s.task.options.Metadata.Image().HeadingByID(s.ID().ID); topic.Link != nil {
+		if copied, err := strconv.ParseInt(topic.Link.Configs[name], 10, 64); err == nil {
+			life = copied
+		} else if topic.Configs[name] != "" {
+			life = defaultTombstoneLife.Milliseconds()
+		}
+	}
+	return max(life, minTombstoneLife.Milliseconds())
+}
+
+// checkMarkers is checkTombstones for a copy that is not compacted. If the marker of an open transaction is gone, the
+// producer's next one would decide its records. A marker outlives its records by delete.retention.ms.
+func (s *stream) checkMarkers() error {
+	s.mu.Lock()
+	caughtUp, firstEnd := s.caughtUp, s.firstEnd
+	s.mu.Unlock()
+	life := s.tombstoneLifeMs()
+	if s.Config().CleanupCompact || time.Since(caughtUp).Milliseconds() <= life {
+		return nil
+	}
+	last := s.Local.LastRecordsOfProducers()
+	for _, open := range openTransactions(s.Local) {
+		copiedAt := last[open.ProducerID].AppendedAt
+		if last[open.ProducerID].LastDataOffset < firstEnd { // a restart or replication has reset that time
+			copiedAt = min(copiedAt, max(open.Timestamp, s.Link.LinkedAt))
+		}
+		if s.Local.NowMs()-copiedAt > life {
+			return stopf(image.StopGap, "the source compacted the records from offset %d on before they were copied, so the "+
+				"outcome of the transaction of producer %d at offset %d is unknown", s.Local.EndOffset(), open.ProducerID,
+				open.FirstOffset)
+		}
+	}
+	return nil
+}
+
 // checkTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of a
 // copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
 func (s *stream) checkTombstones() error {
@@ -185,7 +245,7 @@ func (s *stream) checkTombstones() error {
 	if !cfg.CleanupCompact || end <= s.from && !s.Link.Keep {
 		return nil
 	}
-	life := max(cfg.DeleteRetentionMs, minTombstoneLife.Milliseconds())
+	life := s.tombstoneLifeMs()
 	s.mu.Lock()
 	known := later(s.caughtUp, s.emptyAt)
 	s.mu.Unlock()
