@@ -94,7 +94,9 @@ func (c FollowLink) appendBody(dst []byte) []byte {
 		dst = binary.AppendVarint(appendNewPartitions(dst, t.Partitions), int64(t.ReplicationFactor))
 		dst = append(binary.AppendVarint(dst, int64(t.Existing)), t.SourceID[:]...)
 		dst = appendEpochs(AppendConfigs(dst, t.Copied), t.Epochs)
-		return t.Replaces.appendBody(append(dst, t.Replaces.bodyVersion()))
+		old := t.Replaces
+		dst = AppendBool(binary.AppendVarint(append(dst, old.ID[:]...), old.ElapsedMs), old.Keep)
+		return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(dst, old.DeletedAt), old.MinWaitMs), old.MaxWaitMs)
 	})
 }
 
@@ -139,7 +141,7 @@ func readFollowed(c *Cursor) FollowedTopic {
 			ReplicationFactor: c.Int16(),
 		},
 		Existing: c.Int32(), SourceID: c.UUID(), Copied: c.Configs(), Epochs: readList(c, 1, (*Cursor).LeaderEpoch),
-		Replaces: readDeleteTopic(c, c.Uint8()).(DeleteTopic),
+		Replaces: readDeleteTopic(c, version3).(DeleteTopic),
 	}
 }
 
