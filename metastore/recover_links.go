@@ -2,8 +2,18 @@ package metastore
 
 import (
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
+
+// RaiseProducerIDs continues at the next producer id of a newer checkpoint. The lost part of the metadata log may have
+// left the range that a link's source uses.
+func (r *Recovery) RaiseProducerIDs(next int64) error {
+	return r.change(func(t *transition) error {
+		_, err := t.setNextProducerID(command.SetNextProducerID{AtLeast: next})
+		return err
+	})
+}
 
 // PauseLinks pauses all links. The lost part of the metadata log may have promoted a topic, and its link would then
 // drop the records that were written since. links and topics are those of a newer checkpoint, if there is one.
