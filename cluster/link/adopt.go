@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cluster/link/source"
@@ -23,17 +26,30 @@ func (conflictError) Unwrap() error   { return kafka.PolicyViolation }
 
 func conflict(format string, args ...any) error { return conflictError(fmt.Sprintf(format, args...)) }
 
+const (
+	// adoptAfter is when a poll links the topics that it has examined so far, and leaves the others to the next one.
+	adoptAfter = 5 * time.Second
+	// parallelReads bounds the partitions that are compared with the source at a time.
+	parallelReads = 16
+)
+
 // adopt links the existing topics that are empty, a prefix of the source's, or left by a deleted link to that source.
 func (p *pass) adopt(ctx context.Context, topics []image.Heading) error {
 	var changes []command.LinkChange
-	examined := logs{}
+	examined, start := logs{}, time.Now()
+	examining, cancel := context.WithTimeout(ctx, pollTimeout/2) // the poll still has to create the new topics
+	defer cancel()
 	for _, topic := range topics {
 		if rejected := p.note(topic.ID, nil).rejected; rejected != "" && !p.retryRejected {
 			p.skip(topic.Name, conflictError(rejected))
 			continue
 		}
+		if examining.Err() != nil || len(changes) > 0 && time.Since(start) > adoptAfter {
+			p.skip(topic.Name, errors.New("it exists here, and has not been compared with the source yet"))
+			continue
+		}
 		from := p.metadata.Topic(topic.Name)
-		found, err := p.examine(ctx, topic, from)
+		found, err := p.examine(examining, topic, from)
 		rejected, _ := errors.AsType[conflictError](err)
 		p.note(topic.ID, func(k *topicKnowledge) { k.rejected = string(rejected) })
 		if err != nil {
@@ -141,30 +157,31 @@ func (p *pass) examine(ctx context.Context, topic image.Heading, from *source.To
 // checkPrefix checks that the source has the last batch of each partition, unless that is known.
 func (p *pass) checkPrefix(ctx context.Context, topic image.Heading, known bool) (logs, error) {
 	found := p.collect(ctx, []image.Heading{topic}, ReportRequest{Flush: true, LastBatch: !known})
+	if blockers := found.unreported([]image.Heading{topic}); len(blockers) > 0 {
+		return nil, errors.New(blockers[0])
+	}
+	reading, ctx := errgroup.WithContext(ctx)
+	reading.SetLimit(parallelReads)
 	for _, tp := range partitionsOf(topic) {
-		r := found[tp]
-		if r == nil {
-			return nil, errors.New(noReport(tp))
-		}
-		if known || r.End == 0 {
-			continue
-		}
-		read, err := p.source(p.link).Read(ctx, tp, r.End-1, 1)
-		if err != nil && !errors.Is(err, kafka.OffsetOutOfRange) {
-			return nil, fmt.Errorf("failed to compare %s with the source: %w", tp, err)
-		}
-		if err != nil && r.Start == r.End && topic.Linked() { // both sides have deleted all that was copied
-			continue
-		}
-		if err == nil && len(read.RecordBatches) == 0 && read.HighWatermark >= r.End && r.Start < r.End {
-			return nil, fmt.Errorf("failed to compare %s with the source, which has not returned its records yet", tp)
-		}
-		if err != nil || r.LastBatch == (Fingerprint{}) || FirstBatch(read.RecordBatches) != r.LastBatch {
-			return nil, conflict("a topic of that name exists here, and the source does not have the last records of %s; "+
-				"delete it to copy the source's", tp)
+		if r := found[tp]; !known && r.End > 0 {
+			reading.Go(func() error { return p.checkLastBatch(ctx, topic, tp, r) })
 		}
 	}
-	return found, nil
+	return found, reading.Wait()
+}
+
+func (p *pass) checkLastBatch(ctx context.Context, topic image.Heading, tp kafka.TopicPartition, r *Report) error {
+	switch read, err := p.source(p.link).Read(ctx, tp, r.End-1, 1); {
+	case err != nil && !errors.Is(err, kafka.OffsetOutOfRange):
+		return fmt.Errorf("failed to compare %s with the source: %w", tp, err)
+	case err != nil && r.Start == r.End && topic.Linked(): // both sides have deleted all that was copied
+	case err == nil && len(read.RecordBatches) == 0 && read.HighWatermark >= r.End && r.Start < r.End:
+		return fmt.Errorf("failed to compare %s with the source, which has not returned its records yet", tp)
+	case err != nil || r.LastBatch == (Fingerprint{}) || FirstBatch(read.RecordBatches) != r.LastBatch:
+		return conflict("a topic of that name exists here, and the source does not have the last records of %s; "+
+			"delete it to copy the source's", tp)
+	}
+	return nil
 }
 
 // Fingerprint identifies a batch. Unrelated logs often share offsets and leader epochs, but not checksums.

@@ -61,7 +61,7 @@ func (o *Options) checkNew(link *image.Link) (Selection, error) {
 	case err != nil:
 	case exists:
 		return Selection{}, fmt.Errorf("link %q already exists: to change it, delete it and create it again, which "+
-			"keeps its topics: %w", link.Name, kafka.PolicyViolation)
+			"keeps its topics. Leave promoted topics out with --exclude: %w", link.Name, kafka.PolicyViolation)
 	case len(img.Links()) >= maxLinks:
 		err = fmt.Errorf("a cluster can have at most %d links", maxLinks)
 	case link.Rate < 0:

@@ -97,7 +97,7 @@ func (s *Status) summarize() {
 	}
 }
 
-// describeTopics also takes a sample of each topic's progress.
+// describeTopics also takes a sample of each topic's progress, and notes the source's ends.
 func (t *task) describeTopics(topics []image.Heading, found logs) []TopicStatus {
 	all, now := make([]TopicStatus, len(topics)), time.Now()
 	for i, topic := range topics {
@@ -114,7 +114,7 @@ func describeTopic(topic image.Heading, found logs, known *topicKnowledge, now t
 	}
 	switch topic.Link.State {
 	case image.LinkCopying:
-		known.sourceEnds = nil
+		known.sourceEnds = found.sourceEnds(topic, known.sourceEnds)
 		s.describeCopy(topic, found, &known.history, now)
 		known.followed = known.followed || s.State == Following
 		if now.Before(known.promotingUntil) {
@@ -138,6 +138,18 @@ func describeTopic(topic image.Heading, found logs, known *topicKnowledge, now t
 		s.State = Promoting
 	}
 	return s
+}
+
+// sourceEnds returns the source's end offsets by partition. An earlier one stays where the leader knows none.
+func (l logs) sourceEnds(topic image.Heading, before []int64) []int64 {
+	ends := make([]int64, topic.PartitionCount)
+	copy(ends, before)
+	for i, tp := range partitionsOf(topic) {
+		if r := l[tp]; r != nil && r.SourceEnd >= 0 {
+			ends[i] = r.SourceEnd
+		}
+	}
+	return ends
 }
 
 func (s *TopicStatus) describeCopy(topic image.Heading, found logs, h *history, now time.Time) {

@@ -173,6 +173,18 @@ func (p *pass) planNew(img *image.Image, from *source.Topic, read sourceConfigs,
 	return topic, next, err
 }
 
+// followedConfigs is CopiedConfigs for a topic that is linked already. It keeps what is known if the read has failed.
+func (t *task) followedConfigs(img *image.Image, topic image.Heading, read sourceConfigs) (
+	copied map[string]string, rejected []string,
+) {
+	if errors.Is(read.Err, kafka.TopicAuthorizationFailed) && len(topic.Link.Configs) == 0 {
+		read.Value = nil // a topic that existed here may never have had the source's retention
+	} else if read.Err != nil {
+		return topic.Link.Configs, nil
+	}
+	return CopiedConfigs(topic.Name, read.Value, topic.Link.Keep, t.Settings(img))
+}
+
 func (p *pass) planUpdate(img *image.Image, topic image.Heading, configs map[string]sourceConfigs) (
 	update command.FollowedTopic, changed bool,
 ) {
@@ -182,9 +194,9 @@ func (p *pass) planUpdate(img *image.Image, topic image.Heading, configs map[str
 		SourceID: cmp.Or(topic.Link.SourceID, from.ID), Copied: topic.Link.Configs,
 	}
 	if read, due := configs[topic.Name]; due {
-		copied, rejected := CopiedConfigs(topic.Name, read.Value, topic.Link.Keep, p.Settings(img))
+		copied, rejected := p.followedConfigs(img, topic, read)
 		p.noteConfigs(topic.ID, read, rejected)
-		if read.Err == nil && !maps.Equal(copied, update.Copied) {
+		if !maps.Equal(copied, update.Copied) {
 			after := image.FollowConfigs(topic.Configs, update.Copied, copied)
 			if err := p.Topics.Check(img, topic.Configs, after); err != nil {
 				p.warnOf(topic.ID, "its settings do not follow the source: "+err.Error())

@@ -18,6 +18,7 @@ const forceTimeout = 3 * time.Second
 func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 	others, collectedAt := p.others(), p.Now()
 	copied := p.collect(ctx, slices.Concat(p.topics, others), ReportRequest{Examine: true})
+	p.describeTopics(p.topics, copied) // leaders forget the source's ends when the topics are sealed
 	if blockers := copied.unreported(p.topics); len(blockers) > 0 {
 		return blockers, nil
 	}
@@ -90,13 +91,18 @@ func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
 	caughtUp func(kafka.TopicPartition) time.Time,
 ) []source.Decision {
 	decisions := make([]source.Decision, len(p.result.Transactions))
+	if view.metadata != nil && len(decisions) > 0 { // the markers of a diverged log belong to other transactions
+		reading, cancel := context.WithTimeout(ctx, forceTimeout)
+		defer cancel()
+		view.epochEnds = p.source(p.link).EpochEnds(reading, final.lastEpochs(p.topics, view.ends))
+	}
 	var asked []source.OpenTransaction
 	var places []int
 	for i, open := range p.result.Transactions {
 		decisions[i].Reason = "the source's decision is unknown"
 		topic, _ := p.Metadata.Image().Heading(open.Topic)
 		if view.metadata == nil || topic.Link == nil || topic.Link.Reason != "" ||
-			gone(topic, view.metadata.Topic(open.Topic)) {
+			gone(topic, view.metadata.Topic(open.Topic)) || view.diverges(open.TopicPartition, final[open.TopicPartition]) {
 			continue
 		}
 		places, asked = append(places, i), append(asked, source.OpenTransaction{

@@ -23,6 +23,25 @@ type sourceView struct {
 	epochEnds offsets // for the leader epoch of our last batch
 }
 
+// diverges reports whether the source has said that it lacks the last batch of a log.
+func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
+	end, asked := v.epochEnds[tp]
+	return asked && end.Err == nil && end.Value.Offset >= 0 &&
+		(end.Value.Offset < r.End || end.Value.LeaderEpoch < r.LastEpoch)
+}
+
+// lastEpochs returns the leader epoch of each log's last batch, where the source has reported an end with an epoch.
+// One without has an old message format, whose batches get their epoch here.
+func (l logs) lastEpochs(topics []image.Heading, ends offsets) map[kafka.TopicPartition]kafka.LeaderEpoch {
+	epochs := map[kafka.TopicPartition]kafka.LeaderEpoch{}
+	for _, tp := range partitionsOf(topics...) {
+		if r := l[tp]; r != nil && r.LastEpoch >= 0 && ends[tp].Err == nil && ends[tp].Value.LeaderEpoch >= 0 {
+			epochs[tp] = r.LastEpoch
+		}
+	}
+	return epochs
+}
+
 func noReport(tp kafka.TopicPartition) string {
 	return fmt.Sprintf("%s has no responding leader in this cluster", tp)
 }
@@ -106,8 +125,7 @@ func (l logs) differing(topics []image.Heading, view sourceView) (blockers []str
 }
 
 func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoch, view sourceView) string {
-	end := view.ends[tp]
-	epochEnd, asked := view.epochEnds[tp]
+	end, epochEnd := view.ends[tp], view.epochEnds[tp]
 	switch {
 	case r == nil:
 		return noReport(tp)
@@ -119,17 +137,20 @@ func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoc
 		return fmt.Sprintf("%s is %d records behind the source", tp, end.Value.Offset-r.HighWatermark)
 	case epochEnd.Err != nil:
 		return fmt.Sprintf("the leader epochs of %s at the source are unknown: %v", tp, epochEnd.Err)
-	case r.End > end.Value.Offset, sourceEpoch >= 0 && r.LastEpoch > sourceEpoch,
-		asked && epochEnd.Value.Offset >= 0 && (epochEnd.Value.Offset < r.End || epochEnd.Value.LeaderEpoch < r.LastEpoch):
+	case r.End > end.Value.Offset, sourceEpoch >= 0 && r.LastEpoch > sourceEpoch, view.diverges(tp, r):
 		return fmt.Sprintf("%s has records that the source does not have", tp)
 	}
 	return ""
 }
 
-// growing names the partitions whose end at the source differs between two reads.
+// growing names the partitions whose end at the source may differ between two reads.
 func growing(topics []image.Heading, before, after offsets) (blockers []string) {
 	for _, tp := range partitionsOf(topics...) {
-		if a, b := before[tp], after[tp]; a.Err == nil && b.Err == nil && a.Value.Offset != b.Value.Offset {
+		switch a, b := before[tp], after[tp]; {
+		case b.Err != nil: // differing names it
+		case a.Err != nil:
+			blockers = append(blockers, fmt.Sprintf("failed to read the end offset of %s at the source: %v", tp, a.Err))
+		case a.Value.Offset != b.Value.Offset:
 			blockers = append(blockers, fmt.Sprintf("a producer still writes to %s at the source", tp))
 		}
 	}
@@ -166,16 +187,17 @@ func (l logs) torn(topics []image.Heading, ids map[int64]bool,
 	return blockers
 }
 
-// reconcile sets the outcome of open transactions. The parts of one producer may belong to the same transaction, so
-// none is committed while the source's decision about another is unknown.
+// reconcile sets the outcome of open transactions. The parts of one producer epoch may belong to the same transaction,
+// so none is committed while the source's decision about another is unknown.
 func reconcile(open []Transaction, decisions []source.Decision) (explanations []string) {
-	unknown := map[int64]bool{}
+	producer := func(i int) [2]int64 { return [2]int64{open[i].ProducerID, int64(open[i].ProducerEpoch)} }
+	unknown := map[[2]int64]bool{}
 	for i, decision := range decisions {
-		unknown[open[i].ProducerID] = unknown[open[i].ProducerID] || !decision.Known
+		unknown[producer(i)] = unknown[producer(i)] || !decision.Known
 	}
 	for i, decision := range decisions {
 		outcome := "aborted"
-		if open[i].Committed = decision.Commit && !unknown[open[i].ProducerID]; open[i].Committed {
+		if open[i].Committed = decision.Commit && !unknown[producer(i)]; open[i].Committed {
 			outcome = "committed"
 		} else if decision.Commit {
 			decision.Reason += ", but its outcome in another partition is unknown"

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 func TestAPartitionIsLevelOnlyIfItHasCommittedTheSourcesLog(t *testing.T) {
@@ -41,6 +42,22 @@ func TestATransactionIsNotCommittedInPart(t *testing.T) {
 	reconcile(open, []source.Decision{commit, {}, commit})
 	if open[0].Committed || open[1].Committed || !open[2].Committed {
 		t.Errorf("got %#v", open)
+	}
+}
+
+func TestAnUndecidedTransactionDoesNotAbortOneOfAnEarlierProducerEpoch(t *testing.T) {
+	open := make([]Transaction, 2)
+	open[1].ProducerEpoch = 1
+	reconcile(open, []source.Decision{{Commit: true, Known: true}, {}})
+	if !open[0].Committed || open[1].Committed {
+		t.Errorf("got %#v", open)
+	}
+}
+
+func TestOneReadOfTheSourcesEndDoesNotShowThatItStandsStill(t *testing.T) {
+	tp, topics := kafka.TopicPartition{Topic: "a"}, []image.Heading{{Name: "a", PartitionCount: 1}}
+	if got := growing(topics, offsets{tp: {Err: kafka.LeaderNotAvailable}}, offsets{tp: {}}); len(got) != 1 {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -29,6 +29,10 @@ func (t *task) update(ctx context.Context, names []string, plan func(image.Link,
 }
 
 func (t *task) pause(ctx context.Context, change Change) (paused []string, err error) {
+	collecting, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	copying := inState(t.Metadata.Image().LinkTopics(t.name), image.LinkCopying)
+	t.describeTopics(copying, t.collect(collecting, copying, ReportRequest{})) // leaders forget the source's ends
 	err = t.update(ctx, change.Topics, func(link image.Link, topics []image.Heading) (cmd command.ChangeLink) {
 		if len(change.Topics) == 0 && link.Active() {
 			link.Paused, cmd.Link = true, &link

@@ -86,12 +86,8 @@ func (p *pass) run(ctx context.Context) (err error) {
 		return err
 	}
 	fresh, existing := p.sortNew()
-	if p.link.Paused {
-		for _, from := range fresh {
-			p.skipped = append(p.skipped, Skipped{Topic: from.Name, Reason: "the link is paused", pending: true})
-		}
-	}
 	if !p.link.Active() {
+		p.skipInactive(fresh, existing)
 		fresh, existing = nil, nil
 	}
 	if err := p.adopt(ctx, existing); err != nil {
@@ -103,6 +99,23 @@ func (p *pass) run(ctx context.Context) (err error) {
 	p.watch(ctx)
 	p.copyAccess(ctx)
 	return nil
+}
+
+const notCopiedInTime = "it was not copied before the link was promoted"
+
+// skipInactive lists the topics that a paused or promoted link does not take.
+func (p *pass) skipInactive(fresh []*source.Topic, existing []image.Heading) {
+	paused := errors.New("the link is paused")
+	for _, from := range fresh {
+		p.skip(from.Name, paused)
+	}
+	for _, topic := range existing {
+		if rejected := p.note(topic.ID, nil).rejected; rejected != "" || p.link.Promoted {
+			p.skip(topic.Name, conflictError(cmp.Or(rejected, notCopiedInTime)))
+		} else {
+			p.skip(topic.Name, paused)
+		}
+	}
 }
 
 // record keeps the outcome. A source that is no longer needed may be switched off.
@@ -242,7 +255,7 @@ func (p *pass) sortNew() (fresh []*source.Topic, existing []image.Heading) {
 		case exists:
 			existing = append(existing, topic)
 		case p.link.Promoted:
-			skipped.Reason, skipped.Deliberate = "it was not copied before the link was promoted", false
+			skipped.Reason, skipped.Deliberate = notCopiedInTime, false
 		default:
 			fresh = append(fresh, from)
 		}

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -133,9 +134,23 @@ func (p *promotion) prepare(ctx context.Context) (blockers []string, err error) 
 		blockers = slices.Concat(growing(p.topics, before, view.ends), blockers)
 	}
 	if len(blockers) == 0 {
-		blockers = p.torn(reading, found, others, before)
+		blockers = append(p.outdated(reading), p.torn(reading, found, others, before)...)
 	}
 	return blockers, nil
+}
+
+// outdated names the paused topics whose settings are no longer the source's. An old retention might delete records.
+func (p *promotion) outdated(ctx context.Context) (blockers []string) {
+	paused := inState(p.topics, image.LinkPaused)
+	configs, img := p.source(p.link).Configs(ctx, namesOf(paused)), p.Metadata.Image()
+	for _, topic := range paused {
+		copied, rejected := p.followedConfigs(img, topic, configs[topic.Name])
+		if p.noteConfigs(topic.ID, configs[topic.Name], rejected); !maps.Equal(copied, topic.Link.Configs) {
+			blockers = append(blockers,
+				fmt.Sprintf("the settings of topic %s have changed at the source, and it is paused", topic.Name))
+		}
+	}
+	return blockers
 }
 
 // others returns the topics that the link goes on copying.
@@ -164,15 +179,8 @@ func (p *promotion) torn(ctx context.Context, found logs, others []image.Heading
 func (p *promotion) compare(ctx context.Context, found logs) (view sourceView, blockers []string) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	lastEpochs := map[kafka.TopicPartition]kafka.LeaderEpoch{}
 	view.ends = p.readEnds(ctx, p.link, p.topics)
-	for _, tp := range partitionsOf(p.topics...) {
-		// A source without leader epochs has an old message format, whose batches get their epoch here.
-		if r := found[tp]; r != nil && r.LastEpoch >= 0 && view.ends[tp].Value.LeaderEpoch >= 0 {
-			lastEpochs[tp] = r.LastEpoch
-		}
-	}
-	view.epochEnds = p.source(p.link).EpochEnds(ctx, lastEpochs)
+	view.epochEnds = p.source(p.link).EpochEnds(ctx, found.lastEpochs(p.topics, view.ends))
 	var err error // the topic ids come last: they vouch for the offsets, which were read by name
 	if view.metadata, err = p.source(p.link).Metadata(ctx, namesOf(p.topics)); err != nil {
 		return view, []string{"failed to read the source: " + err.Error()}
@@ -244,7 +252,7 @@ func (p *promotion) store(ctx context.Context, final logs, view sourceView) erro
 		}
 	}
 	for _, topic := range p.snapshot().skipped {
-		if p.whole() && !topic.Deliberate {
+		if p.whole() {
 			p.warn("topic %s was not copied: %s", topic.Topic, topic.Reason)
 		}
 	}

@@ -50,6 +50,9 @@ func (r *resumption) run(ctx context.Context) error {
 	if err := r.closeOpen(ctx, found); err != nil {
 		return err
 	}
+	if len(r.open) == len(inState(r.img.LinkTopics(r.name), image.LinkEnding, image.LinkOpen)) {
+		r.cmd.Link.Promoted = false
+	}
 	if err := r.propose(ctx, r.cmd); err != nil || len(r.again) == 0 {
 		return err
 	}
@@ -70,9 +73,7 @@ func (r *resumption) selectTopics() (err error) {
 	r.cmd.Link = new(*r.link)
 	if len(r.change.Topics) == 0 {
 		r.cmd.Link.Paused, r.topics = false, r.img.LinkTopics(r.name)
-		if !r.link.Paused && !slices.ContainsFunc(r.topics, image.Heading.Linked) {
-			r.cmd.Link.Promoted = false
-		} else {
+		if r.link.Paused || slices.ContainsFunc(r.topics, image.Heading.Linked) {
 			r.topics = slices.DeleteFunc(r.topics, func(topic image.Heading) bool { return !topic.Linked() })
 		}
 		return nil
@@ -102,7 +103,7 @@ func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) 
 	case topic.Link.Is(image.LinkEnding):
 		return conflict("it is being promoted")
 	case r.change.CopyAnew && (named || stopped || !topic.Linked()):
-		if err = topic.CheckCopyAgain(); err == nil {
+		if err = r.checkReplacement(topic); err == nil {
 			err = r.checkSource(ctx, topic)
 		}
 		r.again = append(r.again, topic)
@@ -119,6 +120,16 @@ func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) 
 	if r.names = append(r.names, topic.Name); !topic.Linked() {
 		r.open = append(r.open, topic)
 	}
+	return err
+}
+
+// checkReplacement checks that a topic may be deleted for a new copy.
+func (r *resumption) checkReplacement(topic image.Heading) error {
+	if err := topic.CheckCopyAgain(); err != nil {
+		return err
+	}
+	whole, _ := r.img.TopicByID(topic.ID)
+	_, err := r.Topics.Deletion(r.img, whole)
 	return err
 }
 
@@ -227,6 +238,8 @@ func (r *resumption) checkDiscard(topics []image.Heading, found logs) error {
 			switch {
 			case settings.IsHeld(topic.Configs):
 				return settings.HeldError(topic.Name)
+			case topic.Link.Erased:
+				return conflict("nothing was resumed: %s cannot be cut back, because it has an erasure", own.TopicPartition)
 			case r.change.CopyAnew || !r.change.Discard:
 			case config.CleanupCompact, int(own.Partition) >= len(topic.Link.Cuts),
 				found[own.TopicPartition].Start > own.Start, exists && p.Tier != nil && p.Tier.End > own.Start:

@@ -48,7 +48,7 @@ type topicKnowledge struct {
 	retentionMs    int64     // at the source; 0 if unknown
 	warning        string
 	rejected       string  // why an existing topic is not continued
-	sourceEnds     []int64 // of a topic that is not being copied
+	sourceEnds     []int64 // the last known ones; never changed in place
 	loggedAt       time.Time
 	promotingUntil time.Time
 	followed       bool // it has been in the state Following

@@ -29,9 +29,11 @@ func (p *pass) watched() []image.Heading {
 
 func (p *pass) watch(ctx context.Context) {
 	var topics []image.Heading
+	recreated := map[string]bool{}
 	for _, topic := range p.watched() {
 		from := p.metadata.Topic(topic.Name)
-		if from == nil || !from.ID.IsZero() && replaced(topic, from) || from.LinkSource == p.img.ClusterID.String() {
+		recreated[topic.Name] = from != nil && !from.ID.IsZero() && replaced(topic, from)
+		if from == nil || recreated[topic.Name] && topic.Linked() || from.LinkSource == p.img.ClusterID.String() {
 			continue // it is another topic, or grows by our own records
 		}
 		topic.PartitionCount = int32(len(from.Partitions))
@@ -44,8 +46,11 @@ func (p *pass) watch(ctx context.Context) {
 		before, ends := p.note(topic.ID, nil), make([]int64, topic.PartitionCount)
 		copy(ends, before.sourceEnds)
 		for i, tp := range partitionsOf(topic) {
-			if read[tp].Err == nil {
-				ends[i] = read[tp].Value.Offset
+			if read[tp].Err != nil {
+				continue
+			}
+			if ends[i] = read[tp].Value.Offset; recreated[topic.Name] && i < len(topic.Link.Cuts) {
+				ends[i] += topic.Link.Cuts[i].SourceEnd // none of its records were copied
 			}
 		}
 		written := writtenAtSource(topic.Link, ends)

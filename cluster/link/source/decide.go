@@ -104,6 +104,9 @@ func (c *Client) scan(ctx context.Context, open []OpenTransaction, rest *tail) e
 			} else if err != nil {
 				break // the last batch is cut off
 			}
+			if batch.BaseOffset() > offset {
+				return nil // compaction may have removed a marker, and the next one would be that of a later transaction
+			}
 			if err := rest.add(batch); err != nil {
 				return err
 			}
