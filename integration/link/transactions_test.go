@@ -54,7 +54,7 @@ func TestATransactionalProducerOfTheSourceIsRejectedAndBeginsAnew(t *testing.T) 
 			Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build()}},
 		}}}).RequestWith(w.Ctx(), client)
 		w.Must(err)
-		w.Equal("Produce", kerr.ErrorForCode(produced.Topics[0].Partitions[0].ErrorCode), kerr.InvalidProducerEpoch)
+		w.Equal("Produce", kerr.ErrorForCode(produced.Topics[0].Partitions[0].ErrorCode), kerr.InvalidProducerIDMapping)
 
 		ended, err := (&kmsg.EndTxnRequest{TransactionalID: "app", ProducerID: id, ProducerEpoch: epoch, Commit: true}).
 			RequestWith(w.Ctx(), client)
