@@ -205,7 +205,7 @@ func TestAnAttachedDeadLetterTopicDoesNotBlockAShareGroup(t *testing.T) {
 		r := w.replica()
 		r.create("dlq.own", 1, "errors.deadletterqueue.group.enable=true")
 		for i, topic := range []string{"dlq.own", "dlq.source"} {
-			k := r.worker(earliest, "errors.deadletterqueue.copy.record.enable=true", "errors.deadletterqueue.topic.Name="+topic)
+			k := r.worker(earliest, "errors.deadletterqueue.copy.record.enable=true", "errors.deadletterqueue.topic.name="+topic)
 			k.take(1, window.Reject)
 			settle()
 			w.Equal("start offset with "+topic, k.startOffset(), i+1)
