@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/internal/kafka"
@@ -102,6 +103,16 @@ func (m *migration) judgeStop(a *actor, t link.TopicStatus) {
 	default:
 		a.failf("%s has stopped: %s: %s", t.Topic, t.Stop, t.Reason)
 	}
+}
+
+// explains reports whether a health finding is about something that the source has done. m may be nil.
+func (m *migration) explains(finding view.HealthFinding) bool {
+	if m == nil {
+		return false
+	}
+	m.model.mu.Lock()
+	defer m.model.mu.Unlock()
+	return finding.Check == "link_truncated" && m.truncation != nil || finding.Check == "link_gaps" && m.tracked[0].removable > 0
 }
 
 // readOriginal completes the ledger of a partition of the source, and returns its batches.
