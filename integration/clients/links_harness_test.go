@@ -31,6 +31,7 @@ type migration struct {
 	broker         *launch.Broker
 	nodes          []*process.Node
 	source, target linkSide
+	login          []string // the flags of `firn link`, if the target requires authentication
 }
 
 // linkSide is a cluster as its clients see it.
@@ -97,15 +98,13 @@ func (m *migration) await(what string, attempt func() error) {
 		}
 	}()
 	process.Eventually(m, what, func(context.Context) bool {
-		if err = attempt(); err != nil {
-			time.Sleep(200 * time.Millisecond)
-		}
+		err = attempt()
 		return err == nil
 	})
 }
 
 func (m *migration) link(verb string, args ...string) process.Command {
-	return m.target.CLI(append([]string{"link", verb, "old"}, args...)...)
+	return m.target.CLI(slices.Concat([]string{"link", verb, "old"}, args, m.login)...)
 }
 
 // check runs `firn link check`, and returns the report and the names in each finding, by "SEVERITY CODE".

@@ -70,7 +70,8 @@ func TestCheckReportsALinkThatCannotBeCreated(t *testing.T) {
 		w.target.expectFindings("old", view.LinkOptions{From: w.source.Seeds, Keep: true}, "error options")
 		w.link()
 		w.awaitCopied("orders")
-		w.target.expectFindings("old", checkFrom(sourceAddress), "error options")
+		w.target.expectFindings("old", checkFrom(sourceAddress), "info topics orders")
+		w.target.expectFindings("old", checkFrom("source1:1"), "error options")
 		copies := view.LinkOptions{From: w.target.Seeds, Groups: "none"}
 		w.source.expectFindings("back", copies, "error ring orders", "warning no-groups")
 		older := w.newCluster("older", 1, objectstore.NewMemory(), "firn.initial.version=5").start()

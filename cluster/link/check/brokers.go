@@ -95,7 +95,8 @@ func (r *run) checkBrokers(ctx context.Context, ranges []int64) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout+5*time.Second)
 	defer cancel()
 	request := probeRequest{
-		Link: source.Link{Name: r.link.Name, Addresses: r.link.Bootstrap, ClusterID: r.report.SourceClusterID}, Ranges: ranges,
+		Link:   source.Link{Name: r.link.Name, Addresses: r.link.Bootstrap, ClusterID: r.report.SourceClusterID},
+		Ranges: ranges,
 	}
 	requests := map[kafka.BrokerID]probeRequest{}
 	for _, broker := range r.image.Brokers {

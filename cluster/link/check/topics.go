@@ -65,7 +65,8 @@ func (r *run) checkSettings() {
 		}
 		for _, setting := range t.here.Rejected {
 			name, _, _ := strings.Cut(setting, "=")
-			r.add(kind{Warning, "settings", "firn does not accept " + name + " of these topics, so it is not copied", ""}, t.Name)
+			r.add(kind{Warning, "settings", "firn does not accept " + name + " of these topics, so it is not copied", ""},
+				t.Name)
 		}
 		if len(t.Partitions) > 0 && t.here.Replicas < t.Partitions[0].Replicas {
 			r.add(kind{Warning, "replicas", "These topics have fewer replicas here than at the source",
