@@ -50,7 +50,7 @@ func followGuide(t *testing.T, page, source, target string) func(words ...string
 // awaitOutput repeats a command until it prints a text.
 func (s shell) awaitOutput(t *testing.T, line, want string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; {
 		got := firn(t, "", s.args(line)...)
 		if strings.Contains(got.out, want) {
 			return
