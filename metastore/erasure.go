@@ -84,7 +84,6 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 		return err
 	}))
 	t.trimErasures()
-	t.noteErased(topic.ID)
 	t.enterStage(e, image.ErasureRewriting)
 	return nil
 }

@@ -23,7 +23,6 @@ import (
 //	's' user mechanism(1)      SCRAM credential
 //	'q' entity key(1)          quota
 //	'A' cluster                attachment
-//	'L' name                   link
 //
 // Keys of the tier space (state.SpaceTier):
 //
@@ -56,7 +55,6 @@ const (
 	keyCredential   = 's'
 	keyQuota        = 'q'
 	keyAttachment   = 'A'
-	keyLink         = 'L'
 
 	keyTier         = 's'
 	keyHead         = 'h'

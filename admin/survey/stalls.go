@@ -37,9 +37,7 @@ func (w *Watch) stalls() map[stall]string {
 			continue
 		}
 		log, err := partition.Log()
-		if err == nil && partition.Linked() { // it takes no writes, and its transactions are the source's
-			err = log.Err()
-		} else if err == nil {
+		if err == nil {
 			err = log.CheckAppend()
 			if stable := log.LastStableOffset(); stable < log.HighWatermark() {
 				found[stall{transactionOpen, tp, stable}] = ""

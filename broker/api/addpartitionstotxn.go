@@ -107,9 +107,8 @@ func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 }
 
 // check refuses what clients may not write to, and what is not there; the rest is not attempted then.
-// With a linked topic, the client retries until the promotion, so the coordinator owes that topic no marker.
 func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
-	img, good, linked := h.options.Metadata.Image(), true, false
+	img, good := h.options.Metadata.Image(), true
 	for i, tp := range c.partitions {
 		topic, exists := img.Heading(tp.Topic)
 		switch {
@@ -118,15 +117,10 @@ func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 			c.errs[i], good = kafka.TopicAuthorizationFailed, false
 		case !exists || !topic.Has(tp.Partition):
 			c.errs[i], good = kafka.UnknownTopicOrPartition, false
-		case topic.Linked():
-			linked = true
 		}
 	}
 	if good {
-		if linked {
-			c.fail(kafka.ConcurrentTransactions)
-		}
-		return !linked
+		return true
 	}
 	for i := range c.errs {
 		if c.errs[i] == nil {

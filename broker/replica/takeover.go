@@ -25,11 +25,7 @@ func (p *Partition) lead(previous, next *leadership) {
 			return
 		}
 	}
-	if next.onlySourceEpochs() {
-		p.leadLinked(previous, next)
-	} else {
-		p.log.Lead(next.epoch)
-	}
+	p.log.Lead(next.epoch)
 	if next.tier != nil {
 		p.log.SetHighWatermark(max(next.tier.End, next.hiddenEnd())) // only committed records are hidden
 	}

@@ -49,9 +49,6 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	decision registry.Decision, end int64, err error,
 ) {
 	end = journal.AwaitTarget()
-	if err := s.checkWritable(); err != nil {
-		return decision, end, err
-	}
 	hidden := journal.HiddenEnd() > 0 // before the log is read, in case an undo follows
 	if err := s.awaitCommit(ctx, journal, end); err != nil {
 		return decision, end, err
@@ -67,8 +64,7 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	if topic == nil || topic.ID != journal.ID().ID || at.topic != topic.ID || at.offset != end {
 		return decision, end, errOtherWriter
 	}
-	lastID := lastAssignedID(topic, int64(at.state.Stats().HighestID))
-	decision, err = at.state.Decide(change, lastID)
+	decision, err = at.state.Decide(change, settings.RegistryID(topic.Configs, settings.RegistryLastID))
 	if err != nil || len(decision.Records) == 0 {
 		return decision, end, err
 	}
@@ -79,11 +75,7 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	if err := journal.CheckAppend(); err != nil { // a retry would waste an id
 		return decision, end, err
 	}
-	highestID := int64(max(decision.Result.ID, at.state.Stats().HighestID))
-	if lastID > settings.RegistryID(topic.Configs, settings.RegistryLastID) { // also if this change assigns no id
-		highestID = max(highestID, lastID)
-	}
-	if err := s.claim(ctx, topic, highestID); err != nil {
+	if err := s.claim(ctx, topic, int64(max(decision.Result.ID, at.state.Stats().HighestID))); err != nil {
 		return decision, end, err
 	}
 	if journal.AwaitTarget() != end {

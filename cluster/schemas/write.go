@@ -35,8 +35,8 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return nil
 			}
 		}
-		if err := s.checkWritable(); err != nil {
-			return err
+		if !s.source.IsZero() {
+			return s.readOnlyError()
 		}
 		result, err = s.forward(ctx, change)
 		return err

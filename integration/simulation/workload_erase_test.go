@@ -79,8 +79,7 @@ func eraseRecords(a *actor) {
 func orderErasure(a *actor, through product.Inspector) bool {
 	topic, found := through.Image().Topic(oneOf(a.random, a.sharedTopics()...).name)
 	for other := range through.Image().Topics() {
-		linked := other.Link != nil && !a.has("link-loss") // after an erasure, a topic cannot be copied again
-		if (linked || strings.HasPrefix(other.Name, undonePrefix)) && a.random.IntN(4) == 0 {
+		if strings.HasPrefix(other.Name, undonePrefix) && a.random.IntN(4) == 0 {
 			topic = other
 		}
 	}

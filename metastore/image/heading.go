@@ -19,7 +19,6 @@ type Heading struct {
 	FirstEpoch        kafka.LeaderEpoch
 	FormerNames       []string
 	Source            kafka.UUID
-	Link              *TopicLink
 }
 
 // Heading is all of the topic but its partitions.
@@ -27,7 +26,7 @@ func (t *Topic) Heading() Heading {
 	return Heading{
 		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
 		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor, FirstEpoch: t.FirstEpoch, FormerNames: t.FormerNames,
-		Source: t.Source, Link: t.Link,
+		Source: t.Source,
 	}
 }
 

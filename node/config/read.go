@@ -36,7 +36,6 @@ func (r *reader) config() Config {
 	cfg.Server.MaxPooledBytes = min(cfg.Server.MaxPooledBytes, cfg.Server.MaxInFlightBytes/4)
 	cfg.Groups.Consumer.Classic = cfg.Groups.Classic
 	r.listenerLimits(&cfg)
-	r.linkFiles(&cfg)
 	r.checkServes(&cfg)
 	r.refuseThoseOfTheCluster()
 	r.doubts(&cfg)

@@ -33,7 +33,6 @@ type Options struct {
 	Metadata   Metadata
 	Saved      SavedOffsets
 	Sources    SourceCommits
-	Links      group.Links
 	Peers      Peers
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
@@ -100,7 +99,7 @@ func New(options Options) *Coordinators {
 		ShareIntervals: func(group string) consumer.Intervals {
 			return config.IntervalsOfShareGroup(options.ShareIntervals, options.Metadata.Image().GroupConfig(group))
 		},
-		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources}, Links: options.Links,
+		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources},
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{

@@ -138,8 +138,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		err = report.lose(left, options.Lost, found.Added)
 	}
 	if err == nil {
-		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links.Links, found.Links.ByTopic()),
-			left.RaiseProducerIDs(found.NextProducerID))
+		err = recoverErasures(left, found)
 	}
 	if err != nil || !options.Execute {
 		return report, err

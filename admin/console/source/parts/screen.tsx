@@ -17,7 +17,6 @@ export const titles = {
   schemas: "Schemas",
   history: "Tiered storage",
   restore: "Restore",
-  links: "Links",
   access: "Access",
 };
 

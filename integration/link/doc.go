@@ -1,2 +1,0 @@
-// Package link tests links between two clusters of whole nodes, in fake time.
-package link
